@@ -1,8 +1,8 @@
 import { dotText } from '@meridian/core/causality/dot';
 import { covers, type VersionVector } from '@meridian/core/causality/version-vector';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import { quorumOf } from '@meridian/core/placement/by-distance';
 import { partitionOf } from '@meridian/core/placement/partition';
-import { quorumOf } from '@meridian/core/placement/preference-list';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import type { MeridianNode } from '@meridian/server/node/node';
 import type { ReadAnswer, WriteAnswer } from '@meridian/server/node/service/key-values';

@@ -15,7 +15,7 @@ import {
 } from '@meridian/core/coordination/paxos/register';
 import { CATALOG_NAMESPACE } from '@meridian/core/definitions/namespace-definition';
 import { type NodeName, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/ids';
-import { quorumOf } from '@meridian/core/placement/preference-list';
+import { quorumOf } from '@meridian/core/placement/by-distance';
 import {
   ANSWER,
   type Message,

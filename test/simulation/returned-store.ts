@@ -1,5 +1,5 @@
 import type { NodeName, RecordKey } from '@meridian/core/ids';
-import { quorumOf } from '@meridian/core/placement/preference-list';
+import { quorumOf } from '@meridian/core/placement/by-distance';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { MERGE, type Message, REGISTER, REQUEST } from '@meridian/core/wire/messages';
 import type { RequestOptions } from '@meridian/server/node/service/request';

@@ -2,13 +2,13 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../../server/src/adapters/system/xxh3-hashes.ts';
 import type { RegionName, StoreName } from '../ids.ts';
+import type { Replica } from './by-distance.ts';
 import { ChangingPlacement } from './changing-placement.ts';
 import type { Layout, LayoutRegion, Placement } from './layout.ts';
 import { type LayoutPhase, PHASE_RULES, phaseAfter, phaseAfterCancel } from './layout-phases.ts';
 import type { Placed } from './namespace.ts';
 import { PARTITIONS, type Partition } from './partition.ts';
 import { PlacementTable } from './placement-table.ts';
-import type { Replica } from './preference-list.ts';
 import { subsetsOf } from './quorum.testing.ts';
 import { isEnough } from './quorum.ts';
 

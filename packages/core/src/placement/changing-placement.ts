@@ -1,10 +1,10 @@
 import type { StoreName } from '../ids.ts';
+import type { Replica } from './by-distance.ts';
 import type { Layout } from './layout.ts';
 import { type LayoutPhase, PHASE_RULES, type Side } from './layout-phases.ts';
 import type { Placed } from './namespace.ts';
 import type { Partition } from './partition.ts';
 import type { PlacementTable } from './placement-table.ts';
-import type { Replica } from './preference-list.ts';
 import { haveSameStores, majorityOf, majorityOfBoth, type Quorum } from './quorum.ts';
 
 /** Finds the replicas of partitions while one layout replaces another, or one placement of a namespace another. */

@@ -1,8 +1,8 @@
 import type { NodeName, RegionName, StoreName } from '../ids.ts';
 import { completed, type Steps } from '../steps.ts';
+import type { Replica } from './by-distance.ts';
 import type { Layout, LayoutNode, LayoutRegion, LayoutStore, Placement } from './layout.ts';
 import { type Hash64, PARTITIONS, type Partition } from './partition.ts';
-import type { Replica } from './preference-list.ts';
 import { type Ring, replicasOn } from './ring.ts';
 import { continueRing, replayRing } from './ring-history.ts';
 

@@ -5,7 +5,7 @@ import { ballot, holding, P, proposal } from '../coordination/paxos/register.tes
 import { addReadFailure, addReply, isReadDecided, isReadImpossible, startRead } from '../coordination/read.ts';
 import { addDurable, addWriteFailure, isWriteDecided, isWriteImpossible, startWrite } from '../coordination/write.ts';
 import type { RegionName, StoreId, StoreName } from '../ids.ts';
-import type { Replica } from './preference-list.ts';
+import type { Replica } from './by-distance.ts';
 import { subsetsOf } from './quorum.testing.ts';
 import { isAsStrict, isEnough, majorityOf, majorityOfBoth } from './quorum.ts';
 

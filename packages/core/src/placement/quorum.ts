@@ -1,5 +1,5 @@
 import type { StoreName } from '../ids.ts';
-import { quorumOf, type Replica } from './preference-list.ts';
+import { quorumOf, type Replica } from './by-distance.ts';
 
 /** Which replicas are enough to decide: a majority or, while two layouts decide, a majority of each. */
 export interface Quorum {

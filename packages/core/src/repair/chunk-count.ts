@@ -1,5 +1,5 @@
 import { namespaceIdOf, type RecordKey } from '../ids.ts';
-import type { Replica } from '../placement/preference-list.ts';
+import type { Replica } from '../placement/by-distance.ts';
 import { MalformedBytes } from '../wire/bytes.ts';
 import { unseenFromMs } from '../wire/stored-record.ts';
 import type { Chunk } from './chunk-list.ts';

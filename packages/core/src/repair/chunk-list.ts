@@ -1,5 +1,5 @@
 import { compareKeys, endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '../ids.ts';
-import type { Replica } from '../placement/preference-list.ts';
+import type { Replica } from '../placement/by-distance.ts';
 
 /** A run of neighbouring keys of one namespace, and what a store has of them. */
 export interface Chunk {

@@ -1,5 +1,5 @@
 import type { RegionName } from '@meridian/core/ids';
-import type { Replica } from '@meridian/core/placement/preference-list';
+import type { Replica } from '@meridian/core/placement/by-distance';
 import type { Quorum } from '@meridian/core/placement/quorum';
 import { type Figures, MeridianError } from '@meridian/core/wire/errors';
 import type { NodeContext } from './context.ts';

@@ -3,8 +3,8 @@ import { type SessionToken, tokenAfterRead, tokenAfterWrite } from '@meridian/co
 import { isWriteDecided, type QuorumWrite } from '@meridian/core/coordination/write';
 import { addedBytesMax } from '@meridian/core/edits/edit-value';
 import { NO_SEQUENCE, type NodeName, namespaceIdOf, type RecordKey, recordKey } from '@meridian/core/ids';
+import type { Replica } from '@meridian/core/placement/by-distance';
 import type { Namespace } from '@meridian/core/placement/namespace';
-import type { Replica } from '@meridian/core/placement/preference-list';
 import { isEnough, type Quorum } from '@meridian/core/placement/quorum';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { EditedWriteResult, Request, WriteCall } from '@meridian/core/wire/messages';

@@ -1,8 +1,8 @@
 import type { RegionName, StoreName } from '../../ids.ts';
 import type { Steps } from '../../steps.ts';
+import type { Replica } from '../by-distance.ts';
 import { layoutFingerprint } from '../layout.ts';
 import type { PlacementTable } from '../placement-table.ts';
-import type { Replica } from '../preference-list.ts';
 import { type PartitionChange, partitionChanges } from './moving-partitions.ts';
 import {
   addSize,

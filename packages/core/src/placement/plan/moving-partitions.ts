@@ -1,6 +1,6 @@
+import type { Replica } from '../by-distance.ts';
 import { PARTITIONS, type Partition } from '../partition.ts';
 import type { PlacementTable } from '../placement-table.ts';
-import type { Replica } from '../preference-list.ts';
 import type { PlacementGroup } from './placement-groups.ts';
 
 /** What a change of the layout does to one partition of the namespaces with one placement. */

@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/ids';
-import { preferenceList, type Replica } from '@meridian/core/placement/preference-list';
+import { preferenceList, type Replica } from '@meridian/core/placement/by-distance';
 import { type ErrorCode, MeridianError } from '@meridian/core/wire/errors';
 import type { Call, Extras } from '@meridian/core/wire/messages';
 import type { Shape } from '@meridian/core/wire/shape';

@@ -1,6 +1,6 @@
 import type { SessionToken } from '@meridian/core/coordination/session';
 import type { RecordKey } from '@meridian/core/ids';
-import { preferenceList } from '@meridian/core/placement/preference-list';
+import { preferenceList } from '@meridian/core/placement/by-distance';
 import { READ, type ReadCall, readResult } from '@meridian/core/wire/messages';
 import { vectorEntries } from '@meridian/core/wire/vector-entries';
 import type { Peer } from '../cluster/peers.ts';

@@ -10,7 +10,7 @@ import {
 } from '@meridian/core/coordination/read';
 import { isWriteDecided } from '@meridian/core/coordination/write';
 import type { RecordKey, StoreName } from '@meridian/core/ids';
-import type { Replica } from '@meridian/core/placement/preference-list';
+import type { Replica } from '@meridian/core/placement/by-distance';
 import { isEnough, type Quorum } from '@meridian/core/placement/quorum';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import type { Peer } from '../cluster/peers.ts';

@@ -7,7 +7,7 @@ import {
   startWrite,
 } from '@meridian/core/coordination/write';
 import type { RecordKey, StoreName } from '@meridian/core/ids';
-import type { Replica } from '@meridian/core/placement/preference-list';
+import type { Replica } from '@meridian/core/placement/by-distance';
 import type { Quorum } from '@meridian/core/placement/quorum';
 import { MERGE, mergeResult } from '@meridian/core/wire/messages';
 import { CallFailed } from '../cluster/calls.ts';

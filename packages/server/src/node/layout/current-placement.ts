@@ -1,10 +1,10 @@
 import type { RunningLayout } from '@meridian/core/definitions/layout-definition';
 import type { NodeName, RegionName, StoreName } from '@meridian/core/ids';
+import type { Replica } from '@meridian/core/placement/by-distance';
 import { ChangingPlacement } from '@meridian/core/placement/changing-placement';
 import type { Layout, LayoutNode, LayoutRegion, LayoutStore, Placement } from '@meridian/core/placement/layout';
 import type { Hash64, Partition } from '@meridian/core/placement/partition';
 import { PlacementTable } from '@meridian/core/placement/placement-table';
-import type { Replica } from '@meridian/core/placement/preference-list';
 import type { Steps } from '@meridian/core/steps';
 
 const NO_RING = { stores: [], tokens: [] } as const;

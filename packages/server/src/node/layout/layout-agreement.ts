@@ -5,8 +5,8 @@ import {
   type LayoutDefinition,
 } from '@meridian/core/definitions/layout-definition';
 import type { NodeName } from '@meridian/core/ids';
+import { quorumOf } from '@meridian/core/placement/by-distance';
 import { layoutFingerprint, type PlacedRegion } from '@meridian/core/placement/layout';
-import { quorumOf } from '@meridian/core/placement/preference-list';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { LAYOUT_DEFINITION_SINCE } from '@meridian/core/wire/protocol';
 import type { Hashes } from '../../ports/hash.ts';

@@ -6,7 +6,7 @@ import { startChanges, startIdentity, startRead } from '@meridian/core/coordinat
 import type { RegisterValue } from '@meridian/core/coordination/paxos/register';
 import { isInCatalog } from '@meridian/core/definitions/namespace-definition';
 import type { RecordKey, StoreId } from '@meridian/core/ids';
-import type { Replica } from '@meridian/core/placement/preference-list';
+import type { Replica } from '@meridian/core/placement/by-distance';
 import { haveSameStores } from '@meridian/core/placement/quorum';
 import type { Random } from '../../ports/random.ts';
 import type { NodeContext } from '../context.ts';

@@ -1,6 +1,6 @@
 import { dot, record, sibling } from '@meridian/core/causality/record.testing';
 import { endOfNamespace, type NamespaceId, type RecordKey, recordKey, type StoreName } from '@meridian/core/ids';
-import type { Replica } from '@meridian/core/placement/preference-list';
+import type { Replica } from '@meridian/core/placement/by-distance';
 import type { Chunk } from '@meridian/core/repair/chunk-list';
 import { encodeRecord } from '@meridian/core/wire/record-codec';
 import fc from 'fast-check';

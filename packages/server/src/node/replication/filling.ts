@@ -1,8 +1,8 @@
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import { NO_SEQUENCE, type Sequence, type StoreId, type StoreName, storeNameOf } from '@meridian/core/ids';
+import { quorumOf } from '@meridian/core/placement/by-distance';
 import { memberSince } from '@meridian/core/placement/layout';
 import type { PlacementTable } from '@meridian/core/placement/placement-table';
-import { quorumOf } from '@meridian/core/placement/preference-list';
 import { START_POSITION } from '@meridian/core/replication/change-stream';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';

@@ -1,7 +1,7 @@
 import { type RecordKey, type RegionName, recordKey, type StoreName } from '@meridian/core/ids';
+import { preferenceList } from '@meridian/core/placement/by-distance';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { partitionOf } from '@meridian/core/placement/partition';
-import { preferenceList } from '@meridian/core/placement/preference-list';
 import type { NodeContext } from '../context.ts';
 import type { RingAnswer } from '../service/status.ts';
 import { roundMs } from '../timing.ts';

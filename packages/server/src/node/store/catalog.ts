@@ -26,13 +26,13 @@ import {
   type RegionName,
   type StoreName,
 } from '@meridian/core/ids';
+import type { Replica } from '@meridian/core/placement/by-distance';
 import { type ChangingPlacement, storesOf } from '@meridian/core/placement/changing-placement';
 import type { Placement } from '@meridian/core/placement/layout';
 import type { Side } from '@meridian/core/placement/layout-phases';
 import { DEFAULT_NAMESPACE, type Namespace, type Placed } from '@meridian/core/placement/namespace';
 import { type Partition, partitionOf } from '@meridian/core/placement/partition';
 import type { PlacementTable } from '@meridian/core/placement/placement-table';
-import type { Replica } from '@meridian/core/placement/preference-list';
 import { haveSameStores, isAsStrict, majorityOf, type Quorum } from '@meridian/core/placement/quorum';
 import type { RowEntries } from '@meridian/core/wire/messages';
 import { decodeStored } from '@meridian/core/wire/stored-record';

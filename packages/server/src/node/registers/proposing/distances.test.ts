@@ -1,6 +1,6 @@
 import type { Members } from '@meridian/core/coordination/paxos/messages';
 import type { RegionName, StoreId, StoreName } from '@meridian/core/ids';
-import type { Replica } from '@meridian/core/placement/preference-list';
+import type { Replica } from '@meridian/core/placement/by-distance';
 import { describe, expect, it } from 'vitest';
 import type { NodeContext } from '../../context.ts';
 import { Distances } from './distances.ts';

@@ -1,5 +1,5 @@
 import type { Member, Members } from '@meridian/core/coordination/paxos/messages';
-import type { Replica } from '@meridian/core/placement/preference-list';
+import type { Replica } from '@meridian/core/placement/by-distance';
 import type { NodeContext } from '../../context.ts';
 
 /** Replicas with shorter round trips are near: if the first ones do not decide a query, it costs little to ask more of them. */

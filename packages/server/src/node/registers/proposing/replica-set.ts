@@ -3,7 +3,7 @@ import { type ProposerId, proposerIdFor, Rounds } from '@meridian/core/coordinat
 import type { Member, Members } from '@meridian/core/coordination/paxos/messages';
 import type { Attempt, Proposer } from '@meridian/core/coordination/paxos/operation';
 import type { StoreId, StoreName } from '@meridian/core/ids';
-import type { Replica } from '@meridian/core/placement/preference-list';
+import type { Replica } from '@meridian/core/placement/by-distance';
 import { isEnough, majorityOf, type Quorum } from '@meridian/core/placement/quorum';
 import { EDITS_SINCE } from '@meridian/core/wire/protocol';
 import type { Random } from '../../../ports/random.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { RegionName, StoreName } from '../ids.ts';
-import { preferenceList, quorumOf, type Replica } from './preference-list.ts';
+import { preferenceList, quorumOf, type Replica } from './by-distance.ts';
 
 function replica(region: string, store: string): Replica {
   return { region: region as RegionName, store: store as StoreName };
