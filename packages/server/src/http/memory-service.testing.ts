@@ -298,7 +298,7 @@ export class MemoryService implements Service {
   };
 
   readonly tokens: Service['tokens'] = {
-    joinSessions: (tokens) => `s${Math.max(...tokens.map((token) => Number(token.slice(1))))}`,
+    joinSessions: (answers) => `s${Math.max(...answers.map(({ session }) => Number(session.slice(1))))}`,
   };
 
   readonly namespaces: Service['namespaces'] = {

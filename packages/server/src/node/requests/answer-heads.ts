@@ -16,6 +16,8 @@ export interface Seen {
   readonly stalenessMs: number | null;
   /** Absent if it follows from the context. */
   readonly etag?: string;
+  /** Follows the ETag, for a change that the context does not show. */
+  readonly etagSuffix?: string;
   readonly version?: number;
 }
 
@@ -30,7 +32,6 @@ export class AnswerHeads {
   }
 
   of(seen: Seen, served: Served, level: Level, startedAtMs: number): AnswerHead {
-    const context = this.#tokens.context(seen.key, seen.context);
     const receipt: Receipt = {
       region: served.region,
       node: served.node,
@@ -43,7 +44,41 @@ export class AnswerHeads {
       tookMs: roundMs(this.#clock.monotonicMs() - startedAtMs),
       stalenessMs: seen.stalenessMs,
     };
-    const etag = seen.etag ?? this.#tokens.etag(context);
-    return { context, etag, version: seen.version, session: this.#tokens.session(seen.token), receipt };
+    return new SignedWhenRead(this.#tokens, seen, receipt);
+  }
+}
+
+/** Signs a token only when somebody reads it: a batch needs one session token for all its answers, and a Redis client needs none. */
+class SignedWhenRead implements AnswerHead {
+  readonly receipt: Receipt;
+  readonly #tokens: Tokens;
+  readonly #seen: Seen;
+  #context: string | undefined;
+
+  constructor(tokens: Tokens, seen: Seen, receipt: Receipt) {
+    this.receipt = receipt;
+    this.#tokens = tokens;
+    this.#seen = seen;
+  }
+
+  get context(): string {
+    this.#context ??= this.#tokens.context(this.#seen.key, this.#seen.context);
+    return this.#context;
+  }
+
+  get etag(): string {
+    return this.#seen.etag ?? this.#tokens.etag(this.context) + (this.#seen.etagSuffix ?? '');
+  }
+
+  get version(): number | undefined {
+    return this.#seen.version;
+  }
+
+  get session(): string {
+    return this.#tokens.session(this.#seen.token);
+  }
+
+  get unsignedSession(): SessionToken {
+    return this.#seen.token;
   }
 }

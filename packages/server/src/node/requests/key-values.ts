@@ -94,11 +94,11 @@ export class KeyValues implements KeyValueService {
   ): ReadAnswer {
     const values = seenValues(this.#context, this.#parts.tokens, key, outcome.record, namespace);
     const context = contextOfAll(outcome.record);
-    const seen = { key, context, token: tokenAfterRead(token, outcome.record), stalenessMs: outcome.stalenessMs };
-    const head = this.#heads.of(seen, outcome, options.level, startedAtMs);
     // The expiry of a value changes the answer, but not the context. So it must change the ETag.
-    const hidden = outcome.record && values.length < outcome.record.siblings.length ? `.${values.length}` : '';
-    return { head: hidden ? { ...head, etag: head.etag + hidden } : head, values };
+    const etagSuffix = outcome.record && values.length < outcome.record.siblings.length ? `.${values.length}` : '';
+    const { stalenessMs } = outcome;
+    const seen = { key, context, token: tokenAfterRead(token, outcome.record), stalenessMs, etagSuffix };
+    return { head: this.#heads.of(seen, outcome, options.level, startedAtMs), values };
   }
 
   async #measured<Answer>(

@@ -95,7 +95,7 @@ export class Listing implements ListingService {
       page.items.map(({ key, context }) => this.#keyValues.delete(namespace, key, context, options)),
     );
     const done = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
-    const session = this.#tokens.joinSessions([page.session, ...done.map(({ head }) => head.session)]);
+    const session = this.#tokens.joinSessions([page, ...done.map(({ head }) => head)]);
     const [failure] = results
       .map((result): unknown => (result.status === 'rejected' ? result.reason : undefined))
       .filter((reason) => reason !== undefined && !hasChanged(reason));

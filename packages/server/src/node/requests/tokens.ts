@@ -6,7 +6,7 @@ import { ByteReader, ByteWriter } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { readVector, writeVector } from '@meridian/core/wire/record-codec';
 import type { Seal } from '../../ports/seal.ts';
-import type { SessionService } from '../service/key-values.ts';
+import type { SessionService, WithSession } from '../service/key-values.ts';
 
 const writer = new ByteWriter();
 /** How much of the signature at the end of a sealed text is used as its ETag. */
@@ -89,8 +89,9 @@ export class Tokens implements SessionService {
   }
 
   /** Joins tokens into one that covers them all. @throws INVALID_SESSION */
-  joinSessions(texts: readonly string[]): string {
-    return this.session(texts.map((text) => this.openSession(text)).reduce(join, EMPTY_VECTOR));
+  joinSessions(answers: readonly WithSession[]): string {
+    const tokens = answers.map((answer) => answer.unsignedSession ?? this.openSession(answer.session));
+    return this.session(tokens.reduce(join, EMPTY_VECTOR));
   }
 
   #open<Carried>(purpose: string, text: string, read: (reader: ByteReader) => Carried): Carried | undefined {

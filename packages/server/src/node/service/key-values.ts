@@ -1,3 +1,4 @@
+import type { SessionToken } from '@meridian/core/coordination/session';
 import type { Edit } from '@meridian/core/edits/edit';
 import type { NodeName, RegionName, StoreId } from '@meridian/core/ids';
 import { type ErrorCode, type Figures, MeridianError } from '@meridian/core/wire/errors';
@@ -77,7 +78,14 @@ export const LISTING_RIGHTS: Rights<ListingService> = {
 
 export interface SessionService {
   /** Joins session tokens, for an answer to several operations. @throws INVALID_SESSION */
-  joinSessions(tokens: readonly string[]): string;
+  joinSessions(answers: readonly WithSession[]): string;
+}
+
+export interface WithSession {
+  /** The session token, which includes this answer. */
+  readonly session: string;
+  /** The same before it is signed, which spares `joinSessions` signing and checking each. */
+  readonly unsignedSession?: SessionToken | undefined;
 }
 
 export const SESSION_RIGHTS: Rights<SessionService> = {
@@ -112,16 +120,14 @@ export interface Receipt {
   readonly stalenessMs: number | null;
 }
 
-/** Part of every answer about a key. */
-export interface AnswerHead {
+/** Part of every answer about a key. Its fields are computed when they are read, so `{ ...head }` does not copy them. */
+export interface AnswerHead extends WithSession {
   /** An opaque token of what the answer includes of the key. The next write sends it back. */
   readonly context: string;
   /** A strong ETag, without quotes. */
   readonly etag: string;
   /** Rises with each change of the key. Only in strong namespaces. */
   readonly version?: number | undefined;
-  /** The session token, which includes this answer. */
-  readonly session: string;
   readonly receipt: Receipt;
 }
 

@@ -2,7 +2,7 @@ import { PAUSE_BYTES } from '@meridian/core/json/scanner';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
-import type { WriteAnswer } from '../../../node/service/key-values.ts';
+import type { AnswerHead, WithSession, WriteAnswer } from '../../../node/service/key-values.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
 import type { App, HttpContext } from '../../http-context.ts';
@@ -90,10 +90,10 @@ export function batchRoute(app: App, http: HttpContext, base: Base): void {
   });
 }
 
-/** The answer to one operation: its JSON, and the session token after it, which is empty if there is none. */
+/** The answer to one operation: its JSON, and the session after it, if it has shown the client anything. */
 interface Result {
   readonly body: JsonWriter;
-  readonly session: string;
+  readonly seen?: WithSession | undefined;
 }
 
 async function batch(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
@@ -112,7 +112,7 @@ async function batch(http: HttpContext, request: FastifyRequest, reply: FastifyR
     beginsUntilMs: performance.now() + http.limits.batchTimeoutMs,
   };
   const results = await runInKeyOrder(operations, options, (operation, its) => perform(shared, operation, its));
-  const sessions = results.map((result) => result.session).filter((session) => session !== '');
+  const sessions = results.map(({ seen }) => seen).filter((seen) => seen !== undefined);
   const session = sessionHeader(sessions.length === 0 ? '' : service.tokens.joinSessions(sessions));
   const headers = `${commonHeaders(request.id, JSON_TYPE)}${session}Meridian-Region: ${service.region}\r\n`;
   const body = bodyOf(results);
@@ -127,11 +127,11 @@ async function runInKeyOrder(
   run: (operation: SentOperation, options: RequestOptions) => Promise<Result>,
 ): Promise<readonly Result[]> {
   const last = new Map<string, Promise<Result>>();
-  const sessions = new Map<string, string>();
+  const sessions = new Map<string, WithSession>();
   const runNext = async (operation: SentOperation): Promise<Result> => {
-    const session = sessions.get(operation.key);
+    const session = sessions.get(operation.key)?.session;
     const result = await run(operation, session === undefined ? options : { ...options, session });
-    if (result.session !== '') sessions.set(operation.key, result.session);
+    if (result.seen) sessions.set(operation.key, result.seen);
     return result;
   };
   const begin = (operation: SentOperation): Promise<Result> => {
@@ -184,7 +184,7 @@ async function perform(batch: Batch, operation: SentOperation, options: RequestO
     body.ascii(`"key":`);
     body.string(key);
     body.ascii(`,"context":"${answer.head.context}"${versionText(answer.head.version)}}`);
-    return { body, session: answer.head.session };
+    return { body, seen: answer.head };
   } catch (thrown) {
     return failed(http, thrown, options);
   }
@@ -193,7 +193,7 @@ async function perform(batch: Batch, operation: SentOperation, options: RequestO
 function written(key: string, answer: WriteAnswer): Result {
   const body = statusText(answer.existed ? 200 : 201);
   body.ascii(writtenText(key, answer));
-  return { body, session: answer.head.session };
+  return { body, seen: answer.head };
 }
 
 /**
@@ -222,7 +222,7 @@ async function performGet(batch: Batch, key: string, options: RequestOptions): P
   const body = statusText(200);
   const { context, version } = answer.head;
   writeEnvelope(body, { key, context, version, values: answer.values });
-  return { body: await finishInTurns(body), session: answer.head.session };
+  return { body: await finishInTurns(body), seen: answer.head };
 }
 
 function statusText(status: number): JsonWriter {
@@ -232,13 +232,9 @@ function statusText(status: number): JsonWriter {
 }
 
 /** Has the context of the deletion, which the next write needs to replace it. */
-function notFound(
-  key: string,
-  head: { readonly context: string; readonly session: string },
-  options: RequestOptions,
-): Result {
+function notFound(key: string, head: AnswerHead, options: RequestOptions): Result {
   const error = new MeridianError('KEY_NOT_FOUND', 'The key has no value here.', { key, context: head.context });
-  return { body: problemText(error, options.requestId), session: head.session };
+  return { body: problemText(error, options.requestId), seen: head };
 }
 
 /** Returns the old session token: the client has not seen this value. */
@@ -249,14 +245,17 @@ function noRoom(http: HttpContext, key: string, options: RequestOptions): Result
     `The values in the answer to a batch may take ${bytesMax} bytes together. Read this one in another batch, or on its own.`,
     { key, bytesMax },
   );
-  return { body: problemText(error, options.requestId), session: options.session ?? '' };
+  return {
+    body: problemText(error, options.requestId),
+    seen: options.session ? { session: options.session } : undefined,
+  };
 }
 
 function failed(http: HttpContext, thrown: unknown, options: RequestOptions): Result {
   const error = publicError(thrown);
   if (error.code === 'INTERNAL')
     http.log.error({ requestId: options.requestId, err: thrown }, 'operation of a batch failed');
-  return { body: problemText(error, options.requestId), session: '' };
+  return { body: problemText(error, options.requestId) };
 }
 
 function problemText(error: MeridianError, requestId: string): JsonWriter {

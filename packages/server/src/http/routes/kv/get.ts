@@ -102,7 +102,7 @@ function sendAnswer(
 
 /** Raw bytes show the winner of a conflict only, so the next write must not replace the other values. */
 function headOfOne(head: AnswerHead, { context }: SeenValue): AnswerHead {
-  return context === undefined ? head : { ...head, context };
+  return context === undefined ? head : { context, etag: head.etag, session: head.session, receipt: head.receipt };
 }
 
 /** Whether the client already has this version in this form. @throws CONDITION_FAILED if `If-Match` names another version */
