@@ -31,7 +31,7 @@ import { openJwtVerifier } from './open-jwt-verifier.ts';
 import { openStore } from './open-store.ts';
 import { type OpenedTls, openTls } from './open-tls.ts';
 import { shrinkHeap } from './shrink-heap.ts';
-import { stopPretenuring } from './stop-pretenuring.ts';
+import { tuneHeap } from './tune-heap.ts';
 
 /**
  * How long a stopped node waits for its store to close, once no request is in progress. The store waits for its
@@ -50,7 +50,7 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
   const { meridian, http, tls, log, address, alerts, alertFigures } = await assembleNode(options);
   const running = runningNode({ meridian, http, tls, log, alerts }, options);
   try {
-    stopPretenuring();
+    tuneHeap();
     await meridian.start();
     await shrinkHeap();
     const { host, port } = splitAddress(address);

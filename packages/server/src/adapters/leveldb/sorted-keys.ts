@@ -2,6 +2,8 @@ import { compareKeys, keyOrder, type RecordKey } from '@meridian/core/ids';
 
 /** So many are sorted at once: a third of a millisecond, of which a request beside it feels nothing. */
 const RUN_LENGTH = 512;
+const SURROGATE = /[\ud800-\udfff]/;
+const byUnits = (left: string, right: string): number => (left < right ? -1 : 1);
 
 /** A run with the part of it that is still to come. */
 interface Cursor {
@@ -23,7 +25,8 @@ export class SortedKeys {
   add(key: RecordKey): void {
     this.#fresh.push(key);
     if (this.#fresh.length < RUN_LENGTH) return;
-    this.#runs.push(this.#fresh.sort(compareKeys));
+    // Without surrogates, the order of JavaScript is that of the bytes, and V8 compares faster by itself.
+    this.#runs.push(SURROGATE.test(this.#fresh.join('')) ? this.#fresh.sort(compareKeys) : this.#fresh.sort(byUnits));
     this.#fresh = [];
   }
 
