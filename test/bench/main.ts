@@ -15,6 +15,7 @@ import { overloadPart } from './parts/overload.ts';
 import type { Part } from './parts/part.ts';
 import { postgresPart } from './parts/postgres.ts';
 import { putPart } from './parts/put.ts';
+import { quorumPart } from './parts/quorum.ts';
 import { regionsPart } from './parts/regions.ts';
 import { roundsPart } from './parts/rounds.ts';
 import { strongPart } from './parts/strong.ts';
@@ -22,7 +23,7 @@ import { tlsPart } from './parts/tls.ts';
 import { reportLines } from './report.ts';
 import { Session } from './session.ts';
 
-const RUN_MS_MAX = 20 * 60_000;
+const RUN_MS_MAX = 60 * 60_000;
 const EXIT = { done: 0, failed: 1, usage: 2, interrupted: 130 } as const;
 const PART: Readonly<Record<PartName, Part>> = {
   get: getPart,
@@ -31,6 +32,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   tls: tlsPart,
   overload: overloadPart,
   regions: regionsPart,
+  quorum: quorumPart,
   strong: strongPart,
   rounds: roundsPart,
   lag: lagPart,

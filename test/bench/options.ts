@@ -7,6 +7,7 @@ export const PARTS = [
   'tls',
   'overload',
   'regions',
+  'quorum',
   'strong',
   'rounds',
   'lag',
@@ -39,8 +40,8 @@ export interface Options {
   /** How long a region is loaded while its layout changes. */
   readonly changeSeconds: number;
   readonly comparedKeys: number;
-  /** That one node is loaded with. */
-  readonly growthKeys: number;
+  /** For each of these, a new node is loaded with so many keys. */
+  readonly growthKeys: readonly number[];
   readonly isJson: boolean;
 }
 
@@ -51,7 +52,7 @@ export const HELP = `Compares Meridian with a bare Fastify route, and with etcd 
   npm run bench -- --only put      run one part, or several: --only get --only put
                                    (${PARTS.join(', ')})
   npm run bench -- --rounds 9      run more rounds (choose an odd number)
-  npm run bench -- --only growth --growth-keys 10000000
+  npm run bench -- --only growth --keys 10000000
                                    load more keys
   npm run bench -- --json          print the figures as JSON
 
@@ -69,7 +70,7 @@ const FULL = {
   movingKeys: 400_000,
   changeSeconds: 20,
   comparedKeys: 1_000_000,
-  growthKeys: 1_000_000,
+  growthKeys: [100_000, 1_000_000],
 };
 const QUICK = {
   rounds: 2,
@@ -82,7 +83,7 @@ const QUICK = {
   movingKeys: 100_000,
   changeSeconds: 15,
   comparedKeys: 100_000,
-  growthKeys: 100_000,
+  growthKeys: [100_000],
 };
 
 /**
@@ -96,7 +97,7 @@ export function readOptions(args: readonly string[]): Options | undefined {
       quick: { type: 'boolean', default: false },
       only: { type: 'string', multiple: true, default: [] },
       rounds: { type: 'string' },
-      'growth-keys': { type: 'string' },
+      keys: { type: 'string' },
       json: { type: 'boolean', default: false },
       help: { type: 'boolean', short: 'h', default: false },
     },
@@ -107,14 +108,18 @@ export function readOptions(args: readonly string[]): Options | undefined {
   if (!Number.isInteger(rounds) || rounds < 1 || rounds > ROUNDS_MAX) {
     throw new Error(`--rounds: expected a whole number from 1 to ${ROUNDS_MAX}`);
   }
-  const growthKeys = Number(values['growth-keys'] ?? size.growthKeys);
-  if (!Number.isInteger(growthKeys / 10) || growthKeys < 10_000)
-    throw new Error('--growth-keys: expected tens, from 10000');
-  return { ...size, rounds, growthKeys, parts: partsOf(values.only), isJson: values.json };
+  return { ...size, ...sizesOf(values.keys), rounds, parts: partsOf(values.only), isJson: values.json };
 }
 
 function partsOf(names: readonly string[]): readonly PartName[] {
   const unknown = names.find((name) => !PARTS.some((part) => part === name));
   if (unknown !== undefined) throw new Error(`--only: unknown part '${unknown}', expected ${PARTS.join(', ')}`);
   return names.length === 0 ? PARTS : PARTS.filter((part) => names.includes(part));
+}
+
+function sizesOf(given: string | undefined): Partial<Options> {
+  if (given === undefined) return {};
+  const keys = Number(given);
+  if (!Number.isInteger(keys / 10) || keys < 10_000) throw new Error('--keys: expected tens, from 10000');
+  return { growthKeys: [keys] };
 }

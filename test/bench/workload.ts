@@ -1,9 +1,10 @@
-import type { HttpClient } from './http-client.ts';
+import { HttpClient } from './http-client.ts';
 
 export const KEYS = 20_000;
 const VALUE_BYTES = 100;
 const BATCH_OPERATIONS = 500;
 const BATCHES_IN_FLIGHT = 4;
+const FILL_IN_FLIGHT = 64;
 
 /** A string that takes 100 bytes as JSON, including the quotes. */
 export const VALUE = 'v'.repeat(VALUE_BYTES - 2);
@@ -18,6 +19,9 @@ export function keyOf(at: number): string {
 export const LOAD_KINDS = [
   'get',
   'put',
+  'raw-get',
+  'quorum-get',
+  'quorum-put',
   'lifetime-put',
   'register-get',
   'register-put',
@@ -42,6 +46,9 @@ export interface LoadRequest {
 export function loadRequest(kind: LoadKind, at: number, keySet = ''): LoadRequest {
   const key = `${keySet}${keyOf(at)}`;
   if (kind === 'get' || kind === 'put') return keyRequest(kind, `/kv/${key}`);
+  if (kind === 'raw-get') return keyRequest('get', `/kv/${key}?raw`);
+  if (kind === 'quorum-get') return keyRequest('get', `/kv/${key}?consistency=quorum`);
+  if (kind === 'quorum-put') return keyRequest('put', `/kv/${key}?consistency=quorum`);
   if (kind === 'lifetime-put') return { method: 'PUT', path: `/kv/${key}`, body: WITH_LIFETIME };
   if (kind === 'register-get') return keyRequest('get', `/namespaces/${STRONG_NAMESPACE}/kv/${key}`);
   if (kind === 'register-put') return keyRequest('put', `/namespaces/${STRONG_NAMESPACE}/kv/${key}`);
@@ -78,4 +85,25 @@ export async function writeKeys(http: HttpClient, url: string, prefix: string, c
     }
   };
   await Promise.all(Array.from({ length: BATCHES_IN_FLIGHT }, work));
+}
+
+export async function makeStrongNamespace(url: string): Promise<void> {
+  const http = new HttpClient(1);
+  await http.json('PUT', `${url}/namespaces/${STRONG_NAMESPACE}`, { mode: 'strong' });
+  http.close();
+}
+
+/** Writes all keys, each with a request of its own. */
+export async function fillBy(url: string, kind: LoadKind, keySet: string): Promise<void> {
+  const http = new HttpClient(FILL_IN_FLIGHT);
+  let next = 0;
+  const work = async (): Promise<void> => {
+    while (next < KEYS) {
+      const { method, path, body } = loadRequest(kind, next++, keySet);
+      const { status, text } = await http.send(method, `${url}${path}`, body);
+      if (status >= 300) throw new Error(`${kind}: ${status} ${text}`);
+    }
+  };
+  await Promise.all(Array.from({ length: FILL_IN_FLIGHT }, work));
+  http.close();
 }

@@ -1,6 +1,6 @@
-import { randomBytes } from 'node:crypto';
 import { releasedProgram } from '../../released/program.ts';
 import { NEWEST } from '../../released/releases.ts';
+import { bulkLoad, LOAD_CONNECTIONS, valueAt } from '../bulk-load.ts';
 import { type Figure, figure } from '../figure.ts';
 import { HttpClient } from '../http-client.ts';
 import { residentMemory } from '../resident-memory.ts';
@@ -8,17 +8,13 @@ import { startNode } from '../servers.ts';
 import { median } from '../statistics.ts';
 import type { Part, PartContext } from './part.ts';
 
-const BATCH_KEYS = 1_000;
-const CONNECTIONS = 4;
 const PUTS = 500;
-/** So that keys come in no order, as those of most applications. */
-const MIX = 2_654_435_761;
 const MEBIBYTE = 1024 * 1024;
-/** Values are parts of this text, which has nothing that could be compressed. */
-const TEXT = randomBytes(MEBIBYTE).toString('base64');
-const VALUE_LENGTH = 98;
+/** The release becomes so slow with more keys that it would take hours. */
+const RELEASE_KEYS_MAX = 1_000_000;
 
 interface Grown {
+  readonly count: number;
   readonly firstTenth: number;
   readonly lastTenth: number;
   readonly keysPerSecond: number;
@@ -30,10 +26,22 @@ interface Grown {
 
 /** Loads many keys into a node of this version, and into one of the previous release. */
 export const growthPart: Part = async (context) => {
-  const release = await grow(context, await releasedProgram(NEWEST));
-  const now = await grow(context);
+  const figures: Figure[] = [];
+  const program = await releasedProgram(NEWEST);
+  const releases = new Map<number, Grown>();
+  for (const count of context.options.growthKeys) {
+    const releaseCount = Math.min(count, RELEASE_KEYS_MAX);
+    const release = releases.get(releaseCount) ?? (await grow(context, releaseCount, program));
+    releases.set(releaseCount, release);
+    figures.push(...figuresOf(await grow(context, count), release));
+  }
+  return figures;
+};
+
+function figuresOf(now: Grown, release: Grown): readonly Figure[] {
   const part = 'growth';
-  const keys = `${context.options.growthKeys.toLocaleString('en')} keys`;
+  const keys = `${now.count.toLocaleString('en')} keys`;
+  const before = `${NEWEST} with ${release.count.toLocaleString('en')} keys`;
   return [
     row({ what: `bulk load of ${keys}`, unit: 'keys/s', of: ({ keysPerSecond }) => keysPerSecond }),
     figure({
@@ -59,7 +67,7 @@ export const growthPart: Part = async (context) => {
       measured: now.longestMs,
       beside: { what: 'wanted at most', value: 1_000 },
       target: { atMost: 1 },
-      note: `${release.longestMs.toFixed(0)} ms with ${NEWEST}`,
+      note: `${release.longestMs.toFixed(0)} ms for ${before}`,
     }),
     row({ what: 'disk for each key', unit: 'bytes', of: ({ bytesPerKey }) => bytesPerKey }),
     row({ what: `memory with ${keys}`, unit: 'MiB', of: ({ memoryMiB }) => memoryMiB }),
@@ -70,71 +78,45 @@ export const growthPart: Part = async (context) => {
       part,
       ...more,
       measured: of(now),
-      beside: { what: NEWEST, value: of(release) },
+      beside: { what: before, value: of(release) },
       target: undefined,
     });
   }
-};
+}
 
-async function grow({ session, options, say }: PartContext, program?: string): Promise<Grown> {
+async function grow({ session, say }: PartContext, count: number, program?: string): Promise<Grown> {
   const node = await startNode(session, undefined, [], program);
-  const http = new HttpClient(CONNECTIONS);
+  const http = new HttpClient(LOAD_CONNECTIONS);
   const which = program === undefined ? 'this version' : NEWEST;
   try {
     const before = await putMs(http, node.url, 'before');
     const tookMs: number[] = [];
     let longestMs = 0;
-    const tenth = options.growthKeys / 10;
+    const tenth = count / 10;
     for (let part = 0; part < 10; part++) {
-      say(`${which}: ${(part * tenth).toLocaleString('en')} of ${options.growthKeys.toLocaleString('en')} keys`);
+      say(`${which}: ${(part * tenth).toLocaleString('en')} of ${count.toLocaleString('en')} keys`);
       const startedAtMs = performance.now();
-      longestMs = Math.max(longestMs, await load(http, node.url, part * tenth, (part + 1) * tenth));
+      longestMs = Math.max(longestMs, await bulkLoad(http, node.url, part * tenth, (part + 1) * tenth));
       tookMs.push(performance.now() - startedAtMs);
     }
     const after = await putMs(http, node.url, 'after');
     const { store } = await http.json<{ store: { bytesUsed: number } }>('GET', `${node.url}/health`);
     const rate = (ms: number | undefined) => (tenth * 1_000) / (ms ?? Number.NaN);
     return {
+      count,
       firstTenth: rate(tookMs[0]),
       lastTenth: rate(tookMs[9]),
       keysPerSecond: rate(tookMs.reduce((sum, ms) => sum + ms, 0) / 10),
       longestMs,
       putMs: { before, after },
       // Without the room that the log has from the start.
-      bytesPerKey: (store.bytesUsed - 32 * MEBIBYTE) / options.growthKeys,
+      bytesPerKey: (store.bytesUsed - 32 * MEBIBYTE) / count,
       memoryMiB: residentMemory(node.pid).ownMiB,
     };
   } finally {
     http.close();
     await node.stop();
   }
-}
-
-/** Writes the keys from `from` to `to`. Returns the longest wait of a batch. */
-async function load(http: HttpClient, url: string, from: number, to: number): Promise<number> {
-  let next = from;
-  let longestMs = 0;
-  const send = async (): Promise<void> => {
-    while (next < to) {
-      const first = next;
-      next += BATCH_KEYS;
-      const operations = Array.from({ length: Math.min(BATCH_KEYS, to - first) }, (_none, at) => ({
-        op: 'put',
-        key: `k${(((first + at) * MIX) % 2 ** 32).toString(36)}`,
-        value: valueAt(first + at),
-      }));
-      const startedAtMs = performance.now();
-      await http.json('POST', `${url}/kv/batch`, { operations });
-      longestMs = Math.max(longestMs, performance.now() - startedAtMs);
-    }
-  };
-  await Promise.all(Array.from({ length: CONNECTIONS }, send));
-  return longestMs;
-}
-
-function valueAt(at: number): string {
-  const start = (at * VALUE_LENGTH) % (TEXT.length - VALUE_LENGTH);
-  return TEXT.slice(start, start + VALUE_LENGTH);
 }
 
 async function putMs(http: HttpClient, url: string, prefix: string): Promise<number> {

@@ -1,10 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { etcdVersion, startEtcd } from '../etcd.ts';
 import { type Figure, figure, type Target } from '../figure.ts';
-import { HttpClient } from '../http-client.ts';
-import { type Demo, REGIONS, startDemo } from '../servers.ts';
+import { REGIONS, startDemo } from '../servers.ts';
 import { interleave, median } from '../statistics.ts';
-import { KEYS, type LoadKind, loadRequest, STRONG_NAMESPACE } from '../workload.ts';
+import { fillBy, type LoadKind, makeStrongNamespace } from '../workload.ts';
 import type { Part, PartContext } from './part.ts';
 import { loadSides, rateFigure, type Side } from './throughput.ts';
 
@@ -16,7 +15,6 @@ const LATENCY_TARGET = { atMost: 1 };
 const ONE = 'one-';
 const ALL = 'all-';
 const KEY_SETS = [ONE, ALL] as const;
-const FILL_IN_FLIGHT = 64;
 const WARM_UP_SECONDS = 1;
 /**
  * Some seconds after the last write of a key, members store which value was chosen. Wait for this, so that it does not
@@ -34,7 +32,7 @@ export const strongPart: Part = async (context) => {
   try {
     const meridian = REGIONS.map((region) => ({ url: demo.url[region], pid: demo.pid(region) }));
     context.say('writing the keys of both');
-    await makeNamespace(demo);
+    await makeStrongNamespace(urlOf(meridian));
     for (const keySet of KEY_SETS) {
       await fillBy(urlOf(meridian), 'register-put', keySet);
       await fillBy(urlOf(etcd.members), 'etcd-put', keySet);
@@ -121,26 +119,6 @@ async function takenOverFigure(context: PartContext, own: Members): Promise<Figu
 
 function urlOf([first]: Members): string {
   return first?.url ?? '';
-}
-
-async function makeNamespace(demo: Demo): Promise<void> {
-  const http = new HttpClient(1);
-  await http.json('PUT', `${demo.url[REGIONS[0]]}/namespaces/${STRONG_NAMESPACE}`, { mode: 'strong' });
-  http.close();
-}
-
-async function fillBy(url: string, kind: LoadKind, keySet: string): Promise<void> {
-  const http = new HttpClient(FILL_IN_FLIGHT);
-  let next = 0;
-  const work = async (): Promise<void> => {
-    while (next < KEYS) {
-      const { method, path, body } = loadRequest(kind, next++, keySet);
-      const { status, text } = await http.send(method, `${url}${path}`, body);
-      if (status >= 300) throw new Error(`${kind}: ${status} ${text}`);
-    }
-  };
-  await Promise.all(Array.from({ length: FILL_IN_FLIGHT }, work));
-  http.close();
 }
 
 async function latencyFigures(
