@@ -1,0 +1,30 @@
+import { spawnSync } from 'node:child_process';
+import { join } from 'node:path';
+import { runCommand } from '@meridian/server/cli/command-line.testing';
+import { expect, it, onTestFinished } from 'vitest';
+import { newCluster } from '../support/cluster.ts';
+
+const ARCHIVE = join(import.meta.dirname, '../released/backups/format-1.tar.gz');
+
+it('restores an encrypted backup of format 1, with every kind of value', async () => {
+  const cluster = await newCluster({ 'sa-east': ['sa-1'] });
+  onTestFinished(() => cluster.remove());
+  expect(spawnSync('tar', ['-xzf', ARCHIVE, '-C', cluster.folder]).status).toBe(0);
+  await cluster.start('sa-1');
+  for (const args of [['verify'], ['restore', '--all', '--yes', '--endpoint', cluster.url('sa-1')]]) {
+    const { code, err } = await runCommand(['backup', ...args, './backup', '--key-file', 'backup.key'], {
+      folder: cluster.folder,
+    });
+    expect(code, err).toBe(0);
+  }
+
+  const client = cluster.client('sa-1');
+  expect((await client.get('cart:größe'))?.value).toEqual({ tea: 2 });
+  expect(await client.getRaw('logo')).toMatchObject({ bytes: Uint8Array.of(0, 255, 1), contentType: 'image/png' });
+  expect((await client.get('visits'))?.value).toBe(7);
+  expect((await client.get('renewed'))?.expiresAt).toMatch(/^203\d-/);
+  expect((await client.get('basket'))?.siblings?.map(({ value }) => value).sort()).toEqual(['bread', 'cheese']);
+  expect(await client.get('deleted')).toBeUndefined();
+  expect(await client.namespace('stock')).toMatchObject({ mode: 'strong' });
+  expect((await cluster.client('sa-1', { namespace: 'stock' }).get('tea'))?.value).toBe(41);
+});
