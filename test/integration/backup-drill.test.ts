@@ -72,3 +72,21 @@ it('takes no value that has expired since for a lost one', async () => {
   // The new cluster may have been copied before the value expired.
   expect([KEYS.length - 1, KEYS.length]).toContain(JSON.parse(out).keys);
 });
+
+it('shows its data to no other user of the machine', async () => {
+  await copy();
+  let url = '';
+  const statuses: number[] = [];
+  const { code } = await runCommand(['backup', 'drill', './backups'], {
+    folder,
+    serve: (options) => {
+      url = `http://${options.clusterFile.regions[0]?.nodes[0]?.http}`;
+      return startNode({ ...options, version: 'test', onStoreLeftOpen: () => undefined });
+    },
+    openBackup: async (address, identity) => {
+      statuses.push((await fetch(`${url}/kv/a`)).status);
+      return openBackup(address, identity);
+    },
+  });
+  expect([code, statuses]).toEqual([0, [401, 401]]);
+});

@@ -7,10 +7,12 @@ import { isDeepStrictEqual } from 'node:util';
 import type { BackupKey, MergedRows } from '../../backup/merged-rows.ts';
 import { readSecret } from '../../config/secret-file.ts';
 import { NODE_SETTINGS } from '../../config/settings.ts';
+import { withTokensOfFiles } from '../../config/tokens-of-files.ts';
 import { readBackup } from '../backup-rows.ts';
 import type { ReadingFlags } from '../backup-target.ts';
 import { settingsFor } from '../client.ts';
 import { PEER_PORT_OFFSET, placesOf, prepareDemo } from '../demo/plan.ts';
+import { TOKEN_FILES } from '../demo/protection.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printOutcome } from '../output/answers.ts';
@@ -27,14 +29,14 @@ export function drill(target: string, flags: ReadingFlags, dependencies: Depende
 async function drillIn(folder: string, target: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
   // Of the outcomes, only that of the drill is printed.
   const quiet = { ...dependencies, stdout: new Writable({ write: (_text, _encoding, done) => done() }) };
-  const { node, endpoint } = await startCluster(folder, dependencies);
+  const { node, access } = await startCluster(folder, dependencies);
   try {
     const startedMs = performance.now();
-    await restoreIn(folder, target, { ...flags, endpoint, all: true, yes: true }, quiet, async (restored) => {
+    await restoreIn(folder, target, { ...flags, ...access, all: true, yes: true }, quiet, async (restored) => {
       const tookMs = Math.round(performance.now() - startedMs);
       const copy = join(folder, 'backup');
       await mkdir(copy);
-      await create(pathToFileURL(copy).href, { endpoint }, quiet);
+      await create(pathToFileURL(copy).href, access, quiet);
       const keys = await compare(restored, await readBackup(folder, copy, {}, dependencies, () => true));
       const line = `The backup restores: ${plural(keys, 'key')} in ${durationText(tookMs)}. All values are equal.`;
       await printOutcome(line, { keys, tookMs }, flags, dependencies);
@@ -44,15 +46,18 @@ async function drillIn(folder: string, target: string, flags: ReadingFlags, depe
   }
 }
 
+/** It needs a token, because other users of this machine can connect to it. */
 async function startCluster(folder: string, dependencies: Dependencies) {
   const basePort = await freePort();
   const places = placesOf(['us-east']);
-  const clusterFile = prepareDemo({ places, basePort, dataDir: folder, engine: 'leveldb', isSecure: false });
+  const { clusterFile } = withTokensOfFiles(
+    prepareDemo({ places, basePort, dataDir: folder, engine: 'leveldb', isSecure: true }),
+  );
   const nodeName = clusterFile.regions[0]?.nodes[0]?.name as string;
   const { bytes } = readSecret(clusterFile.secretFile);
   const settings = settingsFor(NODE_SETTINGS, { logLevel: 'error' }, { ...dependencies, env: {}, folder });
   const node = await dependencies.serve({ clusterFile, secrets: [bytes], nodeName, settings });
-  return { node, endpoint: `http://127.0.0.1:${basePort}` };
+  return { node, access: { endpoint: `http://127.0.0.1:${basePort}`, tokenFile: join(folder, TOKEN_FILES.admin) } };
 }
 
 /** One whose peer port is free too. */
