@@ -4,8 +4,10 @@ import { isMet } from './figure.ts';
 import { loadGenerator } from './load.ts';
 import { HELP, type Options, type PartName, readOptions } from './options.ts';
 import { accessPart } from './parts/access.ts';
+import { backupPart } from './parts/backup.ts';
 import { catchUpPart } from './parts/catch-up.ts';
 import { comparePart } from './parts/compare.ts';
+import { compressionPart } from './parts/compression.ts';
 import { getPart } from './parts/get.ts';
 import { growthPart } from './parts/growth.ts';
 import { lagPart } from './parts/lag.ts';
@@ -42,6 +44,8 @@ const PART: Readonly<Record<PartName, Part>> = {
   memory: memoryPart,
   postgres: postgresPart,
   growth: growthPart,
+  backup: backupPart,
+  compression: compressionPart,
 };
 
 async function run(options: Options, session: Session): Promise<number> {

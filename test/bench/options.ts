@@ -17,6 +17,8 @@ export const PARTS = [
   'memory',
   'postgres',
   'growth',
+  'backup',
+  'compression',
 ] as const;
 export type PartName = (typeof PARTS)[number];
 
@@ -42,6 +44,7 @@ export interface Options {
   readonly comparedKeys: number;
   /** For each of these, a new node is loaded with so many keys. */
   readonly growthKeys: readonly number[];
+  readonly backupKeys: number;
   readonly isJson: boolean;
 }
 
@@ -53,7 +56,7 @@ export const HELP = `Compares Meridian with a bare Fastify route, and with etcd 
                                    (${PARTS.join(', ')})
   npm run bench -- --rounds 9      run more rounds (choose an odd number)
   npm run bench -- --only growth --keys 10000000
-                                   load more keys
+                                   load more keys, in the parts growth and backup
   npm run bench -- --json          print the figures as JSON
 
 docs/reference/benchmarks.md explains how each figure is measured.`;
@@ -71,6 +74,7 @@ const FULL = {
   changeSeconds: 20,
   comparedKeys: 1_000_000,
   growthKeys: [100_000, 1_000_000],
+  backupKeys: 1_000_000,
 };
 const QUICK = {
   rounds: 2,
@@ -84,6 +88,7 @@ const QUICK = {
   changeSeconds: 15,
   comparedKeys: 100_000,
   growthKeys: [100_000],
+  backupKeys: 100_000,
 };
 
 /**
@@ -121,5 +126,5 @@ function sizesOf(given: string | undefined): Partial<Options> {
   if (given === undefined) return {};
   const keys = Number(given);
   if (!Number.isInteger(keys / 10) || keys < 10_000) throw new Error('--keys: expected tens, from 10000');
-  return { growthKeys: [keys] };
+  return { growthKeys: [keys], backupKeys: keys };
 }

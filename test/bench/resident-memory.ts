@@ -27,8 +27,12 @@ const SAMPLE_MS = 50;
 export async function peakMemory(pid: number, work: () => Promise<void>): Promise<ResidentMemory> {
   let peak = residentMemory(pid);
   const sample = (): void => {
-    const { allMiB, ownMiB } = residentMemory(pid);
-    peak = { allMiB: Math.max(peak.allMiB, allMiB), ownMiB: Math.max(peak.ownMiB, ownMiB) };
+    try {
+      const { allMiB, ownMiB } = residentMemory(pid);
+      peak = { allMiB: Math.max(peak.allMiB, allMiB), ownMiB: Math.max(peak.ownMiB, ownMiB) };
+    } catch {
+      // The process has ended, and `work` tells whether that is a fault.
+    }
   };
   const timer = setInterval(sample, SAMPLE_MS);
   try {

@@ -10,7 +10,7 @@ import { freeBasePort } from './ports.ts';
 import { ROOT, type Session } from './session.ts';
 import { keyOf, VALUE } from './workload.ts';
 
-const MERIDIAN = join(ROOT, 'bin', 'meridian');
+export const MERIDIAN = join(ROOT, 'bin', 'meridian');
 const READY_MS_MAX = 30_000;
 const READY_POLL_MS = 50;
 

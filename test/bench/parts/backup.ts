@@ -1,0 +1,103 @@
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { pathToFileURL } from 'node:url';
+import { bulkLoad, LOAD_CONNECTIONS } from '../bulk-load.ts';
+import { type Figure, figure } from '../figure.ts';
+import { HttpClient } from '../http-client.ts';
+import { runOpenLoad } from '../open-loop.ts';
+import { peakMemory, residentMemory } from '../resident-memory.ts';
+import { MERIDIAN, type Server, startNode } from '../servers.ts';
+import type { Part, PartContext } from './part.ts';
+import { fill } from './throughput.ts';
+
+const part = 'backup';
+const LIVE_LOAD = { connections: 50, perSecond: 200, seconds: 10 };
+
+/** Copies a node to a folder, once by itself and once while clients read and write, and restores that into another node. */
+export const backupPart: Part = async (context) => {
+  const { session, options, say } = context;
+  const targetOf = (name: string) => pathToFileURL(join(session.folder, name)).href;
+  const keys = `${options.backupKeys.toLocaleString('en')} keys`;
+  const figures: Figure[] = [];
+  const node = await startNode(session);
+  const http = new HttpClient(LOAD_CONNECTIONS);
+  try {
+    say(`loading ${keys}`);
+    await bulkLoad(http, node.url, 0, options.backupKeys);
+    await fill(node.url);
+    await liveP99Ms(context, node);
+    const normalMs = await liveP99Ms(context, node);
+    say('a backup');
+    const beforeMiB = residentMemory(node.pid).ownMiB;
+    let seconds = 0;
+    const peak = await peakMemory(node.pid, async () => {
+      ({ seconds } = await command(context, node, 'create', targetOf('alone')));
+    });
+    say('a backup, while clients read and write');
+    const [busyMs] = await Promise.all([liveP99Ms(context, node), command(context, node, 'create', targetOf('busy'))]);
+    figures.push(
+      rate(`backup of ${keys} to a folder`, options.backupKeys / seconds, 100_000),
+      figure({
+        part,
+        what: 'memory of the node meanwhile',
+        unit: 'MiB',
+        measured: peak.ownMiB,
+        beside: { what: 'before', value: beforeMiB },
+        target: undefined,
+      }),
+      figure({
+        part,
+        what: 'GET and PUT during a backup, p99',
+        unit: 'ms',
+        measured: busyMs,
+        beside: { what: 'before', value: normalMs },
+        target: { atMost: 1.5 },
+      }),
+    );
+  } finally {
+    http.close();
+    await node.stop();
+  }
+  say('a restore');
+  const empty = await startNode(session);
+  try {
+    const { seconds, peakMiB } = await command(context, empty, 'restore', targetOf('alone'), '--all', '--yes');
+    const restored = rate(`restore of ${keys}`, options.backupKeys / seconds, 20_000);
+    return [...figures, { ...restored, note: `the command took at most ${peakMiB.toFixed(0)} MiB` }];
+  } finally {
+    await empty.stop();
+  }
+};
+
+function rate(what: string, measured: number, wanted: number): Figure {
+  return figure({
+    part,
+    what,
+    unit: 'keys/s',
+    measured,
+    beside: { what: 'wanted', value: wanted },
+    target: { atLeast: 1 },
+  });
+}
+
+async function liveP99Ms({ session }: PartContext, { url }: Server): Promise<number> {
+  const runs = await Promise.all(
+    (['get', 'put'] as const).map((kind) => runOpenLoad(session, { ...LIVE_LOAD, url, kind })),
+  );
+  return Math.max(...runs.map(({ p99Ms }) => p99Ms));
+}
+
+/** Runs `meridian backup`. */
+async function command({ session }: PartContext, { url }: Server, ...args: readonly string[]) {
+  const startedMs = performance.now();
+  const child = session.start(MERIDIAN, ['backup', ...args, '--endpoint', url], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  const errors = text(child.stderr as NodeJS.ReadableStream);
+  const { ownMiB } = await peakMemory(child.pid as number, async () => {
+    const [code] = await once(child, 'close');
+    if (code !== 0) throw new Error(`meridian backup ${args[0]}: ${await errors}`);
+  });
+  return { seconds: (performance.now() - startedMs) / 1_000, peakMiB: ownMiB };
+}

@@ -1,0 +1,141 @@
+import { once } from 'node:events';
+import { Agent, type IncomingMessage, request } from 'node:http';
+import { zstdCompressSync } from 'node:zlib';
+import { SeededRandom } from '../../simulation/seeded-random.ts';
+import { eventually } from '../../support/eventually.ts';
+import { type Figure, figure } from '../figure.ts';
+import { HttpClient } from '../http-client.ts';
+import { processorSeconds } from '../processor-time.ts';
+import { type Demo, REGIONS, startDemo } from '../servers.ts';
+import { interleave, median } from '../statistics.ts';
+import type { Part, PartContext } from './part.ts';
+
+const part = 'compression';
+const SIZES = [
+  { name: '200 bytes', bytes: 200, speed: { atLeast: 0.98 }, size: undefined },
+  { name: '1 KB', bytes: 1_000, speed: { atLeast: 0.9 }, size: undefined },
+  { name: '10 KB', bytes: 10_000, speed: { atLeast: 0.9 }, size: { atMost: 0.4 } },
+  { name: '1 MB', bytes: 1_000_000, speed: undefined, size: undefined },
+] as const;
+type Size = (typeof SIZES)[number];
+/** Enough that LevelDB gets most of it from the log. */
+const WRITTEN_BYTES = 96 * 1024 * 1024;
+const LOG_BYTES = 32 * 1024 * 1024;
+const CONNECTIONS = 16;
+const [FIRST, SECOND] = REGIONS;
+
+/** What JSON values take on disk and between regions, and what compressed bodies cost a node. */
+export const compressionPart: Part = async (context) => {
+  const figures: Figure[] = [];
+  for (const size of SIZES) {
+    context.say(`JSON values of ${size.name}`);
+    const demo = await startDemo(context.session, false);
+    try {
+      if (size.bytes >= 1_000) figures.push(...(await sizeFigures(demo, size)));
+      figures.push(...(await speedFigures(context, demo, size)));
+    } finally {
+      await demo.stop();
+    }
+  }
+  return figures;
+};
+
+/** Orders of a shop: the same fields again and again, with random ids and amounts. */
+function envelopeOf(bytes: number, random: SeededRandom): string {
+  const lines: string[] = [];
+  for (let length = 0; length < bytes - 100; length += (lines.at(-1) as string).length + 1) {
+    const [id, quantity, cents] = [random.below(2 ** 31).toString(16), 1 + random.below(9), random.below(100_000)];
+    const state = random.pick(['ordered', 'packed', 'shipped', 'returned']);
+    lines.push(JSON.stringify({ article: id, quantity, priceCents: cents, currency: 'EUR', state, giftWrap: false }));
+  }
+  return `{"value":[${lines.join(',')}]}`;
+}
+
+async function sizeFigures(demo: Demo, { name, bytes, size: target }: Size): Promise<readonly Figure[]> {
+  const http = new HttpClient(1);
+  const random = new SeededRandom(bytes);
+  const url = demo.url[FIRST];
+  let written = 0;
+  for (let at = 0; written < WRITTEN_BYTES; ) {
+    const values = Array.from({ length: Math.ceil(100_000 / bytes) }, () => envelopeOf(bytes, random));
+    const operations = values.map((envelope) => `{"op":"put","key":"order-${at++}",${envelope.slice(1)}`);
+    await http.send('POST', `${url}/kv/batch`, `{"operations":[${operations.join(',')}]}`);
+    written += values.reduce((sum, { length }) => sum + length, 0);
+  }
+  type Health = { readonly store: { readonly bytesUsed: number }; readonly peers: readonly { lagMs: number }[] };
+  const health = () => http.json<Health>('GET', `${url}/health`);
+  await eventually(async () => (await health()).peers.every(({ lagMs }) => lagMs === 0), {
+    what: 'the end of the lag',
+  });
+  const onDisk = (await health()).store.bytesUsed - LOG_BYTES;
+  const { text } = await http.send('GET', `${url}/metrics`);
+  http.close();
+  const sent = (form: string): number => {
+    const lines = text.split('\n').filter((line) => line.startsWith('meridian_compression_bytes_total{'));
+    return Number(lines.find((line) => line.includes(`"${form}"`) && line.includes(`"${SECOND}"`))?.split(' ')[1]);
+  };
+  const row = (what: string, measured: number, value: number): Figure =>
+    figure({
+      part,
+      what: `${name}: ${what}`,
+      unit: 'kB',
+      measured: measured / 1_000,
+      beside: { what: 'uncompressed', value: value / 1_000 },
+      target,
+    });
+  return [row('on disk', onDisk, written), row('between regions', sent('after'), sent('before'))];
+}
+
+async function speedFigures(
+  { options }: PartContext,
+  demo: Demo,
+  { name, bytes, speed }: Size,
+): Promise<readonly Figure[]> {
+  const plain = Buffer.from(envelopeOf(bytes, new SeededRandom(1)));
+  const json = { 'content-type': 'application/json' };
+  const side = (method: string, headers: Readonly<Record<string, string>>, body?: Buffer) => () =>
+    perProcessorSecond(demo, options.loadSeconds, method, headers, body);
+  const sides = {
+    put: side('PUT', json, plain),
+    packedPut: side('PUT', { ...json, 'content-encoding': 'zstd' }, zstdCompressSync(plain)),
+    get: side('GET', {}),
+    packedGet: side('GET', { 'accept-encoding': 'zstd' }),
+  };
+  await interleave(1, sides);
+  const { put, packedPut, get, packedGet } = await interleave(options.rounds, sides);
+  const row = (what: string, measured: readonly number[], beside: readonly number[]): Figure =>
+    figure({
+      part,
+      what: `${name}: ${what}, per second of processor time`,
+      unit: 'requests/s',
+      measured: median(measured),
+      beside: { what: 'without', value: median(beside) },
+      target: speed,
+    });
+  return [row('GET with Accept-Encoding', packedGet, get), row('PUT with Content-Encoding', packedPut, put)];
+}
+
+/** This client is slower than the node, so the node's processor time counts instead of the rate. */
+async function perProcessorSecond(
+  demo: Demo,
+  seconds: number,
+  method: string,
+  headers: Readonly<Record<string, string>>,
+  body: Buffer | undefined,
+): Promise<number> {
+  const agent = new Agent({ keepAlive: true });
+  const before = processorSeconds(demo.pid(FIRST)) ?? Number.NaN;
+  const untilMs = performance.now() + seconds * 1_000;
+  let count = 0;
+  const work = async (_none: unknown, at: number): Promise<void> => {
+    for (; performance.now() < untilMs; count++) {
+      const sent = request(`${demo.url[FIRST]}/kv/busy-${at}`, { method, headers, agent }).end(body);
+      const [answer] = (await once(sent, 'response')) as [IncomingMessage];
+      if ((answer.statusCode ?? 0) >= 300) throw new Error(`${method} was answered ${answer.statusCode}`);
+      await once(answer.resume(), 'end');
+    }
+  };
+  await Promise.all(Array.from({ length: CONNECTIONS }, work));
+  agent.destroy();
+  return count / ((processorSeconds(demo.pid(FIRST)) ?? Number.NaN) - before);
+}
