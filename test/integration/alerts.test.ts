@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { GRAPHS } from '../docs/grafana-board.ts';
 import { type AlertReceivers, RECEIVER_SECRET, receiveAlerts } from '../support/alert-receiver.ts';
 import { type Cluster, newCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
@@ -39,4 +40,14 @@ it('nodes call the heartbeat, say if they cannot, and keep its URL to themselves
   const logs = cluster.nodes.flatMap((node) => [cluster.process(node).stdout, cluster.process(node).stderr].flat());
   expect(logs.join('\n')).toContain('alerts.heartbeat');
   expect([...shown, ...logs].join('\n')).not.toContain(RECEIVER_SECRET);
+});
+
+it('nodes have every metric that the board for Grafana shows', async () => {
+  const one = await newCluster({ us: ['us-1'] });
+  onTestFinished(() => one.remove());
+  await one.start('us-1');
+  const offered = await (await fetch(`${one.url('us-1')}/metrics`)).text();
+  const shown = Object.values(GRAPHS).flatMap((row) => row.flatMap(({ query }) => query.match(/\w+(?=\{)/g) ?? []));
+  expect(shown.length).toBeGreaterThan(10);
+  expect(shown.filter((name) => !offered.includes(`# TYPE ${name.replace(/_bucket$/, '')} `))).toEqual([]);
 });
