@@ -21,6 +21,8 @@ export interface Mix {
   readonly release?: string;
   /** The mix changes the layout: one more store can join the first region. */
   readonly changesLayout?: boolean;
+  /** Further clients send increments. */
+  readonly hasIncrements?: boolean;
   /** Nothing is broken: only a node that restarts may leave requests without an answer. */
   readonly isGentle?: boolean;
   /**

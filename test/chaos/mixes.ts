@@ -143,6 +143,12 @@ export const MIXES: readonly Mix[] = [
     },
   },
   {
+    name: 'counters',
+    description: 'send increments to all regions, while these are killed, cut off, and lose their disks',
+    hasIncrements: true,
+    round: (nemesis) => mixOf(nemesis.random.pick(['kill', 'halves', 'restarts', 'wipe'])).round(nemesis),
+  },
+  {
     name: 'upgrade',
     description: 'upgrade one node after the other from the previous release, and take them back',
     release: NEWEST,
@@ -159,6 +165,12 @@ export const MIXES: readonly Mix[] = [
   ...LAYOUT_MIXES,
   ...SHARED_MIXES,
 ];
+
+export function mixOf(name: string): Mix {
+  const mix = MIXES.find((candidate) => candidate.name === name);
+  if (!mix) throw new Error(`Unknown mix ${name}.`);
+  return mix;
+}
 
 async function killAndRestart({ world, random, wait }: Nemesis): Promise<void> {
   const region = random.pick(world.regions);

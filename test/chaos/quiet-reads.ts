@@ -5,6 +5,7 @@ import { Recorder } from '../histories/recorder.ts';
 import { checkConverged } from '../histories/sessions.ts';
 import type { SeededRandom } from '../simulation/seeded-random.ts';
 import { COUNTER, readAccumulated, SET } from './accumulating-client.ts';
+import { readCounter } from './counting-client.ts';
 import type { Histories } from './histories.ts';
 import { type Actor, RegisterOperations } from './register-operations.ts';
 import { SERVER_MS, send } from './request.ts';
@@ -65,6 +66,8 @@ export async function quietReads(
     ]) {
       await retryUntilServed(`${key} in ${node}`, async () => (await operations.read(who, key, node)) !== undefined);
     }
+    for (const namespace of [access.strong, access.eventual])
+      await retryUntilServed(`a counter in ${node}`, () => readCounter(histories.counters, workload, namespace, node));
     await readAccumulated(histories.counters, histories.counters.newProcess(), registers, actor, COUNTER, node);
     await readAccumulated(histories.sets, histories.sets.newProcess(), registers, actor, SET, node);
   }

@@ -1,7 +1,7 @@
 import { ask, type HttpAnswer, wasRefused } from '../support/http.ts';
 
 export interface ChaosRequest {
-  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
+  readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
   readonly url: string;
   readonly headers?: Readonly<Record<string, string | undefined>>;
   readonly body?: unknown;

@@ -8,6 +8,7 @@ import { eventually } from '../support/eventually.ts';
 import { canSetClocks } from '../support/fake-clock.ts';
 import { ask } from '../support/http.ts';
 import { runAccumulatingClient } from './accumulating-client.ts';
+import { runCountingClient } from './counting-client.ts';
 import { Histories } from './histories.ts';
 import type { Mix } from './mix.ts';
 import { quietReads } from './quiet-reads.ts';
@@ -121,7 +122,10 @@ async function work(world: World, options: MixOptions, released: string | undefi
     epoch: () => Math.floor(sinceMs() / EPOCH_MS),
   };
   const random = new SeededRandom(seed);
-  const working = startClients({ histories, workload, random: random.fork() }, clients);
+  const counting = Array.from({ length: mix.hasIncrements ? clients : 0 }, () =>
+    runCountingClient(histories.counters, workload, random.fork()),
+  );
+  const working = Promise.all([startClients({ histories, workload, random: random.fork() }, clients), ...counting]);
   const endMs = seconds * 1_000;
   const nemesisRandom = random.fork();
   const isOver = () => sinceMs() >= endMs;

@@ -1,21 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { MIXES, type Mix } from '../chaos/mixes.ts';
+import { type Mix, mixOf } from '../chaos/mixes.ts';
 import { runMix } from '../chaos/run-mix.ts';
 import type { Finding } from '../histories/finding.ts';
 
 const SEED = 1;
 
-function mixOf(name: string): Mix {
-  const mix = MIXES.find((candidate) => candidate.name === name);
-  if (!mix) throw new Error(`Unknown mix ${name}.`);
-  return mix;
-}
-
 /** One round of `kill`, then one of `ring`, in the same cluster because starts take most of the processor time. */
 const KILL_AND_RING: Mix = {
   name: 'kill and ring',
   description: 'kill a region and restart it, then cut links',
+  hasIncrements: true,
   round: async (nemesis) => {
     const wait = (lowMs: number, highMs = lowMs) => sleep(nemesis.random.between(lowMs, highMs));
     for (const name of ['kill', 'ring']) await mixOf(name).round({ ...nemesis, wait });

@@ -10,6 +10,7 @@ import type { Member } from './member.ts';
 import { contextIn, type Requests } from './requests.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
+import { StrongCounters } from './strong-counters.ts';
 import { EVENTUAL_NAMESPACES, keyIn } from './targets.ts';
 
 const COUNTERS = 3;
@@ -33,7 +34,7 @@ interface Tally {
 }
 
 /**
- * Clients that count in eventual namespaces. In the end every acknowledged increment is in the sum once, and no other one is, but for those
+ * Clients that count, mostly in eventual namespaces. In the end every acknowledged increment is in the sum once, and no other one is, but for those
  * whose client does not know the outcome.
  */
 export class Counters {
@@ -41,6 +42,7 @@ export class Counters {
   readonly #random: SeededRandom;
   readonly #requests: Requests;
   readonly #tallies = new Map<RecordKey, Tally>();
+  readonly #strong: StrongCounters;
   #isOver = false;
   #running = 0;
 
@@ -48,6 +50,7 @@ export class Counters {
     this.#cluster = cluster;
     this.#random = random;
     this.#requests = requests;
+    this.#strong = new StrongCounters(cluster, random, requests);
   }
 
   async run(clients: number): Promise<void> {
@@ -75,6 +78,7 @@ export class Counters {
     const alive = this.#cluster.inUse.filter(({ process }) => process !== undefined);
     if (alive.length === 0) return;
     const member = this.#random.pick(alive);
+    if (this.#random.chance(0.1)) return this.#strong.step(member);
     const namespace = this.#random.pick(EVENTUAL_NAMESPACES);
     const name = `${PREFIX}${this.#random.below(COUNTERS)}`;
     const level = this.#random.pick(['eventual', 'eventual', 'quorum', 'strong'] as const);
@@ -110,6 +114,7 @@ export class Counters {
 
   /** On a quiet cluster. */
   check(holdersOf: (key: RecordKey) => readonly Member[]): void {
+    this.#strong.check();
     for (const [key, { sure, doubtful }] of this.#tallies) {
       const least = [...sure.values()].reduce((sum, { by }) => sum + by, 0);
       for (const holder of holdersOf(key)) {

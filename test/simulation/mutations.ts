@@ -1,4 +1,5 @@
 import { BACKUP_MUTATIONS } from './backup-mutations.ts';
+import { COUNTER_MUTATIONS } from './counter-mutations.ts';
 import { LAYOUT_MUTATIONS } from './layout-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { REGISTER_MUTATIONS } from './register-mutations.ts';
@@ -9,6 +10,7 @@ const SIMULATED = 'test/simulation';
 
 export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...BACKUP_MUTATIONS,
+  ...COUNTER_MUTATIONS,
   ...LAYOUT_MUTATIONS,
   ...REGISTER_MUTATIONS,
   'acknowledge-before-sync': {

@@ -1,5 +1,5 @@
 export interface HttpOptions {
-  readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE';
+  readonly method?: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
   readonly headers?: Readonly<Record<string, string | undefined>>;
   readonly body?: unknown;
   readonly timeoutMs?: number;

@@ -1,0 +1,69 @@
+import type { Mutation } from './mutation.ts';
+
+const CAUSALITY = 'packages/core/src/causality';
+
+/** The model finds these, because its histories have resets, deletes and contexts of any age. */
+function ofModel(rule: string, file: string, find: string, replacement: string): Mutation {
+  const edits = [{ file: `${CAUSALITY}/${file}`, find, replacement }];
+  return { rule, edits, module: `${CAUSALITY}/counter-model.testing.ts`, seedsMax: 20, knownSeed: 1 };
+}
+
+export const COUNTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'part-forgets-total': ofModel(
+    'an increment adds to the part of its store',
+    'counter.ts',
+    'total: part.total + by',
+    'total: by',
+  ),
+  'part-of-another-store': ofModel(
+    'an increment replaces no part of another store',
+    'counter.ts',
+    'contentType === PART && held.store === dot.store',
+    'contentType === PART',
+  ),
+  'overwrite-without-marks': ofModel(
+    'a write notes what the parts had counted',
+    'counter.ts',
+    '[marksIn(before), totals]',
+    '[marksIn(before)]',
+  ),
+  'earlier-marks-dropped': ofModel(
+    'a write keeps the marks of earlier ones',
+    'counter.ts',
+    '[marksIn(before), totals]',
+    '[totals]',
+  ),
+  'mark-of-earlier-part': ofModel(
+    'a mark counts only for the part that it has seen',
+    'shown.ts',
+    'mark && mark.sequence >= start ?',
+    'mark ?',
+  ),
+  'overwrite-of-unseen-count': ofModel(
+    'a write replaces only the count that its writer has seen',
+    'counter.ts',
+    'context ? (context.totals ?? totalsWithin(before, seen.vector)) : totalsIn(before)',
+    'totalsIn(before)',
+  ),
+  'count-without-base': ofModel(
+    'parts are added to the number that was written',
+    'shown.ts',
+    'bodyOfNumber(number + sum)',
+    'bodyOfNumber(sum)',
+  ),
+  'increments-of-one-number': {
+    rule: 'of increments that travel together, each adds to what the one before has made',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/change.ts',
+        find: 'applyChange(value, request,',
+        replacement: 'applyChange(current, request,',
+      },
+    ],
+    // Clients count in 5, 15, 25 and so on.
+    firstSeed: 6,
+    step: 10,
+    seedsMax: 55,
+    knownSeed: 5,
+  },
+};

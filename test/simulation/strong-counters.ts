@@ -1,0 +1,75 @@
+import { checkCounters } from '../histories/counters.ts';
+import { operationsOf } from '../histories/operation.ts';
+import { Recorder } from '../histories/recorder.ts';
+import { InvariantBroken } from './invariant-broken.ts';
+import type { Member } from './member.ts';
+import type { Requests } from './requests.ts';
+import type { SeededRandom } from './seeded-random.ts';
+import type { SimulatedCluster } from './simulated-cluster.ts';
+import { STRONG_NAMESPACES } from './targets.ts';
+
+const KEY = 'tally';
+/** Increments that a node gets at once, so that they travel together. */
+const AT_ONCE_MAX = 4;
+const ATTEMPTS_MAX = 3;
+
+/** Counts in strong namespaces. Every read shows each acknowledged increment once, and no two increments are answered with the same number. */
+export class StrongCounters {
+  readonly #cluster: SimulatedCluster;
+  readonly #random: SeededRandom;
+  readonly #requests: Requests;
+  readonly #recorder: Recorder;
+  readonly #answers = new Set<string>();
+
+  constructor(cluster: SimulatedCluster, random: SeededRandom, requests: Requests) {
+    this.#cluster = cluster;
+    this.#random = random;
+    this.#requests = requests;
+    this.#recorder = new Recorder(() => cluster.time.nowMs);
+  }
+
+  async step(member: Member): Promise<void> {
+    const { name } = this.#random.pick(STRONG_NAMESPACES);
+    const count = 1 + this.#random.below(AT_ONCE_MAX);
+    await Promise.all(Array.from({ length: count }, () => this.#increment(member, name)));
+    await this.#read(this.#random.pick(this.#cluster.inUse), name);
+  }
+
+  /** With an idempotency key, it is sent again to other nodes while its outcome is unknown. */
+  async #increment(first: Member, namespace: string): Promise<void> {
+    const edit = { kind: 'increment', by: 1 + this.#random.below(3) } as const;
+    const conditions = this.#random.chance(0.5) ? { idempotencyKey: `c${this.#requests.next()}` } : undefined;
+    const complete = this.#recorder.invoke(this.#recorder.newProcess(), {
+      f: 'increment',
+      key: namespace,
+      value: edit.by,
+    });
+    for (let attempt = 1; attempt <= (conditions ? ATTEMPTS_MAX : 1); attempt++) {
+      const member = attempt === 1 ? first : this.#random.pick(this.#cluster.inUse);
+      const told = await this.#requests.ask(member, (node) =>
+        node.service.keyValues.edit(namespace, KEY, edit, this.#requests.options('strong', undefined, conditions)),
+      );
+      if (told.kind === 'refused' && attempt === 1) return complete({ type: 'fail', error: told.code });
+      if (told.kind !== 'answered') continue;
+      const answer = `${told.answer.counter} in ${namespace}`;
+      if (this.#answers.has(answer)) throw new InvariantBroken(3, `two increments were answered with ${answer}`);
+      this.#answers.add(answer);
+      return complete({ type: 'ok' });
+    }
+    complete({ type: 'info' });
+  }
+
+  async #read(member: Member, namespace: string): Promise<void> {
+    const complete = this.#recorder.invoke(this.#recorder.newProcess(), { f: 'read', key: namespace });
+    const told = await this.#requests.ask(member, async (node) =>
+      node.service.keyValues.get(namespace, KEY, this.#requests.options('strong')),
+    );
+    if (told.kind !== 'answered') return complete({ type: 'fail', error: 'UNANSWERED' });
+    complete({ type: 'ok', value: Number(Buffer.from(told.answer.values[0]?.body ?? []).toString()) });
+  }
+
+  check(): void {
+    for (const { check, key, text } of checkCounters(operationsOf(this.#recorder.events)))
+      throw new InvariantBroken(3, `${key}, ${check}: ${text}`);
+  }
+}
