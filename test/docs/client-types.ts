@@ -12,6 +12,7 @@ const FILE = join(import.meta.dirname, '../../packages/client/src/api-answers.ts
 const ANSWERS: Readonly<Record<string, readonly [operation: string, list?: string]>> = {
   HealthAnswer: ['getHealth'],
   RegionStatus: ['getRegions', 'regions'],
+  SlowRequest: ['getSlowRequests', 'requests'],
   RingAnswer: ['getRing'],
   LayoutInfo: ['getLayout'],
   LayoutChange: ['getRebalance'],

@@ -122,6 +122,27 @@ describe('the console of the demo', () => {
     expect((await client.get('note'))?.value).toBe('typed');
   });
 
+  it('says how many keys begin with a text, and then deletes them', async () => {
+    const client = demo.client('us-east');
+    for (const key of ['old:1', 'old:2', 'older']) await client.put(key, 1);
+    const page = await open(demo.urls['us-east']);
+    await button(page, 'Keys').click();
+    await page.getByLabel('Begins with').fill('old:');
+    await button(page, 'Delete all keys that begin like this').click();
+    await page.getByText('Delete 2 keys in all regions?').waitFor();
+    expect(await client.get('old:1')).toBeDefined();
+    await button(page, 'Delete').click();
+    await page.getByText('There is no such key.').waitFor();
+    expect((await client.listPage({ prefix: 'old' })).items.map(({ key }) => key)).toEqual(['older']);
+  });
+
+  it('shows slow requests with the nodes that they waited for', async () => {
+    await demo.client('us-east').put('far', 1, { consistency: 'quorum' });
+    const page = await open(demo.urls['us-east']);
+    await button(page, 'Requests').click();
+    await page.getByRole('row', { name: /put in default.*quorum.*(eu-central|ap-northeast)-1, / }).waitFor();
+  });
+
   it('shows the beginning of a value of 8 MiB', async () => {
     await demo.client('us-east').put('large', 'x'.repeat(VALUE_BYTES));
     const page = await open(demo.urls['us-east']);
@@ -135,7 +156,7 @@ describe('the console of the demo', () => {
     const page = await open(demo.urls['us-east'], { viewport: PHONE });
     await page.route('**/admin/regions', (route) => route.fulfill({ json: { regions: regions.map(withManyNodes) } }));
     await button(page, 'Show all 102 nodes').click();
-    for (const view of ['Overview', 'Keys', 'Backups']) {
+    for (const view of ['Overview', 'Keys', 'Requests', 'Backups']) {
       await button(page, view).click();
       expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(PHONE.width);
     }

@@ -127,6 +127,26 @@ export interface RegionStatus {
   readonly bytes: number | null;
 }
 
+export interface SlowRequest {
+  readonly requestId: string;
+  /** When it ended. */
+  readonly atMs: number;
+  readonly operation: string;
+  readonly namespace: string | null;
+  readonly level: 'eventual' | 'session' | 'quorum' | 'strong';
+  /** `ok`, or the code of the error. */
+  readonly outcome: string;
+  readonly tookMs: number;
+  /** The other nodes that it waited for, as in a receipt. Empty for most errors. */
+  readonly hops: readonly {
+    readonly node: string;
+    readonly region: string;
+    readonly round: number;
+    readonly atMs: number;
+    readonly ms: number;
+  }[];
+}
+
 export interface RingAnswer {
   readonly key: string;
   readonly namespace: string;

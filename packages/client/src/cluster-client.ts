@@ -100,6 +100,14 @@ export class ClusterClient {
     ).regions;
   }
 
+  /** The slowest operations on keys of the last quarter of an hour at this node, the slowest first. */
+  async slowRequests(): Promise<readonly Api.SlowRequest[]> {
+    return this.#requests.withList<{ readonly requests: readonly Api.SlowRequest[] }>(
+      await this.#requests.ask('GET', '/admin/requests'),
+      'requests',
+    ).requests;
+  }
+
   /** What this client may do. */
   async grants(): Promise<readonly Api.Grant[]> {
     return this.#requests.withList<{ readonly grants: readonly Api.Grant[] }>(

@@ -9,6 +9,7 @@ import { Keys } from './keys/keys.tsx';
 import { Login } from './login.tsx';
 import { Overview } from './overview/overview.tsx';
 import { type Rights, rightsOf } from './rights.ts';
+import { SlowRequests } from './slow-requests.tsx';
 import { useRepeated } from './use-repeated.ts';
 
 const EVERY_MS = 5_000;
@@ -52,7 +53,7 @@ async function askAccess(connection: Connection): Promise<Access> {
   return { rights: rightsOf(grants), namespaces };
 }
 
-const VIEWS = ['Overview', 'Keys', 'Backups'] as const;
+const VIEWS = ['Overview', 'Keys', 'Requests', 'Backups'] as const;
 type View = (typeof VIEWS)[number];
 
 /** The view is the only thing that the URL says, so that reloading and going back work. */
@@ -107,13 +108,14 @@ function Views({ endpoint, connection, rights, namespaces }: ViewsProps): VNode 
           onNamespace={setNamed}
         />
       )}
+      {view === 'Requests' && <SlowRequests connection={connection} />}
       {view === 'Backups' && <Backups connection={connection} />}
     </Frame>
   );
 }
 
 function isAllowed(view: View, rights: Rights, namespaces: readonly NamespaceInfo[]): boolean {
-  if (view === 'Overview') return rights.mayOnCluster('monitor');
+  if (view === 'Overview' || view === 'Requests') return rights.mayOnCluster('monitor');
   if (view === 'Backups') return rights.mayOnCluster('admin');
   return namespaces.some(({ name }) => rights.may('list', name, rights.prefixIn(name)));
 }

@@ -8,6 +8,7 @@ import { conflictsPage } from './conflicts-page.ts';
 import { KeyList } from './key-list.tsx';
 import { KeyView } from './key-view.tsx';
 import { NewKey } from './new-key.tsx';
+import { PrefixDeletion } from './prefix-deletion.tsx';
 
 const EVERY_MS = 3_000;
 const PAGE_SIZE = 200;
@@ -44,6 +45,9 @@ export function Keys({ connection, namespaces, rights, namespace, onNamespace }:
     setOpen(key === undefined ? undefined : { key });
     void first.refresh();
   };
+  // A list of conflicts shows only some of the keys that would be deleted.
+  const isWholeList = prefix !== '' && !isSearch && (first.value?.items.length ?? 0) > 0;
+  const mayDeleteAll = isWholeList && rights.may('delete', namespace, prefix);
   return (
     <div class={open ? 'keys opened' : 'keys'}>
       <form class="find" onSubmit={(event) => event.preventDefault()}>
@@ -81,6 +85,7 @@ export function Keys({ connection, namespaces, rights, namespace, onNamespace }:
           </button>
         )}
       </form>
+      {mayDeleteAll && <PrefixDeletion key={prefix} client={client} prefix={prefix} onDeleted={() => changed()} />}
       <div class="columns">
         <KeyList
           first={first.value}

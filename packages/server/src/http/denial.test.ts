@@ -192,6 +192,7 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
   'GET /metrics': [{ path: '/metrics', tells: false }],
   'GET /admin/metrics': [{ path: '/admin/metrics', tells: false }],
   'GET /admin/regions': [{ path: '/admin/regions', tells: false }],
+  'GET /admin/requests': [{ path: '/admin/requests', tells: false }],
   'GET /admin/ring': [
     { path: '/admin/ring?key=hidden-key&namespace=vault' },
     { path: '/admin/ring?key=hidden-key', tells: false },

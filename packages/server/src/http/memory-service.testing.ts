@@ -396,6 +396,24 @@ export class MemoryService implements Service {
     },
   };
 
+  readonly slowRequests: Service['slowRequests'] = {
+    list: () => {
+      const hops = [{ node: 'eu-1' as NodeName, region: 'eu-central' as RegionName, round: 1, atMs: 0.1, ms: 90 }];
+      return [
+        {
+          requestId: 'slow',
+          atMs: 1,
+          operation: 'put',
+          namespace: 'default',
+          level: 'quorum',
+          outcome: 'ok',
+          tookMs: 91,
+          hops,
+        },
+      ];
+    },
+  };
+
   readonly status: Service['status'] = {
     health: async () => {
       const store = {

@@ -1,10 +1,11 @@
 import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
 import { Type } from 'typebox';
+import { LEVELS } from '../../node/service/request.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { checkKey } from '../request/call.ts';
 import { jsonHandler } from '../response/handler.ts';
 import { jsonAnswer, responses } from './responses.ts';
-import { NoQuery, nullable, Problems, strictObject } from './schemas.ts';
+import { NoQuery, nullable, oneOf, Problems, strictObject } from './schemas.ts';
 
 const Figure = nullable(Type.Number());
 const RegionNode = Type.Object({
@@ -47,6 +48,26 @@ const Ring = Type.Object({
   ),
 });
 
+const SlowRequest = Type.Object({
+  requestId: Type.String(),
+  atMs: Type.Integer({ description: 'When it ended.' }),
+  operation: Type.String(),
+  namespace: nullable(Type.String()),
+  level: oneOf(LEVELS),
+  outcome: Type.String({ description: '`ok`, or the code of the error.' }),
+  tookMs: Type.Number(),
+  hops: Type.Array(
+    Type.Object({
+      node: Type.String(),
+      region: Type.String(),
+      round: Type.Integer(),
+      atMs: Type.Number(),
+      ms: Type.Number(),
+    }),
+    { description: 'The other nodes that it waited for, as in a receipt. Empty for most errors.' },
+  ),
+});
+
 const tags = ['Administration'];
 
 export function adminRoutes(app: App, http: HttpContext): void {
@@ -66,6 +87,26 @@ export function adminRoutes(app: App, http: HttpContext): void {
     handler: jsonHandler(http, async (service, options) => ({
       body: { regions: await service.status.regions(options) },
     })),
+  });
+  app.route({
+    method: 'GET',
+    url: '/admin/requests',
+    schema: {
+      tags,
+      operationId: 'getSlowRequests',
+      summary: 'List the slowest operations on keys at this node',
+      querystring: NoQuery,
+      response: responses(
+        {
+          200: jsonAnswer(
+            'Of the last quarter of an hour, the slowest first.',
+            Type.Object({ requests: Type.Array(SlowRequest) }),
+          ),
+        },
+        [],
+      ),
+    },
+    handler: jsonHandler(http, (service, options) => ({ body: { requests: service.slowRequests.list(options) } })),
   });
   app.route({
     method: 'GET',

@@ -17,7 +17,7 @@ import { CHANGE_RIGHTS, COMPARISON_RIGHTS, IMPORT_RIGHTS } from '../service/repl
 import type { Caller } from '../service/request.ts';
 import type { Guard, Right, Rights, Wanted } from '../service/rights.ts';
 import type { Service } from '../service/service.ts';
-import { STATUS_RIGHTS, UPGRADE_RIGHTS } from '../service/status.ts';
+import { SLOW_REQUEST_RIGHTS, STATUS_RIGHTS, UPGRADE_RIGHTS } from '../service/status.ts';
 import { forbidden, unauthenticated } from './access-errors.ts';
 import type { AccessLog } from './access-log.ts';
 
@@ -45,6 +45,7 @@ const RIGHTS: { readonly [Name in Part]: Rights<Service[Name]> } = {
   storeComparison: COMPARISON_RIGHTS,
   changeFeed: CHANGE_RIGHTS,
   status: STATUS_RIGHTS,
+  slowRequests: SLOW_REQUEST_RIGHTS,
   upgrade: UPGRADE_RIGHTS,
   layout: LAYOUT_RIGHTS,
   backups: BACKUP_RIGHTS,

@@ -14,6 +14,7 @@ import { Ledger } from '../requests/ledger.ts';
 import { Listing } from '../requests/listing.ts';
 import { QuotaCheck } from '../requests/quota-check.ts';
 import { Restore } from '../requests/restore.ts';
+import { SlowRequests } from '../requests/slow-requests.ts';
 import { Status } from '../requests/status.ts';
 import { StrongKeyValues } from '../requests/strong-key-values.ts';
 import { Tokens } from '../requests/tokens.ts';
@@ -42,7 +43,9 @@ export function connectService(
   const quotaCheck = new QuotaCheck(context, reads, relaxedReads);
   const readBefore = new ReadBeforeWrite(context, reads, absentRecords);
   const writes = new Writes(context, { catalogWatch, namespaces, quotaCheck, strong, tokens, readBefore });
-  const keyValues = new KeyValues(context, { namespaces, reads, writes, strong, tokens, meter: options.meter });
+  const slowRequests = new SlowRequests(context.clock);
+  const { meter } = options;
+  const keyValues = new KeyValues(context, { namespaces, reads, writes, strong, tokens, meter, slowRequests });
   const writeProbe = new WriteProbe(context);
   const service = {
     node: context.self.node,
@@ -69,6 +72,7 @@ export function connectService(
       },
       options.version,
     ),
+    slowRequests,
     upgrade: context.upgrade,
     layout: layoutRequests,
     backups,

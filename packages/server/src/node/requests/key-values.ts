@@ -11,6 +11,7 @@ import type { ReadOutcome } from '../eventual/outcomes.ts';
 import type { Reads } from '../eventual/reads.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import {
+  type AnswerHead,
   type KeyValueService,
   type PutValue,
   type ReadAnswer,
@@ -19,9 +20,11 @@ import {
 } from '../service/key-values.ts';
 import type { Level, RequestOptions } from '../service/request.ts';
 import { refuseOutside } from '../store/readiness.ts';
+import { roundMs } from '../timing.ts';
 import type { Writes } from '../write.ts';
 import { AnswerHeads } from './answer-heads.ts';
 import { seenValues } from './seen-values.ts';
+import { SLOW_FROM_MS, type SlowRequests } from './slow-requests.ts';
 import { levelIn, type StrongKeyValues, type ValueChange } from './strong-key-values.ts';
 import type { Tokens } from './tokens.ts';
 
@@ -32,6 +35,7 @@ export interface KeyValueParts {
   readonly strong: StrongKeyValues;
   readonly tokens: Tokens;
   readonly meter: Meter | undefined;
+  readonly slowRequests: SlowRequests;
 }
 
 /** Reads and writes of keys as clients ask for them. Measures each call. What a write does is in `write.ts`. */
@@ -56,7 +60,7 @@ export class KeyValues implements KeyValueService {
       const answer = namespace
         ? this.#getIn(namespace, plainKey, options, startedAtMs)
         : this.#findAndGet(namespaceName, plainKey, options, startedAtMs);
-      if (answer instanceof Promise) return this.#measured('get', answer, () => level, startedAtMs);
+      if (answer instanceof Promise) return this.#measured('get', namespaceName, answer, options, startedAtMs);
       this.#measure('get', level, 'ok', startedAtMs);
       return answer;
     } catch (error) {
@@ -101,27 +105,50 @@ export class KeyValues implements KeyValueService {
     return { head: this.#heads.of(seen, outcome, options.level, startedAtMs), values };
   }
 
-  async #measured<Answer>(
+  async #measured<Answer extends { readonly head: AnswerHead }>(
     kind: string,
+    name: string,
     operation: Promise<Answer>,
-    level: () => Level,
+    options: RequestOptions,
     startedAtMs: number,
   ): Promise<Answer> {
+    let outcome = 'ok';
+    let head: AnswerHead | undefined;
     try {
       const answer = await operation;
-      this.#measure(kind, level(), 'ok', startedAtMs);
+      head = answer.head;
       return answer;
     } catch (error) {
-      this.#measure(kind, level(), codeOf(error), startedAtMs);
+      outcome = codeOf(error);
+      if (error instanceof RefusedError) head = error.head;
       throw error;
+    } finally {
+      // The namespace may have become known only meanwhile.
+      const namespace = this.#context.catalog.get(name);
+      const level = kind !== 'get' && namespace?.mode === 'strong' ? 'strong' : levelIn(namespace, options);
+      const tookMs = this.#measure(kind, level, outcome, startedAtMs);
+      if (tookMs >= SLOW_FROM_MS)
+        this.#parts.slowRequests.add({
+          requestId: options.requestId,
+          atMs: Math.floor(this.#context.clusterClock.wallMs()),
+          operation: kind,
+          namespace: namespace ? name : null,
+          level,
+          outcome,
+          tookMs: roundMs(tookMs),
+          hops: head?.receipt.hops ?? [],
+        });
     }
   }
 
-  #measure(kind: string, level: Level, outcome: string, startedAtMs: number): void {
+  /** Returns how long the operation took. */
+  #measure(kind: string, level: Level, outcome: string, startedAtMs: number): number {
     const { metrics } = this.#context;
     if (kind !== 'get' && outcome === 'ok') metrics.writesAcknowledged += 1;
     if (kind !== 'get' && outcome === 'OUTCOME_UNKNOWN') metrics.outcomesUnknown += 1;
-    this.#parts.meter?.operation(kind, level, outcome, this.#context.clock.monotonicMs() - startedAtMs);
+    const tookMs = this.#context.clock.monotonicMs() - startedAtMs;
+    this.#parts.meter?.operation(kind, level, outcome, tookMs);
+    return tookMs;
   }
 
   put(
@@ -169,9 +196,8 @@ export class KeyValues implements KeyValueService {
   ): Promise<WriteAnswer> {
     refuseOutside(this.#context);
     const startedAtMs = this.#context.clock.monotonicMs();
-    // The namespace may become known only during the write.
-    const level = () => (this.#context.catalog.get(namespace)?.mode === 'strong' ? 'strong' : options.level);
-    return this.#measured(kind, this.#parts.writes.write(namespace, key, change, options), level, startedAtMs);
+    const writing = this.#parts.writes.write(namespace, key, change, options);
+    return this.#measured(kind, namespace, writing, options, startedAtMs);
   }
 }
 

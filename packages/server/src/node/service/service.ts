@@ -8,7 +8,7 @@ import type { LayoutService } from './layout.ts';
 import type { DropService, LedgerService, NamespaceService } from './namespaces.ts';
 import type { ChangeService, ComparisonService, ImportService } from './replication.ts';
 import type { Caller } from './request.ts';
-import type { StatusService, UpgradeService } from './status.ts';
+import type { SlowRequestService, StatusService, UpgradeService } from './status.ts';
 
 /**
  * Everything that a front end can ask of a node, by the part that answers. Calls fail with a `MeridianError` from the table in
@@ -26,6 +26,7 @@ export interface Service {
   readonly storeComparison: ComparisonService;
   readonly changeFeed: ChangeService;
   readonly status: StatusService;
+  readonly slowRequests: SlowRequestService;
   readonly upgrade: UpgradeService;
   readonly layout: LayoutService;
   readonly backups: BackupService;

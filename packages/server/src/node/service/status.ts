@@ -1,8 +1,9 @@
 import type { AccessMode } from '@meridian/core/access/access-rules';
 import type { NodeName, RegionName, StoreId, StoreName } from '@meridian/core/ids';
 import type { Placement } from '@meridian/core/placement/layout';
+import type { Hop } from './key-values.ts';
 import type { LayoutChangeStatus } from './layout.ts';
-import type { Caller, RequestOptions } from './request.ts';
+import type { Caller, Level, RequestOptions } from './request.ts';
 import { forEverybody, onCluster, onKey, type Rights } from './rights.ts';
 
 export interface StatusService {
@@ -29,6 +30,31 @@ export const STATUS_RIGHTS: Rights<StatusService> = {
   regions: onCluster('monitor'),
   ring: onKey('monitor'),
 };
+
+export interface SlowRequestService {
+  /** The slowest operations on keys of the last minutes, the slowest first. */
+  list(caller: Caller): readonly SlowRequest[];
+}
+
+export const SLOW_REQUEST_RIGHTS: Rights<SlowRequestService> = {
+  list: onCluster('monitor'),
+};
+
+/** It has no key, because the right `monitor` shows none. */
+export interface SlowRequest {
+  readonly requestId: string;
+  /** When it ended. */
+  readonly atMs: number;
+  readonly operation: string;
+  /** `null` if there is no such namespace. */
+  readonly namespace: string | null;
+  readonly level: Level;
+  /** `ok`, or the code of the error. */
+  readonly outcome: string;
+  readonly tookMs: number;
+  /** Empty for most errors. */
+  readonly hops: readonly Hop[];
+}
 
 export interface UpgradeService {
   status(caller: Caller): UpgradeStatus;

@@ -1,0 +1,56 @@
+import type { MeridianClient } from '@meridian/client/client';
+import { plural } from '@meridian/server/cli/output/figures';
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { failureText } from '../failure.ts';
+
+interface PrefixDeletionProps {
+  readonly client: MeridianClient;
+  readonly prefix: string;
+  readonly onDeleted: () => void;
+}
+
+type Step = 'offered' | 'counting' | { readonly found: number } | { readonly deleted: number };
+
+/** Counts the keys that begin with a text, and asks before it deletes them. */
+export function PrefixDeletion({ client, prefix, onDeleted }: PrefixDeletionProps): VNode {
+  const [step, setStep] = useState<Step>('offered');
+  const [failure, setFailure] = useState<unknown>();
+  const attempt = (first: Step, work: () => Promise<Step>): void => {
+    setFailure(undefined);
+    setStep(first);
+    work().then(setStep, (error: unknown) => {
+      setFailure(error);
+      setStep('offered');
+    });
+  };
+  const count = (): void =>
+    attempt('counting', async () => ({ found: await client.deletePrefix(prefix, { dryRun: true }) }));
+  const remove = (): void =>
+    attempt({ deleted: 0 }, async () => {
+      await client.deletePrefix(prefix, { onProgress: (deleted) => setStep({ deleted }) }).finally(onDeleted);
+      return 'offered';
+    });
+  if (step === 'offered')
+    return (
+      <p>
+        <button type="button" class="plain danger" onClick={count}>
+          Delete all keys that begin like this
+        </button>
+        {failure !== undefined && <span class="failure"> {failureText(failure)}</span>}
+      </p>
+    );
+  if (step === 'counting') return <p class="hint">Counting…</p>;
+  if ('deleted' in step) return <p class="hint">Deleting… {plural(step.deleted, 'key')} so far.</p>;
+  return (
+    <p class="buttons" role="alert">
+      Delete {plural(step.found, 'key')} in all regions?
+      <button type="button" class="danger" onClick={remove}>
+        Delete
+      </button>
+      <button type="button" onClick={() => setStep('offered')}>
+        Cancel
+      </button>
+    </p>
+  );
+}

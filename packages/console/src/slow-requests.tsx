@@ -1,0 +1,72 @@
+import type { SlowRequest } from '@meridian/client/types';
+import { durationText } from '@meridian/server/cli/output/figures';
+import type { VNode } from 'preact';
+import { useCallback } from 'preact/hooks';
+import type { Connection } from './connection.ts';
+import { failureText } from './failure.ts';
+import { useRepeated } from './use-repeated.ts';
+
+const EVERY_MS = 3_000;
+
+export function SlowRequests({ connection }: { readonly connection: Connection }): VNode {
+  const ask = useCallback(() => connection.client().slowRequests(), [connection]);
+  const { value: requests, error } = useRepeated(ask, EVERY_MS);
+  if (!requests) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Asking the node…'}</p>;
+  return (
+    <section>
+      <h2>Slowest requests</h2>
+      <p class="detail">
+        {requests.length === 0
+          ? 'In the last quarter of an hour, no request to this node took more than a few milliseconds.'
+          : 'At this node, in the last quarter of an hour. Each bar is the wait for another node.'}
+      </p>
+      {requests.length > 0 && (
+        <table class="slow">
+          <thead>
+            <tr>
+              <th>Request</th>
+              <th class="figure">Took</th>
+              <th>Waited for</th>
+              <th class="figure wide">When</th>
+            </tr>
+          </thead>
+          <tbody>
+            {requests.map((request, at) => (
+              <Row key={at} request={request} />
+            ))}
+          </tbody>
+        </table>
+      )}
+    </section>
+  );
+}
+
+function Row({ request }: { readonly request: SlowRequest }): VNode {
+  const { operation, namespace, level, outcome, requestId, tookMs, hops, atMs } = request;
+  const share = (ms: number): string => `${(100 * ms) / tookMs}%`;
+  return (
+    <tr>
+      <td>
+        {operation} {namespace !== null && `in ${namespace}`}
+        <div class="hint">
+          {level}
+          <span class="wide"> · {requestId}</span>
+        </div>
+      </td>
+      <td class="figure">{durationText(tookMs)}</td>
+      <td class="hops">
+        {outcome !== 'ok' && <span class="failure">{outcome}</span>}
+        {outcome === 'ok' && hops.length === 0 && <span class="hint">this node's store</span>}
+        {hops.map((hop) => (
+          <div key={`${hop.round} ${hop.node}`} class="hint">
+            {hop.node}, {durationText(hop.ms)}
+            <svg aria-hidden="true">
+              <rect x={share(hop.atMs)} width={share(hop.ms)} height="100%" rx="2" />
+            </svg>
+          </div>
+        ))}
+      </td>
+      <td class="figure wide">{durationText(Math.max(1_000, Date.now() - atMs))} ago</td>
+    </tr>
+  );
+}
