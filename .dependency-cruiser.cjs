@@ -56,9 +56,15 @@ module.exports = {
       'only forwarded requests and relaxed reads share code with eventual/',
     ),
     only(
+      'front-imports-core',
+      `${S}/front`,
+      { folders: [CORE, `${S}/front/`], libraries: true },
+      'front/ has what HTTP and the Redis protocol share, so it knows neither',
+    ),
+    only(
       'http-imports-service',
       `${S}/http`,
-      { folders: [CORE, `${S}/(ports|http)/`, `${S}/node/service/`], libraries: true },
+      { folders: [CORE, `${S}/(ports|front|http)/`, `${S}/node/service/`], libraries: true },
       'http/ translates requests to calls of the service, and results to responses',
     ),
     only(

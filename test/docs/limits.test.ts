@@ -8,6 +8,7 @@ import { REPLICAS_PER_REGION_MAX } from '@meridian/core/placement/layout';
 import { PARTITIONS } from '@meridian/core/placement/partition';
 import { KEYS_KEPT_MS } from '@meridian/server/adapters/jwt/issuer-keys';
 import { TCP_LIMITS } from '@meridian/server/adapters/tcp/limits';
+import { KEY_BYTES_MAX } from '@meridian/server/front/check-key';
 import * as http from '@meridian/server/http/limits';
 import * as node from '@meridian/server/node/limits';
 import { WAITING_MAX } from '@meridian/server/node/registers/proposing/key-queues';
@@ -32,7 +33,7 @@ function numbersIn(constants: Readonly<Record<string, unknown>>, prefix = ''): r
 }
 
 /** All bounds of these modules must be on the page. */
-const bounds = numbersIn({ ...http, ...node });
+const bounds = numbersIn({ KEY_BYTES_MAX, ...http, ...node });
 const constants = new Map([
   ...bounds,
   ...numbersIn({

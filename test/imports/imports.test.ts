@@ -47,6 +47,10 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
     'packages/server/src/node/registers/proposing/round.ts',
     `import { reads } from '../../eventual/reads.ts';\nexport const round = reads;`,
   ],
+  'front-imports-core': [
+    'packages/server/src/front/shared.ts',
+    `import { limit } from '../http/limits.ts';\nexport const shared = limit;`,
+  ],
   'http-imports-service': [
     'packages/server/src/http/front.ts',
     `import { made } from '../node/made.ts';\nexport const front = made;`,

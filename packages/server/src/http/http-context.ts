@@ -6,13 +6,13 @@ import type {
   RawRequestDefaultExpression,
   RawServerDefault,
 } from 'fastify';
+import type { Pauses } from '../front/pauses.ts';
+import type { TlsHandshakes } from '../front/tls-connections.ts';
 import type { RequestLimits } from '../node/service/request-limits.ts';
 import type { ServiceAccess } from '../node/service/service.ts';
 import type { ClientCertificates } from '../ports/client-certificates.ts';
 import type { Log } from '../ports/log.ts';
-import type { AbandonedWrites } from './connection/abandoned-writes.ts';
 import type { ArrivingBodies, UnsentAnswers } from './connection/client-memory.ts';
-import type { TlsHandshakes } from './connection/tls-connections.ts';
 import type { HttpLimits } from './limits.ts';
 import type { ClientAddresses, RequestIds } from './request/client.ts';
 import type { CorsOrigins } from './response/cors.ts';
@@ -57,7 +57,7 @@ export interface HttpContext {
   readonly limits: HttpLimits;
   readonly unsent: UnsentAnswers;
   readonly arriving: ArrivingBodies;
-  readonly abandoned: AbandonedWrites;
+  readonly pauses: Pauses;
   readonly log: Log;
   /** The regions of the layout. They can change. */
   readonly regions: () => readonly string[];

@@ -61,7 +61,6 @@ export const HTTP_LIMITS: HttpLimits = {
 /** A large value over a slow link takes longer than any fixed time, so it may go on while so much of it arrives. Mobile links give more. */
 export const BODY_BYTES_PER_SECOND_MIN = 8 * 1024;
 export const HEADER_BYTES_MAX = 16 * 1024;
-export const KEY_BYTES_MAX = 1024;
 export const CONTENT_TYPE_LENGTH_MAX = 200;
 export const OPERATION_TIMEOUT_MS_MAX = 30_000;
 export const LIST_LIMIT_DEFAULT = 100;

@@ -1,16 +1,16 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { MeridianError } from '@meridian/core/wire/errors';
+import { ConnectionLimits } from '../front/connection-limits.ts';
+import { takeTls } from '../front/tls-connections.ts';
 import { answerClientError, answerConnect, answerWithoutTls } from './client-errors.ts';
 import { closeUnlessAnswered, closeWhenSent } from './connection/closing.ts';
-import { ConnectionLimits } from './connection/connection-limits.ts';
 import { allowHalfOpen } from './connection/node-internals.ts';
 import { beginInTurn } from './connection/pipelining.ts';
 import type { PlainHandling } from './connection/plain/plain-connection.ts';
 import { PlainFirstServer } from './connection/plain/plain-first-server.ts';
 import { HOST } from './connection/plain/plain-request.ts';
 import { markAwaitingContinue } from './connection/read-body.ts';
-import { takeTls } from './connection/tls-connections.ts';
 import type { HttpContext } from './http-context.ts';
 import { HEADER_BYTES_MAX } from './limits.ts';
 import { answerCors } from './response/cors.ts';

@@ -5,14 +5,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import { addressBlock } from '@meridian/core/access/address-block';
 import fastify from 'fastify';
+import { Pauses } from '../front/pauses.ts';
+import type { TlsHandshakes } from '../front/tls-connections.ts';
 import type { RequestLimits } from '../node/service/request-limits.ts';
 import type { ServiceAccess } from '../node/service/service.ts';
 import type { ClientCertificates } from '../ports/client-certificates.ts';
 import type { Log } from '../ports/log.ts';
 import { authenticated } from './authentication.ts';
-import { AbandonedWrites } from './connection/abandoned-writes.ts';
 import { ArrivingBodies, UnsentAnswers } from './connection/client-memory.ts';
-import type { TlsHandshakes } from './connection/tls-connections.ts';
 import type { App, HttpContext, MetricsSource, WanLab } from './http-context.ts';
 import { HEADER_BYTES_MAX, HTTP_LIMITS, type HttpLimits } from './limits.ts';
 import { createListener } from './listener.ts';
@@ -104,7 +104,7 @@ export class HttpServer {
       if (this.#closed) await drain(this.app.server, this.#closed, this.#http.limits.lingerMs, graceMs);
     }
     await this.app.close();
-    this.#http.abandoned.close();
+    this.#http.pauses.close();
   }
 
   /** Node's `close` for HTTP closes idle connections at once, and a request that is just being sent would get no answer. */
@@ -168,7 +168,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     limits,
     unsent: new UnsentAnswers(limits.unsentBytesMax, clientOf),
     arriving: new ArrivingBodies(limits.arrivingBytesMax, clientOf),
-    abandoned: new AbandonedWrites(limits.pauseMsMin),
+    pauses: new Pauses(limits.pauseMsMin),
     refusedForLoad: 0,
     isStopping: false,
     closesConnections: false,

@@ -1,7 +1,6 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { PIPELINED_MAX, READ_AHEAD_MAX } from '../limits.ts';
-import { isRead } from './abandoned-writes.ts';
 import { currentResponse, onTurn } from './node-internals.ts';
 import { PlainResponse } from './plain/plain-response.ts';
 
@@ -111,4 +110,9 @@ class Line {
     this.#isPaused = false;
     this.#socket.resume();
   }
+}
+
+/** Whether a request changes nothing. */
+export function isRead(request: IncomingMessage | undefined): boolean {
+  return request?.method === 'GET' || request?.method === 'HEAD';
 }

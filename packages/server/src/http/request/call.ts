@@ -1,13 +1,12 @@
 import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { FastifyRequest } from 'fastify';
+import { checkKey, KEY_BYTES_MAX } from '../../front/check-key.ts';
 import type { Caller, Level, RequestOptions } from '../../node/service/request.ts';
 import type { Service } from '../../node/service/service.ts';
 import type { HttpContext } from '../http-context.ts';
-import { KEY_BYTES_MAX } from '../limits.ts';
 import { keptService } from './client.ts';
 
-const BEYOND_ASCII = /[\u0080-\uffff]/;
 /** A path with a part that is empty, `.` or `..`. URL parsers read `%2e` as a dot. */
 const REWRITTEN_PART = /^[^?#]*\/(?:\.|%2e){0,2}(?:[/?#]|$)/i;
 const TRAILING_SLASH = /^[^?#]*\/(?:[?#]|$)/;
@@ -37,27 +36,6 @@ export function keyOf(request: FastifyRequest): string {
       ? 'The path ends in a slash. Write it as "%2F" if it belongs to the key, else leave it out.'
       : 'The path has a part that is empty, "." or "..", which clients and proxies rewrite. Write the slashes of the key as "%2F".',
   );
-}
-
-/**
- * Checks a decoded key: 1 to 1,024 bytes of UTF-8, and not `.` or `..`, which clients remove from paths.
- * @throws INVALID_KEY
- */
-export function checkKey(key: string): string {
-  if (key.length === 0) throw new MeridianError('INVALID_KEY', 'The key is empty. A key has at least one character.');
-  if (key === '.' || key === '..')
-    throw new MeridianError(
-      'INVALID_KEY',
-      `"${key}" cannot be a key, because clients remove it from paths. Use another key.`,
-    );
-  if (BEYOND_ASCII.test(key) && !key.isWellFormed())
-    throw new MeridianError('INVALID_KEY', 'The key has half a surrogate pair, which UTF-8 cannot encode.');
-  const bytes = key.length * 3 <= KEY_BYTES_MAX ? 0 : Buffer.byteLength(key, 'utf8');
-  if (bytes > KEY_BYTES_MAX) {
-    const detail = `The key has ${bytes} bytes, but at most ${KEY_BYTES_MAX} are allowed.`;
-    throw new MeridianError('INVALID_KEY', detail, { bytes, bytesMax: KEY_BYTES_MAX });
-  }
-  return key;
 }
 
 /** The options that all operations have. */

@@ -1,7 +1,10 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import { afterNextTurn } from '../../front/pauses.ts';
 import { RefusedError } from '../../node/service/key-values.ts';
 import type { RequestOptions } from '../../node/service/request.ts';
 import type { Service } from '../../node/service/service.ts';
+import { hasLeft } from '../connection/closing.ts';
+import { isRead } from '../connection/pipelining.ts';
 import type { HttpContext } from '../http-context.ts';
 import { optionsOf, serviceOf } from '../request/call.ts';
 import { keyHeaders } from './envelope.ts';
@@ -28,7 +31,7 @@ export function routeHandler(http: HttpContext, call: Call): Handler {
       const head = thrown instanceof RefusedError ? keyHeaders(request, thrown.head) : '';
       sendFailure(http, reply.raw, request.id, thrown, head);
     };
-    http.abandoned.beginUnlessAbandoned(request.raw, () => {
+    const begin = (): void => {
       try {
         const running = call(http, request, reply);
         if (!running) return;
@@ -41,7 +44,10 @@ export function routeHandler(http: HttpContext, call: Call): Handler {
       } catch (thrown) {
         fail(thrown);
       }
-    });
+    };
+    const { raw } = request;
+    if (isRead(raw) || !http.pauses.wasPaused()) begin();
+    else afterNextTurn(() => (hasLeft(raw.socket) ? raw.socket.destroy() : begin()));
   };
 }
 

@@ -1,8 +1,8 @@
 import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
 import { Type } from 'typebox';
+import { checkKey } from '../../front/check-key.ts';
 import { LEVELS } from '../../node/service/request.ts';
 import type { App, HttpContext } from '../http-context.ts';
-import { checkKey } from '../request/call.ts';
 import { jsonHandler } from '../response/handler.ts';
 import { jsonAnswer, responses } from './responses.ts';
 import { NoQuery, nullable, oneOf, Problems, strictObject } from './schemas.ts';

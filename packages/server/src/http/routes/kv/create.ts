@@ -1,8 +1,9 @@
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
+import { checkKey } from '../../../front/check-key.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { checkKey, contextOf, namespaceOf, serviceOf, writeOptionsOf } from '../../request/call.ts';
+import { contextOf, namespaceOf, serviceOf, writeOptionsOf } from '../../request/call.ts';
 import { type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { sendWritten } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';

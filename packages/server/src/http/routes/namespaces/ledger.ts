@@ -1,6 +1,7 @@
 import { Type } from 'typebox';
+import { checkKey } from '../../../front/check-key.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { checkKey, namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
+import { namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
 import { renderLedger, sendWritten, sessionHeader } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
 import { commonHeaders, JSON_TYPE, sendRead } from '../../response/send.ts';

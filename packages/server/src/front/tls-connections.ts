@@ -1,5 +1,4 @@
-import type { Server } from 'node:http';
-import type { Socket } from 'node:net';
+import type { Server, Socket } from 'node:net';
 
 /** Does the TLS handshakes of a port. `serve/` passes the implementation. */
 export interface TlsHandshakes {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { HTTP_LIMITS } from './limits.ts';
-import { RequestQueue } from './load-shedding.ts';
+import { RequestQueue } from './request-queue.ts';
 
 /** About what a small write and its refusal take, and to read a request. */
 const HANDLE_MS = 0.06;

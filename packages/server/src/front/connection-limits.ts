@@ -1,5 +1,3 @@
-import type { PlainConnection } from './plain/plain-connection.ts';
-
 /** A connection that was used a moment ago will probably be used again soon. */
 const IDLE_MS_MIN = 1_000;
 /**
@@ -10,7 +8,13 @@ const FOUND_MAX = 64;
 /** After a search that found no idle connection, the next one waits this long. */
 const SEARCH_INTERVAL_MS = 250;
 
-export type LimitedConnection = Pick<PlainConnection, 'address' | 'idleMs' | 'onClose' | 'destroy'>;
+export interface LimitedConnection {
+  readonly address: string;
+  /** For how long it has had nothing to do. */
+  readonly idleMs: number;
+  onClose(listener: () => void): void;
+  destroy(): void;
+}
 
 /**
  * Limits the number of connections, in total and from each address. A new connection beyond the limit replaces the one that has
