@@ -1,7 +1,7 @@
 import type { LayoutDefinition } from '@meridian/core/definitions/layout-definition';
 import type { LayoutRegion } from '@meridian/core/placement/layout';
 import type { Namespace } from '@meridian/core/placement/namespace';
-import type { CancelTimer } from '../ports/clock.ts';
+import type { CancelTimer, WallClock } from '../ports/clock.ts';
 import type { Commit } from '../ports/store.ts';
 import { type BackgroundTask, backgroundTasks } from './background-tasks.ts';
 import { connectParts, type NodeParts } from './connect-parts.ts';
@@ -111,6 +111,11 @@ export class MeridianNode {
   /** Changes the layout while the cluster runs. The simulator calls this, without the checks of `LayoutRequests.change`. */
   applyLayout(regions: readonly LayoutRegion[], version: number, options: RequestOptions): Promise<LayoutDefinition> {
     return this.#parts.layoutChanges.apply(regions, version, options);
+  }
+
+  /** The clock by which values expire. */
+  get clusterClock(): WallClock {
+    return this.#parts.context.clusterClock;
   }
 
   get regionNames(): readonly string[] {

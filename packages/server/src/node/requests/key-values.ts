@@ -23,7 +23,7 @@ import { refuseOutside } from '../store/readiness.ts';
 import { roundMs } from '../timing.ts';
 import type { Writes } from '../write.ts';
 import { AnswerHeads } from './answer-heads.ts';
-import { seenValues } from './seen-values.ts';
+import { seenValues, valuesToMerge } from './seen-values.ts';
 import { SLOW_FROM_MS, type SlowRequests } from './slow-requests.ts';
 import { levelIn, type StrongKeyValues, type ValueChange } from './strong-key-values.ts';
 import type { Tokens } from './tokens.ts';
@@ -96,7 +96,9 @@ export class KeyValues implements KeyValueService {
     startedAtMs: number,
     options: RequestOptions,
   ): ReadAnswer {
-    const values = seenValues(this.#context, this.#parts.tokens, key, outcome.record, namespace);
+    const values = options.isMerging
+      ? valuesToMerge(this.#context, outcome.record, namespace)
+      : seenValues(this.#context, this.#parts.tokens, key, outcome.record, namespace);
     const context = contextOfAll(outcome.record);
     // The expiry of a value changes the answer, but not the context. So it must change the ETag.
     const etagSuffix = outcome.record && values.length < outcome.record.siblings.length ? `.${values.length}` : '';

@@ -1,4 +1,5 @@
 import { contextOfOne } from '@meridian/core/causality/context';
+import { sameDot } from '@meridian/core/causality/dot';
 import type { Sibling, VersionedRecord } from '@meridian/core/causality/record';
 import { isPlainRecord, lastWriterSibling, liveSiblings, totalsIn } from '@meridian/core/causality/shown';
 import { wholeNumberIn } from '@meridian/core/edits/whole-number';
@@ -32,6 +33,22 @@ export function seenValues(
     const seen = totals && wholeNumberIn(value.body) === undefined ? undefined : totals;
     return { ...value, context: tokens.context(key, contextOfOne(live[at] as Sibling, seen)) };
   });
+}
+
+/** The live values for a reader that merges them. If the last writer wins, that one is first, and there are none if it has deleted the key. */
+export function valuesToMerge(
+  context: Pick<NodeContext, 'clusterClock' | 'placement'>,
+  record: VersionedRecord | undefined,
+  namespace: Namespace,
+): readonly SeenValue[] {
+  const wallMs = context.clusterClock.wallMs();
+  const live = liveSiblings(record, wallMs);
+  const winner = namespace.conflict === 'siblings' ? live[0] : lastWriterSibling(record, wallMs);
+  if (!record || !winner) return [];
+  return [winner, ...live.filter(({ dot }) => !sameDot(dot, winner.dot))].map((sibling) => ({
+    ...seenValue(context, sibling, sibling.dot.store),
+    history: { dot: sibling.dot, vector: record.vector },
+  }));
 }
 
 /** A value of a record or of a register as clients see it. */

@@ -1,3 +1,5 @@
+import type { Dot } from '@meridian/core/causality/dot';
+import type { VersionVector } from '@meridian/core/causality/version-vector';
 import type { SessionToken } from '@meridian/core/coordination/session';
 import type { Edit } from '@meridian/core/edits/edit';
 import type { NodeName, RegionName, StoreId } from '@meridian/core/ids';
@@ -140,6 +142,8 @@ export interface SeenValue {
   readonly expiresAtMs: number | null;
   /** Of this value alone, if the key has several. A write with it replaces this value and keeps the others. */
   readonly context?: string;
+  /** Its write, and the writes of the key that the read has seen. Only with `isMerging`, in eventual namespaces. */
+  readonly history?: { readonly dot: Dot; readonly vector: VersionVector };
 }
 
 export interface ReadAnswer {
