@@ -92,6 +92,12 @@ module.exports = {
       'only server.ts imports routes, so a new route changes nothing else',
     ),
     only(
+      'resp-imports-service',
+      `${S}/resp`,
+      { folders: [CORE, `${S}/(ports|front|resp)/`, `${S}/node/service/`], libraries: true },
+      'resp/ translates commands of Redis to calls of the service, and results to replies',
+    ),
+    only(
       'config-imports-core',
       `${S}/config`,
       { folders: [CORE, `${S}/config`], libraries: true },
@@ -118,6 +124,7 @@ module.exports = {
           `${CORE}/wire`,
           `${S}/(cli|config|backup)`,
           `${S}/ports/backup-target`,
+          `${S}/resp/commands/(table|unsupported)`,
           '^packages/server/package.json$',
         ],
         libraries: true,
@@ -175,7 +182,7 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '^packages/[a-z]+/dist/' },
+    exclude: { path: '^packages/[a-z]+/dist/|^test/redis-clients/' },
     tsPreCompilationDeps: true,
     enhancedResolveOptions: {
       exportsFields: ['exports'],

@@ -71,6 +71,10 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
     'packages/server/src/http/response/routed.ts',
     `import { route } from '../routes/kv/route.ts';\nexport const routed = route;`,
   ],
+  'resp-imports-service': [
+    'packages/server/src/resp/door.ts',
+    `import { made } from '../node/made.ts';\nexport const door = made;`,
+  ],
   'config-imports-core': [
     'packages/server/src/config/config.ts',
     `import { made } from '../node/made.ts';\nexport const config = made;`,

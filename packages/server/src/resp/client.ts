@@ -1,0 +1,117 @@
+import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
+import type { RequestOptions } from '../node/service/request.ts';
+import type { Identity } from '../node/service/service.ts';
+import type { ClientCertificate } from '../ports/client-certificates.ts';
+import type { Door } from './door.ts';
+import { Keyspace } from './keyspace.ts';
+import { type Protocol, RedisError, redisErrorOf } from './replies.ts';
+
+/** The commands since `MULTI`. */
+export interface Transaction {
+  readonly commands: (readonly string[])[];
+  bytes: number;
+  /** One was refused, so none will run. */
+  isAborted: boolean;
+}
+
+/** What the commands of one connection have set: who the client is, its namespace, its transaction. */
+export class Client {
+  readonly door: Door;
+  readonly id: number;
+  /** Of all its requests. */
+  readonly options: RequestOptions;
+  protocol: Protocol = 2;
+  name = '';
+  transaction: Transaction | undefined;
+  watched: { readonly namespace: string; readonly key: string; readonly version: number | undefined } | undefined;
+  /** It has sent `QUIT`. */
+  isLeaving = false;
+  /** Its connection is closed, so nobody waits for its answers. */
+  isGone = false;
+  readonly #certificate: ClientCertificate | undefined;
+  #user = DEFAULT_NAMESPACE;
+  #database = 0;
+  #authorization: string | undefined;
+  #identity: Identity = { name: 'anonymous', service: undefined };
+  #keyspace: Keyspace | undefined;
+
+  constructor(
+    door: Door,
+    id: number,
+    caller: Pick<RequestOptions, 'requestId' | 'address'>,
+    certificate?: ClientCertificate,
+  ) {
+    this.door = door;
+    this.id = id;
+    this.options = { ...caller, level: 'eventual', isDefaultLevel: true, timeoutMs: door.limits.operationTimeoutMs };
+    this.#certificate = certificate;
+  }
+
+  /** The user is the name of a namespace. */
+  get user(): string {
+    return this.#user;
+  }
+
+  get database(): number {
+    return this.#database;
+  }
+
+  /** Takes effect even if the token is wrong, so that the commands behind it do not reach another namespace. */
+  logIn(user: string, token: string): void {
+    this.#user = user;
+    this.#authorization = token === '' ? undefined : `Bearer ${token}`;
+    this.#keyspace = undefined;
+  }
+
+  /** As it was when it connected. */
+  reset(): void {
+    this.logIn(DEFAULT_NAMESPACE, '');
+    this.select(0);
+    Object.assign(this, { protocol: 2, name: '', transaction: undefined, watched: undefined });
+  }
+
+  select(database: number): void {
+    this.#database = database;
+    this.#keyspace = undefined;
+  }
+
+  /** Finds out what the client may do now. Connections outlive tokens, so this comes before each batch of commands. Never rejects. */
+  identify(): Promise<void> | undefined {
+    const identity = this.door.access.identify(this.#authorization, this.#certificate);
+    if (identity instanceof Promise) return identity.then((later) => this.#become(later));
+    this.#become(identity);
+    return undefined;
+  }
+
+  #become(identity: Identity): void {
+    if (identity.service !== this.#identity.service) this.#keyspace = undefined;
+    this.#identity = identity;
+  }
+
+  get isLoggedIn(): boolean {
+    return this.#identity.service !== undefined;
+  }
+
+  /** @throws UNAUTHENTICATED, or REPLICA_UNAVAILABLE if its token cannot be checked */
+  keyspace(): Keyspace {
+    const { service } = this.#identity;
+    if (!service) throw this.door.access.refuse(this.#identity, this.options);
+    this.#keyspace ??= new Keyspace(this.door, service, namespaceOf(this.#user, this.#database), this.options);
+    return this.#keyspace;
+  }
+
+  /** The reply for anything that was thrown. What clients must not see is logged. */
+  readonly failed = (thrown: unknown): RedisError => {
+    const error = redisErrorOf(thrown);
+    if (error) return error;
+    const { requestId } = this.options;
+    this.door.log.error({ requestId, err: thrown }, 'command failed');
+    return new RedisError(`ERR INTERNAL: The node failed unexpectedly. Look for ${requestId} in its log.`);
+  };
+}
+
+export const DATABASES = 16;
+
+export function namespaceOf(user: string, database: number): string {
+  return database === 0 ? user : `${user}-${database}`;
+}

@@ -1,0 +1,58 @@
+import type { Client } from '../client.ts';
+import type { Keyspace } from '../keyspace.ts';
+import { RedisError } from '../replies.ts';
+import { keyOf } from '../values.ts';
+import type { Work } from '../work.ts';
+
+export interface Command {
+  /** How many words it has, with its name. Negative: at least so many. */
+  readonly arity: number;
+  /** Where its keys are: first, last, and step, as `COMMAND` tells clients. */
+  readonly keys: readonly [first: number, last: number, step: number];
+  readonly effect: 'readonly' | 'write' | 'none';
+  /** Of a command like `CLIENT`, those that are supported. */
+  readonly subcommands?: readonly string[];
+  /** It works before a login. */
+  readonly isPublic?: boolean;
+  /** `args`: without its name. @throws RedisError, MeridianError */
+  readonly work: (args: readonly string[], client: Client) => Work;
+}
+
+/** By their names in lower case. */
+export type Commands = Readonly<Record<string, Command>>;
+
+/** `args`: those behind the key. The arity says how many are there. */
+export type KeyWork = (space: Keyspace, key: string, args: readonly [string, string, ...string[]]) => Work;
+
+/** A command whose first argument is its only key. */
+export function onKey(effect: Command['effect'], arity: number, work: KeyWork): Command {
+  return {
+    arity,
+    keys: [1, 1, 1],
+    effect,
+    work: (args, client) => work(client.keyspace(), keyOf(args[0] as string), args.slice(1) as [string, string]),
+  };
+}
+
+export function withoutKey(arity: number, work: Command['work'], effect: Command['effect'] = 'none'): Command {
+  return { arity, keys: [0, 0, 0], effect, work };
+}
+
+export function syntaxError(): RedisError {
+  return new RedisError('ERR syntax error');
+}
+
+export function wrongArity(name: string): RedisError {
+  return new RedisError(`ERR wrong number of arguments for '${name}' command`);
+}
+
+/** @throws RedisError if one is left over */
+export function pairsOf(name: string, args: readonly string[]): readonly (readonly [string, string])[] {
+  if (args.length % 2 !== 0) throw wrongArity(name);
+  return Array.from({ length: args.length / 2 }, (_none, at) => [args[2 * at] as string, args[2 * at + 1] as string]);
+}
+
+/** A word of a client, short enough for an error. */
+export function quoted(word: string): string {
+  return `'${word.slice(0, 64)}'`;
+}

@@ -1,0 +1,140 @@
+import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
+import { type Client, DATABASES } from '../client.ts';
+import { hasCode, OK, RedisError, type Reply, Status } from '../replies.ts';
+import { alone, answering } from '../work.ts';
+import { type Command, type Commands, quoted, syntaxError, withoutKey, wrongArity } from './command.ts';
+import { integerOf } from './numbers.ts';
+import { REDIS_VERSION } from './server.ts';
+import { withSubcommands } from './unsupported.ts';
+
+const PONG = new Status('PONG');
+const NAME = /^[!-~]{0,256}$/;
+
+const open = (arity: number, work: Command['work']): Command => ({ ...withoutKey(arity, work), isPublic: true });
+
+export const CONNECTION: Commands = {
+  auth: open(-2, (args, client) => {
+    if (args.length > 2) throw syntaxError();
+    client.logIn(args.at(-2) ?? DEFAULT_NAMESPACE, args.at(-1) as string);
+    return alone(() => checkLogin(client).then(() => OK));
+  }),
+  hello: open(-1, hello),
+  select: withoutKey(2, ([index = ''], client) => {
+    const database = Number(integerOf(index));
+    if (database < 0 || database >= DATABASES) throw new RedisError('ERR DB index is out of range');
+    // Also if its namespace cannot be made: some clients go on after the error, and must not write to the database before.
+    client.select(database);
+    return database === 0 ? answering(OK) : alone(() => ensureDatabase(client));
+  }),
+  ping: withoutKey(-1, ([text, ...more]) => {
+    if (more.length > 0) throw wrongArity('ping');
+    return answering(text ?? PONG);
+  }),
+  echo: withoutKey(2, ([text = '']) => answering(text)),
+  quit: open(-1, (_args, client) => {
+    client.isLeaving = true;
+    return answering(OK);
+  }),
+  reset: open(1, (_args, client) => {
+    client.reset();
+    return alone(async () => {
+      await client.identify();
+      return new Status('RESET');
+    });
+  }),
+  client: withSubcommands('client', {
+    setname: ([name = ''], client) => {
+      client.name = nameOf(name);
+      return OK;
+    },
+    getname: (_args, { name }) => name || null,
+    id: (_args, { id }) => id,
+    info: (_args, { id, name, database, user, protocol }) =>
+      `id=${id} name=${name} db=${database} user=${user} resp=${protocol}\n`,
+    setinfo: () => OK,
+    'no-evict': () => OK,
+    'no-touch': () => OK,
+  }),
+  readonly: withoutKey(1, () => answering(OK)),
+  readwrite: withoutKey(1, () => answering(OK)),
+};
+
+function nameOf(name: string): string {
+  if (!NAME.test(name))
+    throw new RedisError(
+      'ERR Client names cannot contain spaces, newlines or special characters, and have at most 256.',
+    );
+  return name;
+}
+
+/** It says nothing about the namespace: the first command on a key does, to a client that may know. */
+async function checkLogin(client: Client): Promise<void> {
+  await client.identify();
+  try {
+    client.keyspace();
+  } catch (thrown) {
+    if (!hasCode(thrown, 'UNAUTHENTICATED')) throw thrown;
+    throw new RedisError(
+      'WRONGPASS invalid username-password pair. The user is a namespace, and the password a valid token.',
+    );
+  }
+}
+
+function hello([version, ...options]: readonly string[], client: Client) {
+  const protocol =
+    version === undefined
+      ? client.protocol
+      : Number(integerOf(version, 'Protocol version is not an integer or out of range'));
+  if (protocol !== 2 && protocol !== 3) throw new RedisError('NOPROTO unsupported protocol version');
+  let { name } = client;
+  let isLogin = false;
+  for (let rest = options; rest.length > 0; ) {
+    const [option = '', first = '', second = ''] = rest;
+    const length = { auth: 3, setname: 2 }[option.toLowerCase()];
+    if (typeof length !== 'number' || rest.length < length)
+      throw new RedisError(`ERR Syntax error in HELLO option ${quoted(option)}`);
+    if (length === 2) name = nameOf(first);
+    else client.logIn(first, second);
+    isLogin ||= length === 3;
+    rest = rest.slice(length);
+  }
+  return alone(async () => {
+    if (isLogin) await checkLogin(client);
+    else client.keyspace();
+    Object.assign(client, { protocol, name });
+    return new Map<string, Reply>([
+      ['server', 'redis'],
+      ['version', REDIS_VERSION],
+      ['proto', protocol],
+      ['id', client.id],
+      ['mode', 'standalone'],
+      ['role', 'master'],
+      ['modules', []],
+      ['meridian_version', client.door.version],
+    ]);
+  });
+}
+
+/** A new database is like the namespace of the user, so that its data stays in the same regions. */
+async function ensureDatabase(client: Client): Promise<Reply> {
+  const space = client.keyspace();
+  const { service, name, options } = space;
+  try {
+    await space.namespace();
+    return OK;
+  } catch (thrown) {
+    // A dropped namespace could not be restored beside a new one.
+    if (!hasCode(thrown, 'NAMESPACE_NOT_FOUND') || service.drops.restorable().some((dropped) => dropped.name === name))
+      throw thrown;
+    try {
+      const { mode, conflict, placement, defaultTtlSeconds, quotaBytes } = await service.namespaces.find(
+        client.user,
+        options,
+      );
+      await service.namespaces.put(name, { mode, conflict, placement, defaultTtlSeconds, quotaBytes }, options);
+      return OK;
+    } catch (refusal) {
+      throw hasCode(refusal, 'FORBIDDEN', 'UNAUTHENTICATED') ? thrown : refusal;
+    }
+  }
+}

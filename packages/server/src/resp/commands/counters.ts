@@ -1,0 +1,55 @@
+import type { Keyspace } from '../keyspace.ts';
+import { hasCode, RedisError, type Reply } from '../replies.ts';
+import type { Slot } from '../slot.ts';
+import { changing, type Work } from '../work.ts';
+import { type Commands, onKey } from './command.ts';
+import { decimalSumOf, fits64Bits, integerOf, sumOf } from './numbers.ts';
+
+export const COUNTERS: Commands = {
+  incr: onKey('write', 2, (space, key) => incrementing(space, key, 1n)),
+  decr: onKey('write', 2, (space, key) => incrementing(space, key, -1n)),
+  incrby: onKey('write', 3, (space, key, [by]) => incrementing(space, key, integerOf(by))),
+  decrby: onKey('write', 3, (space, key, [by]) => incrementing(space, key, sumOf(0n, -integerOf(by)))),
+  incrbyfloat: onKey('write', 3, (space, key, [by]) =>
+    changing(space, key, (slot) => {
+      const sum = decimalSumOf(slot.text() ?? '0', by);
+      slot.setText(sum);
+      return sum;
+    }),
+  ),
+};
+
+function incrementing(space: Keyspace, key: string, by: bigint): Work {
+  const onSlot = (slot: Slot): Reply => {
+    const sum = sumOf(integerOf(slot.text() ?? '0'), by);
+    slot.setText(String(sum));
+    return sum;
+  };
+  // Counters of the node take steps of up to 53 bits.
+  if (!Number.isSafeInteger(Number(by))) return changing(space, key, onSlot);
+  return changing(space, key, onSlot, () =>
+    counted(space, key, Number(by)).then(
+      ({ sum }) => sum,
+      (thrown: unknown) => {
+        if (!hasCode(thrown, 'WRONG_TYPE')) throw thrown;
+        // Clients expect another error for a hash than for a text, and the node does not tell them apart.
+        return space.update(key, onSlot);
+      },
+    ),
+  );
+}
+
+/** Adds to a counter of the node, which adds up over all regions. `ttlMs`: of a counter that this creates. */
+export async function counted(
+  space: Keyspace,
+  key: string,
+  by: number,
+  ttlMs?: number,
+): Promise<{ readonly sum: bigint; readonly expiresAtMs: number | null }> {
+  const { counter = '0', expiresAtMs } = await space.edit(key, { kind: 'increment', by, ttlMs });
+  const sum = BigInt(counter);
+  if (fits64Bits(sum)) return { sum, expiresAtMs };
+  // It has more digits than clients can read.
+  await space.edit(key, { kind: 'increment', by: -by });
+  throw new RedisError('ERR increment or decrement would overflow');
+}

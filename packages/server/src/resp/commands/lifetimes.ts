@@ -1,0 +1,71 @@
+import { RedisError, type Reply } from '../replies.ts';
+import type { Slot } from '../slot.ts';
+import { changing, reading } from '../work.ts';
+import { type Command, type Commands, onKey } from './command.ts';
+import { type ExpiryUnit, endOf, expiryOf } from './numbers.ts';
+
+/** They change only the lifetime, so they bring no old value back that another region has replaced meanwhile. */
+export const LIFETIMES: Commands = {
+  expire: expiring('expire', 'ex'),
+  pexpire: expiring('pexpire', 'px'),
+  expireat: expiring('expireat', 'exat'),
+  pexpireat: expiring('pexpireat', 'pxat'),
+  persist: onKey('write', 2, (space, key) =>
+    changing(space, key, (slot) => {
+      const wouldExpire = slot.expiresAtMs !== null;
+      slot.expire(null);
+      return Number(wouldExpire);
+    }),
+  ),
+  ttl: telling(1_000, false),
+  pttl: telling(1, false),
+  expiretime: telling(1_000, true),
+  pexpiretime: telling(1, true),
+};
+
+function telling(unitMs: number, isAbsolute: boolean): Command {
+  return onKey('readonly', 2, (space, key) => reading(space, key, (slot) => lifetimeIn(slot, unitMs, isAbsolute)));
+}
+
+/** -2 if there is no value, and -1 if it never expires. */
+export function lifetimeIn({ type, expiresAtMs, nowMs }: Slot, unitMs = 1, isAbsolute = false): number {
+  if (expiresAtMs === null) return type ? -1 : -2;
+  return Math.round(Math.max(0, isAbsolute ? expiresAtMs : expiresAtMs - nowMs) / unitMs);
+}
+
+/** Whether a key may get a new expiry. One that never expires has `Infinity`. */
+const CONDITIONS: ReadonlyMap<string, (nowAtMs: number, newAtMs: number) => boolean> = new Map([
+  ['nx', (nowAtMs: number) => nowAtMs === Infinity],
+  ['xx', (nowAtMs: number) => nowAtMs !== Infinity],
+  ['gt', (nowAtMs: number, newAtMs: number) => newAtMs > nowAtMs],
+  ['lt', (nowAtMs: number, newAtMs: number) => newAtMs < nowAtMs],
+]);
+
+function expiring(name: string, unit: ExpiryUnit): Command {
+  return onKey('write', -3, (space, key, [time, ...options]) => {
+    const conditions = conditionsOf(options);
+    const expiry = expiryOf(name, unit, time, true);
+    const onSlot = (slot: Slot): Reply => {
+      const atMs = endOf(expiry, slot.nowMs);
+      if (!slot.type || !conditions.every((one) => CONDITIONS.get(one)?.(slot.expiresAtMs ?? Infinity, atMs))) return 0;
+      slot.expire(atMs);
+      return 1;
+    };
+    if (conditions.length > 0) return changing(space, key, onSlot);
+    return changing(space, key, onSlot, () => {
+      const ttlMs = expiry.isAbsolute ? expiry.ms - space.nowMs() : expiry.ms;
+      return (ttlMs > 0 ? space.touch(key, ttlMs) : space.delete(key)).then(Number);
+    });
+  });
+}
+
+function conditionsOf(options: readonly string[]): readonly string[] {
+  const unknown = options.find((option) => !CONDITIONS.has(option.toLowerCase()));
+  if (unknown !== undefined) throw new RedisError(`ERR Unsupported option ${unknown.slice(0, 64)}`);
+  const named = new Set(options.map((option) => option.toLowerCase()));
+  if (named.has('nx') && named.size > 1)
+    throw new RedisError('ERR NX and XX, GT or LT options at the same time are not compatible');
+  if (named.has('gt') && named.has('lt'))
+    throw new RedisError('ERR GT and LT options at the same time are not compatible');
+  return [...named];
+}

@@ -1,0 +1,154 @@
+import { randomInt } from 'node:crypto';
+import type { ListItem } from '../../node/service/key-values.ts';
+import { type Client, DATABASES, namespaceOf } from '../client.ts';
+import { remember } from '../door.ts';
+import type { Keyspace } from '../keyspace.ts';
+import { OK, RedisError, type Reply } from '../replies.ts';
+import { binaryOfKey, typeOf } from '../values.ts';
+import { alone } from '../work.ts';
+import { type Commands, syntaxError, withoutKey } from './command.ts';
+import { type Glob, globOf } from './glob.ts';
+import { integerOf } from './numbers.ts';
+
+const PAGE_KEYS = 1_000;
+const COUNT_DEFAULT = 10;
+/** Clients in JavaScript read a cursor as a number. */
+const CURSOR_MAX = 2 ** 48 - 1;
+
+export const LISTINGS: Commands = {
+  scan: withoutKey(
+    -2,
+    ([cursor = '', ...words], client) => {
+      const [space, options] = [client.keyspace(), scanOptionsOf(cursor, words, 'type')];
+      return alone(() => scan(space, cursor, options));
+    },
+    'readonly',
+  ),
+  keys: withoutKey(
+    2,
+    ([pattern = ''], client) => {
+      const glob = globOf(pattern);
+      return alone(() => allKeys(client, glob));
+    },
+    'readonly',
+  ),
+  dbsize: withoutKey(
+    1,
+    (_args, client) =>
+      alone(async () => {
+        let count = 0;
+        for await (const items of pagesOf(client, '')) count += items.length;
+        return count;
+      }),
+    'readonly',
+  ),
+  flushdb: withoutKey(-1, (args, client) => flushing(args, client, () => [client.keyspace().name]), 'write'),
+  flushall: withoutKey(-1, (args, client) => flushing(args, client, () => databasesOf(client)), 'write'),
+};
+
+export interface ScanOptions {
+  glob: Glob;
+  count: number;
+  type?: string;
+  hasValues: boolean;
+}
+
+/** `more`: the option that this command has besides `MATCH` and `COUNT`. */
+export function scanOptionsOf(cursor: string, words: readonly string[], more?: 'type' | 'novalues'): ScanOptions {
+  if (!/^\d{1,20}$/.test(cursor)) throw new RedisError('ERR invalid cursor');
+  const options: ScanOptions = { glob: globOf('*'), count: COUNT_DEFAULT, hasValues: true };
+  for (let at = 0; at < words.length; at++) {
+    const word = (words[at] as string).toLowerCase();
+    if (word === 'novalues' && more === word) {
+      options.hasValues = false;
+      continue;
+    }
+    const value = words[++at];
+    if (value === undefined) throw syntaxError();
+    if (word === 'match') options.glob = globOf(value);
+    else if (word === 'count' && integerOf(value) > 0n) options.count = Number(value);
+    else if (word === more) options.type = value.toLowerCase();
+    else throw syntaxError();
+  }
+  return options;
+}
+
+/** Keys are sorted, and a number has no room for one. So the node remembers where each cursor goes on. */
+async function scan(space: Keyspace, cursor: string, { glob, count, type }: ScanOptions): Promise<Reply> {
+  const { door, service, name, options } = space;
+  const start = Number(cursor) === 0 ? '' : door.cursors.get(`${name} ${cursor}`);
+  if (start === undefined)
+    throw new RedisError(
+      'ERR invalid cursor: this node has not issued it, or has forgotten it. Begin again with 0, and ask one node.',
+    );
+  const range = { prefix: glob.prefix, start, limit: Math.min(count, PAGE_KEYS), withBodies: false };
+  let page = await service.listing.list(name, range, options);
+  // Its time has run out among deleted keys.
+  while (page.items.length === 0 && page.cursor !== undefined)
+    page = await service.listing.list(name, { ...range, cursor: page.cursor }, options);
+  const ofType = page.items.filter(({ values: [winner] }) => type === undefined || (winner && typeOf(winner) === type));
+  const keys = matching(ofType, glob);
+  if (page.cursor === undefined) return ['0', keys];
+  const next = String(randomInt(1, CURSOR_MAX));
+  remember(door.cursors, `${name} ${next}`, `${page.items.at(-1)?.key}\0`, door.limits.cursorsMax);
+  return [next, keys];
+}
+
+function matching(items: readonly ListItem[], glob: Glob): readonly string[] {
+  return items.map(({ key }) => binaryOfKey(key)).filter(glob.matches);
+}
+
+async function allKeys(client: Client, glob: Glob): Promise<Reply> {
+  const { listedKeysMax } = client.door.limits;
+  const keys: string[] = [];
+  for await (const items of pagesOf(client, glob.prefix)) {
+    keys.push(...matching(items, glob));
+    if (keys.length > listedKeysMax) throw new RedisError(`ERR More than ${listedKeysMax} keys match. Use SCAN.`);
+  }
+  return keys;
+}
+
+async function* pagesOf(client: Client, prefix: string): AsyncGenerator<readonly ListItem[]> {
+  let cursor: string | undefined;
+  do {
+    const { service, name, options } = await stillThere(client);
+    const page = await service.listing.list(name, { prefix, cursor, limit: PAGE_KEYS, withBodies: false }, options);
+    yield page.items;
+    cursor = page.cursor;
+  } while (cursor !== undefined);
+}
+
+/** For work of many pages: gives other clients a turn, and ends the work if the client has gone, or its token. */
+async function stillThere(client: Client): Promise<Keyspace> {
+  await new Promise(setImmediate);
+  await client.identify();
+  if (client.isGone) throw new RedisError('ERR The connection has ended.');
+  return client.keyspace();
+}
+
+/** The namespaces that `SELECT` reaches. */
+function databasesOf(client: Client): readonly string[] {
+  const known = client
+    .keyspace()
+    .service.namespaces.all()
+    .map(({ name }) => name);
+  const all = Array.from({ length: DATABASES }, (_none, database) => namespaceOf(client.user, database));
+  return all.filter((name) => name === client.user || known.includes(name));
+}
+
+/** With `ASYNC` too, the answer comes when the keys are gone. */
+function flushing(args: readonly string[], client: Client, namespaces: () => readonly string[]) {
+  if (args.length > 1 || !/^a?sync$/i.test(args[0] ?? 'sync')) throw syntaxError();
+  return alone(async () => {
+    for (const name of namespaces()) {
+      let cursor: string | undefined;
+      do {
+        const { service, options } = await stillThere(client);
+        const page = await service.listing.deletePage(name, { prefix: '', cursor, limit: PAGE_KEYS }, options);
+        if (page.failure !== undefined) throw page.failure;
+        cursor = page.cursor;
+      } while (cursor !== undefined);
+    }
+    return OK;
+  });
+}

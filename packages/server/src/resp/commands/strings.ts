@@ -1,0 +1,168 @@
+import type { ReadAnswer } from '../../node/service/key-values.ts';
+import type { Keyspace } from '../keyspace.ts';
+import { tooLarge } from '../parser.ts';
+import { type Answer, OK, RedisError, type Reply } from '../replies.ts';
+import type { Slot } from '../slot.ts';
+import { binaryOf, keyOf, storedForm, typeOf, wrongType } from '../values.ts';
+import { changing, reading, together, type Work } from '../work.ts';
+import { type Commands, type KeyWork, onKey, pairsOf, syntaxError } from './command.ts';
+import { EXPIRY_UNITS, type Expiry, type ExpiryUnit, endOf, expiryOf, integerOf } from './numbers.ts';
+
+export const STRINGS: Commands = {
+  get: onKey('readonly', 2, (space, key) => getting(space, key, true)),
+  set: onKey('write', -3, (space, key, [value, ...options]) => setting(space, key, value, setOptionsOf(options))),
+  setex: onKey('write', 4, (space, key, [time, value]) =>
+    setting(space, key, value, { expiry: expiryOf('setex', 'ex', time) }),
+  ),
+  psetex: onKey('write', 4, (space, key, [time, value]) =>
+    setting(space, key, value, { expiry: expiryOf('psetex', 'px', time) }),
+  ),
+  setnx: onKey('write', 3, (space, key, [value]) => setting(space, key, value, { only: 'nx' }, [0, 1])),
+  getset: onKey('write', 3, (space, key, [value]) => setting(space, key, value, { returnsOld: true })),
+  getdel: onKey('write', 2, (space, key) =>
+    changing(space, key, (slot) => {
+      const text = slot.text();
+      slot.delete();
+      return text;
+    }),
+  ),
+  getex: onKey('write', -2, getAndExpire),
+  mget: {
+    arity: -2,
+    keys: [1, -1, 1],
+    effect: 'readonly',
+    work: (keys, client) =>
+      together(
+        client,
+        keys.map((key) => getting(client.keyspace(), keyOf(key), false)),
+        (values) => values,
+      ),
+  },
+  mset: {
+    arity: -3,
+    keys: [1, -1, 2],
+    effect: 'write',
+    work: (args, client) =>
+      together(
+        client,
+        pairsOf('mset', args).map(([key, value]) => setting(client.keyspace(), keyOf(key), value, {})),
+        () => OK,
+      ),
+  },
+  append: onKey('write', 3, (space, key, [more]) =>
+    changing(space, key, (slot) => replaced(slot, (slot.text() ?? '') + more)),
+  ),
+  strlen: onKey('readonly', 2, (space, key) => reading(space, key, (slot) => slot.text()?.length ?? 0)),
+  getrange: onKey('readonly', 4, getRange),
+  substr: onKey('readonly', 4, getRange),
+  setrange: onKey('write', 4, setRange),
+};
+
+/** Unless it `isStrict`, a hash or set counts as no value. */
+function getting(space: Keyspace, key: string, isStrict: boolean): Work {
+  const textIn = ({ values: [winner] }: ReadAnswer): Reply => {
+    if (winner && typeOf(winner) === 'string') return binaryOf(winner);
+    if (winner && isStrict) throw wrongType();
+    return null;
+  };
+  const run = (): Answer => {
+    const answer = space.get(key);
+    return answer instanceof Promise ? answer.then(textIn) : textIn(answer);
+  };
+  return { keys: [key], run, onSlot: (slot) => (isStrict || slot.type === 'string' ? slot.text() : null) };
+}
+
+interface SetOptions {
+  only?: 'nx' | 'xx';
+  returnsOld?: boolean;
+  /** Without it, the value gets the default lifetime of its namespace. */
+  expiry?: Expiry | 'keepttl';
+}
+
+function setOptionsOf(words: readonly string[]): SetOptions {
+  const options: SetOptions = {};
+  for (let at = 0; at < words.length; at++) {
+    const word = (words[at] as string).toLowerCase();
+    if ((word === 'nx' || word === 'xx') && (options.only ?? word) === word) options.only = word;
+    else if (word === 'get') options.returnsOld = true;
+    else if (word === 'keepttl' && !options.expiry) options.expiry = word;
+    else if (isUnit(word) && !options.expiry && at + 1 < words.length)
+      options.expiry = expiryOf('set', word, words[++at] as string);
+    else throw syntaxError();
+  }
+  return options;
+}
+
+function isUnit(word: string): word is ExpiryUnit {
+  return Object.hasOwn(EXPIRY_UNITS, word);
+}
+
+export function setting(
+  space: Keyspace,
+  key: string,
+  text: string,
+  { only, returnsOld, expiry }: SetOptions,
+  [ifNot, ifSet]: readonly [Reply, Reply] = [null, OK],
+): Work {
+  const { valueBytesMax } = space.door.limits;
+  if (text.length > valueBytesMax) throw tooLarge('A value', valueBytesMax);
+  const onSlot = (slot: Slot): Reply => {
+    const old = returnsOld ? slot.text() : undefined;
+    if (only === (slot.type ? 'nx' : 'xx')) return old === undefined ? ifNot : old;
+    if (expiry !== 'keepttl') slot.delete();
+    slot.setText(text);
+    if (typeof expiry === 'object') slot.expire(endOf(expiry, slot.nowMs));
+    return old === undefined ? ifSet : old;
+  };
+  if (only === 'xx' || returnsOld || expiry === 'keepttl') return changing(space, key, onSlot);
+  return changing(space, key, onSlot, () => {
+    // The node refuses a value whose time has passed, and it may pass while the write waits.
+    if (expiry?.isAbsolute && expiry.ms <= space.nowMs() + space.options.timeoutMs) return space.update(key, onSlot);
+    const { body, contentType } = storedForm(text);
+    const value = expiry?.isAbsolute
+      ? { body, contentType, expiresAtMs: expiry.ms }
+      : { body, contentType, ttlSeconds: expiry && expiry.ms / 1_000 };
+    if (only) return space.create(key, value).then((isSet) => (isSet ? ifSet : ifNot));
+    return space.put(key, value).then(() => ifSet);
+  });
+}
+
+function getAndExpire(...[space, key, options]: Parameters<KeyWork>): Work {
+  const { length } = options as readonly string[];
+  if (length === 0) return getting(space, key, true);
+  const word = options[0].toLowerCase();
+  if (word === 'persist' ? length !== 1 : length !== 2 || !isUnit(word)) throw syntaxError();
+  const expiry = isUnit(word) ? expiryOf('getex', word, options[1]) : undefined;
+  return changing(space, key, (slot) => {
+    const text = slot.text();
+    slot.expire(expiry ? endOf(expiry, slot.nowMs) : null);
+    return text;
+  });
+}
+
+/** Returns the new length. */
+function replaced(slot: Slot, text: string): number {
+  slot.setText(text);
+  return text.length;
+}
+
+/** Both ends count, and negative ones count from the end. */
+function getRange(...[space, key, [start, end]]: Parameters<KeyWork>): Work {
+  const [first, last] = [Number(integerOf(start)), Number(integerOf(end))];
+  return reading(space, key, (slot) => {
+    const text = slot.text() ?? '';
+    const placeOf = (at: number): number => (at < 0 ? Math.max(0, text.length + at) : at);
+    return first < 0 && last < first ? '' : text.slice(placeOf(first), placeOf(last) + 1);
+  });
+}
+
+function setRange(...[space, key, [offset, part]]: Parameters<KeyWork>): Work {
+  const at = Number(integerOf(offset));
+  if (at < 0) throw new RedisError('ERR offset is out of range');
+  return changing(space, key, (slot) => {
+    const text = slot.text() ?? '';
+    if (part === '') return text.length;
+    slot.ensureRoomFor(at + part.length);
+    return replaced(slot, text.slice(0, at).padEnd(at, '\0') + part + text.slice(at + part.length));
+  });
+}

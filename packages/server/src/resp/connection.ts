@@ -1,0 +1,209 @@
+import type { Socket } from 'node:net';
+import type { LimitedConnection } from '../front/connection-limits.ts';
+import { afterNextTurn } from '../front/pauses.ts';
+import type { Client } from './client.ts';
+import { dispatch } from './dispatch.ts';
+import { CommandParser, HttpInput, ProtocolError } from './parser.ts';
+import { Pipeline } from './pipeline.ts';
+import { RedisError } from './replies.ts';
+import { answering, bytesOf } from './work.ts';
+
+/** Then other connections have their turn. */
+const COMMANDS_AT_ONCE = 128;
+/** Input that is read while earlier commands run. */
+const READ_AHEAD_BYTES = 256 * 1024;
+/** Answers are written in such parts, so that it shows whether a slow reader still gets some. */
+const WRITTEN_BYTES = 256 * 1024;
+/** How long a closed connection still takes input. Otherwise the client's system might drop the last answers. */
+const LINGER_MS = 1_000;
+const HTTP_ANSWER =
+  'HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port of Meridian speaks the Redis protocol. Its HTTP API has another one.\n';
+
+/** What the server does for its connections. */
+export interface Turns {
+  /** Calls `work` of the connection, now or when the node has time. */
+  schedule(connection: Connection): void;
+  /** Calls `flush` of the connection at the end of this turn of the event loop. */
+  flushSoon(connection: Connection): void;
+  /** The connection holds so many bytes more, or fewer. */
+  hold(bytes: number): void;
+}
+
+/** Reads the commands of one client, and writes their answers. It takes no more than the node and the client can deal with. */
+export class Connection implements LimitedConnection {
+  readonly address: string;
+  heldBytes = 0;
+  readonly #socket: Socket;
+  readonly #client: Client;
+  readonly #turns: Turns;
+  readonly #parser: CommandParser;
+  readonly #pipeline: Pipeline;
+  /** Answers that the socket has not taken yet. */
+  #unsent = '';
+  /** Whether it waits for its turn, or for the check of a token. */
+  #isScheduled = false;
+  #isFlushDue = false;
+  /** Whether the parser has no whole command. */
+  #needsInput = true;
+  /** It begins no further command, and closes once all are answered. */
+  #isEnding = false;
+  /** For how long no command has come, and for how long no byte has moved. `watch` counts them. */
+  #quietMs = 0;
+  #stalledMs = 0;
+
+  constructor(socket: Socket, client: Client, turns: Turns) {
+    this.address = socket.remoteAddress ?? '';
+    this.#socket = socket;
+    this.#client = client;
+    this.#turns = turns;
+    this.#parser = new CommandParser(client.door.limits);
+    this.#pipeline = new Pipeline(client, () => {
+      this.#flushSoon();
+      this.#wake();
+    });
+    socket.on('data', (bytes: Buffer) => this.#take(bytes));
+    socket.on('drain', () => {
+      this.#stalledMs = 0;
+      this.flush();
+    });
+    socket.on('end', () => this.#flushSoon());
+    socket.on('error', () => socket.destroy());
+    socket.once('close', () => this.destroy());
+  }
+
+  get idleMs(): number {
+    return this.#pipeline.isIdle && !this.#isScheduled ? this.#quietMs : 0;
+  }
+
+  onClose(listener: () => void): void {
+    this.#socket.once('close', listener);
+  }
+
+  destroy(): void {
+    this.#isEnding = true;
+    this.#client.isGone = true;
+    this.#socket.destroy();
+    this.#account();
+  }
+
+  /** Answers the commands that have begun, and closes. Clients know that the others may not have run. */
+  end(): void {
+    this.#isEnding = true;
+    this.#flushSoon();
+  }
+
+  /** Called regularly, with the time since the call before. */
+  watch(sinceMs: number): void {
+    this.#quietMs += sinceMs;
+    const isHalfSent = this.#needsInput && this.#parser.hasInput && !this.#isEnding;
+    this.#stalledMs = isHalfSent || this.#isBlocked ? this.#stalledMs + sinceMs : 0;
+    if (this.#stalledMs <= this.#client.door.limits.stallTimeoutMs) return;
+    if (this.#isBlocked) this.destroy();
+    else this.#fail(new ProtocolError('the rest of the command has not arrived in time'));
+  }
+
+  /** Whether the client reads its answers more slowly than they are made. */
+  get #isBlocked(): boolean {
+    return this.#socket.writableNeedDrain;
+  }
+
+  #take(bytes: Buffer): void {
+    if (this.#isEnding) return;
+    this.#parser.push(bytes.toString('latin1'));
+    this.#needsInput = false;
+    this.#stalledMs = 0;
+    this.#flushSoon();
+    this.#wake();
+  }
+
+  get #canBegin(): boolean {
+    return !this.#needsInput && !this.#isEnding && !this.#isBlocked && this.#pipeline.hasRoom;
+  }
+
+  #wake(): void {
+    if (this.#isScheduled || !this.#canBegin) return;
+    this.#isScheduled = true;
+    if (!this.#client.door.pauses.wasPaused()) this.#turns.schedule(this);
+    else afterNextTurn(() => (this.#socket.readableEnded ? this.destroy() : this.#turns.schedule(this)));
+  }
+
+  /** Begins the next commands. With `isOverloaded`, it refuses those on keys. */
+  work(isOverloaded: boolean): void {
+    const checking = this.#client.identify();
+    if (checking) void checking.then(() => this.#begin(isOverloaded));
+    else this.#begin(isOverloaded);
+  }
+
+  #begin(isOverloaded: boolean): void {
+    this.#isScheduled = false;
+    try {
+      for (let count = 0; count < COMMANDS_AT_ONCE && this.#canBegin; count++) {
+        const command = this.#parser.next(this.#client.isLoggedIn);
+        if (command) {
+          this.#quietMs = 0;
+          this.#pipeline.add(
+            dispatch(this.#client, command, isOverloaded),
+            command instanceof RedisError ? 0 : bytesOf(command),
+          );
+        }
+        this.#needsInput = !command || this.#parser.unreadBytes === 0;
+        this.#isEnding ||= this.#client.isLeaving;
+      }
+    } catch (thrown) {
+      this.#fail(this.#client.failed(thrown));
+    }
+    this.#flushSoon();
+  }
+
+  #fail(error: RedisError): void {
+    if (error instanceof HttpInput && this.#socket.bytesWritten === 0) this.#unsent = HTTP_ANSWER;
+    else this.#pipeline.add(answering(error), 0);
+    this.end();
+  }
+
+  #flushSoon(): void {
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    this.#turns.flushSoon(this);
+  }
+
+  /** Writes what is ready, and decides how to go on. */
+  flush(): void {
+    this.#isFlushDue = false;
+    const socket = this.#socket;
+    if (socket.destroyed || socket.writableEnded) return;
+    this.#unsent += this.#pipeline.take();
+    while (this.#unsent !== '' && !this.#isBlocked) {
+      socket.write(this.#unsent.slice(0, WRITTEN_BYTES), 'latin1');
+      this.#unsent = this.#unsent.slice(WRITTEN_BYTES);
+    }
+    this.#account();
+    const isOver = this.#isEnding || (socket.readableEnded && this.#needsInput);
+    if (isOver && this.#pipeline.isIdle && this.#unsent === '') {
+      this.#close();
+      return;
+    }
+    // A client that sends a whole pipeline before it reads would wait for ever if nobody read it.
+    const bytesMax = this.#isBlocked ? this.#client.door.limits.unreadBytesMax : READ_AHEAD_BYTES;
+    if (!this.#needsInput && this.#parser.unreadBytes > bytesMax) socket.pause();
+    else if (socket.isPaused()) socket.resume();
+    this.#wake();
+  }
+
+  #close(): void {
+    this.#isEnding = true;
+    this.#socket.resume().end(() => {
+      const timer = setTimeout(() => this.destroy(), LINGER_MS).unref();
+      this.onClose(() => clearTimeout(timer));
+    });
+  }
+
+  #account(): void {
+    const before = this.heldBytes;
+    const queued = this.#client.transaction?.bytes ?? 0;
+    this.heldBytes = this.#socket.destroyed
+      ? 0
+      : this.#parser.heldBytes + this.#pipeline.heldBytes + this.#unsent.length + queued;
+    if (this.heldBytes !== before) this.#turns.hold(this.heldBytes - before);
+  }
+}

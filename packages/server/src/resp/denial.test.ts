@@ -1,0 +1,120 @@
+import type { AccessRules } from '@meridian/core/access/access-rules';
+import { VERBS } from '@meridian/core/access/grants';
+import { NO_ACCESS_DEFINITION } from '@meridian/core/definitions/access-definition';
+import { describe, expect, it } from 'vitest';
+import { sha256 } from '../adapters/system/sha256.ts';
+import type { ClosedAccess } from '../node/access/closed-access.ts';
+import { COMMANDS } from './commands/table.ts';
+import { openResp } from './resp.testing.ts';
+
+const RULES: AccessRules = {
+  mode: 'enforce',
+  tokens: [
+    { name: 'admin', sha256: sha256('admins'), roles: ['admin'] },
+    { name: 'reader', sha256: sha256('readers'), roles: ['reader'] },
+    { name: 'useless', sha256: sha256('useless'), roles: [] },
+    { name: 'neighbour', sha256: sha256('neighbours'), roles: ['neighbour'] },
+  ],
+  roles: new Map([['neighbour', [{ verbs: VERBS, namespace: 'default', prefix: 'mine/' }]]]),
+  anonymous: [],
+};
+const UNLOCK = 'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end';
+
+/** Every command that has keys, with valid arguments, and all others that could tell something. */
+const ASKED: readonly (string | readonly string[])[] = [
+  ...[...COMMANDS].flatMap(([name, { arity, keys }]) => {
+    const length = Math.abs(arity) - 1;
+    return keys[0] === 0 ? [] : [[name, 'hidden', ...Array.from({ length: length - 1 }, () => '1')]];
+  }),
+  ...[
+    'SET hidden 1 XX GET',
+    'SCAN 0',
+    'SCAN 0 MATCH [h]*',
+    'SCAN 0 MATCH m*',
+    'KEYS *',
+    'DBSIZE',
+    'FLUSHDB',
+    'FLUSHALL',
+  ],
+  ['EVAL', UNLOCK, '1', 'hidden', 'value'],
+];
+
+describe.each([
+  ['without a token', 'PING'],
+  ['with a wrong token', 'AUTH default stolen'],
+  ['with a token without rights', 'AUTH default useless'],
+  ['with rights on other keys', 'AUTH default neighbours'],
+  ['with rights in another namespace', 'AUTH vault neighbours'],
+])('a Redis client %s', (_client, login) => {
+  it('learns and changes nothing', async () => {
+    const [full, empty] = await Promise.all([openResp({ rules: RULES }), openResp({ rules: RULES })]);
+    await full.service.namespaces.put(
+      'vault',
+      { mode: 'strong' },
+      { requestId: '', level: 'eventual', timeoutMs: 1_000 },
+    );
+    const admin = full.connect();
+    for (const user of ['vault', 'default'])
+      await admin.pipeline(`AUTH ${user} admins`, 'SET hidden value', 'SELECT 1', 'SELECT 0');
+    const answers = async ({ connect }: typeof full) => {
+      const client = connect();
+      const first = await client.send(login);
+      const alone = await client.pipeline(...ASKED);
+      return {
+        first,
+        alone,
+        rest: await client.pipeline('UNWATCH', 'MULTI', 'GET hidden', 'DEL hidden', 'EXEC', 'SELECT 1', 'GET hidden'),
+      };
+    };
+    const [held, nothing] = [await answers(full), await answers(empty)];
+    expect(held).toEqual(nothing);
+    expect(
+      held.alone.filter((reply) => !/^-(?:NOAUTH|NOPERM|ERR .* needs a strong namespace)/.test(String(reply))),
+    ).toEqual([]);
+    expect(await admin.pipeline('GET hidden', 'DBSIZE')).toEqual(['value', 1]);
+    expect(full.logged.join()).not.toMatch(/stolen|admins|neighbours/);
+  });
+});
+
+describe('a Redis client with some rights', () => {
+  it('may use and list the keys with its prefix', async () => {
+    const client = (await openResp({ rules: RULES })).connect();
+    expect(await client.pipeline('AUTH neighbours', 'SET mine/a 1', 'SCAN 0 MATCH mine/*')).toEqual([
+      '+OK',
+      '+OK',
+      ['0', ['mine/a']],
+    ]);
+  });
+
+  it('cannot make a database, and does not stay in the one before', async () => {
+    const client = (await openResp({ rules: RULES })).connect();
+    const missing = expect.stringContaining('no namespace "default-2"');
+    expect(await client.pipeline('HELLO 2 AUTH default readers', 'SELECT 2', 'GET a')).toEqual([
+      expect.any(Array),
+      missing,
+      missing,
+    ]);
+  });
+
+  it('loses them with its token, on a connection that stays', async () => {
+    const { connect, access } = await openResp({ rules: RULES });
+    const token = {
+      id: '1',
+      name: 'app',
+      sha256: sha256('apps'),
+      roles: ['writer'],
+      expiresAtMs: null,
+      createdAtMs: 0,
+    };
+    (access as ClosedAccess).learn({ ...NO_ACCESS_DEFINITION, tokens: [token] });
+    const client = connect();
+    expect(await client.pipeline('AUTH apps', 'SET a 1', 'MULTI', 'SET a 2')).toEqual(['+OK', '+OK', '+OK', '+QUEUED']);
+    (access as ClosedAccess).learn(NO_ACCESS_DEFINITION);
+    const refused = expect.stringContaining('-NOAUTH');
+    expect(await client.pipeline('EXEC', 'GET a', 'AUTH apps')).toEqual([
+      refused,
+      refused,
+      expect.stringContaining('-WRONGPASS'),
+    ]);
+  });
+});

@@ -1,0 +1,45 @@
+import { overloaded } from '../front/request-queue.ts';
+import type { Client } from './client.ts';
+import { commandOf } from './commands/table.ts';
+import { onRefused, queued } from './commands/transactions.ts';
+import { RedisError } from './replies.ts';
+import { ALONE, answering, type Work } from './work.ts';
+
+/**
+ * What to do for a command that has arrived: its work, or the refusal that an HTTP request would get too. Never throws.
+ * `isOverloaded`: the node has no time for commands on keys.
+ */
+export function dispatch(client: Client, command: readonly string[] | RedisError, isOverloaded: boolean): Work {
+  let work: Work;
+  try {
+    if (command instanceof RedisError) throw command;
+    const [name, known] = commandOf(client, command);
+    const reply = client.transaction && queued(client, client.transaction, name, command);
+    if (reply) return answering(reply);
+    work = known.work(command.slice(1), client);
+    // If it were refused, the commands behind it would run by themselves.
+    if (name === 'multi') return work;
+  } catch (thrown) {
+    onRefused(client, command instanceof RedisError ? '' : (command[0] as string));
+    work = answering(client.failed(thrown));
+  }
+  const keys = work.keys === ALONE ? 0 : work.keys.length;
+  if (isOverloaded && keys > 0) {
+    client.door.refusedForLoad += 1;
+    return answering(client.failed(overloaded()));
+  }
+  const refusal = overLimit(client, Math.max(1, keys));
+  return refusal ? answering(client.failed(refusal)) : work;
+}
+
+/** Each key counts as a request. */
+function overLimit(client: Client, count: number): Error | undefined {
+  const { requestLimits } = client.door;
+  if (!requestLimits) return undefined;
+  const { address } = client.options;
+  const identity = client.isLoggedIn ? client.keyspace().service.client : undefined;
+  const reached =
+    (address === undefined ? undefined : requestLimits.countAddress(address, count)) ??
+    (identity && requestLimits.countClient(identity, count));
+  return reached && requestLimits.refuse(reached, client.options);
+}

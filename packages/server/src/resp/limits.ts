@@ -1,0 +1,42 @@
+/** Limits of the Redis protocol (docs/reference/limits.md). */
+
+const MIB = 1024 * 1024;
+
+/** The settings of a node that apply to both front doors. */
+export interface RespSettings {
+  readonly valueBytesMax: number;
+  readonly connectionsMax: number;
+  readonly connectionsPerAddressMax: number;
+  readonly operationTimeoutMs: number;
+  /** If commands wait longer than this for the event loop, some are refused. With 0, none are. */
+  readonly queueMsMax: number;
+}
+
+export const RESP_LIMITS = {
+  /** Each takes memory besides its bytes. Also the commands of a transaction. */
+  argumentsMax: 100_000,
+  /** Of a command, and of a transaction. A node that takes larger values allows one of them. */
+  commandBytesMax: 32 * MIB,
+  /** Longer arguments than a node takes are skipped, so that their connection can go on. Redis takes none beyond this either. */
+  skippedBytesMax: 512 * MIB,
+  /** A command in one line, as people type it. Also any command before a login: a JWT must fit. */
+  lineBytesMax: 64 * 1024,
+  /** Of the answer to one command or transaction. */
+  answerBytesMax: 64 * MIB,
+  /** Commands of one connection that have begun, and whose answer is not sent. */
+  pipelinedMax: 256,
+  /** Input of a client that does not read its answers. Some send a whole pipeline before they read. */
+  unreadBytesMax: 64 * MIB,
+  /** Input and answers in memory, over all connections. Beyond it, the one that holds most is closed. */
+  heldBytesMax: 512 * MIB,
+  /** How long half a command may wait for its next byte, and an answer for its reader. */
+  stallTimeoutMs: 60_000,
+  /** Of a hash or a set. Each command reads it whole, and each change writes it whole. */
+  fieldsMax: 10_000,
+  /** What `KEYS` answers. */
+  listedKeysMax: 100_000,
+  /** Cursors of `SCAN` that a node remembers. */
+  cursorsMax: 10_000,
+};
+
+export type RespLimits = RespSettings & Readonly<typeof RESP_LIMITS>;

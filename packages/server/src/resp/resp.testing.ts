@@ -1,0 +1,66 @@
+import type { AccessRules } from '@meridian/core/access/access-rules';
+import type { RateLimits } from '@meridian/core/access/rate-limits';
+import { onTestFinished } from 'vitest';
+import { RespClient } from '../../../../test/support/resp-client.ts';
+import { sha256 } from '../adapters/system/sha256.ts';
+import { systemClock } from '../adapters/system/system-clock.ts';
+import { MemoryService } from '../http/memory-service.testing.ts';
+import { ClosedAccess, openAccess } from '../node/access/closed-access.ts';
+import { RequestLimits } from '../node/access/request-limits.ts';
+import type { RespLimits } from './limits.ts';
+import { RespServer } from './server.ts';
+
+interface Opening {
+  readonly limits?: Partial<RespLimits>;
+  /** Default: every client may do everything. */
+  readonly rules?: AccessRules;
+  readonly rateLimits?: RateLimits;
+}
+
+const SETTINGS = {
+  valueBytesMax: 8 * 1024 * 1024,
+  connectionsMax: 100,
+  connectionsPerAddressMax: 100,
+  operationTimeoutMs: 60_000,
+  queueMsMax: 0,
+};
+
+/** Starts a Redis port on a `MemoryService`, until the test ends. */
+export async function openResp({ limits, rules, rateLimits }: Opening = {}) {
+  const service = new MemoryService();
+  const logged: string[] = [];
+  const write = (fields: object, event: string) => void logged.push(`${event} ${JSON.stringify(fields)}`);
+  const log = { debug: write, info: write, warn: write, error: write };
+  const parts = { log, clock: systemClock, sha256, clusterClock: systemClock, readTokens: () => Promise.resolve() };
+  const access = rules ? new ClosedAccess(service, rules, parts) : openAccess(service);
+  const requestLimits = rateLimits && new RequestLimits(rateLimits, systemClock, log);
+  const server = new RespServer({
+    access,
+    requestLimits,
+    clock: systemClock,
+    log,
+    version: 'test',
+    limits: { ...SETTINGS, ...limits },
+  });
+  const { port } = await server.listen('127.0.0.1', 0);
+  onTestFinished(async () => {
+    await server.stop(0);
+    access.stop();
+  });
+  return { server, service, access, logged, port, connect: () => new RespClient(port) };
+}
+
+/** Lets writes of the service wait. `begun` has their keys, and `release` lets the first one go on that waits. */
+export function holdWrites({ keyValues }: MemoryService) {
+  const begun: string[] = [];
+  const waiting: (() => void)[] = [];
+  const { put } = keyValues;
+  Object.assign(keyValues, {
+    put: async (...args: Parameters<typeof put>) => {
+      begun.push(args[1]);
+      await new Promise<void>((resolve) => waiting.push(resolve));
+      return put(...args);
+    },
+  });
+  return { begun, release: (at = 0) => waiting.splice(at, 1)[0]?.() };
+}

@@ -1,0 +1,232 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { describe, expect, it, vi } from 'vitest';
+import { encodeCommand } from '../../../../test/support/resp-client.ts';
+import { holdWrites, openResp } from './resp.testing.ts';
+
+const MIB = 1024 * 1024;
+
+describe('a pipeline', () => {
+  it('runs commands on other keys side by side, those on one key in order, and answers in order', async () => {
+    const { connect, service } = await openResp();
+    const { begun, release } = holdWrites(service);
+    const replies = connect().pipeline('SET a 1', 'SET b 2', 'SET a 3', 'GET a', 'PING', 'DBSIZE');
+    await expect.poll(() => begun).toEqual(['a', 'b']);
+    release(1);
+    release();
+    await expect.poll(() => begun).toEqual(['a', 'b', 'a']);
+    release();
+    expect(await replies).toEqual(['+OK', '+OK', '+OK', '3', '+PONG', 2]);
+  });
+
+  it('changes the protocol and the namespace only for the commands behind', async () => {
+    const client = (await openResp()).connect();
+    const replies = await client.pipeline(
+      'SET a 1',
+      'HGETALL h',
+      'HELLO 3',
+      'HGETALL h',
+      'SELECT 1',
+      'GET a',
+      'SELECT 0',
+      'GET a',
+    );
+    expect(replies).toEqual(['+OK', [], expect.any(Map), new Map(), '+OK', null, '+OK', '1']);
+  });
+
+  it('is answered to a client that has closed its side, or has sent QUIT', async () => {
+    const { port, connect: client } = await openResp();
+    expect(await text(connect(port, '127.0.0.1').end('set a 1\r\nget a\r\n'))).toBe('+OK\r\n$1\r\n1\r\n');
+    expect(await client().pipeline('SET a 2', 'QUIT', 'SET a 3')).toEqual(['+OK', '+OK', 'closed']);
+    expect(await client().send('GET a')).toBe('2');
+  });
+
+  it('may be sent whole before its client reads', async () => {
+    const client = (await openResp()).connect();
+    client.socket.pause();
+    const replies = client.pipeline(...Array.from({ length: 300 }, () => ['ECHO', 'v'.repeat(100_000)]));
+    await new Promise((resolve) => client.socket.write('', resolve));
+    client.socket.resume();
+    expect((await replies).filter((reply) => String(reply).length === 100_000)).toHaveLength(300);
+  });
+
+  it('does not go on for a client that has gone', async () => {
+    const { connect, service, server } = await openResp();
+    const { begun, release } = holdWrites(service);
+    const client = connect();
+    void client.pipeline('SET a 1', 'SET a 2');
+    await expect.poll(() => begun).toEqual(['a']);
+    client.socket.resetAndDestroy();
+    await expect.poll(() => server.connections).toBe(0);
+    release();
+    await expect.poll(() => connect().send('GET a')).toBe('1');
+    expect(begun).toEqual(['a']);
+  });
+
+  it('is not run if its client has left while this process was paused', async () => {
+    const { port, connect: client, server } = await openResp();
+    vi.spyOn(server.door.pauses, 'wasPaused').mockReturnValue(true);
+    const socket = connect(port, '127.0.0.1');
+    await once(socket, 'connect');
+    expect(await text(socket.end('set a 1\r\n'))).toBe('');
+    expect(await client().send('GET a')).toBeNull();
+  });
+});
+
+describe('a command that reads a key and then writes it', () => {
+  it('lets no other client of this node write in between', async () => {
+    const { connect, service } = await openResp();
+    const { begun, release } = holdWrites(service);
+    const appended = connect().send('APPEND a x');
+    await expect.poll(() => begun).toEqual(['a']);
+    const other = connect();
+    const later = other.pipeline('SET a y', 'SET b y');
+    await expect.poll(() => begun).toEqual(['a', 'b']);
+    release();
+    await expect.poll(() => begun).toEqual(['a', 'b', 'a']);
+    release();
+    release();
+    expect([await appended, await later, await other.send('GET a')]).toEqual([1, ['+OK', '+OK'], 'y']);
+  });
+});
+
+describe('a client that misbehaves', () => {
+  it('gets the answers before its broken frame, an error, and the end', async () => {
+    const client = (await openResp()).connect();
+    const replies = Promise.all([client.reply(), client.reply(), client.reply()]);
+    client.socket.write(`${encodeCommand(['SET', 'a', '1'])}*1\r\n:5\r\nPING\r\n`);
+    expect(await replies).toEqual(['+OK', "-ERR Protocol error: expected '$', got ':'", 'closed']);
+  });
+
+  it('is told so if it speaks HTTP, and nothing of its request runs', async () => {
+    const { port, service } = await openResp();
+    const answer = await fetch(`http://127.0.0.1:${port}/`, { method: 'POST', body: 'set a 1\r\n' });
+    expect([answer.status, await answer.text(), service.calls]).toEqual([
+      400,
+      expect.stringContaining('Redis protocol'),
+      [],
+    ]);
+  });
+
+  it('is cut off after half a command', async () => {
+    const client = (await openResp({ limits: { stallTimeoutMs: 100 } })).connect();
+    client.socket.write('*2\r\n$3\r\nGET\r\n$5\r\nab');
+    expect(await client.reply()).toContain('has not arrived in time');
+    await client.closed;
+  });
+
+  it('makes the node read little for it if it reads no answers, and is cut off', async () => {
+    const { connect, server, service } = await openResp({ limits: { stallTimeoutMs: 500 } });
+    const [slow, other] = [connect(), connect()];
+    await slow.send(['SET', 'a', 'v'.repeat(MIB)]);
+    service.calls.length = 0;
+    slow.socket.pause().write(encodeCommand(['GET', 'a']).repeat(2_000));
+    await expect.poll(() => server.connections).toBe(1);
+    expect(service.calls.length).toBeLessThan(100);
+    expect(await other.send('PING')).toBe('+PONG');
+  });
+
+  it('is cut off if it holds most of too much memory', async () => {
+    const { connect } = await openResp({ limits: { heldBytesMax: 2 * MIB } });
+    const [greedy, modest] = [connect(), connect()];
+    const before = encodeCommand(['SET', 'a', 'v'.repeat(1_000)]);
+    modest.socket.write(before.slice(0, -10));
+    greedy.socket.write(`*3\r\n$3\r\nSET\r\n$1\r\na\r\n$${8 * MIB}\r\n${'v'.repeat(3 * MIB)}`);
+    await greedy.closed;
+    modest.socket.write(before.slice(-10));
+    expect(await modest.reply()).toBe('+OK');
+  });
+
+  it('can go on after a value, an answer or a transaction that is too large', async () => {
+    const client = (
+      await openResp({
+        limits: { valueBytesMax: 1_024, answerBytesMax: 2_000, commandBytesMax: 200_000, fieldsMax: 2 },
+      })
+    ).connect();
+    const tooLarge = expect.stringContaining('-ERR VALUE_TOO_LARGE');
+    const fitting = ['SET', 'a', 'v'.repeat(1_024)];
+    const replies = await client.pipeline(
+      ['SET', 'a', 'v'.repeat(100_000)],
+      ['SET', 'a', 'v'.repeat(1_025)],
+      fitting,
+      'APPEND a v',
+      'MGET a a',
+      'SADD s a b c',
+      'EXISTS s',
+    );
+    expect(replies).toEqual([tooLarge, tooLarge, '+OK', tooLarge, tooLarge, tooLarge, 0]);
+    const queued = await client.pipeline('MULTI', ...Array.from({ length: 200 }, () => fitting), 'EXEC');
+    expect([queued, queued.at(-1)]).toEqual([
+      expect.arrayContaining([tooLarge]),
+      expect.stringContaining('-EXECABORT'),
+    ]);
+  });
+
+  it('cannot put a reply of its own into an error', async () => {
+    const client = (await openResp()).connect();
+    expect(await client.pipeline(['x\r\n+OK'], 'PING')).toEqual([expect.stringContaining("'x??+OK'"), '+PONG']);
+  });
+});
+
+describe('the Redis port', () => {
+  it('refuses what it lacks with a reason, and counts that under known names only', async () => {
+    const { connect, server } = await openResp();
+    expect(
+      await connect().pipeline(
+        'LPUSH a b',
+        'invented',
+        'CONFIG SET a b',
+        ['EVAL', 'return 1', '0'],
+        ['GET', '\xac\xed'],
+      ),
+    ).toEqual([
+      "-ERR unknown command 'LPUSH': Meridian has no lists.",
+      "-ERR unknown command 'invented': Meridian does not know it.",
+      "-ERR unknown command 'CONFIG SET': Meridian has only GET.",
+      expect.stringContaining('runs no Lua'),
+      expect.stringContaining('not UTF-8'),
+    ]);
+    expect(Object.fromEntries(server.door.refused)).toEqual({ lpush: 1, other: 1, config: 1, eval: 1 });
+  });
+
+  it('counts each key against the limit on requests', async () => {
+    const client = (
+      await openResp({
+        rateLimits: { perAddress: { perSecond: 0.001, burst: 4 }, perToken: undefined, byRole: new Map() },
+      })
+    ).connect();
+    const limited = expect.stringContaining('-ERR RATE_LIMITED');
+    expect(await client.pipeline('MGET a b c', 'MULTI', 'SET a 1', 'SET b 1', 'EXEC', 'GET a', 'GET a')).toEqual([
+      [null, null, null],
+      '+OK',
+      '+QUEUED',
+      '+QUEUED',
+      limited,
+      null,
+      limited,
+    ]);
+  });
+
+  it('refuses commands on keys, and no others, while the node has too many', async () => {
+    const { connect, server } = await openResp();
+    vi.spyOn(server, 'schedule').mockImplementation((connection) => connection.work(true));
+    expect(await connect().pipeline('SET a 1', 'PING')).toEqual([
+      expect.stringContaining('more requests than it can answer'),
+      '+PONG',
+    ]);
+    expect(server.door.refusedForLoad).toBe(1);
+  });
+
+  it('answers what has begun before it stops', async () => {
+    const { connect, server, service } = await openResp();
+    const { begun, release } = holdWrites(service);
+    const client = connect();
+    const written = client.send('SET a 1');
+    await expect.poll(() => begun).toEqual(['a']);
+    const stopped = server.stop(60_000);
+    const late = client.send('SET b 1');
+    release();
+    expect([await written, await late, await stopped]).toEqual(['+OK', 'closed', undefined]);
+  });
+});

@@ -1,0 +1,151 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { ConnectionLimits } from '../front/connection-limits.ts';
+import { Pauses } from '../front/pauses.ts';
+import { RequestQueue } from '../front/request-queue.ts';
+import { type TlsHandshakes, takeTls } from '../front/tls-connections.ts';
+import type { ClientCertificates } from '../ports/client-certificates.ts';
+import { Client } from './client.ts';
+import { Connection, type Turns } from './connection.ts';
+import type { Door } from './door.ts';
+import { KeyLocks } from './key-locks.ts';
+import { RESP_LIMITS, type RespLimits, type RespSettings } from './limits.ts';
+
+export interface RespServerOptions extends Pick<Door, 'access' | 'requestLimits' | 'clock' | 'log' | 'version'> {
+  readonly limits: RespSettings & Partial<RespLimits>;
+  /** Without it, clients speak without TLS. */
+  readonly tls?: (TlsHandshakes & ClientCertificates) | undefined;
+}
+
+const WATCH_MS = 250;
+/** How long a connection may be silent before the system checks whether the client still exists. */
+const PROBE_MS = 60_000;
+/** No client gives up within a shorter pause of this process. */
+const PAUSE_MS_MIN = 250;
+/** Room for the key and the options beside a value of the largest size. */
+const BESIDE_VALUE_BYTES = 64 * 1024;
+
+/** The port of a node for clients of Redis. */
+export class RespServer implements Turns {
+  readonly door: Door;
+  readonly #server: Server;
+  readonly #tls: RespServerOptions['tls'];
+  readonly #connections = new Set<Connection>();
+  readonly #limits: ConnectionLimits;
+  readonly #queue: RequestQueue<Connection>;
+  /** Makes the ids in the log unique among all nodes. */
+  readonly #idPrefix = `redis-${randomBytes(6).toString('base64url')}-`;
+  readonly #watching = setInterval(() => this.#watch(), WATCH_MS).unref();
+  #lastId = 0;
+  #unflushed: Connection[] = [];
+  #heldBytes = 0;
+
+  constructor({ limits: given, tls, ...parts }: RespServerOptions) {
+    const roomFor = (bytes: number): number => Math.max(bytes, given.valueBytesMax + BESIDE_VALUE_BYTES);
+    const { commandBytesMax, answerBytesMax } = RESP_LIMITS;
+    const limits = {
+      ...RESP_LIMITS,
+      commandBytesMax: roomFor(commandBytesMax),
+      answerBytesMax: roomFor(answerBytesMax),
+      ...given,
+    };
+    this.door = {
+      ...parts,
+      limits,
+      pauses: new Pauses(PAUSE_MS_MIN),
+      locks: new KeyLocks(limits.operationTimeoutMs),
+      cursors: new Map(),
+      scripts: new Map(),
+      refused: new Map(),
+      refusedForLoad: 0,
+    };
+    this.#tls = tls;
+    this.#limits = new ConnectionLimits(limits.connectionsMax, limits.connectionsPerAddressMax);
+    this.#queue = new RequestQueue<Connection>(limits.queueMsMax || Infinity, performance, setImmediate, {
+      handle: (connection) => connection.work(false),
+      refuse: (connection) => connection.work(true),
+      finishTurn: this.#flush,
+    });
+    const options = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: PROBE_MS };
+    this.#server = createServer(options, (socket) => this.#accept(socket));
+    if (tls) takeTls(this.#server, tls, refuseWithoutTls);
+  }
+
+  get connections(): number {
+    return this.#connections.size;
+  }
+
+  /** Port 0 chooses a free port. @throws Node's error if the address cannot be used */
+  async listen(host: string, port: number): Promise<AddressInfo> {
+    await once(this.#server.listen(port, host), 'listening');
+    this.#server.on('error', (err) => this.door.log.warn({ err }, 'cannot accept a connection of a Redis client'));
+    return this.#server.address() as AddressInfo;
+  }
+
+  /** Refuses new connections, answers the commands that have begun, and closes. After `graceMs` it waits no longer. */
+  async stop(graceMs: number): Promise<void> {
+    const closed = new Promise((resolve) => this.#server.close(resolve));
+    this.#tls?.closeUnfinished();
+    for (const connection of this.#connections) connection.end();
+    const late = setTimeout(() => {
+      for (const connection of this.#connections) connection.destroy();
+    }, graceMs);
+    await closed;
+    clearTimeout(late);
+    clearInterval(this.#watching);
+    this.door.pauses.close();
+  }
+
+  #accept(socket: Socket): void {
+    this.#queue.onConnection();
+    const id = ++this.#lastId;
+    const caller = { requestId: this.#idPrefix + id.toString(36), address: socket.remoteAddress };
+    const connection = new Connection(
+      socket,
+      new Client(this.door, id, caller, this.#tls?.certificateOf(socket)),
+      this,
+    );
+    this.#connections.add(connection);
+    connection.onClose(() => this.#connections.delete(connection));
+    this.#limits.admit(connection);
+  }
+
+  schedule(connection: Connection): void {
+    if (this.#queue.hasTime()) connection.work(false);
+    else if (this.#queue.isFull) this.#queue.refuse(connection);
+    else this.#queue.add(connection);
+  }
+
+  /** Writes that follow each other wake the process at the other end only once. */
+  flushSoon(connection: Connection): void {
+    if (this.#unflushed.push(connection) === 1) setImmediate(this.#flush);
+  }
+
+  readonly #flush = (): void => {
+    const connections = this.#unflushed;
+    this.#unflushed = [];
+    for (const connection of connections) connection.flush();
+  };
+
+  hold(bytes: number): void {
+    this.#heldBytes += bytes;
+    if (bytes < 0 || this.#heldBytes <= this.door.limits.heldBytesMax) return;
+    const largest = [...this.#connections].reduce((one, other) => (other.heldBytes > one.heldBytes ? other : one));
+    const { address, heldBytes } = largest;
+    this.door.log.warn(
+      { address, heldBytes },
+      'Redis clients take too much memory, so the one that takes most is disconnected',
+    );
+    largest.destroy();
+  }
+
+  #watch(): void {
+    for (const connection of this.#connections) connection.watch(WATCH_MS);
+  }
+}
+
+function refuseWithoutTls(socket: Socket): void {
+  socket.resume().end('-ERR This port only takes TLS. Use a URL that begins with rediss://, or redis-cli --tls.\r\n');
+  setTimeout(() => socket.destroy(), WATCH_MS).unref();
+}

@@ -1,0 +1,58 @@
+import { isUtf8 } from 'node:buffer';
+import { checkKey } from '../front/check-key.ts';
+import type { SeenValue } from '../node/service/key-values.ts';
+import { RedisError } from './replies.ts';
+
+/** How the keys and values of Redis are those of Meridian. */
+
+export type Collection = 'hash' | 'set';
+export type ValueType = 'string' | Collection;
+
+/** Stores and backups keep these. */
+export const COLLECTION_MEDIA: Readonly<Record<Collection, string>> = {
+  hash: 'application/vnd.meridian.hash+json',
+  set: 'application/vnd.meridian.set+json',
+};
+
+const BEYOND_ASCII = /[\u0080-\uffff]/;
+
+/** Whatever was written over HTTP is a string. */
+export function typeOf({ contentType }: Pick<SeenValue, 'contentType'>): ValueType {
+  if (contentType === COLLECTION_MEDIA.hash) return 'hash';
+  return contentType === COLLECTION_MEDIA.set ? 'set' : 'string';
+}
+
+export function wrongType(): RedisError {
+  return new RedisError('WRONGTYPE Operation against a key holding the wrong kind of value');
+}
+
+/** @throws RedisError, INVALID_KEY */
+export function keyOf(argument: string): string {
+  const key = utf8TextOf(argument);
+  if (key !== undefined) return checkKey(key);
+  throw new RedisError(
+    "ERR INVALID_KEY: The key is not UTF-8. If the client serialises keys, as Spring's RedisTemplate does by default, make it send them as text.",
+  );
+}
+
+/** `undefined` if these bytes are not UTF-8. */
+export function utf8TextOf(binary: string): string | undefined {
+  if (!BEYOND_ASCII.test(binary)) return binary;
+  const bytes = Buffer.from(binary, 'latin1');
+  return isUtf8(bytes) ? bytes.toString('utf8') : undefined;
+}
+
+export function binaryOfKey(key: string): string {
+  return BEYOND_ASCII.test(key) ? Buffer.from(key, 'utf8').toString('latin1') : key;
+}
+
+export function binaryOf({ body }: Pick<SeenValue, 'body'>): string {
+  return Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString('latin1');
+}
+
+/** A string gets a type with which HTTP and the console show it as text, if it is text. */
+export function storedForm(binary: string, type: ValueType = 'string'): Pick<SeenValue, 'body' | 'contentType'> {
+  const body = Buffer.from(binary, 'latin1');
+  if (type !== 'string') return { body, contentType: COLLECTION_MEDIA[type] };
+  return { body, contentType: isUtf8(body) ? 'text/plain;charset=utf-8' : 'application/octet-stream' };
+}
