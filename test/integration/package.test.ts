@@ -2,6 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { REDIS_PORT_OFFSET } from '../support/demo.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import {
   copyOfRepository,
@@ -113,7 +114,7 @@ async function demoFrom(
   env: Readonly<Record<string, string>>,
   use: (endpoints: readonly string[]) => Promise<void>,
 ): Promise<void> {
-  const port = await freeBasePort(regions.length, PEER_PORT_OFFSET);
+  const port = await freeBasePort(regions.length, PEER_PORT_OFFSET, REDIS_PORT_OFFSET);
   const args = ['demo', '--regions', regions.join(), '--base-port', String(port), '--data-dir', 'data', '--no-wan'];
   const executable = join(project, 'node_modules/.bin/meridian');
   const demo = new MeridianProcess(args, { folder: project, env, executable });

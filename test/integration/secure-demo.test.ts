@@ -6,9 +6,11 @@ import { join, resolve } from 'node:path';
 import { connect } from 'node:tls';
 import { MeridianClient } from '@meridian/client/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { REDIS_PORT_OFFSET } from '../support/demo.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { MeridianProcess } from '../support/meridian-process.ts';
+import { RespClient } from '../support/resp-client.ts';
 
 let folder: string;
 let demo: MeridianProcess;
@@ -20,7 +22,7 @@ beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'meridian-secure-'));
   // The printed commands run `bin/meridian`, as in a checkout.
   symlinkSync(resolve(import.meta.dirname, '../../bin'), join(folder, 'bin'));
-  basePort = await freeBasePort(2, 1_000);
+  basePort = await freeBasePort(2, 1_000, REDIS_PORT_OFFSET);
   const args = ['demo', '--secure', '--no-wan', '--regions', 'us-east,eu-central', '--base-port', String(basePort)];
   demo = new MeridianProcess(args, { folder });
   await demo.waitFor('ready', () => demo.stdout.includes('ready'));
@@ -73,4 +75,17 @@ describe('demo --secure', () => {
     expect([socket.authorized, socket.getPeerCertificate().subject.CN]).toEqual([true, 'eu-central-1']);
     socket.destroy();
   });
+});
+
+it('takes clients of Redis only with TLS and a token', async () => {
+  const port = basePort + REDIS_PORT_OFFSET;
+  const read = (file: string) => readFileSync(join(folder, '.meridian/demo', file), 'utf8');
+  const client = new RespClient(connect({ host: '127.0.0.1', port, ca: read('tls/ca.pem') }));
+  expect(await client.pipeline('GET a', `AUTH ${read('reader.token').trim()}`, 'GET a', 'SET a 1')).toEqual([
+    expect.stringContaining('-NOAUTH'),
+    '+OK',
+    null,
+    expect.stringContaining('-NOPERM'),
+  ]);
+  expect(await new RespClient(port).send('PING')).toContain('only takes TLS');
 });

@@ -6,6 +6,7 @@ import type { WanChange } from '@meridian/client/types';
 import { eventually } from './eventually.ts';
 import { freeBasePort } from './free-ports.ts';
 import { type Ended, MeridianProcess } from './meridian-process.ts';
+import { RespClient } from './resp-client.ts';
 
 export const REGIONS = ['us-east', 'eu-central', 'ap-northeast'] as const;
 export type Region = (typeof REGIONS)[number];
@@ -22,11 +23,12 @@ export interface DemoOptions {
 }
 
 const PEER_PORT_OFFSET = 1_000;
+export const REDIS_PORT_OFFSET = 3_000;
 
 /** Starts `bin/meridian demo` with three regions, and waits until it is ready. */
 export async function startDemo({ wan, dataDir, env = {} }: DemoOptions = {}): Promise<Demo> {
   const folder = dataDir ?? (await mkdtemp(join(tmpdir(), 'meridian-demo-')));
-  const basePort = await freeBasePort(REGIONS.length, PEER_PORT_OFFSET);
+  const basePort = await freeBasePort(REGIONS.length, PEER_PORT_OFFSET, REDIS_PORT_OFFSET);
   const args = ['demo', '--base-port', String(basePort), '--data-dir', folder, ...(wan ? [] : ['--no-wan'])];
   const demo = new Demo(new MeridianProcess(args, { folder, env }), folder, basePort);
   try {
@@ -60,6 +62,10 @@ export class Demo {
   /** One client for each region, in the order of `REGIONS`. */
   clients(options: Omit<ClientOptions, 'endpoint'> = {}): MeridianClient[] {
     return REGIONS.map((region) => this.client(region, options));
+  }
+
+  redis(region: Region): RespClient {
+    return new RespClient(Number(new URL(this.urls[region]).port) + REDIS_PORT_OFFSET);
   }
 
   storeFolder(region: Region): string {

@@ -10,7 +10,7 @@ export function addNodeCommands(root: Command, dependencies: Dependencies): void
     .description(
       'Starts a cluster on this machine: one node for each region, with the real round-trip times between the regions. Ctrl-C stops it. The data is kept for the next start.',
     );
-  addSettings(demo, settingsOfScope('demo'))
+  addSettings(demo, [...settingsOfScope('demo'), 'redisListen', 'console'])
     .option('--no-wan', 'do not emulate the round-trip times between regions')
     .option('--engine <ENGINE>', 'the storage engine: leveldb or postgres', 'leveldb')
     .option('--secure', 'use TLS, and access control with one token for an administrator and one for a reader')
@@ -46,6 +46,19 @@ export function addNodeCommands(root: Command, dependencies: Dependencies): void
     .option('--json', 'print the paths and the token as JSON')
     .addHelpText('after', examples('meridian init', 'meridian init shop && cd shop && meridian serve'))
     .action(async (folder: string, flags) => (await import('./commands/init.ts')).init(folder, flags, dependencies));
+
+  root
+    .command('redis-check')
+    .argument('<SERVER>', 'HOST:PORT, or a URL such as rediss://user:password@host:6380')
+    .summary('say what of the use of a Redis server would work')
+    .description(
+      'Reads which commands a Redis server has counted since its start, and says which of them would work on Meridian. It reads no data, and ends with exit code 1 if some would not. The variable REDISCLI_AUTH can have the password.',
+    )
+    .option('--json', 'print data as JSON')
+    .addHelpText('after', examples('meridian redis-check 127.0.0.1:6379'))
+    .action(async (server: string, flags) =>
+      (await import('./commands/redis-check.ts')).redisCheck(server, flags, dependencies),
+    );
 
   root
     .command('secret')

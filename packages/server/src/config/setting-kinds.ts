@@ -103,6 +103,17 @@ function isSubnet(text: string): boolean {
   return bits === undefined || (/^\d{1,3}$/.test(bits) && Number(bits) <= (version === 4 ? 32 : 128));
 }
 
+/** `HOST:PORT`, or `off`. */
+export function listenAddress(): SettingKind<string> {
+  return {
+    expected: 'HOST:PORT, such as 127.0.0.1:6379, or off',
+    parse: (given) => {
+      const isAddress = HOST_AND_PORT.test(given) && integer(1, 65_535).parse(given.slice(given.lastIndexOf(':') + 1));
+      return isAddress || given === 'off' ? given : undefined;
+    },
+  };
+}
+
 export function httpUrl(): SettingKind<string> {
   return {
     expected: 'an http or https URL, or HOST:PORT',

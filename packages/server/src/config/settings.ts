@@ -5,6 +5,7 @@ import {
   flag,
   httpUrl,
   integer,
+  listenAddress,
   matching,
   names,
   origins,
@@ -80,7 +81,7 @@ export const SETTINGS = {
     fallback: '4096',
     unit: 'connections',
     description:
-      'How many HTTP connections may be open. A further one replaces the one that has been idle longest, or is closed if all are in use',
+      'How many connections of HTTP clients may be open, and how many of Redis clients. A further one replaces the one that has been idle longest, or is closed if all are in use',
   }),
   connectionsPerAddressMax: setting({
     scope: 'node',
@@ -128,6 +129,13 @@ export const SETTINGS = {
     fallback: 'on',
     description: 'Whether the node serves the console, a page for browsers at /console/',
   }),
+  redisListen: setting({
+    scope: 'node',
+    kind: listenAddress(),
+    placeholder: 'HOST:PORT',
+    description:
+      'Where the node takes clients of Redis, or off. By default it takes none. In the demo, that is the address of the first region, and by default 3000 above its HTTP port',
+  }),
   tlsCertificateFile: setting({
     scope: 'node',
     kind: text('the path of a PEM file'),
@@ -153,7 +161,7 @@ export const SETTINGS = {
     kind: choice('off', 'accept', 'require'),
     placeholder: 'MODE',
     description:
-      'Whether HTTP clients use TLS: off, accept (with and without), or require. By default, require with a certificate, else off',
+      'Whether clients of HTTP and of Redis use TLS: off, accept (with and without), or require. By default, require with a certificate, else off',
   }),
   peerTls: setting({
     scope: 'node',
@@ -295,6 +303,7 @@ type WithoutFallback =
   | 'consistency'
   | 'trustedProxies'
   | 'corsOrigins'
+  | 'redisListen'
   | 'tlsCertificateFile'
   | 'tlsKeyFile'
   | 'tlsCaFile'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { HTTP_LIMITS } from './limits.ts';
+import { HTTP_LIMITS } from '../http/limits.ts';
 import { RequestQueue } from './request-queue.ts';
 
 /** About what a small write and its refusal take, and to read a request. */

@@ -28,7 +28,7 @@ export function answerClientError(
   if (socket.writableEnded && error.code !== 'ECONNRESET') return;
   const isLost = error.code === 'ECONNRESET' || !socket.writable;
   const last = lastInLine(socket);
-  const end = (): void => endWithError(error.code ?? '', socket, requestId, requestTimeoutMs);
+  const end = (): void => endWithError(error, socket, requestId, requestTimeoutMs);
   if (isLost) {
     socket.destroy();
   } else if (error.code !== 'ERR_HTTP_REQUEST_TIMEOUT') {
@@ -73,14 +73,20 @@ function isAnsweredEarly(socket: Socket): boolean {
   return incompleteRequest(socket) !== undefined && currentResponse(socket) === undefined;
 }
 
-function endWithError(code: string, socket: Socket, requestId: string, requestTimeoutMs: number): void {
+function endWithError(error: NodeJS.ErrnoException, socket: Socket, requestId: string, requestTimeoutMs: number): void {
   if (closesAfterAnswer(socket)) return;
   if (!socket.writable || owesAnswer(socket) || isAnsweredEarly(socket)) {
     socket.destroy();
     return;
   }
-  socket.end(problemMessage(problemOf(code), requestId));
+  socket.end(isOfRedisClient(error) ? NOT_REDIS : problemMessage(problemOf(error.code ?? ''), requestId));
   closeWithin(socket, requestTimeoutMs);
+}
+
+const NOT_REDIS = '-ERR This port of Meridian speaks HTTP. Clients of Redis need the one of --redis-listen.\r\n';
+
+function isOfRedisClient({ rawPacket }: Error & { readonly rawPacket?: Buffer }): boolean {
+  return /^\*\d+\r\n\$/.test(rawPacket?.toString('latin1', 0, 16) ?? '');
 }
 
 /** Answers the method CONNECT, for which Node passes on the bare socket. Otherwise the client would not know why it closed. */

@@ -28,6 +28,7 @@ import { endsWithin } from './ends-within.ts';
 import { openAlerts } from './open-alerts.ts';
 import { backupTargetsOf } from './open-backup-target.ts';
 import { openJwtVerifier } from './open-jwt-verifier.ts';
+import { openRedisPort, type RedisPort } from './open-redis-port.ts';
 import { openStore } from './open-store.ts';
 import { type OpenedTls, openTls } from './open-tls.ts';
 import { shrinkHeap } from './shrink-heap.ts';
@@ -47,13 +48,15 @@ export interface StartOptions extends ServeOptions {
 
 /** Assembles a node and starts it. If the start fails, everything is closed again. */
 export async function startNode(options: StartOptions): Promise<RunningNode> {
-  const { meridian, http, tls, log, address, alerts, alertFigures } = await assembleNode(options);
-  const running = runningNode({ meridian, http, tls, log, alerts }, options);
+  const { meridian, http, redis, tls, log, address, alerts, alertFigures } = await assembleNode(options);
+  const running = runningNode({ meridian, http, redis, tls, log, alerts }, options);
   try {
     tuneHeap();
     await meridian.start();
     await shrinkHeap();
     const { host, port } = splitAddress(address);
+    // Whoever finds the node ready over HTTP can use both.
+    await redis?.listen();
     await http.listen(host, port);
     tls?.files.watch();
     alerts?.start(alertFigures);
@@ -64,7 +67,7 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
   return running;
 }
 
-/** Gives the node the adapters that its settings ask for, and an HTTP server. `node/connect-parts.ts` builds what is inside the node. */
+/** Gives the node the adapters that its settings ask for, and its front doors. `node/connect-parts.ts` builds what is inside the node. */
 async function assembleNode({ clusterFile, secrets, nodeName, settings, version }: StartOptions) {
   const found = findNode(clusterFile, nodeName);
   if (!found) throw new Error(`the cluster file has no node ${nodeName}`);
@@ -102,13 +105,15 @@ async function assembleNode({ clusterFile, secrets, nodeName, settings, version 
     adapterProblems: adapterProblems({
       certificates: tls?.files,
       jwtVerifier,
-      refusedForLoad: () => http.refusedForLoad,
+      refusedForLoad: () => refusedForLoad(),
       alerts,
       clock: systemClock,
     }),
     meter: metrics.meter,
     dropRetentionMs: settings.dropRetentionSeconds * 1_000,
   });
+  const redis = await openRedisPort(settings, { meridian, tls, log, version });
+  const refusedForLoad = (): number => http.refusedForLoad + (redis?.refusedForLoad() ?? 0);
   metrics.watch(
     () => meridian.figures(),
     [...peerMetrics(() => tcp.figures()), ...storeMetrics, ...(tls?.metrics ?? [])],
@@ -118,6 +123,7 @@ async function assembleNode({ clusterFile, secrets, nodeName, settings, version 
         () => meridian.figures().peers,
       ),
       ...(tls?.metricsOfEach ?? []),
+      ...(redis?.metrics ?? []),
     ],
   );
   const http = await createHttpServer({
@@ -129,7 +135,7 @@ async function assembleNode({ clusterFile, secrets, nodeName, settings, version 
     hasConsole: settings.console === 'on',
     tls: tls?.httpPort,
   });
-  metrics.watchRefusals(() => ({ ...meridian.figures().requestsRefused, nodeLoad: http.refusedForLoad }));
+  metrics.watchRefusals(() => ({ ...meridian.figures().requestsRefused, nodeLoad: refusedForLoad() }));
   if (!clusterFile.access)
     log.info({}, 'this cluster is open: without the section "access" in its file, every client may do everything');
   const alertFigures = (): AlertFigures => ({
@@ -138,19 +144,20 @@ async function assembleNode({ clusterFile, secrets, nodeName, settings, version 
     secretsRefused: tcp.figures().rejected.secret,
     certificateExpiresAtMs: Math.min(...(tls?.files.current.expiries ?? []).map(({ expiresAtMs }) => expiresAtMs)),
   });
-  return { meridian, http, tls, log, alerts, alertFigures, address: place.http };
+  return { meridian, http, redis, tls, log, alerts, alertFigures, address: place.http };
 }
 
 interface Assembled {
   readonly meridian: MeridianNode;
   readonly http: HttpServer;
+  readonly redis: RedisPort | undefined;
   readonly tls: OpenedTls | undefined;
   readonly log: Log;
   readonly alerts: ClusterAlerts | undefined;
 }
 
 function runningNode(
-  { meridian, http, tls, log, alerts }: Assembled,
+  { meridian, http, redis, tls, log, alerts }: Assembled,
   { settings, onStoreLeftOpen }: StartOptions,
 ): RunningNode {
   return {
@@ -161,7 +168,7 @@ function runningNode(
     },
     stop: async () => {
       alerts?.stop();
-      await http.stop(settings.stopTimeoutMs);
+      await Promise.all([http.stop(settings.stopTimeoutMs), redis?.stop(settings.stopTimeoutMs)]);
       tls?.files.stop();
       if (await endsWithin(CLOSE_MS_MAX, meridian.stop(), systemClock)) {
         log.info({}, 'stopped');

@@ -18,6 +18,8 @@ interface System {
 export interface OpenedTls {
   /** `undefined` if HTTP clients speak without TLS. */
   readonly httpPort: TlsPort | undefined;
+  /** Makes one for Redis clients, which use TLS as HTTP clients do. */
+  readonly redisPort: () => TlsPort | undefined;
   /** `undefined` if nodes speak without TLS. */
   readonly peers: PeerTls | undefined;
   readonly metrics: readonly AdapterFigure[];
@@ -52,7 +54,7 @@ export async function openTls(
   ]);
   const files = openFiles(CertificateFiles, tls, system);
   const { metrics, metricsOfEach } = certificateMetrics(files);
-  const httpPort =
+  const clientPort = (protocols: readonly string[]): TlsPort | undefined =>
     tls.http === 'off'
       ? undefined
       : new TlsPort({
@@ -62,8 +64,9 @@ export async function openTls(
           clientCertificates: clientsMayLogIn && canCheckClients ? 'optional' : 'ignored',
           handshakeMs: HTTP_LIMITS.headersTimeoutMs,
           unfinishedMax: settings.connectionsMax,
-          protocols: ['http/1.1'],
+          protocols,
         });
+  const httpPort = clientPort(['http/1.1']);
   const peerPort =
     tls.peers === 'off'
       ? undefined
@@ -80,6 +83,7 @@ export async function openTls(
   return {
     files,
     httpPort,
+    redisPort: () => clientPort([]),
     peers: peerPort && tls.peers !== 'off' ? peerTls(tls.peers, peerPort, files) : undefined,
     metrics: [
       ...metrics,

@@ -118,7 +118,7 @@ export class TlsPort implements ClientCertificates {
     if (certificate) this.#certificates.set(socket, certificate);
     else if (socket.getPeerX509Certificate()) {
       const [remote, reason] = [remoteOf(socket), String(socket.authorizationError)];
-      const event = 'the certificate of an HTTP client is not valid, so it gives no rights';
+      const event = 'the certificate of a client is not valid, so it gives no rights';
       this.#log.warn(`${reason} ${addressIn(remote)}`, { remote, reason }, event);
     }
   }

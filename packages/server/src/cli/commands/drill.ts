@@ -1,5 +1,4 @@
 import { mkdir } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { Writable } from 'node:stream';
 import { pathToFileURL } from 'node:url';
@@ -11,6 +10,7 @@ import { withTokensOfFiles } from '../../config/tokens-of-files.ts';
 import { readBackup } from '../backup-rows.ts';
 import type { ReadingFlags } from '../backup-target.ts';
 import { settingsFor } from '../client.ts';
+import { freePort } from '../demo/free-ports.ts';
 import { PEER_PORT_OFFSET, placesOf, prepareDemo } from '../demo/plan.ts';
 import { TOKEN_FILES } from '../demo/protection.ts';
 import type { Dependencies } from '../dependencies.ts';
@@ -48,7 +48,7 @@ async function drillIn(folder: string, target: string, flags: ReadingFlags, depe
 
 /** It needs a token, because other users of this machine can connect to it. */
 async function startCluster(folder: string, dependencies: Dependencies) {
-  const basePort = await freePort();
+  const basePort = await freeBasePort();
   const places = placesOf(['us-east']);
   const { clusterFile } = withTokensOfFiles(
     prepareDemo({ places, basePort, dataDir: folder, engine: 'leveldb', isSecure: true }),
@@ -61,22 +61,11 @@ async function startCluster(folder: string, dependencies: Dependencies) {
 }
 
 /** One whose peer port is free too. */
-async function freePort(): Promise<number> {
+async function freeBasePort(): Promise<number> {
   for (;;) {
-    const port = await portFor(0);
-    if (port !== undefined && port < 60_000 && (await portFor(port + PEER_PORT_OFFSET)) !== undefined) return port;
+    const port = await freePort(0);
+    if (port !== undefined && port < 60_000 && (await freePort(port + PEER_PORT_OFFSET)) !== undefined) return port;
   }
-}
-
-function portFor(wanted: number): Promise<number | undefined> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(undefined));
-    server.listen(wanted, '127.0.0.1', () => {
-      const address = server.address();
-      server.close(() => resolve(typeof address === 'object' ? address?.port : undefined));
-    });
-  });
 }
 
 /** Returns the number of keys. @throws CommandFailure for the first one that differs */

@@ -23,6 +23,7 @@ export async function serve(flags: object, dependencies: Dependencies): Promise<
   node.log.info(
     {
       http: place?.node.http,
+      redis: options.settings.redisListen,
       wanLab: options.settings.wanLab,
       tookMs: Math.round(performance.now() - startedMs),
     },

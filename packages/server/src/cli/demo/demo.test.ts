@@ -12,7 +12,7 @@ import { folderFor, serverUser } from '../postgres/postgres-programs.ts';
 const MAIN = join(import.meta.dirname, 'fake-main.testing.ts');
 const CACHE = join(import.meta.dirname, '../../../../../node_modules/.cache');
 /** How far the ports between nodes, and those of databases, are above the HTTP ports. */
-const PORT_OFFSETS = [1_000, 2_000] as const;
+const PORT_OFFSETS = [1_000, 2_000, 3_000] as const;
 
 class DemoProcess {
   readonly child: ChildProcess;

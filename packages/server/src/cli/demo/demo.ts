@@ -21,6 +21,7 @@ import {
   resetDemo,
 } from './plan.ts';
 import { type Protection, protect, UNPROTECTED } from './protection.ts';
+import { redisAddresses } from './redis-ports.ts';
 import { deleteOrphanedDatabase, hasPassword, RegionDatabase } from './region-database.ts';
 import { RESTART_MS, RegionProcess } from './region-process.ts';
 import { waitUntilHealthy, waitUntilReady } from './wait-for-regions.ts';
@@ -35,12 +36,22 @@ interface DemoFlags {
   readonly reset?: boolean;
 }
 
+interface RegionFlags extends DemoFlags {
+  /** Where each region takes clients of Redis. Empty if they take none. */
+  readonly redis: readonly string[];
+  readonly console: 'on' | 'off';
+}
+
 const PORTS_WAIT_MS = 3_000;
 
 /** Runs one node for each region until a signal comes. */
 export async function demo(flags: DemoFlags, dependencies: Dependencies): Promise<void> {
   const engine = engineOf(flags.engine);
-  const { regions, basePort, dataDir } = settingsFor(['regions', 'basePort', 'dataDir'], flags, dependencies);
+  const { regions, basePort, dataDir, redisListen, console } = settingsFor(
+    ['regions', 'basePort', 'dataDir', 'redisListen', 'console'],
+    flags,
+    dependencies,
+  );
   const folder = resolve(dependencies.folder, dataDir);
   const places = placesOf(regions);
   makeFolder(folder, '--data-dir');
@@ -57,12 +68,13 @@ export async function demo(flags: DemoFlags, dependencies: Dependencies): Promis
     if (isNew) await deleteOrphanedDatabases(file, folder);
     await checkPorts(addressesOf(file, settings), PORTS_WAIT_MS);
     await checkOpenToFetch(file.regions.flatMap(({ nodes }) => nodes.map(({ http }) => http)));
+    const redis = await redisAddresses(redisListen, basePort, places.length);
     const databases = engine === 'postgres' ? databasesOf(file, folder, basePort, dependencies) : [];
     try {
       await startDatabases(databases, dependencies);
       const names = file.regions.flatMap(({ nodes }) => nodes.map(({ name }) => name));
       const protection = settings.isSecure ? await protect(folder, names) : UNPROTECTED;
-      await runRegions(file, folder, protection, flags, dependencies);
+      await runRegions(file, folder, protection, { ...flags, redis, console }, dependencies);
     } finally {
       // The databases stop last, because the nodes still write to them while they stop.
       await Promise.all(databases.map((database) => database.stop()));
@@ -112,12 +124,14 @@ async function runRegions(
   file: ClusterFile,
   folder: string,
   protection: Protection,
-  flags: DemoFlags,
+  flags: RegionFlags,
   dependencies: Dependencies,
 ): Promise<void> {
   const stopping = new AbortController();
   const nodes = file.regions.flatMap((region) => region.nodes);
-  const regions = nodes.map(({ name }) => regionProcess(name, file.path, folder, protection, flags, dependencies));
+  const regions = nodes.map(({ name }, at) =>
+    regionProcess(name, at, file.path, folder, protection, flags, dependencies),
+  );
   const release = onStopSignals(
     dependencies.signals,
     () => stopping.abort(),
@@ -148,12 +162,12 @@ function welcome(
   file: ClusterFile,
   regions: readonly RegionProcess[],
   protection: Protection,
-  flags: DemoFlags,
+  flags: RegionFlags,
   dependencies: Dependencies,
 ): void {
   const { out } = styles(dependencies);
   const { stdout } = dependencies;
-  const offers = { hasWan: flags.wan, hasConsole: settingsFor(['console'], {}, dependencies).console === 'on' };
+  const offers = { hasWan: flags.wan, hasConsole: flags.console === 'on', redis: flags.redis };
   stdout.write(`${welcomeLines(file, protection, offers, dependencies, out).join('\n')}\n`);
   const processes = regions.map(({ node, pid }) => `${node} ${pid}`).join(', ');
   stdout.write(`${out('dim', `processes ${processes}`)}
@@ -164,10 +178,11 @@ ${out('dim', 'Press Ctrl-C to stop.')}
 
 function regionProcess(
   node: string,
+  at: number,
   clusterPath: string,
   folder: string,
   protection: Protection,
-  flags: DemoFlags,
+  flags: RegionFlags,
   dependencies: Dependencies,
 ): RegionProcess {
   const { out, err } = styles(dependencies);
@@ -183,6 +198,7 @@ function regionProcess(
       '--node',
       node,
       ...(flags.wan ? ['--wan-lab'] : []),
+      ...['--redis-listen', flags.redis[at] ?? 'off', '--console', flags.console],
       ...protection.flagsOf(node),
     ],
     env: childEnvironment(dependencies.env),

@@ -8,11 +8,18 @@ import type { Style } from '../output/style.ts';
 import { table } from '../output/table.ts';
 import type { Credentials, Protection } from './protection.ts';
 
+interface Offers {
+  readonly hasWan: boolean;
+  readonly hasConsole: boolean;
+  /** Where each region takes clients of Redis. */
+  readonly redis: readonly string[];
+}
+
 /** What the demo prints when its regions are ready: their URLs, and commands to try. */
 export function welcomeLines(
   file: ClusterFile,
   protection: Protection,
-  { hasWan, hasConsole }: { readonly hasWan: boolean; readonly hasConsole: boolean },
+  { hasWan, hasConsole, redis }: Offers,
   { self, folder }: Pick<Dependencies, 'self' | 'folder'>,
   style: Style,
 ): string[] {
@@ -31,6 +38,7 @@ export function welcomeLines(
     '',
     ...(hasConsole ? [`See it in a browser: ${style('cyan', page)}`, ''] : []),
     ...regionLines(file, protection, hasWan, style),
+    ...(redis.length > 0 ? ['', `Redis clients, in this order: ${style('cyan', redis.join(' '))}`] : []),
     ...tokens,
     '',
     ...lines,

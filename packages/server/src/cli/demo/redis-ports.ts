@@ -1,0 +1,30 @@
+import { SettingError } from '../../config/setting-error.ts';
+import { checkPorts, freePort } from './free-ports.ts';
+
+/** By default, the port of a node for Redis clients is its HTTP port plus this. */
+const REDIS_PORT_OFFSET = 3_000;
+const PORT_MAX = 65_535;
+
+/**
+ * Where the regions take clients of Redis, in their order. `given` is the setting: the address of the first one, or `off`. Without it, a port
+ * that is taken is replaced by a free one, because the user may have no need for it.
+ */
+export async function redisAddresses(
+  given: string | undefined,
+  basePort: number,
+  regions: number,
+): Promise<readonly string[]> {
+  if (given === 'off') return [];
+  const places = Array.from({ length: regions }, (_none, at) => at);
+  if (given === undefined) {
+    const portOf = async (at: number) => (await freePort(basePort + REDIS_PORT_OFFSET + at)) ?? freePort(0);
+    return Promise.all(places.map(async (at) => `127.0.0.1:${await portOf(at)}`));
+  }
+  const colon = given.lastIndexOf(':');
+  const first = Number(given.slice(colon + 1));
+  if (first + regions - 1 > PORT_MAX)
+    throw new SettingError('--redis-listen', `the demo needs ${regions} ports from there on`);
+  const addresses = places.map((at) => `${given.slice(0, colon)}:${first + at}`);
+  await checkPorts(addresses, 0, '--redis-listen');
+  return addresses;
+}

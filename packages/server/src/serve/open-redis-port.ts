@@ -1,0 +1,62 @@
+import { splitAddress } from '../adapters/tcp/address.ts';
+import type { NodeSettings } from '../config/settings.ts';
+import type { MeridianNode } from '../node/node.ts';
+import type { FigureOfEach } from '../ports/adapter-figure.ts';
+import type { Log } from '../ports/log.ts';
+import type { OpenedTls } from './open-tls.ts';
+
+export interface RedisPort {
+  listen(): Promise<unknown>;
+  stop(graceMs: number): Promise<void>;
+  /** How many commands were refused because the node had too many. */
+  refusedForLoad(): number;
+  readonly metrics: readonly FigureOfEach[];
+}
+
+interface Parts {
+  readonly meridian: MeridianNode;
+  readonly tls: OpenedTls | undefined;
+  readonly log: Log;
+  readonly version: string;
+}
+
+/** The front door for clients of Redis. `undefined` if the settings name no address for it. */
+export async function openRedisPort(
+  settings: NodeSettings,
+  { meridian, tls, log, version }: Parts,
+): Promise<RedisPort | undefined> {
+  const { redisListen = 'off', valueBytesMax, connectionsMax, connectionsPerAddressMax, queueMsMax } = settings;
+  if (redisListen === 'off') return undefined;
+  const { RespServer } = await import('../resp/server.ts');
+  const server = new RespServer({
+    ...{ access: meridian.access, requestLimits: meridian.requestLimits, clock: meridian.clusterClock, log, version },
+    limits: {
+      valueBytesMax,
+      connectionsMax,
+      connectionsPerAddressMax,
+      queueMsMax,
+      operationTimeoutMs: settings.requestTimeoutMs,
+    },
+    tls: tls?.redisPort(),
+  });
+  const { host, port } = splitAddress(redisListen);
+  return {
+    listen: () => server.listen(host, port),
+    stop: (graceMs) => server.stop(graceMs),
+    refusedForLoad: () => server.door.refusedForLoad,
+    metrics: [
+      {
+        name: 'redis_refused_total',
+        help: 'Commands of Redis clients that were refused because they are not supported',
+        labels: ['command'],
+        read: () => [...server.door.refused].map(([command, value]) => ({ labels: { command }, value })),
+      },
+      {
+        name: 'redis_connections',
+        help: 'Open connections of Redis clients',
+        labels: [],
+        read: () => [{ labels: {}, value: server.connections }],
+      },
+    ],
+  };
+}
