@@ -18,6 +18,7 @@ import type { Part } from './parts/part.ts';
 import { postgresPart } from './parts/postgres.ts';
 import { putPart } from './parts/put.ts';
 import { quorumPart } from './parts/quorum.ts';
+import { redisPart } from './parts/redis.ts';
 import { regionsPart } from './parts/regions.ts';
 import { roundsPart } from './parts/rounds.ts';
 import { strongPart } from './parts/strong.ts';
@@ -30,6 +31,7 @@ const EXIT = { done: 0, failed: 1, usage: 2, interrupted: 130 } as const;
 const PART: Readonly<Record<PartName, Part>> = {
   get: getPart,
   put: putPart,
+  redis: redisPart,
   access: accessPart,
   tls: tlsPart,
   overload: overloadPart,
