@@ -12,6 +12,7 @@ import { KEY_BYTES_MAX } from '@meridian/server/front/check-key';
 import * as http from '@meridian/server/http/limits';
 import * as node from '@meridian/server/node/limits';
 import { WAITING_MAX } from '@meridian/server/node/registers/proposing/key-queues';
+import { RESP_LIMITS } from '@meridian/server/resp/limits';
 import { describe, expect, it } from 'vitest';
 
 const page = readFileSync(new URL('../../docs/reference/limits.md', import.meta.url), 'utf8');
@@ -33,7 +34,7 @@ function numbersIn(constants: Readonly<Record<string, unknown>>, prefix = ''): r
 }
 
 /** All bounds of these modules must be on the page. */
-const bounds = numbersIn({ KEY_BYTES_MAX, ...http, ...node });
+const bounds = numbersIn({ KEY_BYTES_MAX, RESP_LIMITS, ...http, ...node });
 const constants = new Map([
   ...bounds,
   ...numbersIn({

@@ -1,0 +1,39 @@
+import { spawnSync } from 'node:child_process';
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { type Cluster, newCluster } from '../../support/cluster.ts';
+import { freeBasePort } from '../../support/free-ports.ts';
+import { condaProgram } from '../../support/system-packages.ts';
+
+let cluster: Cluster;
+let urls: readonly string[];
+
+beforeAll(async () => {
+  cluster = await newCluster({ us: ['us-1'] });
+  const address = `127.0.0.1:${await freeBasePort(1)}`;
+  await cluster.start('us-1', { args: ['--redis-listen', address] });
+  await cluster.client('us-1').putNamespace('exact', { mode: 'strong' });
+  urls = ['default', 'exact'].map((namespace) => `redis://${namespace}:any@${address}`);
+  cpSync(join(import.meta.dirname, '../../redis-clients'), join(cluster.folder, 'clients'), { recursive: true });
+});
+afterAll(() => cluster?.remove());
+
+function run(program: string, ...args: readonly string[]): string {
+  const { status, stdout, stderr } = spawnSync(program, args, {
+    cwd: join(cluster.folder, 'clients'),
+    encoding: 'utf8',
+    timeout: 500_000,
+  });
+  expect(status, stdout + stderr).toBe(0);
+  return stdout;
+}
+
+it('serves ioredis, node-redis, and the libraries on top of them', () => {
+  run('npm', 'ci', '--loglevel=error', '--no-audit');
+  expect(run(process.execPath, '--test-reporter=tap', 'libraries.mjs', ...urls)).toContain('# pass 8\n');
+});
+
+it('serves redis-py', () => {
+  expect(run(condaProgram('redis-py', 'python'), 'redis_py.py', ...urls)).toBe('RESP2 works\nRESP3 works\n');
+});
