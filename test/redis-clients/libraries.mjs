@@ -30,7 +30,7 @@ async function nodeRedis(t) {
 
 beforeEach((t) => ioredis(t).flushall());
 
-test('ioredis', async () => {
+await test('ioredis', async () => {
   const client = new Redis(`${EVENTUAL}/2`, { connectionName: 'test' });
   await client.set('bytes', Buffer.of(0, 255));
   deepStrictEqual(await client.getBuffer('bytes'), Buffer.of(0, 255));
@@ -42,7 +42,7 @@ test('ioredis', async () => {
   equal(await client.quit(), 'OK');
 });
 
-test('node-redis', async (t) => {
+await test('node-redis', async (t) => {
   const client = await nodeRedis(t);
   const replies = [
     client.incrBy('n', 2),
@@ -54,7 +54,7 @@ test('node-redis', async (t) => {
   await rejects(client.lPush('list', 'a'), /Meridian has no lists/);
 });
 
-test('connect-redis', async (t) => {
+await test('connect-redis', async (t) => {
   const client = await nodeRedis(t);
   const store = new RedisStore({ client });
   await store.set('one', { cookie: { expires: new Date(Date.now() + HOUR_MS) }, user: 'ada' });
@@ -65,7 +65,7 @@ test('connect-redis', async (t) => {
   equal(await store.length(), 0);
 });
 
-test('Keyv and cache-manager', async (t) => {
+await test('Keyv and cache-manager', async (t) => {
   const keyv = new Keyv({ store: new KeyvRedis(EVENTUAL), namespace: 'cache', throwOnErrors: true });
   t.after(() => keyv.disconnect());
   await keyv.setMany([
@@ -82,7 +82,7 @@ test('Keyv and cache-manager', async (t) => {
   equal(await ioredis(t).dbsize(), 0);
 });
 
-test('unstorage', async (t) => {
+await test('unstorage', async (t) => {
   const storage = createStorage({ driver: redisDriver({ url: EVENTUAL, base: 'app', ttl: 3_600 }) });
   t.after(() => storage.dispose());
   await storage.setItems([
@@ -94,7 +94,7 @@ test('unstorage', async (t) => {
   equal(await storage.hasItem('b:1'), false);
 });
 
-test('rate-limiter-flexible', async (t) => {
+await test('rate-limiter-flexible', async (t) => {
   for (const url of [EVENTUAL, STRONG]) {
     const limiter = new RateLimiterRedis({ storeClient: ioredis(t, url), points: 5, duration: 3_600 });
     const tries = await Promise.allSettled(Array.from({ length: 8 }, () => limiter.consume('ada')));
@@ -106,7 +106,7 @@ test('rate-limiter-flexible', async (t) => {
   }
 });
 
-test('rate-limit-redis', async (t) => {
+await test('rate-limit-redis', async (t) => {
   const client = await nodeRedis(t);
   const store = new LimitStore({ sendCommand: (...args) => client.sendCommand(args) });
   await store.init({ windowMs: HOUR_MS });
@@ -115,7 +115,7 @@ test('rate-limit-redis', async (t) => {
   deepStrictEqual([(await store.increment('ada')).totalHits, (await store.get('ada')).totalHits], [2, 2]);
 });
 
-test('redlock, in a strong namespace only', async (t) => {
+await test('redlock, in a strong namespace only', async (t) => {
   const client = ioredis(t, STRONG);
   const redlock = new Redlock([client], { retryCount: 0 });
   const first = await redlock.lock('door', HOUR_MS);

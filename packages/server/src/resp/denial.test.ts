@@ -69,7 +69,9 @@ describe.each([
     const [held, nothing] = [await answers(full), await answers(empty)];
     expect(held).toEqual(nothing);
     expect(
-      held.alone.filter((reply) => !/^-(?:NOAUTH|NOPERM|ERR .* needs a strong namespace)/.test(String(reply))),
+      held.alone.filter(
+        (reply) => typeof reply !== 'string' || !/^-(?:NOAUTH|NOPERM|ERR .* needs a strong namespace)/.test(reply),
+      ),
     ).toEqual([]);
     expect(await admin.pipeline('GET hidden', 'DBSIZE')).toEqual(['value', 1]);
     expect(full.logged.join()).not.toMatch(/stolen|admins|neighbours/);

@@ -39,11 +39,9 @@ const lengths = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 });
 describe('the parser of commands', () => {
   it('reads any bytes, wherever the input is cut', () => {
     fc.assert(
-      fc.property(
-        commands,
-        lengths,
-        (sent, cuts) => void expect(parsed(sent.map(encodeCommand).join(''), cuts).found).toEqual(sent),
-      ),
+      fc.property(commands, lengths, (sent, cuts) => {
+        expect(parsed(sent.map(encodeCommand).join(''), cuts).found).toEqual(sent);
+      }),
     );
   });
 
@@ -70,7 +68,9 @@ describe('the parser of commands', () => {
     );
     const input = fc.array(piece, { maxLength: 30, size: 'max' }).map((pieces) => pieces.join(''));
     fc.assert(
-      fc.property(input, lengths, (text, cuts) => void expect(parsed(text, cuts).found).toEqual(parsed(text).found)),
+      fc.property(input, lengths, (text, cuts) => {
+        expect(parsed(text, cuts).found).toEqual(parsed(text).found);
+      }),
       { numRuns: 3_000 },
     );
   });

@@ -54,7 +54,7 @@ export async function openResp({ limits, rules, rateLimits }: Opening = {}) {
 export function holdWrites({ keyValues }: MemoryService) {
   const begun: string[] = [];
   const waiting: (() => void)[] = [];
-  const { put } = keyValues;
+  const put = keyValues.put.bind(keyValues);
   Object.assign(keyValues, {
     put: async (...args: Parameters<typeof put>) => {
       begun.push(args[1]);

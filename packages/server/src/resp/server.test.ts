@@ -48,7 +48,7 @@ describe('a pipeline', () => {
     const replies = client.pipeline(...Array.from({ length: 300 }, () => ['ECHO', 'v'.repeat(100_000)]));
     await new Promise((resolve) => client.socket.write('', resolve));
     client.socket.resume();
-    expect((await replies).filter((reply) => String(reply).length === 100_000)).toHaveLength(300);
+    expect((await replies).filter((reply) => typeof reply === 'string' && reply.length === 100_000)).toHaveLength(300);
   });
 
   it('does not go on for a client that has gone', async () => {

@@ -10,7 +10,7 @@ export const ALONE = Symbol('alone');
 export interface Work {
   /** It runs after earlier commands on these keys, and beside all others. */
   readonly keys: readonly string[] | typeof ALONE;
-  run(): Answer;
+  readonly run: () => Answer;
   /** The same on a key in memory, if all of `keys` are one. Transactions in strong namespaces need this. */
   readonly onSlot?: ((slot: Slot) => Reply) | undefined;
 }

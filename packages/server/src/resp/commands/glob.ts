@@ -6,7 +6,7 @@ import { utf8TextOf } from '../values.ts';
 export interface Glob {
   /** The text that all matching keys begin with. */
   readonly prefix: string;
-  matches(name: string): boolean;
+  readonly matches: (name: string) => boolean;
 }
 
 const ANY_TEXT = Symbol('any text');
@@ -34,7 +34,9 @@ export function globOf(pattern: string): Glob {
 
 function oneOf(choices: string, isNegated: boolean): (character: string) => boolean {
   const ranges = Array.from(choices.matchAll(CHOICE), ([, escaped, from, to, plain]) =>
-    [escaped ?? from ?? plain, escaped ?? to ?? plain].sort(),
+    [escaped ?? from ?? plain, escaped ?? to ?? plain].sort(
+      (one = '', other = '') => Number(one > other) - Number(one < other),
+    ),
   ) as [string, string][];
   return (character) => isNegated !== ranges.some(([from, to]) => character >= from && character <= to);
 }
