@@ -24,6 +24,7 @@ import type {
   EditOptions,
   IncrementOptions,
   PutOptions,
+  ReadOptions,
   RequestOptions,
   UpdateOptions,
   WriteOptions,
@@ -42,6 +43,7 @@ export type {
   EditOptions,
   IncrementOptions,
   PutOptions,
+  ReadOptions,
   RequestOptions,
   UpdateOptions,
   WriteOptions,
@@ -86,16 +88,16 @@ export class MeridianClient extends ClusterClient {
   }
 
   /** Reads the value and its siblings. `undefined` if the key has no live value. */
-  get(key: string, options?: RequestOptions): Promise<Api.ReadEntry | undefined>;
-  get<Value>(key: string, options?: RequestOptions): Promise<Api.ReadEntry<Value> | undefined>;
-  async get<Value>(key: string, options: RequestOptions = {}): Promise<Api.ReadEntry<Value> | undefined> {
+  get(key: string, options?: ReadOptions): Promise<Api.ReadEntry | undefined>;
+  get<Value>(key: string, options?: ReadOptions): Promise<Api.ReadEntry<Value> | undefined>;
+  async get<Value>(key: string, options: ReadOptions = {}): Promise<Api.ReadEntry<Value> | undefined> {
     return (await this.read<Value>(key, options)).entry;
   }
 
   /** Like `get`, but also returns the context for a later write, even if the key has no live value. */
-  read(key: string, options?: RequestOptions): Promise<Api.Finding>;
-  read<Value>(key: string, options?: RequestOptions): Promise<Api.Finding<Value>>;
-  async read<Value>(key: string, options: RequestOptions = {}): Promise<Api.Finding<Value>> {
+  read(key: string, options?: ReadOptions): Promise<Api.Finding>;
+  read<Value>(key: string, options?: ReadOptions): Promise<Api.Finding<Value>>;
+  async read<Value>(key: string, options: ReadOptions = {}): Promise<Api.Finding<Value>> {
     const answer = await this.#read(key, 'application/json', options);
     const head = headOf(answer);
     this.#rememberDigits(key, answer);
@@ -116,7 +118,7 @@ export class MeridianClient extends ClusterClient {
   }
 
   /** Reads the exact bytes of the winner. */
-  async getRaw(key: string, options: RequestOptions = {}): Promise<Api.RawValue | undefined> {
+  async getRaw(key: string, options: ReadOptions = {}): Promise<Api.RawValue | undefined> {
     const answer = this.#requests.fromMeridian(
       unlessNotFound(await this.#read(key, 'application/octet-stream', options)),
     );
@@ -250,11 +252,11 @@ export class MeridianClient extends ClusterClient {
   }
 
   /** Lists all keys of a range, sorted by their UTF-8 bytes. Fetches one page at a time. */
-  list(range?: Api.ListRange, options?: RequestOptions): AsyncGenerator<Api.ListedKey, void, void>;
-  list<Value>(range?: Api.ListRange, options?: RequestOptions): AsyncGenerator<Api.ListedKey<Value>, void, void>;
+  list(range?: Api.ListRange, options?: ReadOptions): AsyncGenerator<Api.ListedKey, void, void>;
+  list<Value>(range?: Api.ListRange, options?: ReadOptions): AsyncGenerator<Api.ListedKey<Value>, void, void>;
   async *list<Value>(
     range: Api.ListRange = {},
-    options: RequestOptions = {},
+    options: ReadOptions = {},
   ): AsyncGenerator<Api.ListedKey<Value>, void, void> {
     let cursor: string | undefined;
     do {
@@ -264,15 +266,15 @@ export class MeridianClient extends ClusterClient {
     } while (cursor !== undefined);
   }
 
-  listPage(range: Api.ListRange, cursor?: string, options?: RequestOptions): Promise<Api.ListPage>;
-  listPage<Value>(range: Api.ListRange, cursor?: string, options?: RequestOptions): Promise<Api.ListPage<Value>>;
+  listPage(range: Api.ListRange, cursor?: string, options?: ReadOptions): Promise<Api.ListPage>;
+  listPage<Value>(range: Api.ListRange, cursor?: string, options?: ReadOptions): Promise<Api.ListPage<Value>>;
   async listPage<Value>(
     range: Api.ListRange,
     cursor?: string,
-    options: RequestOptions = {},
+    options: ReadOptions = {},
   ): Promise<Api.ListPage<Value>> {
     const { pageSize, limit, ...rest } = range;
-    const query = { ...rest, limit: pageSize ?? limit, cursor };
+    const query = { ...rest, limit: pageSize ?? limit, cursor, ...stalenessQuery(options) };
     const answer = await this.#requests.send(
       { method: 'GET', path: keysPath(this.#requests.namespace), query },
       options,
@@ -285,7 +287,7 @@ export class MeridianClient extends ClusterClient {
   /** Runs up to 1,000 independent operations. The results are in the same order. */
   async batch(
     operations: readonly Api.BatchOperation[],
-    options: RequestOptions = {},
+    options: ReadOptions = {},
   ): Promise<readonly Api.BatchResult[]> {
     const texts = operations.map(operationText);
     return this.#batch(texts, options, operations.every(({ op }) => op === 'get') ? 'none' : 'again');
@@ -298,13 +300,21 @@ export class MeridianClient extends ClusterClient {
 
   async #batch(
     operations: readonly string[],
-    options: RequestOptions,
+    options: ReadOptions,
     repeated: RepeatedEffect,
   ): Promise<readonly Api.BatchResult[]> {
     const body = `{"operations":[${operations.join(',')}]}`;
     const path = `${keysPath(this.#requests.namespace)}batch`;
     const answer = await this.#requests.send(
-      { method: 'POST', path, body, headers: JSON_BODY, waitMs: BATCH_WAIT_MS, repeated },
+      {
+        method: 'POST',
+        path,
+        query: stalenessQuery(options),
+        body,
+        headers: JSON_BODY,
+        waitMs: BATCH_WAIT_MS,
+        repeated,
+      },
       options,
     );
     const { results } = this.#requests.withList<{ readonly results: readonly Api.BatchResult[] }>(
@@ -335,9 +345,9 @@ export class MeridianClient extends ClusterClient {
     this.#requests.withField<{ readonly context: string }>(this.#requests.json(answer), 'context');
   }
 
-  #read(key: string, accept: string, options: RequestOptions): Promise<HttpAnswer> {
+  #read(key: string, accept: string, options: ReadOptions): Promise<HttpAnswer> {
     const path = keyPath(this.#requests.namespace, key);
-    return this.#requests.answer({ method: 'GET', path, headers: { accept } }, options);
+    return this.#requests.answer({ method: 'GET', path, query: stalenessQuery(options), headers: { accept } }, options);
   }
 
   async #put(key: string, fields: EnvelopeTexts, options: WriteOptions): Promise<Api.Written> {
@@ -391,4 +401,9 @@ type Exact<Value> = 0 extends 1 & Value ? never : Value;
 
 function writeHeaders(options: WriteOptions): NonNullable<HttpRequest['headers']> {
   return { 'meridian-context': options.context, ...conditionHeaders(options) };
+}
+
+/** In the query, because nodes of earlier releases refuse it there. They would ignore a header. */
+function stalenessQuery({ maxStalenessMs }: ReadOptions): { readonly 'max-staleness'?: string } {
+  return maxStalenessMs === undefined ? {} : { 'max-staleness': `${Math.floor(maxStalenessMs)}ms` };
 }

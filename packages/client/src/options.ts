@@ -62,6 +62,14 @@ export interface RequestOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface ReadOptions extends RequestOptions {
+  /**
+   * The read sees all writes that were acknowledged longer ago than this, in any region. Within that bound it is answered nearby, also in a
+   * namespace of mode strong. In other namespaces it fails with TOO_STALE if no replica is known to be that fresh.
+   */
+  readonly maxStalenessMs?: number | undefined;
+}
+
 export interface WriteOptions extends RequestOptions, WriteConditions {
   /** `null`: the value never expires, even if the namespace has a default. */
   readonly ttlSeconds?: number | null | undefined;

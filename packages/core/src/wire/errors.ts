@@ -53,6 +53,7 @@ export const ERRORS = {
   QUORUM_UNAVAILABLE: kind(503, 'Too few replicas can be reached; nothing was done', 'later'),
   REPLICA_UNAVAILABLE: kind(503, 'No replica that could answer can be reached', 'later'),
   SESSION_NOT_COVERED: kind(503, 'No reachable replica has all data that this session has seen', 'later'),
+  TOO_STALE: kind(503, 'No reachable replica is known to be as fresh as the read asks', 'later'),
   SHUTTING_DOWN: kind(503, 'The node is stopping', 'retry'),
   STORE_UNAVAILABLE: kind(503, 'The store does not answer; nothing was done', 'later'),
   OUTCOME_UNKNOWN: kind(504, 'The time ran out after the write may have taken effect', 'check'),

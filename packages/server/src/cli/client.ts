@@ -1,7 +1,10 @@
 import { resolve } from 'node:path';
 import { MeridianClient } from '@meridian/client/client';
+import type { ReadOptions } from '@meridian/client/options';
 import type { Receipt } from '@meridian/client/types';
+import { STALENESS, stalenessOf } from '@meridian/core/wire/staleness';
 import { readSettings } from '../config/read-settings.ts';
+import { SettingError } from '../config/setting-error.ts';
 import type { SettingName, Settings } from '../config/settings.ts';
 import { certificatesFor } from './certificates.ts';
 import type { Dependencies } from './dependencies.ts';
@@ -15,6 +18,7 @@ export interface ClientFlags {
   readonly namespace?: string;
   readonly consistency?: string;
   readonly timeoutMs?: string;
+  readonly maxStaleness?: string;
   readonly caFile?: string;
   readonly certificateFile?: string;
   readonly certificateKeyFile?: string;
@@ -69,6 +73,13 @@ export async function withClient<Result>(
   return await work(client, receipts).finally(() => {
     if (sessionFile !== undefined && client.session !== undefined) writeSessionToken(sessionFile, client.session);
   });
+}
+
+export function readOptionsOf({ maxStaleness }: ClientFlags): ReadOptions {
+  if (maxStaleness === undefined) return {};
+  const maxStalenessMs = stalenessOf(maxStaleness);
+  if (maxStalenessMs === undefined) throw new SettingError('--max-staleness', `expected ${STALENESS}`);
+  return { maxStalenessMs };
 }
 
 /** A client of one node, for commands that send a request to each node. */

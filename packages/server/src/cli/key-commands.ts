@@ -2,6 +2,11 @@ import type { Command } from 'commander';
 import type { Dependencies } from './dependencies.ts';
 import { addConditionOptions, addExplainOption, addKeyOptions, addReceiptOption, examples } from './options.ts';
 
+const MAX_STALENESS = [
+  '--max-staleness <TIME>',
+  'see all writes that are older than this, such as 5s, and read nearby if that allows it',
+] as const;
+
 export function addKeyCommands(root: Command, dependencies: Dependencies): void {
   addExplainOption(
     addKeyOptions(
@@ -12,6 +17,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
         .description('Prints the value of a key: formatted on a terminal, and the exact bytes if the output is piped.'),
     ),
   )
+    .option(...MAX_STALENESS)
     .option('--json', 'print the value with its siblings, context, entity tag, region and time as JSON')
     .addHelpText(
       'after',
@@ -96,6 +102,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--limit <COUNT>', 'list at most this many keys')
     .option('--reverse', 'list the last keys first')
     .option('--values', 'print values too')
+    .option(...MAX_STALENESS)
     .option('--json', 'print one JSON object for each key')
     .addHelpText(
       'after',

@@ -1,7 +1,7 @@
 import { parseExact } from '@meridian/client/exact-json';
 import type { ReadEntry, Receipt, ValueSeen } from '@meridian/client/types';
 import { textOf } from '@meridian/client/values';
-import { type ClientFlags, withClient } from '../client.ts';
+import { type ClientFlags, readOptionsOf, withClient } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { bareTag } from '../entity-tag.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -55,7 +55,7 @@ async function read(
   return withClient(
     flags,
     dependencies,
-    async (client, receipts) => ({ entry: await client.get(key), receipt: receipts[0] }),
+    async (client, receipts) => ({ entry: await client.get(key, readOptionsOf(flags)), receipt: receipts[0] }),
     parse,
   );
 }

@@ -2,7 +2,7 @@ import { parseExact } from '@meridian/client/exact-json';
 import type { ListedKey, Receipt } from '@meridian/client/types';
 import { textOf } from '@meridian/client/values';
 import { SettingError } from '../../config/setting-error.ts';
-import { type ClientFlags, withClient } from '../client.ts';
+import { type ClientFlags, readOptionsOf, withClient } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { isOpen } from '../output/broken-outputs.ts';
@@ -40,7 +40,7 @@ export async function list(given: string | undefined, flags: ListFlags, dependen
     async (client, receipts) => {
       let listed = 0;
       let receiptsPrinted = 0;
-      for await (const item of client.list(range)) {
+      for await (const item of client.list(range, readOptionsOf(flags))) {
         if (!isOpen(dependencies.stdout)) return;
         await print(dependencies.stdout, `${lineFor(item, flags, dependencies)}\n`);
         for (; receiptsPrinted < receipts.length; receiptsPrinted++)

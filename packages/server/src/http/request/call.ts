@@ -1,5 +1,6 @@
 import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
+import { STALENESS, stalenessOf } from '@meridian/core/wire/staleness';
 import type { FastifyRequest } from 'fastify';
 import { checkKey, KEY_BYTES_MAX } from '../../front/check-key.ts';
 import type { Caller, Level, RequestOptions } from '../../node/service/request.ts';
@@ -15,6 +16,7 @@ const ORIGIN = /^[a-z]+:\/\/[^/?#]*/i;
 /** Headers after validation, which has converted numbers. */
 interface SentHeaders {
   readonly 'meridian-timeout'?: number;
+  readonly 'meridian-max-staleness'?: string;
   readonly 'meridian-session'?: string;
   readonly 'meridian-context'?: string;
   readonly 'if-match'?: string;
@@ -50,6 +52,23 @@ export function optionsOf(http: HttpContext, request: FastifyRequest): RequestOp
     timeoutMs: headers['meridian-timeout'] ?? http.limits.operationTimeoutMs,
     session: headers['meridian-session'],
   };
+}
+
+/** The options of a read. Of two bounds on its staleness, the lower one counts. @throws INVALID_PARAMETER */
+export function readOptionsOf(http: HttpContext, request: FastifyRequest): RequestOptions {
+  const options = optionsOf(http, request);
+  const inQuery = (request.query as { 'max-staleness'?: string })['max-staleness'];
+  const inHeader = (request.headers as SentHeaders)['meridian-max-staleness'];
+  if (inQuery === undefined && inHeader === undefined) return options;
+  const maxStalenessMs = Math.min(boundOf('max-staleness', inQuery), boundOf('Meridian-Max-Staleness', inHeader));
+  return { ...options, maxStalenessMs };
+}
+
+function boundOf(parameter: string, text: string | undefined): number {
+  const ms = text === undefined ? Number.POSITIVE_INFINITY : stalenessOf(text);
+  if (ms === undefined)
+    throw new MeridianError('INVALID_PARAMETER', `"${parameter}" must be ${STALENESS}.`, { parameter });
+  return ms;
 }
 
 /** The options of a write, with its conditions. */

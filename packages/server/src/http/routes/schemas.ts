@@ -1,4 +1,5 @@
 import { ERRORS } from '@meridian/core/wire/errors';
+import { STALENESS } from '@meridian/core/wire/staleness';
 import { type Static, type TObject, type TProperties, type TSchema, Type } from 'typebox';
 import { LEVELS } from '../../node/service/request.ts';
 import { OPERATION_TIMEOUT_MS_MAX, TTL_SECONDS_MAX } from '../limits.ts';
@@ -41,6 +42,11 @@ const Level = oneOf(LEVELS, {
 });
 
 export const OptionsQuery = strictObject({ consistency: Type.Optional(Level) });
+const MaxStaleness = Type.Optional(
+  Type.String({ description: `Reads see all writes that were acknowledged longer ago than this: ${STALENESS}.` }),
+);
+export const ReadingQuery = strictObject({ ...OptionsQuery.properties, 'max-staleness': MaxStaleness });
+export const StalenessHeader = { 'Meridian-Max-Staleness': MaxStaleness };
 export const NoQuery = strictObject({});
 
 export const OptionsHeaders = Type.Object({

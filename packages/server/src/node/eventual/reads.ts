@@ -17,6 +17,7 @@ import { isCounted } from '../store/readiness.ts';
 import { stalenessMs } from '../store/staleness.ts';
 import { type Attempt, firstSuccess, within } from '../timing.ts';
 import type { AbsentRecords } from './absent-records.ts';
+import { isFreshEnough, refuseBoundOnMajority, tooStale } from './freshness.ts';
 import type { ReadOutcome } from './outcomes.ts';
 import { PeerReads } from './peer-reads.ts';
 import { QuorumReads } from './quorum-reads.ts';
@@ -53,14 +54,35 @@ export class Reads {
     return options.level === 'session' ? this.#readSession(key, token, options) : this.readQuorum(key, options);
   }
 
-  #readHere(key: RecordKey, isEnough?: (claims: VersionVector) => boolean): ReadOutcome | Promise<ReadOutcome> {
-    return this.#context.localStore.readRecent(key, isEnough, (found) => this.#foundHere(key, found));
+  /** Like `read`, but if that answer may be staler than `options` allow, the nearest replica answers that is fresh enough. @throws TOO_STALE */
+  async readFresh(key: RecordKey, token: SessionToken, options: RequestOptions): Promise<ReadOutcome> {
+    refuseBoundOnMajority(options);
+    const { clock } = this.#context;
+    const untilMs = clock.monotonicMs() + options.timeoutMs;
+    const nearest = await this.read(key, token, options);
+    if (isFreshEnough(nearest.stalenessMs, options)) return nearest;
+    const cover = options.level === 'session' ? token : null;
+    const others = this.#peers.live(key).filter(({ node }) => node !== nearest.node);
+    const refusal = () => tooStale(nearest.stalenessMs, options);
+    const attempts = others.map((peer) => {
+      const { patienceMs, run } = this.#attempt(peer, key, cover, options);
+      const checked = (found: ReadOutcome) =>
+        isFreshEnough(found.stalenessMs, options) ? found : Promise.reject(refusal());
+      return { patienceMs, run: () => run().then(checked) };
+    });
+    if (attempts.length === 0) throw refusal();
+    return this.#hedged(attempts, untilMs - clock.monotonicMs(), refusal).catch(() => Promise.reject(refusal()));
   }
 
-  #foundHere(key: RecordKey, { record, ageMs }: RecentRecord): ReadOutcome {
+  #readHere(key: RecordKey, isEnough?: (claims: VersionVector) => boolean): ReadOutcome | Promise<ReadOutcome> {
+    // Taken first: what arrives during the read may not be in its result.
+    const behindMs = stalenessMs(this.#context, namespaceIdOf(key));
+    return this.#context.localStore.readRecent(key, isEnough, (found) => this.#foundHere(found, behindMs));
+  }
+
+  #foundHere({ record, ageMs }: RecentRecord, behindMs: number | null): ReadOutcome {
     const { self, localStore, metrics } = this.#context;
     metrics.readsLocal += 1;
-    const behindMs = stalenessMs(this.#context, namespaceIdOf(key));
     return {
       record: record && decodeStored(record),
       node: self.node,
@@ -187,13 +209,14 @@ export class Reads {
       if (!(await coverage.wait(() => coverage.isCovered(key, token), timeoutMs))) throw notCovered();
     }
     const countedBefore = isCounted(this.#context);
+    const behindMs = stalenessMs(this.#context, namespaceIdOf(key));
     const bytes = await localStore.readBytes(key);
     return [
       bytes ? this.#visible(key, bytes) : null,
       localStore.storeId,
       // Checked before and after the read, because it may change meanwhile.
       countedBefore && isCounted(this.#context),
-      stalenessMs(this.#context, namespaceIdOf(key)),
+      behindMs,
     ];
   }
 

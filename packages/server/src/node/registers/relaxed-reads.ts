@@ -3,6 +3,7 @@ import type { Proposal, RegisterValue } from '@meridian/core/coordination/paxos/
 import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
 import { decodeRegister } from '@meridian/core/wire/register-codec';
 import type { NodeContext } from '../context.ts';
+import { isFreshEnough } from '../eventual/freshness.ts';
 import type { ReadOutcome, Served } from '../eventual/outcomes.ts';
 import { NO_TOKEN, type Reads } from '../eventual/reads.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -15,6 +16,12 @@ export interface RelaxedAnswer {
   readonly value: RegisterValue | null;
   readonly served: Served;
   readonly stalenessMs: number | null;
+}
+
+/** What the node knew when a read began. */
+interface KnownBefore {
+  readonly mark: ChosenMark | undefined;
+  readonly behindMs: number | null;
 }
 
 /** Reads what the nearest replica knows to be chosen, never what it has only accepted. Takes no round trip to a majority. */
@@ -49,24 +56,32 @@ export class RelaxedReads {
         ? undefined
         : await this.#reads.readFilled(key, null, options);
     if (elsewhere) return answerOf(elsewhere);
-    const before = this.#marks.of(key);
+    const before = { mark: this.#marks.of(key), behindMs: stalenessMs(this.#context, namespaceIdOf(key)) };
     const reading = localStore.readBytes(key);
     if (!(reading instanceof Promise)) return this.#answerHere(key, reading, before);
     const here = reading.then((bytes) => this.#answerHere(key, bytes, before));
     return this.#reads.hereFirst(key, null, options, here, answerOf);
   }
 
-  #answerHere(key: RecordKey, bytes: Uint8Array | undefined, before: ChosenMark | undefined): RelaxedAnswer {
+  /** The answer of this node's store, if it is as fresh as `options` ask. Other stores cannot say that exactly, and a majority is about as near. */
+  async readFresh(key: RecordKey, options: RequestOptions): Promise<RelaxedAnswer | undefined> {
+    const { catalog, filling } = this.#context;
+    const behindMs = stalenessMs(this.#context, namespaceIdOf(key));
+    if (!catalog.isReplicaHere(key) || !filling.isFilled() || !isFreshEnough(behindMs, options)) return undefined;
+    const answer = await this.read(key, options);
+    return answer.served.rounds === 0 && isFreshEnough(answer.stalenessMs, options) ? answer : undefined;
+  }
+
+  #answerHere(key: RecordKey, bytes: Uint8Array | undefined, before: KnownBefore): RelaxedAnswer {
     const { self, metrics } = this.#context;
     metrics.readsLocal += 1;
     const served = { ...self.whoAmI(), asked: 1, answered: 1, hops: [], rounds: 0 };
-    const shown = this.#shown(key, bytes, before);
-    return { value: shown?.value ?? null, served, stalenessMs: this.#stalenessMs(key, shown) };
+    const shown = this.#shown(key, bytes, before.mark);
+    return { value: shown?.value ?? null, served, stalenessMs: this.#stalenessMs(key, shown, before.behindMs) };
   }
 
   /** If a later value is known to be chosen but has not arrived here, the one shown has been stale since that became known. */
-  #stalenessMs(key: RecordKey, shown: Proposal | undefined): number | null {
-    const behindMs = stalenessMs(this.#context, namespaceIdOf(key));
+  #stalenessMs(key: RecordKey, shown: Proposal | undefined, behindMs: number | null): number | null {
     const mark = this.#marks.of(key);
     if (behindMs === null || !mark || (shown && compareBallots(shown.ballot, mark.ballot) >= 0)) return behindMs;
     return behindMs + Math.round(this.#context.clock.monotonicMs() - mark.sinceMs);

@@ -82,7 +82,9 @@ export class KeyValues implements KeyValueService {
     if (namespace.mode === 'strong') return this.#parts.strong.get(namespace, plainKey, options);
     const key = recordKey(namespace.id, plainKey);
     const token = this.#parts.tokens.openSession(options.session);
-    const reading = this.#parts.reads.read(key, token, options);
+    const { reads } = this.#parts;
+    const reading =
+      options.maxStalenessMs === undefined ? reads.read(key, token, options) : reads.readFresh(key, token, options);
     return reading instanceof Promise
       ? reading.then((outcome) => this.#readAnswer(key, namespace, token, outcome, startedAtMs, options))
       : this.#readAnswer(key, namespace, token, reading, startedAtMs, options);

@@ -15,6 +15,7 @@ import {
 } from '@meridian/core/wire/messages';
 import { vectorEntries } from '@meridian/core/wire/vector-entries';
 import type { NodeContext } from '../context.ts';
+import { isFreshEnough, refuseBoundOnMajority, tooStale } from '../eventual/freshness.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { VisibleRegister } from '../registers/chosen/visible-register.ts';
 import { fingerprintOf } from '../repair/compare-stores.ts';
@@ -76,6 +77,7 @@ export class Listing implements ListingService {
   async list(namespaceName: string, range: KeyRange, asked: RequestOptions): Promise<ListAnswer> {
     refuseOutside(this.#context);
     const namespace = await this.#namespaces.find(namespaceName, asked);
+    if (namespace.mode !== 'strong') refuseBoundOnMajority(asked);
     const level = levelIn(namespace, asked);
     const isStrong = level === 'strong';
     const options: RequestOptions = { ...asked, level: isStrong ? 'quorum' : level };
@@ -86,6 +88,10 @@ export class Listing implements ListingService {
     const { items, isComplete, edge, seen } = progress;
     const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(purpose, utf8.encode(plainKeyOf(edge))) };
     const receipt = { ...this.#receiptOf(progress, stores.length), level };
+    if (!isFreshEnough(receipt.stalenessMs, asked)) {
+      if (namespace.mode !== 'strong') throw tooStale(receipt.stalenessMs, asked);
+      return this.list(namespaceName, range, { ...asked, level: 'strong', timeoutMs: Math.max(1, progress.leftMs()) });
+    }
     return { items, ...cursor, session: this.#tokens.session(seen), receipt };
   }
 

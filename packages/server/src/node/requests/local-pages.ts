@@ -66,6 +66,7 @@ export class LocalPages {
     if (mustBeCurrent) await untilReady(this.#context, timeoutMs, notReady);
     if (cover && cover.size > 0) await this.#waitFor(cover, range.from, timeoutMs);
     const countedBefore = counts();
+    const behindMs = stalenessMs(this.#context, namespaceIdOf(range.from));
     const page = await this.#read(range, kind).catch((error: unknown) => {
       throw error instanceof StoreFailedError ? storeTooSlow() : error;
     });
@@ -73,7 +74,7 @@ export class LocalPages {
       ...page,
       // Checked before and after the scan, because it may change meanwhile.
       isFilled: countedBefore && counts(),
-      stalenessMs: stalenessMs(this.#context, namespaceIdOf(range.from)),
+      stalenessMs: behindMs,
     };
   }
 

@@ -11,7 +11,7 @@ import type { NodeContext } from '../context.ts';
 import type { Served } from '../eventual/outcomes.ts';
 import { ABSENT_ENTRY, conditionOf, NO_VALUE, registerTag, requestIdsOf } from '../registers/conditions.ts';
 import type { RegisterRequests } from '../registers/register-requests.ts';
-import type { RelaxedReads } from '../registers/relaxed-reads.ts';
+import type { RelaxedAnswer, RelaxedReads } from '../registers/relaxed-reads.ts';
 import {
   type AnswerHead,
   type PutValue,
@@ -40,7 +40,7 @@ export interface ValueChange {
 const NO_VERSION: Condition = { kind: 'versions', versions: [] };
 
 /**
- * Reads and writes of keys in strong namespaces. All are linearizable, except for reads that ask for level eventual: they return
+ * Reads and writes of keys in strong namespaces. All are linearizable, except for reads that ask for level eventual or allow some staleness: they return
  * the last value that the nearest replica knows to be chosen.
  */
 export class StrongKeyValues {
@@ -62,8 +62,9 @@ export class StrongKeyValues {
     const startedAtMs = this.#context.clock.monotonicMs();
     const key = recordKey(namespace.id, plainKey);
     const token = this.#tokens.openSession(options.session);
-    if (isRelaxed(options)) {
-      const { value, served, stalenessMs } = await this.#relaxed.read(key, options);
+    const relaxed = isRelaxed(options) && (await this.#readRelaxed(key, options));
+    if (relaxed) {
+      const { value, served, stalenessMs } = relaxed;
       const values =
         value && isLive(value, this.#context.clusterClock.wallMs())
           ? [seenValue(this.#context, value, value.writer)]
@@ -73,6 +74,12 @@ export class StrongKeyValues {
     const { value, served } = await this.#requests.read(key, options);
     const head = this.#head(namespace, key, value, token, served, 0, 'strong', startedAtMs);
     return { head, values: isAbsent(value) ? [] : [seenValue(this.#context, value, value.writer)] };
+  }
+
+  #readRelaxed(key: RecordKey, options: RequestOptions): Promise<RelaxedAnswer | undefined> {
+    return options.maxStalenessMs === undefined
+      ? this.#relaxed.read(key, options)
+      : this.#relaxed.readFresh(key, options);
   }
 
   /** @throws CONDITION_FAILED, KEY_EXISTS, IDEMPOTENCY_KEY_REUSED, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, RATE_LIMITED, INVALID_CONTEXT, and `change.refusal` */
@@ -168,8 +175,8 @@ export function levelIn(namespace: Namespace | undefined, options: RequestOption
 }
 
 /** Whether the client itself has asked for less than a strong namespace promises. */
-export function isRelaxed({ level, isDefaultLevel }: RequestOptions): boolean {
-  return level === 'eventual' && isDefaultLevel !== true;
+export function isRelaxed({ level, isDefaultLevel, maxStalenessMs }: RequestOptions): boolean {
+  return level === 'eventual' && (isDefaultLevel !== true || maxStalenessMs !== undefined);
 }
 
 function isLive({ body, expiresAtMs }: RegisterValue, wallMs: number): boolean {

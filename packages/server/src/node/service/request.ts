@@ -15,6 +15,8 @@ export interface RequestOptions extends Caller {
   readonly timeoutMs: number;
   /** The client has not set a level, so the mode of the namespace decides. */
   readonly isDefaultLevel?: boolean | undefined;
+  /** A read must see all writes that were acknowledged more than this before it began, in any region. */
+  readonly maxStalenessMs?: number | undefined;
   /** For a reader that merges values: it gets those that the last writer hides too, each with its `history`. */
   readonly isMerging?: boolean | undefined;
   /** The session token as the client sent it. */

@@ -9,7 +9,7 @@ import type { Service } from '../../../node/service/service.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { binaryText, JsonWriter } from '../../json/writer.ts';
 import { BATCH_OPERATIONS_MAX, batchAnswerBytesMax } from '../../limits.ts';
-import { countOperations, namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
+import { countOperations, namespaceOf, readOptionsOf, serviceOf } from '../../request/call.ts';
 import { editOf, type SentEdit } from '../../request/edit.ts';
 import { contextOfEnvelope, type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { sessionHeader, versionText, writeEnvelope, writtenText } from '../../response/envelope.ts';
@@ -18,7 +18,16 @@ import { publicError, renderProblem } from '../../response/problem.ts';
 import { commonHeaders, finishInTurns, JSON_TYPE, sendBody } from '../../response/send.ts';
 import { inTurns } from '../../turns.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
-import { type Base, NamespaceParams, NoParams, OptionsHeaders, OptionsQuery, oneOf, strictObject } from '../schemas.ts';
+import {
+  type Base,
+  NamespaceParams,
+  NoParams,
+  OptionsHeaders,
+  oneOf,
+  ReadingQuery,
+  StalenessHeader,
+  strictObject,
+} from '../schemas.ts';
 import { BatchReads } from './batch-reads.ts';
 import { BOUNDS, Increment, Lifetime, Merge } from './edit-fields.ts';
 import { ENVELOPE_FIELDS } from './envelope-fields.ts';
@@ -78,9 +87,9 @@ export function batchRoute(app: App, http: HttpContext, base: Base): void {
       summary: 'Many operations in one request',
       description: `Each operation succeeds or fails on its own. Operations on the same key run in order, all others at the same time. The values that the batch reads may take ${batchAnswerBytesMax(http.limits.valueBytesMax)} bytes of the answer. Reads beyond that fail with \`VALUE_TOO_LARGE\`: send them again in another batch. Operations that have not begun after ${http.limits.batchTimeoutMs} ms fail with \`RATE_LIMITED\`.`,
       params: base === '' ? NoParams : NamespaceParams,
-      querystring: OptionsQuery,
+      querystring: ReadingQuery,
       // A receipt is about one operation.
-      headers: Type.Omit(OptionsHeaders, ['Meridian-Receipt']),
+      headers: Type.Object({ ...Type.Omit(OptionsHeaders, ['Meridian-Receipt']).properties, ...StalenessHeader }),
       body: Batch,
       response: operationResponses({ 200: headedAnswer('One result for each operation.', Results) }, [
         'QUOTA_EXCEEDED',
@@ -99,7 +108,7 @@ interface Result {
 
 async function batch(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
   const { operations } = request.body as { operations: readonly SentOperation[] };
-  const options = optionsOf(http, request);
+  const options = readOptionsOf(http, request);
   refuseConditions(request);
   const service = serviceOf(http, request);
   countOperations(http, service, options, operations.length);

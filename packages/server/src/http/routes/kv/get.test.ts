@@ -1,4 +1,4 @@
-import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { type Opened, openHttp } from '../../http.testing.ts';
 
 let opened: Opened;
@@ -31,6 +31,17 @@ describe('GET /kv/{key}', () => {
       'x-content-type-options': 'nosniff',
     });
     expect(answer.headers['access-control-allow-origin']).toBeUndefined();
+  });
+
+  it('takes a bound on staleness from the query or a header, and only with a unit', async () => {
+    const get = vi.spyOn(opened.service.keyValues, 'get');
+    await call('GET', '/kv/a?max-staleness=1.5s');
+    await call('GET', '/kv/a', { 'meridian-max-staleness': '2m' });
+    await call('GET', '/kv/a?max-staleness=1h', { 'meridian-max-staleness': '700ms' });
+    expect(get.mock.calls.map(([, , options]) => options.maxStalenessMs)).toEqual([1_500, 120_000, 700]);
+    get.mockRestore();
+    const refused = await call('GET', '/kv/a?max-staleness=5');
+    expect([refused.statusCode, refused.json().detail]).toEqual([400, expect.stringContaining('with its unit')]);
   });
 
   it('returns the context of a key without a value', async () => {

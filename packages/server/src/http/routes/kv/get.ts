@@ -5,7 +5,7 @@ import { Type } from 'typebox';
 import type { AnswerHead, ReadAnswer, SeenValue } from '../../../node/service/key-values.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { JsonWriter } from '../../json/writer.ts';
-import { keyOf, namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
+import { keyOf, namespaceOf, readOptionsOf, serviceOf } from '../../request/call.ts';
 import { wantedForm } from '../../request/media.ts';
 import {
   headersWithoutBody,
@@ -23,14 +23,15 @@ import {
   Envelope,
   KeyParams,
   NamespaceKeyParams,
-  OptionsQuery,
   oneOf,
+  ReadingQuery,
   refTo,
+  StalenessHeader,
   strictObject,
 } from '../schemas.ts';
 
 const ReadQuery = strictObject({
-  ...OptionsQuery.properties,
+  ...ReadingQuery.properties,
   raw: Type.Optional(oneOf(['', '1', 'true'], { description: 'Returns only the value, with its own type.' })),
 });
 
@@ -50,13 +51,13 @@ export function getValueRoute(app: App, http: HttpContext, base: Base): void {
         'Returns the envelope. With `?raw`, with `Accept: application/octet-stream`, or with an `Accept` that prefers the type of the value, returns only the value, with its own type.',
       params: base === '' ? KeyParams : NamespaceKeyParams,
       querystring: ReadQuery,
-      headers: ConditionHeaders,
+      headers: Type.Object({ ...ConditionHeaders.properties, ...StalenessHeader }),
       response: operationResponses(
         {
           200: valueAnswer('The value.', refTo(Envelope)),
           304: emptyAnswer('The value still has the tag of `If-None-Match`.', true),
         },
-        ['INVALID_KEY', 'KEY_NOT_FOUND', 'NOT_ACCEPTABLE', 'CONDITION_FAILED', 'RATE_LIMITED'],
+        ['INVALID_KEY', 'KEY_NOT_FOUND', 'NOT_ACCEPTABLE', 'CONDITION_FAILED', 'RATE_LIMITED', 'TOO_STALE'],
       ),
     },
     handler: routeHandler(http, read),
@@ -65,7 +66,7 @@ export function getValueRoute(app: App, http: HttpContext, base: Base): void {
 
 function read(http: HttpContext, request: FastifyRequest, reply: FastifyReply): void | Promise<void> {
   const key = keyOf(request);
-  const answer = serviceOf(http, request).keyValues.get(namespaceOf(request), key, optionsOf(http, request));
+  const answer = serviceOf(http, request).keyValues.get(namespaceOf(request), key, readOptionsOf(http, request));
   return answer instanceof Promise
     ? answer.then((later) => sendAnswer(http, request, reply, key, later))
     : sendAnswer(http, request, reply, key, answer);

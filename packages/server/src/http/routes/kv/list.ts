@@ -2,7 +2,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../../http-context.ts';
 import { LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from '../../limits.ts';
-import { checkBound, namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
+import { checkBound, namespaceOf, readOptionsOf, serviceOf } from '../../request/call.ts';
 import { keyHeaders, renderList } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
 import { commonHeaders, JSON_TYPE, sendRead } from '../../response/send.ts';
@@ -14,15 +14,16 @@ import {
   NoParams,
   nullable,
   OptionsHeaders,
-  OptionsQuery,
   oneOf,
+  ReadingQuery,
   refTo,
+  StalenessHeader,
   strictObject,
   Time,
 } from '../schemas.ts';
 
 const ListQuery = strictObject({
-  ...OptionsQuery.properties,
+  ...ReadingQuery.properties,
   prefix: Type.Optional(Type.String({ description: 'Only keys that begin with this.' })),
   start: Type.Optional(Type.String({ description: 'Only keys from this one on.' })),
   end: Type.Optional(Type.String({ description: 'Only keys before this one. Empty: no limit.' })),
@@ -66,9 +67,10 @@ export function listKeysRoute(app: App, http: HttpContext, base: Base): void {
       description: 'Sorted by their UTF-8 bytes, in pages. With `reverse=true` the last ones come first.',
       params: base === '' ? NoParams : NamespaceParams,
       querystring: ListQuery,
-      headers: OptionsHeaders,
+      headers: Type.Object({ ...OptionsHeaders.properties, ...StalenessHeader }),
       response: operationResponses({ 200: headedAnswer('One page.', Page) }, [
         'INVALID_CURSOR',
+        'TOO_STALE',
         'RATE_LIMITED',
         'UPGRADE_NOT_READY',
       ]),
@@ -98,7 +100,7 @@ async function list(http: HttpContext, request: FastifyRequest, reply: FastifyRe
     cursor: query.cursor,
     withBodies: query.values !== 'false',
   };
-  const answer = await serviceOf(http, request).listing.list(namespaceOf(request), range, optionsOf(http, request));
+  const answer = await serviceOf(http, request).listing.list(namespaceOf(request), range, readOptionsOf(http, request));
   const headers = `${commonHeaders(request.id, JSON_TYPE)}${keyHeaders(request, answer)}Vary: Accept-Encoding\r\n`;
   await sendRead(http, reply.raw, headers, renderList(answer.items, answer.cursor, range.withBodies));
 }
