@@ -17,13 +17,15 @@ export interface SegmentLimits {
 
 const SEGMENT_LIMITS: SegmentLimits = {
   segmentBytes: 8 * 1024 * 1024,
-  page: { rowsMax: 2_000, bytesMax: 1024 * 1024 },
+  page: { rowsMax: 500, bytesMax: 1024 * 1024 },
 };
 /** After this time a store is copied afresh, so that a restore has to read the changes of a week at most. */
 const COPY_AGAIN_MS = 7 * 24 * 3_600_000;
 
 /** If a store does not change, an empty segment is written after this time. It shows that the store is still copied. */
 const QUIET_MS_MAX = 3_600_000;
+
+const IDLE_AFTER_MS = 1_000;
 
 export interface CopyProgress {
   /** The sequence up to which the target has everything. */
@@ -71,6 +73,7 @@ export async function copyStore(
   const removedBefore = removedUpTo(context);
   let after = before?.upTo ?? NO_SEQUENCE;
   progress.upTo = after;
+  const rest = restingForClients(context);
   // One segment is written while the next one is read.
   let writing: Promise<void> = Promise.resolve();
   for (;;) {
@@ -86,7 +89,7 @@ export async function copyStore(
       for (const row of page.rows) if (isFor(region, row.key, context)) segment.add(row);
       after = page.upTo;
       isEnd = page.isComplete;
-      await restAfter(clock, startedAtMs);
+      await rest(startedAtMs);
     } while (!isEnd && segment.bytes < limits.segmentBytes);
     const name: SegmentName = { store: id, copy, epoch, after: from, upTo: after, atMs, isEnd };
     const { rows, bytes } = segment;
@@ -109,6 +112,17 @@ export async function copyStore(
     await writing;
     return { end: name, completeAtMs: atMs };
   }
+}
+
+/** Returns what to wait for after each page. A node that has served no client for a second copies at full speed. */
+function restingForClients({ clock, metrics }: NodeContext): (startedAtMs: number) => Promise<void> {
+  const servedNow = (): number => metrics.readsLocal + metrics.readsQuorum + metrics.writesAcknowledged;
+  let [served, servedAtMs] = [servedNow(), clock.monotonicMs()];
+  return (startedAtMs) => {
+    if (served !== servedNow()) [served, servedAtMs] = [servedNow(), startedAtMs];
+    if (startedAtMs - servedAtMs < IDLE_AFTER_MS) return restAfter(clock, startedAtMs);
+    return new Promise((resolve) => clock.soon(resolve));
+  };
 }
 
 /** The definitions go everywhere. */
