@@ -79,9 +79,23 @@ let unpacking: Promise<unknown> = Promise.resolve();
  * `bytesMax` bytes. @throws VALUE_TOO_LARGE, INVALID_BODY
  */
 export function decompress(bytes: Uint8Array, coding: Coding, bytesMax: number): Promise<Buffer> {
+  const small = unpackAtOnce(bytes, coding, bytesMax);
+  if (small) return Promise.resolve(small);
   const unpacked = unpacking.then(() => unpack(bytes, coding, bytesMax));
   unpacking = unpacked.catch(() => undefined);
   return unpacked;
+}
+
+/** `undefined` if the content is large, or something is wrong with it. */
+function unpackAtOnce(bytes: Uint8Array, coding: Coding, bytesMax: number): Buffer | undefined {
+  if (bytes.length > AT_ONCE_BYTES_MAX) return undefined;
+  const maxOutputLength = Math.min(bytesMax, AT_ONCE_BYTES_MAX);
+  try {
+    if (coding === 'gzip') return zlib.gunzipSync(bytes, { maxOutputLength });
+    return ofWholeFrame(bytes, zlib.zstdDecompressSync(Buffer.concat([bytes, END]), { maxOutputLength, info: true }));
+  } catch {
+    return undefined;
+  }
 }
 
 async function unpack(bytes: Uint8Array, coding: Coding, bytesMax: number): Promise<Buffer> {
@@ -110,8 +124,11 @@ interface Unpacked {
 
 /** @throws Error for anything but whole frames */
 async function unpackZstd(bytes: Uint8Array, bytesMax: number): Promise<Buffer> {
-  const options = { maxOutputLength: bytesMax, info: true };
-  const { buffer, engine } = (await unzstd(Buffer.concat([bytes, END]), options)) as unknown as Unpacked;
+  return ofWholeFrame(bytes, await unzstd(Buffer.concat([bytes, END]), { maxOutputLength: bytesMax, info: true }));
+}
+
+function ofWholeFrame(bytes: Uint8Array, unpacked: unknown): Buffer {
+  const { buffer, engine } = unpacked as Unpacked;
   if (engine.bytesWritten !== bytes.length) throw new RangeError('it has other bytes after the first frame');
   return buffer;
 }
