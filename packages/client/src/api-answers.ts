@@ -32,6 +32,11 @@ export interface HealthAnswer {
     readonly bytes: number;
     readonly quotaBytes: number;
   }[];
+  /** Namespaces with `localReads`, and the regions that hold leases in them, as far as this node knows. */
+  readonly localReads?: readonly {
+    readonly name: string;
+    readonly regions: readonly string[];
+  }[];
   readonly peers: readonly {
     readonly node: string;
     readonly region: string;

@@ -41,6 +41,8 @@ export interface Receipt {
   readonly tookMs: number;
   /** `null` if unknown. */
   readonly stalenessMs: number | null;
+  /** A strong read that the store has answered alone, because its namespace has `localReads`. */
+  readonly isByLease?: true;
 }
 
 /** Part of every answer about a key. */
@@ -211,6 +213,8 @@ export interface NamespaceSettings {
   readonly ledger?: { readonly keepSeconds: number };
   /** How many bytes the keys and values may take, each counted once. `null`: any number. Nodes before 0.2.0 do not support it. */
   readonly quotaBytes?: number | null;
+  /** In mode strong: the regions that answer linearizable reads alone. Writes wait for all of them. */
+  readonly localReads?: 'none' | 'all' | readonly string[];
 }
 
 export interface NamespaceInfo extends NamespaceSettings {

@@ -1,3 +1,4 @@
+import type { LocalReads } from '../placement/namespace.ts';
 import {
   DEFAULT_DEFINITION,
   type Definition,
@@ -18,9 +19,10 @@ const KEPT_MAX = 50;
 
 /** With a `keepMs` of 0 the data is removed at once. */
 export function dropped(definition: Definition, nowMs: number, keepMs: number): Definition {
-  const { generation, mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes } = definition;
+  const { generation, mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes, localReads } =
+    definition;
   if (keepMs <= 0) return { ...definition, isDropped: true };
-  const settings = { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes };
+  const settings = { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes, localReads };
   const drop: KeptDrop = { generation, ...settings, droppedAtMs: nowMs, keptUntilMs: nowMs + keepMs };
   return { ...definition, isDropped: true, kept: [...(definition.kept ?? []), drop].slice(-KEPT_MAX) };
 }
@@ -31,9 +33,12 @@ export function dropped(definition: Definition, nowMs: number, keepMs: number): 
  */
 export function withFilling(
   definition: Definition | undefined,
-  settings: { readonly [Name in keyof Omit<Definition, 'quotaBytes'>]?: Definition[Name] | undefined } & {
+  settings: {
+    readonly [Name in keyof Omit<Definition, 'quotaBytes' | 'localReads'>]?: Definition[Name] | undefined;
+  } & {
     /** `null`: no quota. */
     readonly quotaBytes?: number | null | undefined;
+    readonly localReads?: LocalReads | 'none' | undefined;
   },
   formerGeneration: number,
   nowMs: number,
@@ -47,11 +52,13 @@ export function withFilling(
     defaultTtlSeconds = former.defaultTtlSeconds,
     ledgerKeepSeconds = former.ledgerKeepSeconds,
     quotaBytes = former.quotaBytes,
+    localReads = former.localReads,
   } = settings;
   const generation = Math.max(lastGenerationOf(former), formerGeneration) + 1;
   const filling: KeptDrop = {
     ...{ generation, mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds },
     ...{ quotaBytes: quotaBytes ?? undefined, droppedAtMs: nowMs, keptUntilMs: nowMs + keepMs, isFilling: true },
+    localReads: localReads === 'none' || mode !== 'strong' ? undefined : localReads,
   };
   return { ...former, kept: [...(former.kept ?? []), filling], lastGeneration: generation };
 }

@@ -62,9 +62,10 @@ export function namespaceNameOf(id: NamespaceId): string {
 
 /** The namespace with the settings of this generation. */
 export function namespaceOf(name: string, definition: Definition | KeptDrop): Namespace {
-  const { generation, mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes } = definition;
+  const { generation, mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes, localReads } =
+    definition;
   const id = namespaceIdFor(name, generation);
-  return { id, name, mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes };
+  return { id, name, mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes, localReads };
 }
 
 export function lastGenerationOf({ generation, lastGeneration = 0 }: Definition): number {

@@ -25,6 +25,14 @@ export interface Namespace extends Placed {
   readonly ledgerKeepSeconds: number;
   /** How many bytes its keys and values may take, each counted once and not for every replica. `undefined`: any number. */
   readonly quotaBytes?: number | undefined;
+  /** The regions whose replicas answer strong reads alone, with leases. `undefined`: none. */
+  readonly localReads?: LocalReads | undefined;
+}
+
+export type LocalReads = 'all' | readonly string[];
+
+export function readsLocallyIn({ localReads }: Namespace, region: string): boolean {
+  return localReads === 'all' || (localReads?.includes(region) ?? false);
 }
 
 export const DEFAULT_NAMESPACE = 'default';

@@ -18,7 +18,7 @@ const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
   8: '99765ee5735be96efca685a2c999fa20095000eb72970bb9211cc30b632f56a5',
   9: '27f4e6bd89222cacb8fd303b0b42956e4f2b0c5776c1e4704784cf077a36685d',
   10: 'd86de674af0e5485f253ef2ed1c84af1291d1458afb2a1bcbdf57abc859e6317',
-  11: '24df2ffeedbce771d41ca457b15faf62187027de4a19b6e5eaf703602bcd0fa3',
+  11: 'a0491fbb0667e1c21e566b2548c812edbd06bff326b2dec29fdefe675abecf17',
 };
 
 /** All versions that this program supports. */

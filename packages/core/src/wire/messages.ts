@@ -1,7 +1,7 @@
 import type { ProposerId } from '../coordination/paxos/ballot.ts';
 import type { Edit } from '../edits/edit.ts';
 import type { NamespaceId, RecordKey, Sequence, StoreId, StoreName } from '../ids.ts';
-import { BACKUPS_SINCE, EDITS_SINCE, EXTRA_FIELDS_SINCE, PROTOCOL_VERSION } from './protocol.ts';
+import { BACKUPS_SINCE, EDITS_SINCE, EXTRA_FIELDS_SINCE, LEASES_SINCE, PROTOCOL_VERSION } from './protocol.ts';
 import {
   anything,
   bytes,
@@ -107,6 +107,8 @@ export const TOMBSTONES = 12;
 export const REMOVED = 13;
 export const BACKUP = 14;
 export const SCAN_BACK = 15;
+export const LEASE = 16;
+export const END_LEASE = 17;
 
 /** Record key, what the store must have of the session. -> record, store, whether it may count in a quorum, staleness. */
 const read = tuple(only(READ), recordKey, nullable(vector));
@@ -199,10 +201,19 @@ const backup = tuple(only(BACKUP), nullable(text(2048)), nullable(text(4096)));
  */
 const scanBack = tuple(only(SCAN_BACK), recordKey, recordKey, whole, whole, nullable(vector), flag);
 
+/**
+ * Asks for leases, or with no namespaces gives them up. The reader's store and the run of its process, a fingerprint of the stores and the layout
+ * that it knows, namespaces. -> `leaseResult`
+ */
+const lease = tuple(only(LEASE), storeId, text(64), text(64), list(text<NamespaceId>(200), 100_000));
+
+/** Let the lease of this reader in this namespace run out, and answer then. -> store */
+const endLease = tuple(only(END_LEASE), storeId, text<NamespaceId>(200));
+
 const calls = [read, merge, write, scan, status, fetch, register, change, consult, latest] as const;
 /** With those that version 9 does not know. */
 const callsOfVersion10 = [...calls, absent, digests, tombstones, removed] as const;
-const allCalls = [...callsOfVersion10, backup, scanBack] as const;
+const allCalls = [...callsOfVersion10, backup, scanBack, lease, endLease] as const;
 export type Call = ValueOf<(typeof allCalls)[number]>;
 /** For version 9. */
 const strictCall = oneOf(calls) as Shape<unknown> as Shape<Call>;
@@ -218,6 +229,15 @@ export const writeResult = tuple(storeId, sequence, context, whole, nullable(who
 export const scanResult = tuple(storeId, rows, flag, flag, nullable(whole));
 /** Store, its replies in the order of the questions, encoded by register-reply-codec.ts. */
 export const registerResult = tuple(storeId, bytes);
+/** For replies that name readers: their place among the replies, and these readers. */
+const namedReaders = list(tuple(whole, list(storeId, 4096)), REGISTERS_MAX);
+export const fencedRegisterResult = extended(registerResult, namedReaders) as Shape<
+  readonly [...RegisterResult, ValueOf<typeof namedReaders>?]
+>;
+export type FencedRegisterResult = ValueOf<typeof fencedRegisterResult>;
+/** For each namespace the number of the lease; null if none is granted. */
+export const leaseResult = list(nullable(text(64)), 100_000);
+export const endLeaseResult = storeId;
 /**
  * Store, verdict, version, time, expiry, whether the key had a value before, the writer of the version, rounds, replicas asked,
  * replicas answered, and, if nothing was written, what the writer of the existing value had seen.
@@ -352,6 +372,9 @@ export type LatestResult = ValueOf<typeof latestResult>;
 export type AbsentCall = ValueOf<typeof absent>;
 export type TombstonesCall = ValueOf<typeof tombstones>;
 export type RemovedCall = ValueOf<typeof removed>;
+export type LeaseCall = ValueOf<typeof lease>;
+export type LeaseResult = ValueOf<typeof leaseResult>;
+export type EndLeaseCall = ValueOf<typeof endLease>;
 export type BackupCall = ValueOf<typeof backup>;
 export type BackupResult = ValueOf<typeof storeBackup>;
 
@@ -532,6 +555,7 @@ export function wireShapes(version = PROTOCOL_VERSION): string {
       : [announcedVersions, absentResult, digestsResult, tombstonesResult, removedResult]),
     ...(version < BACKUPS_SINCE ? [] : [backupResult, listedResult]),
     ...(version < EDITS_SINCE ? [] : [sentEdit, sentTotals, editedWriteResult, editedChangeResult]),
+    ...(version < LEASES_SINCE ? [] : [fencedRegisterResult, leaseResult, endLeaseResult]),
   ]
     .map((shape) => shape.name)
     .join('\n');

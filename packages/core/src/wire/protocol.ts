@@ -14,7 +14,8 @@
  * 10. Messages can end with extra fields, and messages of unknown kinds are skipped. Stores ask each other what they have removed
  *     (ABSENT), and are compared by digests (DIGESTS).
  * 11. Embedded stores keep their rows in LevelDB. Nodes have each other copy their stores (BACKUP). Keys can be listed in reverse
- *     (SCAN_BACK) and changed in place (`EXTRA.edit`), and records can have the parts of counters.
+ *     (SCAN_BACK) and changed in place (`EXTRA.edit`), and records can have the parts of counters. Stores grant each other leases (LEASE,
+ *     END_LEASE).
  */
 export const PROTOCOL_VERSION = 11;
 
@@ -53,3 +54,6 @@ export const BLOCKS_SINCE = 11;
 
 /** The first version whose nodes can change a key in place, and read what that leaves on disks. */
 export const EDITS_SINCE = 11;
+
+/** The first version whose proposers wait for stores that read with a lease. */
+export const LEASES_SINCE = 11;

@@ -57,12 +57,17 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
       'refuse writes once keys and values take this much, each counted once: bytes, KiB, MiB or GiB; null for no quota',
       quota,
     )
+    .option(
+      '--local-reads <REGIONS>',
+      'in mode strong, read without a round trip in these regions: all, none, or us-east,eu-central. Writes wait for them',
+    )
     .option('--update', 'if the namespace exists, change its settings (without this flag, exit code 4)')
     .addHelpText(
       'after',
       examples(
         'meridian namespace create orders',
         'meridian namespace create locks --mode strong',
+        'meridian namespace create flags --mode strong --local-reads all',
         'meridian namespace create carts --placement us-east=1,eu-central=1 --default-ttl 7d',
         'meridian namespace create carts --update --default-ttl null --quota 20GiB',
       ),

@@ -73,6 +73,8 @@ export function settingsOf(
   regions: ReadonlySet<string>,
 ): NamespaceSettings & { readonly formerGeneration: number } {
   const { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes = null } = definition;
+  const { localReads = [] } = definition;
+  const readers = localReads === 'all' ? localReads : localReads.filter((region) => regions.has(region));
   const isHere = placement === 'all' || Object.keys(placement).every((region) => regions.has(region));
   return {
     mode,
@@ -80,6 +82,7 @@ export function settingsOf(
     placement: isHere ? placement : 'all',
     defaultTtl: defaultTtlSeconds,
     quotaBytes,
+    ...(mode === 'strong' ? { localReads: readers.length > 0 ? readers : 'none' } : {}),
     formerGeneration: definition.lastGeneration ?? definition.generation,
   };
 }

@@ -85,6 +85,7 @@ export class MemoryService implements Service {
       defaultTtlSeconds: change.defaultTtlSeconds ?? null,
       ledgerKeepSeconds: change.ledgerKeepSeconds ?? 3600,
       quotaBytes: change.quotaBytes ?? undefined,
+      localReads: change.localReads === 'none' ? undefined : change.localReads,
     };
     this.#spaces.set(name, { settings, slots: this.#spaces.get(name)?.slots ?? new Map() });
     return settings;
@@ -449,6 +450,7 @@ export class MemoryService implements Service {
         store,
         namespaces,
         nearQuota: [],
+        localReads: [],
         peers,
         upgrade,
         layout: { ...this.layout.status(CALLER), differingNodes: [], retired: [] },

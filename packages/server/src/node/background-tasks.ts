@@ -51,8 +51,10 @@ export function backgroundTasks(parts: NodeParts, transport: Transport): readonl
     parts.notices,
     parts.unfinished,
     parts.access,
+    parts.grants,
     // The tasks above send the last writes and answers, so they stop after this. Those below would begin new work.
     { stop: () => flush(parts, transport) },
+    parts.heldLeases,
     parts.pendingComparisons,
     parts.backgroundCount,
     parts.removal,

@@ -40,6 +40,7 @@ export interface Lifecycle {
 export interface NodeMetrics {
   readsLocal: number;
   readsQuorum: number;
+  readsByLease: number;
   readRepairs: number;
   /** Strong reads that found less than all of a majority agreeing. */
   writeBacks: number;
@@ -96,6 +97,7 @@ export function newMetrics(): NodeMetrics {
   return {
     readsLocal: 0,
     readsQuorum: 0,
+    readsByLease: 0,
     readRepairs: 0,
     writeBacks: 0,
     writesAcknowledged: 0,

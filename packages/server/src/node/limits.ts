@@ -105,3 +105,10 @@ export const REPORTED_NAMESPACES_MAX = 500;
 
 /** Present and former stores of a layout that is planned. A plan for so many takes a second of processor time. */
 export const PLANNED_STORES_MAX = 1_000;
+
+/** A reader counts on a lease for so long, by its own clock, from when it has asked. */
+export const LEASE_HELD_MS = 2_000;
+/** A grantor keeps to it for so long, by its own clock, from when it has answered. The difference is for clocks that run at other rates. */
+export const LEASE_KEPT_MS = 2_500;
+/** Keys that a node remembers to have confirmed, so that it can read them by lease. Some 200 bytes each, besides the key. */
+export const CONFIRMED_KEYS_MAX = 100_000;

@@ -145,6 +145,11 @@ export class MeridianNode {
       layout: this.#parts.layoutChanges.progress(),
       namespaces: service.status.namespaces(),
       quotas: context.quotas.usage(),
+      leases: context.catalog
+        .all()
+        .flatMap(({ id, name, localReads }) =>
+          localReads ? { name, held: this.#parts.heldLeases.in(id).length } : [],
+        ),
       isWritable: writeProbe.isWritable,
       clockAheadMs: context.clusterClock.ownAheadMs(),
       requestsRefused: context.requestLimits?.refused,

@@ -12,6 +12,7 @@ import { SUSPECT_MS } from './limits.ts';
 import type { Namespaces } from './namespaces/namespaces.ts';
 import type { LayoutNews } from './rebalance/layout-news.ts';
 import type { DurableAcceptor } from './registers/durable-acceptor.ts';
+import type { Grants } from './registers/leases/grants.ts';
 import type { RegisterRequests } from './registers/register-requests.ts';
 import type { RemovedElsewhere } from './removal/removed-elsewhere.ts';
 import type { TombstoneQuestions } from './removal/tombstone-questions.ts';
@@ -35,6 +36,7 @@ export interface CallTargets {
   readonly tombstoneQuestions: TombstoneQuestions;
   readonly removedElsewhere: RemovedElsewhere;
   readonly backups: Backups;
+  readonly grants: Grants;
 }
 
 const NO_KEYS: readonly RecordKey[] = [];
@@ -205,6 +207,10 @@ export class PeerCalls {
         return this.#targets.removedElsewhere.onCall(call);
       case wire.BACKUP:
         return Promise.resolve(this.#targets.backups.onCall(call));
+      case wire.LEASE:
+        return Promise.resolve(this.#targets.grants.onLease(from, call));
+      case wire.END_LEASE:
+        return this.#targets.grants.onEnd(call);
       default:
         // From version 10 of the protocol on, a later program may send calls that this one does not know.
         return Promise.reject(new MeridianError('NOT_BUILT', `${this.#context.self.node} does not know this call.`));

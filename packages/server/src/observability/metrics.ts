@@ -38,6 +38,13 @@ export class Metrics {
     total('read_repairs_total', 'Replicas repaired after a quorum read found them outdated', (now) => now.readRepairs);
     total('writes_passed_on_total', 'Writes forwarded to another node that holds the key', (now) => now.writesPassedOn);
     total('outcomes_unknown_total', 'Writes with an unknown outcome', (now) => now.outcomesUnknown);
+    total('reads_by_lease_total', 'Strong reads that this store has answered alone', (now) => now.readsByLease);
+    this.#readEach({
+      name: 'leases_held',
+      help: 'How many other stores have granted this one a lease, in a namespace with local reads',
+      labels: ['namespace'],
+      read: () => figures().leases.map(({ name, held }) => ({ labels: { namespace: name }, value: held })),
+    });
     total('stores_replaced_total', 'Peers that came back with another store', (now) => now.storesReplaced);
     total('comparisons_total', 'Comparisons with other stores that have ended', (now) => now.comparisons);
     total(

@@ -45,8 +45,13 @@ export interface Commit {
 
 export type Question = Prepare | Accept | Query;
 
+export interface Fenced {
+  /** The replicas that may read the register alone, because this one has granted them a lease: see `readers.ts`. */
+  readonly readers?: readonly StoreId[] | undefined;
+}
+
 /** What one acceptor holds of a register, as it reports to a proposer. */
-export interface Holding {
+export interface Holding extends Fenced {
   readonly accepted: Proposal | undefined;
   /** See `RegisterState`: the replica did not accept `accepted` itself. */
   readonly isHearsay: boolean;
@@ -61,7 +66,7 @@ export interface Promised extends Holding {
   readonly ballot: Ballot;
 }
 
-export interface Accepted {
+export interface Accepted extends Fenced {
   readonly kind: 'accepted';
   readonly ballot: Ballot;
   /** The ballot that is promised now: the `next` of the question, or a higher one. */

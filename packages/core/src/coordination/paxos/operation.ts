@@ -117,6 +117,14 @@ export interface Done {
   /** After a read: whether the replicas that have accepted the value, or a later one, are enough to decide. */
   readonly isSpread: boolean;
   readonly cache: CacheEntry | undefined;
+  /** After a read that proposed no new ballot. */
+  readonly found?: Found | undefined;
+}
+
+/** What a read has found to be chosen, and what the replicas held. No ballot: the register was never written. */
+export interface Found {
+  readonly ballot: Ballot | undefined;
+  readonly queries: Tally<QueryReply>;
 }
 
 export type Step =
@@ -170,11 +178,12 @@ export interface Ending {
   readonly chosen?: Ballot | null;
   readonly behind?: readonly StoreName[];
   readonly isSpread?: boolean;
+  readonly found?: Found;
   readonly cache?: CacheEntry | undefined;
 }
 
 export function ended(operation: Operation, result: OperationResult, ending: Ending = {}): Step {
-  const { chosen = null, behind = [], isSpread = false, cache } = ending;
+  const { chosen = null, behind = [], isSpread = false, cache, found } = ending;
   const over: Operation = { ...operation, phase: { kind: 'over' } };
-  return { kind: 'done', operation: over, result, chosen, behind, isSpread, cache };
+  return { kind: 'done', operation: over, result, chosen, behind, isSpread, cache, found };
 }

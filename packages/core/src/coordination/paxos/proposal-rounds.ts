@@ -3,8 +3,9 @@ import type { Ballot } from './ballot.ts';
 import { type CacheEntry, entryAfter } from './cache-entry.ts';
 import { applyChanges, type ChangesOutcome, expireValue, type Verdict } from './change.ts';
 import { type Floor, NO_FLOOR } from './floor.ts';
-import type { AcceptReply, PrepareReply, Promised } from './messages.ts';
+import type { Accepted, AcceptReply, PrepareReply, Promised } from './messages.ts';
 import { ended, type Operation, type Phase, retrying, type Step, sending, waiting } from './operation.ts';
+import { isFenced, mayCount } from './readers.ts';
 import type { Proposal, RegisterValue } from './register.ts';
 import { floorAmong, highestAccepted, isExpiredBy, isKnownChosen, middleClockMs } from './register-read.ts';
 import { isImpossible, isQuorum, repliesOf, startTally, type Tally } from './tally.ts';
@@ -30,8 +31,8 @@ function isPromise(reply: PrepareReply): reply is Promised {
   return reply.kind === 'promised';
 }
 
-export function isAcceptance({ kind }: AcceptReply): boolean {
-  return kind === 'accepted';
+export function isAcceptance(reply: AcceptReply): reply is Accepted {
+  return reply.kind === 'accepted';
 }
 
 /** The value with the highest accepted ballot in the majority is the current one, or may become it. */
@@ -131,10 +132,15 @@ function startAccept(
 
 export function afterAccept(operation: Operation, phase: Phase & { kind: 'accept' }): Step {
   const { accepts, proposal, next, verdicts } = phase;
-  if (isQuorum(accepts, isAcceptance)) {
+  if (isQuorum(accepts, (reply) => isAcceptance(reply) && isFenced(reply, proposal.ballot, accepts))) {
     return answered(operation, verdicts, proposal.value, proposal.ballot, entryAfter(accepts, proposal, next));
   }
-  return isImpossible(accepts, isAcceptance) ? retrying(operation, repliesOf(accepts)) : waiting(operation);
+  return whileUndecided(operation, accepts);
+}
+
+export function whileUndecided(operation: Operation, accepts: Tally<AcceptReply>): Step {
+  const isLost = isImpossible(accepts, (reply) => mayCount(reply, accepts));
+  return isLost ? retrying(operation, repliesOf(accepts)) : waiting(operation);
 }
 
 function answered(

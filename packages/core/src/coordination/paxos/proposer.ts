@@ -5,6 +5,7 @@ import type { ChangeRequest } from './change.ts';
 import type { AcceptReply, Answer, PrepareReply, Reply } from './messages.ts';
 import { type Attempt, type Operation, type Phase, type Proposer, type Step, waiting } from './operation.ts';
 import { afterAccept, afterPromise, startCached, startPrepare } from './proposal-rounds.ts';
+import { type OpenLease, withLeaseOver } from './readers.ts';
 import { afterQuery, afterSettle, startQuery, startSettle } from './reading.ts';
 import { isHolding } from './register-read.ts';
 import { addFailure, addReply, isQuorum } from './tally.ts';
@@ -80,6 +81,11 @@ export function onAnswers(operation: Operation, answers: readonly Answer[]): Ste
     phase =
       reply && !refusesItsPromise(phase, reply) ? withReply(phase, member.id, reply) : withFailure(phase, member.name);
   return phase === operation.phase ? waiting(operation) : next({ ...operation, phase });
+}
+
+/** A grantor has said that one of the `openLeases` of the present phase is over. */
+export function onLeaseOver(operation: Operation, lease: OpenLease): Step {
+  return next({ ...operation, phase: withLeaseOver(operation.phase, lease) });
 }
 
 /** Decides a read without more replies, if a majority has replied: has the replicas accept the highest proposal. */

@@ -2,7 +2,8 @@ import type { StoreName } from '../../ids.ts';
 import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
 import type { AcceptReply, Held, Member, QueryReply } from './messages.ts';
 import { ended, type Operation, type Phase, retrying, type Step, sending, waiting } from './operation.ts';
-import { isAcceptance, startPrepare } from './proposal-rounds.ts';
+import { isAcceptance, startPrepare, whileUndecided } from './proposal-rounds.ts';
+import { isFenced } from './readers.ts';
 import type { Proposal, RegisterValue } from './register.ts';
 import { chosenBy, heldOf, highestAccepted, isExpiredBy, isHolding } from './register-read.ts';
 import { addReply, isImpossible, isQuorum, openCount, repliesOf, replyAt, startTally, type Tally } from './tally.ts';
@@ -40,7 +41,12 @@ export function startSettle(operation: Operation, queries: Tally<QueryReply>): S
     const reply = replyAt(queries, at);
     const { ballot } = proposal;
     if (reply?.kind === 'held' && !reply.isHearsay && sameBallot(reply.accepted?.ballot, ballot))
-      accepts = addReply(accepts, member.id, { kind: 'accepted', ballot, promised: reply.promised });
+      accepts = addReply(accepts, member.id, {
+        kind: 'accepted',
+        ballot,
+        promised: reply.promised,
+        readers: reply.readers,
+      });
     else lacking.push(member);
   }
   const message = { kind: 'accept', ...proposal, next: null, members, chosen: null } as const;
@@ -49,10 +55,12 @@ export function startSettle(operation: Operation, queries: Tally<QueryReply>): S
 
 export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle' }): Step {
   const { queries, proposal, accepts } = phase;
-  if (isQuorum(accepts, isAcceptance)) return found(operation, queries, proposal);
+  const counts = (reply: AcceptReply): boolean =>
+    isAcceptance(reply) && isFenced(reply, proposal.ballot, accepts, queries);
+  if (isQuorum(accepts, counts)) return found(operation, queries, proposal);
   const chosen = chosenBy(queries);
   if (chosen) return found(operation, queries, chosen.proposal);
-  return isImpossible(accepts, isAcceptance) ? retrying(operation, repliesOf(accepts)) : waiting(operation);
+  return whileUndecided(operation, accepts);
 }
 
 /** The chosen value is known, and is the answer. If it has expired, a tombstone must be chosen first. */
@@ -69,6 +77,7 @@ function found(operation: Operation, queries: Tally<QueryReply>, proposal: Propo
     { kind: 'read', value, rounds: operation.rounds },
     {
       chosen: proposal && isNews(held, proposal.ballot) ? proposal.ballot : null,
+      found: { queries, ballot: proposal?.ballot },
       behind: proposal ? behind(queries, proposal) : NOBODY,
       isSpread:
         !proposal || isQuorum(queries, (reply) => isHolding(reply) && isAtLeast(reply.accepted, proposal.ballot)),

@@ -1,6 +1,7 @@
 import { compareBallots, sameBallot } from './ballot.ts';
 import { type Floor, floorIn, highestFloor } from './floor.ts';
 import type { Held, Holding, Promised, QueryReply, Reply } from './messages.ts';
+import { isFenced } from './readers.ts';
 import type { Proposal } from './register.ts';
 import { isQuorum, repliesOf, type Tally } from './tally.ts';
 
@@ -31,7 +32,10 @@ export function chosenBy(queries: Tally<QueryReply>): Chosen | undefined {
 /** Whether these replies of distinct stores prove that a proposal is chosen, and that nothing above it was when they were asked. */
 export function isKnownChosen({ ballot }: Proposal, replies: Tally<Reply>): boolean {
   const hasSame = (reply: Reply): boolean =>
-    isHolding(reply) && !reply.isHearsay && sameBallot(reply.accepted?.ballot, ballot);
+    isHolding(reply) &&
+    !reply.isHearsay &&
+    sameBallot(reply.accepted?.ballot, ballot) &&
+    isFenced(reply, ballot, replies);
   if (isQuorum(replies, hasSame)) return true;
   const hasNoneAbove = (reply: Reply): boolean =>
     isHolding(reply) && (!reply.accepted || compareBallots(reply.accepted.ballot, ballot) <= 0);

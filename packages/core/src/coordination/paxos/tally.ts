@@ -55,6 +55,11 @@ export function replyAt<Reply>({ answers }: Tally<Reply>, at: number): Reply | u
   return isReply(answer) ? answer : undefined;
 }
 
+/** Whether there is a member at this index, and it has neither replied nor failed. */
+export function isOpen<Reply>({ answers }: Tally<Reply>, at: number): boolean {
+  return at >= 0 && answers[at] === undefined;
+}
+
 /** How many replicas have neither replied nor failed. */
 export function openCount<Reply>({ answers }: Tally<Reply>): number {
   let count = 0;

@@ -18,6 +18,7 @@ interface CreateFlags extends ClientFlags {
   readonly defaultTtl?: number | 'null';
   readonly ledgerKeep?: number;
   readonly quota?: number | 'null';
+  readonly localReads?: string;
   readonly update?: boolean;
 }
 
@@ -38,7 +39,7 @@ const DROPPED_COLUMNS: readonly Column[] = [
 
 export async function create(name: string, flags: CreateFlags, dependencies: Dependencies): Promise<void> {
   const client = clientOf(flags, dependencies);
-  const { mode, conflict, placement, defaultTtl, ledgerKeep, quota } = flags;
+  const { mode, conflict, placement, defaultTtl, ledgerKeep, quota, localReads } = flags;
   const settings: NamespaceSettings = {
     ...(mode === undefined ? {} : { mode }),
     ...(conflict === undefined ? {} : { conflict }),
@@ -46,6 +47,9 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
     ...(defaultTtl === undefined ? {} : { defaultTtl: defaultTtl === 'null' ? null : defaultTtl }),
     ...(ledgerKeep === undefined ? {} : { ledger: { keepSeconds: ledgerKeep } }),
     ...(quota === undefined ? {} : { quotaBytes: quota === 'null' ? null : quota }),
+    ...(localReads === undefined
+      ? {}
+      : { localReads: localReads === 'all' || localReads === 'none' ? localReads : localReads.split(/\s*,\s*/) }),
   };
   const before = await existing(client, name);
   if (before && !flags.update) {
@@ -88,6 +92,7 @@ export async function show(name: string, flags: ClientFlags, dependencies: Depen
   const values = [...rowOf(found), durationText((found.ledger?.keepSeconds ?? 0) * 1_000)];
   const titles = [...COLUMNS.map(({ title }) => title.toLowerCase()), 'ledger'];
   const lines = titles.map((title, at) => `${out('dim', title.padEnd(12))}${values[at]}`);
+  if (found.localReads) lines.push(`${out('dim', 'local reads ')}${[found.localReads].flat().join(',')}`);
   await printLine(dependencies.stdout, flags.json ? JSON.stringify(found) : lines.join('\n'));
 }
 

@@ -34,10 +34,20 @@ export function statusLines(
     '',
     ...attentionLines({ health, regions }, nowMs, style),
     ...backupLines(health, style),
+    ...leaseLines(health, style),
     ...accessLines(health, style),
     ...namespaceLines(health, style),
     `${regionsText(regions, style)}${style('dim', ` · ${health.node} ${health.status}, up ${durationText(health.uptimeSeconds * 1_000)}, version ${health.version}`)}`,
   ];
+}
+
+function leaseLines({ localReads }: Health, style: Style): string[] {
+  return (localReads ?? []).map(({ name, regions }) =>
+    style(
+      'dim',
+      `local reads of ${name}: ${regions.length === 0 ? 'no region has a lease' : `leases in ${regions.join(', ')}`}`,
+    ),
+  );
 }
 
 /** Copies that fail are among the problems. */

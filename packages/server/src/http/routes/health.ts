@@ -33,6 +33,9 @@ const HealthBody = Type.Object({
   nearQuota: Type.Array(Type.Object({ name: Type.String(), bytes: Type.Integer(), quotaBytes: Type.Integer() }), {
     description: 'Namespaces that use at least 80% of their quota, the fullest first.',
   }),
+  localReads: Type.Array(Type.Object({ name: Type.String(), regions: Type.Array(Type.String()) }), {
+    description: 'Namespaces with `localReads`, and the regions that hold leases in them, as far as this node knows.',
+  }),
   peers: Type.Array(
     Type.Object({
       node: Type.String(),

@@ -28,7 +28,7 @@ export function connectLayout(
   context: NodeContext,
   { transport }: NodeOptions,
   { identity, receiver, linkOwner, knownStores }: Streams,
-  { registers, acceptor, marks, absentRecords }: RegisterParts,
+  { registers, acceptor, marks, absentRecords, grants }: RegisterParts,
 ) {
   const { filling, log } = context;
   const definitions = new DefinitionRegisters(context, registers);
@@ -52,7 +52,9 @@ export function connectLayout(
     linkOwner,
     identity,
     works: {
-      announced: (running) => cancelIfStranding(context, layoutAgreement, definitions, running),
+      // Leases are for the majorities of the old layout.
+      announced: (running) =>
+        grants.areOver ? cancelIfStranding(context, layoutAgreement, definitions, running) : Promise.resolve(false),
       copying: async (running) => filling.isFilled() && (await arrivals.copy(running)),
       rewriting: async ({ epoch }) => {
         if (!caughtUp.isSince(epoch)) return false;

@@ -8,6 +8,10 @@ import { ChosenNotices } from '../registers/chosen/chosen-notices.ts';
 import { UnfinishedProposals } from '../registers/chosen/unfinished-proposals.ts';
 import { VisibleRegister } from '../registers/chosen/visible-register.ts';
 import { DurableAcceptor } from '../registers/durable-acceptor.ts';
+import { Grants } from '../registers/leases/grants.ts';
+import { HeldLeases } from '../registers/leases/held-leases.ts';
+import { LeaseView } from '../registers/leases/lease-view.ts';
+import { LeasedReads } from '../registers/leases/leased-reads.ts';
 import { RegisterRequests } from '../registers/register-requests.ts';
 import { Registers } from '../registers/registers.ts';
 import { RelaxedReads } from '../registers/relaxed-reads.ts';
@@ -19,6 +23,14 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
   const { store, catalog, clock, log } = context;
   const absentRecords = new AbsentRecords(context);
   const reads = new Reads(context, absentRecords, (key, bytes) => view.ofBytes(key, bytes));
+  const leaseView = new LeaseView(context, knownStores);
+  const grants = new Grants(context, leaseView, random);
+  const heldLeases = new HeldLeases(context, leaseView, random);
+  // A store that replaces a lost one does not know what that one has granted. So it is filled only from stores without leases from before.
+  knownStores.changing = (write) => {
+    heldLeases.drop();
+    return leaseView.suspendedFor(() => (grants.areOver ? write() : grants.untilAllOver().then(write)));
+  };
   const acceptor = new DurableAcceptor(
     context,
     knownStores,
@@ -27,6 +39,7 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
       const { isChanging, latest } = catalog.layout;
       return !isChanging || !latest?.running || !definesStranded(key, value, latest.running);
     },
+    (key) => grants.readersOf(key),
   );
   const marks = new ChosenMarks(
     acceptor,
@@ -37,13 +50,17 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
   );
   const view = new VisibleRegister(marks, (key) => floorOf(store, key).round);
   const notices = new ChosenNotices(context, transport, marks);
-  const registers = new Registers(context, acceptor, knownStores, notices, random);
+  const registers = new Registers(context, acceptor, knownStores, notices, grants, random);
   const unfinished = new UnfinishedProposals(context, registers, random, () => marks);
-  const registerRequests = new RegisterRequests(context, registers);
+  const registerRequests = new RegisterRequests(
+    context,
+    registers,
+    new LeasedReads(context, registers, acceptor, heldLeases),
+  );
   const relaxedReads = new RelaxedReads(context, reads, marks, view, unfinished);
   return {
     ...{ absentRecords, reads, acceptor, marks, view, notices, registers, unfinished },
-    ...{ registerRequests, relaxedReads },
+    ...{ registerRequests, relaxedReads, grants, heldLeases },
   };
 }
 

@@ -6,6 +6,7 @@ import { DROP_RETENTION_MS } from '../limits.ts';
 import { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { NamespaceDrops } from '../namespaces/namespace-drops.ts';
 import type { NodeOptions } from '../node-options.ts';
+import { leaseHolders } from '../registers/leases/lease-holders.ts';
 import { CatalogWatch } from '../requests/catalog-watch.ts';
 import { ChangeFeed } from '../requests/change-feed.ts';
 import { RecordImport } from '../requests/import-records.ts';
@@ -33,7 +34,7 @@ export function connectService(
   options: NodeOptions,
   gate: WriteGate,
   { identity, sender }: Streams,
-  { registers, reads, absentRecords, view, registerRequests, relaxedReads }: RegisterParts,
+  { registers, reads, absentRecords, view, registerRequests, relaxedReads, grants, heldLeases }: RegisterParts,
   { definitions, namespaces, layoutAgreement, layoutRequests }: LayoutParts,
   { backups, storeComparison, removedKeys, removal }: UpkeepParts,
 ) {
@@ -68,6 +69,7 @@ export function connectService(
         ...{ gate, identity, writeProbe, sender, namespaces, layoutAgreement },
         removal: () => removal.figures(),
         backups: () => backups.health(),
+        localReads: () => leaseHolders(context, grants, heldLeases),
         layoutChange: () => layoutRequests.status(),
       },
       options.version,

@@ -16,6 +16,7 @@ export interface Served {
   readonly hops: readonly Hop[];
   /** Rounds of messages to other replicas, one after another. */
   readonly rounds: number;
+  readonly isByLease?: true | undefined;
 }
 
 export interface ReadOutcome extends Served {

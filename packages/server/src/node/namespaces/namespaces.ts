@@ -11,13 +11,18 @@ import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
 import { isSamePlacement, type Placement } from '@meridian/core/placement/layout';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { ACCESS_DEFINITION_SINCE, LAYOUT_DEFINITION_SINCE, QUOTAS_SINCE } from '@meridian/core/wire/protocol';
+import {
+  ACCESS_DEFINITION_SINCE,
+  LAYOUT_DEFINITION_SINCE,
+  LEASES_SINCE,
+  QUOTAS_SINCE,
+} from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../context.ts';
 import type { NamespaceChange, NamespaceService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from './namespace-errors.ts';
-import { ensureLasting, ensurePlacement } from './placement-checks.ts';
+import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
 
 /** The same limit as for a single value. */
 const TTL_SECONDS_MAX = 100 * 366 * 24 * 3600;
@@ -97,9 +102,13 @@ export class Namespaces implements NamespaceService {
     checkSeconds('ledger.keepSeconds', change.ledgerKeepSeconds);
     checkQuota(change.quotaBytes);
     // Nodes of the previous release would write without a limit, and lose the quota when they drop the namespace.
-    const left = change.quotaBytes
+    let left = change.quotaBytes
       ? await this.#context.upgrade.ensureOn(QUOTAS_SINCE, 'Namespaces can have a quota', options)
       : options;
+    if (change.localReads !== undefined && change.localReads !== 'none') {
+      ensureRegions(change.localReads, this.#context);
+      left = await this.#context.upgrade.ensureOn(LEASES_SINCE, 'Namespaces can be read locally', left);
+    }
     if (change.placement !== undefined) await this.#movePlacement(name, change, left);
     let isNew = false;
     const definition = await this.#definitions.change(name, left, (found) => {
@@ -135,6 +144,16 @@ function changed(former: Definition | undefined, change: NamespaceChange): Defin
       'INVALID_NAMESPACE',
       'A strong namespace has no concurrent writes, so "conflict" cannot be set. Leave it out.',
     );
+  if (
+    change.localReads !== undefined &&
+    change.localReads !== 'none' &&
+    (isNew ? change.mode : former.mode) !== 'strong'
+  )
+    throw new MeridianError(
+      'INVALID_NAMESPACE',
+      '"localReads" is for namespaces of mode strong. An eventual one is read locally anyway.',
+      { field: 'localReads' },
+    );
   const before = former?.isDropped ? recreated(former) : (former ?? DEFAULT_DEFINITION);
   return {
     ...before,
@@ -144,6 +163,9 @@ function changed(former: Definition | undefined, change: NamespaceChange): Defin
     ...(change.defaultTtlSeconds === undefined ? {} : { defaultTtlSeconds: change.defaultTtlSeconds }),
     ...(change.ledgerKeepSeconds === undefined ? {} : { ledgerKeepSeconds: change.ledgerKeepSeconds }),
     ...(change.quotaBytes === undefined ? {} : { quotaBytes: change.quotaBytes ?? undefined }),
+    ...(change.localReads === undefined
+      ? {}
+      : { localReads: change.localReads === 'none' ? undefined : change.localReads }),
   };
 }
 

@@ -1,4 +1,5 @@
 import { checkPlacement, hasReplicas, type LayoutRegion, type Placement } from '@meridian/core/placement/layout';
+import type { LocalReads } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { NodeContext } from '../context.ts';
 
@@ -18,6 +19,15 @@ export function ensurePlacement(placement: Placement, { placement: table, catalo
       { region: name, stores: stores.length },
     );
   }
+}
+
+/** @throws INVALID_NAMESPACE for a region that the cluster does not have */
+export function ensureRegions(localReads: LocalReads, { placement }: Layouts): void {
+  const regions: readonly string[] = placement.layout.regions.map(({ name }) => name);
+  const unknown = localReads === 'all' ? undefined : localReads.find((name) => !regions.includes(name));
+  if (unknown === undefined) return;
+  const detail = `There is no region "${unknown.slice(0, 63)}" to read in. The regions are ${regions.join(', ')}.`;
+  throw new MeridianError('INVALID_NAMESPACE', detail, { field: 'localReads', regions });
 }
 
 /**

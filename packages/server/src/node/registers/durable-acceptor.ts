@@ -3,11 +3,12 @@ import { type Ballot, compareBallots, sameBallot, ZERO_BALLOT } from '@meridian/
 import { type Floor, NO_FLOOR, stateAbove } from '@meridian/core/coordination/paxos/floor';
 import type { AddChosen } from '@meridian/core/coordination/paxos/merge-register';
 import type { Accept, Prepare, Query, Question, Reply } from '@meridian/core/coordination/paxos/messages';
+import { withReaders } from '@meridian/core/coordination/paxos/readers';
 import { EMPTY_REGISTER, type RegisterState, type RegisterValue } from '@meridian/core/coordination/paxos/register';
 import { isInCatalog } from '@meridian/core/definitions/namespace-definition';
-import type { NodeName, RecordKey } from '@meridian/core/ids';
+import type { NodeName, RecordKey, StoreId } from '@meridian/core/ids';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { RegisterCall, RegisterResult } from '@meridian/core/wire/messages';
+import type { FencedRegisterResult, RegisterCall } from '@meridian/core/wire/messages';
 import {
   bytesOnceChosen,
   decodeRegister,
@@ -38,13 +39,16 @@ export class DurableAcceptor {
   readonly #stores: KnownStores;
   readonly #addChosen: AddChosen;
   readonly #mayAccept: (key: RecordKey, value: RegisterValue | null) => boolean;
+  readonly #readersOf: (key: RecordKey) => readonly StoreId[] | undefined;
 
   constructor(
     context: NodeContext,
     stores: KnownStores,
     addChosen: AddChosen,
     mayAccept: (key: RecordKey, value: RegisterValue | null) => boolean = () => true,
+    readersOf: (key: RecordKey) => readonly StoreId[] | undefined = () => undefined,
   ) {
+    this.#readersOf = readersOf;
     this.#mayAccept = mayAccept;
     this.#context = context;
     this.#stores = stores;
@@ -52,7 +56,7 @@ export class DurableAcceptor {
     context.localStore.addChosen = addChosen;
   }
 
-  async onCall(from: NodeName, [, keys, bytes]: RegisterCall, timeoutMs: number): Promise<RegisterResult> {
+  async onCall(from: NodeName, [, keys, bytes]: RegisterCall, timeoutMs: number): Promise<FencedRegisterResult> {
     // The greeting tells this store whether its disk is older than what the peer has seen of it.
     if (this.#context.peers.get(from)?.storeId === undefined)
       throw new MeridianError(
@@ -61,7 +65,12 @@ export class DurableAcceptor {
       );
     const questions = decodeQuestions(bytes, keys.length);
     const replies = await this.answer(keys, questions, timeoutMs);
-    return [this.#context.store.id, encodeReplies(questions, withoutOversize(replies))];
+    const result = [this.#context.store.id, encodeReplies(questions, withoutOversize(replies))] as const;
+    const named: [number, readonly StoreId[]][] = [];
+    replies.forEach((reply, at) => {
+      if (reply && 'readers' in reply && reply.readers) named.push([at, reply.readers]);
+    });
+    return named.length === 0 ? result : [...result, named];
   }
 
   /**
@@ -108,7 +117,8 @@ export class DurableAcceptor {
       answering.push(reply.then(taken, nothing));
     }
     if (answering.length > 0) await Promise.all(answering);
-    return replies;
+    // Only now: a store may have got a lease during the commit, and read the row before it.
+    return replies.map((reply, at) => withReaders(reply, this.#readersOf(keys[at] as RecordKey)));
   }
 
   /**

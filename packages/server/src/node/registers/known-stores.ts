@@ -25,6 +25,9 @@ export class KnownStores {
   /** The id of this store, and the name in it. */
   #own: { readonly id: StoreId; readonly name: StoreName };
 
+  /** Wraps the write of another id. Leases that count on the former one must be over before it. */
+  changing: (write: () => Promise<void>) => Promise<void> = (write) => write();
+
   constructor(store: Store, peers: Peers) {
     this.#store = store;
     this.#peers = peers;
@@ -59,6 +62,6 @@ export class KnownStores {
   /** Durable when it resolves. */
   async learn(id: StoreId): Promise<void> {
     const note = NOTE_PREFIX + storeNameOf(id);
-    if (this.#store.note(note) !== id) await this.#store.setNote(note, id);
+    if (this.#store.note(note) !== id) await this.changing(() => this.#store.setNote(note, id));
   }
 }

@@ -28,6 +28,7 @@ import type { Served } from '../eventual/outcomes.ts';
 import type { Hop } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { versionsIn } from './conditions.ts';
+import type { LeasedReads } from './leases/leased-reads.ts';
 import type { RegisterAnswer, Registers } from './registers.ts';
 
 export interface ReadAnswer {
@@ -44,15 +45,17 @@ export interface ChangeAnswer {
 export class RegisterRequests {
   readonly #context: NodeContext;
   readonly #registers: Registers;
+  readonly #reads: LeasedReads;
 
-  constructor(context: NodeContext, registers: Registers) {
+  constructor(context: NodeContext, registers: Registers, reads: LeasedReads) {
+    this.#reads = reads;
     this.#context = context;
     this.#registers = registers;
   }
 
   async read(key: RecordKey, options: RequestOptions): Promise<ReadAnswer> {
     if (this.#context.catalog.isReplicaHere(key)) {
-      const answer = await this.#registers.read(key, options.requestId, options.timeoutMs);
+      const answer = await this.#reads.read(key, options.requestId, options.timeoutMs);
       return { value: answer.value, served: this.#servedHere(answer) };
     }
     const call: ConsultCall = [CONSULT, key];
@@ -84,7 +87,7 @@ export class RegisterRequests {
 
   async onConsult([, key]: ConsultCall, requestId: string, timeoutMs: number): Promise<ConsultResult> {
     this.#ensureHeld(key);
-    const { value, store, rounds, asked, answered } = await this.#registers.read(key, requestId, timeoutMs);
+    const { value, store, rounds, asked, answered } = await this.#reads.read(key, requestId, timeoutMs);
     return [store, encodeRegisterValue(value), rounds, asked, answered];
   }
 
@@ -109,8 +112,8 @@ export class RegisterRequests {
     if (!this.#context.catalog.isReplicaHere(key)) throw noReplicaHere();
   }
 
-  #servedHere({ asked, answered, hops, rounds }: RegisterAnswer): Served {
-    return { ...this.#context.self.whoAmI(), asked, answered, hops, rounds };
+  #servedHere({ asked, answered, hops, rounds, isByLease }: RegisterAnswer): Served {
+    return { ...this.#context.self.whoAmI(), asked, answered, hops, rounds, isByLease };
   }
 }
 

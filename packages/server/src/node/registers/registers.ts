@@ -1,22 +1,25 @@
 import { CHANGES_TOGETHER_MAX } from '@meridian/core/coordination/paxos/applied-requests';
 import { type Ballot, compareBallots, proposerStoreOf } from '@meridian/core/coordination/paxos/ballot';
 import type { ChangeRequest, Verdict } from '@meridian/core/coordination/paxos/change';
-import type { Step } from '@meridian/core/coordination/paxos/operation';
+import type { Found, Step } from '@meridian/core/coordination/paxos/operation';
 import { startChanges, startIdentity, startRead } from '@meridian/core/coordination/paxos/proposer';
 import type { RegisterValue } from '@meridian/core/coordination/paxos/register';
+import { addReply, replyAt } from '@meridian/core/coordination/paxos/tally';
 import { isInCatalog } from '@meridian/core/definitions/namespace-definition';
-import type { RecordKey, StoreId } from '@meridian/core/ids';
+import type { RecordKey, StoreId, StoreName } from '@meridian/core/ids';
 import type { Replica } from '@meridian/core/placement/by-distance';
 import { haveSameStores } from '@meridian/core/placement/quorum';
 import type { Random } from '../../ports/random.ts';
 import type { NodeContext } from '../context.ts';
 import { outcomeUnknown } from '../errors.ts';
+import { LEASE_HELD_MS } from '../limits.ts';
 import type { Hop } from '../service/key-values.ts';
 import { storeWithin } from '../store/readiness.ts';
 import { within } from '../timing.ts';
 import type { ChosenNotices } from './chosen/chosen-notices.ts';
 import type { DurableAcceptor } from './durable-acceptor.ts';
 import type { KnownStores } from './known-stores.ts';
+import type { Grants } from './leases/grants.ts';
 import { AskReplicas } from './proposing/ask-replicas.ts';
 import { BallotCache } from './proposing/ballot-cache.ts';
 import { Distances } from './proposing/distances.ts';
@@ -41,6 +44,8 @@ export interface RegisterAnswer {
   readonly asked: number;
   readonly answered: number;
   readonly hops: readonly Hop[];
+  readonly found?: Found | undefined;
+  readonly isByLease?: true;
 }
 
 export interface ChangeAnswer extends RegisterAnswer {
@@ -60,12 +65,14 @@ export class Registers {
   readonly #distances: Distances;
   readonly #replicas = new WeakMap<readonly Replica[], ReplicaSet>();
   readonly #runContext: RunContext;
+  readonly #askReplicas: AskReplicas;
 
   constructor(
     context: NodeContext,
     acceptor: DurableAcceptor,
     knownStores: KnownStores,
     notices: ChosenNotices,
+    grants: Grants,
     random: Random,
   ) {
     const { clock, self, localStore } = context;
@@ -75,10 +82,12 @@ export class Registers {
     this.#identity = new ProposerIdentity(context.store, knownStores, random);
     this.#distances = new Distances(context);
     this.#queues = new KeyQueues(clock, (key) => this.#replicasOf(key));
+    const askReplicas = new AskReplicas(context, acceptor, grants);
+    this.#askReplicas = askReplicas;
     const rounds = new Rounds({
       clock,
       self: self.store,
-      askReplicas: new AskReplicas(context, acceptor),
+      askReplicas,
       onHeldByAll: (key, ballot) => {
         // While the layout changes, other stores than the replicas must get the value too.
         const { catalog } = context;
@@ -92,6 +101,7 @@ export class Registers {
       self: self.store,
       rounds,
       isWritableHere: () => localStore.failure === undefined,
+      endLease: (...lease) => askReplicas.endLease(...lease),
     };
     // Replicas would refuse a ballot below one that was chosen, and after a refusal the proposer waits before it tries again.
     notices.onOthers = (key, ballot) => this.#cache.dropBelow(key, ballot);
@@ -100,6 +110,26 @@ export class Registers {
   /** Linearizable. @throws QUORUM_UNAVAILABLE */
   async read(key: RecordKey, requestId: string, timeoutMs: number): Promise<RegisterAnswer> {
     return this.#answerOf(await this.#read({ key, requestId, timeoutMs }));
+  }
+
+  /** Adds the replies of those of these stores that have not answered a read. Does not throw. */
+  async askAlso(
+    key: RecordKey,
+    queries: Found['queries'],
+    stores: readonly StoreName[],
+    requestId: string,
+  ): Promise<Found['queries']> {
+    const { members } = queries;
+    const open = members.filter(({ name }, at) => stores.includes(name) && !replyAt(queries, at));
+    let replies = queries;
+    await Promise.all(
+      open.map(async ({ name, id }) => {
+        const [reply] =
+          (await this.#askReplicas.ask(name, [key], [{ kind: 'query', members }], requestId, LEASE_HELD_MS)) ?? [];
+        if (reply?.kind === 'held') replies = addReply(replies, id, reply);
+      }),
+    );
+    return replies;
   }
 
   #read(call: OperationCall): Promise<RunOutcome> {
@@ -276,6 +306,7 @@ export class Registers {
       asked,
       answered,
       hops,
+      found: done.found,
     };
   }
 }

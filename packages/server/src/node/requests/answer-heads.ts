@@ -43,6 +43,7 @@ export class AnswerHeads {
       hops: served.hops,
       tookMs: roundMs(this.#clock.monotonicMs() - startedAtMs),
       stalenessMs: seen.stalenessMs,
+      isByLease: served.isByLease,
     };
     return new SignedWhenRead(this.#tokens, seen, receipt);
   }

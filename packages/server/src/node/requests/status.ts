@@ -56,6 +56,7 @@ export interface StatusParts {
   readonly namespaces: Namespaces;
   readonly layoutAgreement: LayoutAgreement;
   readonly removal: () => RemovalHealth;
+  readonly localReads: () => Health['localReads'];
   readonly backups: () => readonly BackupHealth[];
   readonly layoutChange: () => LayoutChangeStatus;
 }
@@ -163,6 +164,7 @@ export class Status implements StatusService {
       },
       namespaces: this.namespaces().slice(0, NAMESPACES_SHOWN),
       nearQuota: this.#nearQuota().slice(0, NAMESPACES_SHOWN),
+      localReads: this.#parts.localReads().slice(0, NAMESPACES_SHOWN),
       peers,
       upgrade: { isFinished, waitingFor },
       layout: this.#layoutHealth(),

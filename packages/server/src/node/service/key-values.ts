@@ -120,6 +120,8 @@ export interface Receipt {
   readonly tookMs: number;
   /** The answer includes every write that other regions had acknowledged this long ago. `null` if unknown. */
   readonly stalenessMs: number | null;
+  /** A strong read that this store has answered alone. */
+  readonly isByLease?: true | undefined;
 }
 
 /** Part of every answer about a key. Its fields are computed when they are read, so `{ ...head }` does not copy them. */

@@ -1,6 +1,6 @@
 import type { DroppedNamespace } from '@meridian/core/definitions/namespace-definition';
 import type { Placement } from '@meridian/core/placement/layout';
-import type { ConflictRule, Namespace, NamespaceMode } from '@meridian/core/placement/namespace';
+import type { ConflictRule, LocalReads, Namespace, NamespaceMode } from '@meridian/core/placement/namespace';
 import type { SeenValue, WriteAnswer } from './key-values.ts';
 import type { RequestOptions } from './request.ts';
 import { ofSeenNamespaces, onKey, onNamespace, type Rights } from './rights.ts';
@@ -64,6 +64,7 @@ export interface NamespaceChange {
   readonly ledgerKeepSeconds?: number | undefined;
   /** `null`: no quota. */
   readonly quotaBytes?: number | null | undefined;
+  readonly localReads?: LocalReads | 'none' | undefined;
 }
 
 export interface LedgerItem {

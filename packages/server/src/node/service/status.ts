@@ -95,6 +95,7 @@ export interface Health extends HealthSummary {
   readonly namespaces: readonly NamespaceUsage[];
   /** Namespaces that are full or nearly so, the fullest first. */
   readonly nearQuota: readonly QuotaUsage[];
+  readonly localReads: readonly LeaseHolders[];
   readonly peers: readonly PeerHealth[];
   readonly upgrade: Omit<UpgradeStatus, 'version'>;
   readonly layout: LayoutHealth;
@@ -211,4 +212,10 @@ export interface UpgradeStatus {
   readonly isFinished: boolean;
   /** Nodes that cannot be reached or run the previous release. The upgrade cannot be finished before. */
   readonly waitingFor: readonly NodeName[];
+}
+
+/** The regions that hold leases in a namespace, as far as one node knows. */
+export interface LeaseHolders {
+  readonly name: string;
+  readonly regions: readonly string[];
 }

@@ -127,11 +127,15 @@ async function ensureDatabase(client: Client): Promise<Reply> {
     if (!hasCode(thrown, 'NAMESPACE_NOT_FOUND') || service.drops.restorable().some((dropped) => dropped.name === name))
       throw thrown;
     try {
-      const { mode, conflict, placement, defaultTtlSeconds, quotaBytes } = await service.namespaces.find(
+      const { mode, conflict, placement, defaultTtlSeconds, quotaBytes, localReads } = await service.namespaces.find(
         client.user,
         options,
       );
-      await service.namespaces.put(name, { mode, conflict, placement, defaultTtlSeconds, quotaBytes }, options);
+      await service.namespaces.put(
+        name,
+        { mode, conflict, placement, defaultTtlSeconds, quotaBytes, localReads },
+        options,
+      );
       return OK;
     } catch (refusal) {
       throw hasCode(refusal, 'FORBIDDEN', 'UNAUTHENTICATED') ? thrown : refusal;

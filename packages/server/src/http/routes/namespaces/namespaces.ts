@@ -14,6 +14,7 @@ import {
   DefaultTtl,
   DroppedJson,
   KeepSeconds,
+  LocalReads,
   NamespaceJson,
   Placement,
   QuotaBytes,
@@ -29,6 +30,7 @@ export const NamespaceBody = strictObject({
   defaultTtl: Type.Optional(DefaultTtl),
   ledger: Type.Optional(strictObject({ keepSeconds: Type.Optional(KeepSeconds) })),
   quotaBytes: Type.Optional(QuotaBytes),
+  localReads: Type.Optional(LocalReads),
 });
 
 const ListQuery = strictObject({
@@ -124,5 +126,6 @@ export function changeOf(sent: Static<typeof NamespaceBody>): NamespaceChange {
     defaultTtlSeconds: sent.defaultTtl,
     ledgerKeepSeconds: sent.ledger?.keepSeconds,
     quotaBytes: sent.quotaBytes,
+    localReads: sent.localReads,
   };
 }

@@ -30,6 +30,14 @@ export const QuotaBytes = nullable(
   }),
 );
 
+export const LocalReads = Type.Union(
+  [
+    oneOf(['none', 'all']),
+    Type.Array(Type.String({ maxLength: 63 }), { minItems: 1, maxItems: 1_000, uniqueItems: true }),
+  ],
+  { description: 'In mode strong: the regions that answer linearizable reads alone. Writes wait for all of them.' },
+);
+
 export const NamespaceJson = Type.Object(
   {
     name: Type.String(),
@@ -39,6 +47,7 @@ export const NamespaceJson = Type.Object(
     defaultTtl: DefaultTtl,
     ledger: Type.Object({ keepSeconds: KeepSeconds }),
     quotaBytes: QuotaBytes,
+    localReads: Type.Optional(LocalReads),
   },
   { $id: 'Namespace' },
 );
@@ -53,6 +62,7 @@ export function renderNamespace(namespace: Namespace): object {
     defaultTtl: namespace.defaultTtlSeconds,
     ledger: { keepSeconds: namespace.ledgerKeepSeconds },
     quotaBytes: namespace.quotaBytes ?? null,
+    ...(namespace.localReads === undefined ? {} : { localReads: namespace.localReads }),
   };
 }
 

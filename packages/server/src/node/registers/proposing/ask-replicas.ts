@@ -1,24 +1,35 @@
 import type { Question, Reply } from '@meridian/core/coordination/paxos/messages';
-import type { RecordKey, StoreName } from '@meridian/core/ids';
-import { REGISTER, type RegisterCall, registerResult } from '@meridian/core/wire/messages';
+import { type OpenLease, withReaders } from '@meridian/core/coordination/paxos/readers';
+import { namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/ids';
+import {
+  END_LEASE,
+  type EndLeaseCall,
+  endLeaseResult,
+  fencedRegisterResult,
+  REGISTER,
+  type RegisterCall,
+} from '@meridian/core/wire/messages';
 import { encodeQuestions } from '@meridian/core/wire/register-question-codec';
 import { decodeReplies } from '@meridian/core/wire/register-reply-codec';
 import type { Peer } from '../../cluster/peers.ts';
 import type { NodeContext } from '../../context.ts';
-import { CALLS_PENDING_MAX } from '../../limits.ts';
+import { CALLS_PENDING_MAX, LEASE_KEPT_MS } from '../../limits.ts';
 import { storeWithin } from '../../store/readiness.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
+import type { Grants } from '../leases/grants.ts';
 
 /** Asks the acceptors of replicas, this store's own among them. */
 export class AskReplicas {
   readonly #context: NodeContext;
   readonly #acceptor: DurableAcceptor;
+  readonly #grants: Grants;
   /** How many questions to peers are unanswered. */
   #pending = 0;
   /** The encoded questions, since the same ones go to several replicas. */
   readonly #bytesOf = new WeakMap<readonly Question[], Uint8Array>();
 
-  constructor(context: NodeContext, acceptor: DurableAcceptor) {
+  constructor(context: NodeContext, acceptor: DurableAcceptor, grants: Grants) {
+    this.#grants = grants;
     this.#context = context;
     this.#acceptor = acceptor;
   }
@@ -44,14 +55,28 @@ export class AskReplicas {
       try {
         const call: RegisterCall = [REGISTER, keys, this.#encoded(questions)];
         const { node } = peers.ofStore(to) as Peer;
-        const [, replies] = await calls.call(node, requestId, timeoutMs, call, registerResult);
-        return decodeReplies(replies, questions);
+        const [, bytes, named] = await calls.call(node, requestId, timeoutMs, call, fencedRegisterResult);
+        const replies = decodeReplies(bytes, questions);
+        const readers = named && new Map(named);
+        return readers ? replies.map((reply, at) => withReaders(reply, readers.get(at))) : replies;
       } finally {
         this.#pending -= keys.length;
       }
     } catch {
       return undefined;
     }
+  }
+
+  /** Resolves with whether the grantor has said that the lease is over. Does not throw. */
+  async endLease(key: RecordKey, { grantor, reader }: OpenLease, requestId: string): Promise<boolean> {
+    const { self, peers, calls } = this.#context;
+    const call: EndLeaseCall = [END_LEASE, reader, namespaceIdOf(key)];
+    const node = peers.ofStore(grantor.name)?.node;
+    const answer =
+      grantor.name === self.store
+        ? this.#grants.onEnd(call)
+        : node && calls.call(node, requestId, 2 * LEASE_KEPT_MS, call, endLeaseResult).catch(() => undefined);
+    return (await answer) === grantor.id;
   }
 
   #encoded(questions: readonly Question[]): Uint8Array {

@@ -1,7 +1,14 @@
 import type { Ballot } from '@meridian/core/coordination/paxos/ballot';
 import type { Members } from '@meridian/core/coordination/paxos/messages';
-import type { Done, Operation, Outgoing, Step } from '@meridian/core/coordination/paxos/operation';
-import { onAnswers, outcomeIfStopped, retry, settleNow } from '@meridian/core/coordination/paxos/proposer';
+import {
+  type Done,
+  type Operation,
+  type Outgoing,
+  retrying,
+  type Step,
+} from '@meridian/core/coordination/paxos/operation';
+import { onAnswers, onLeaseOver, outcomeIfStopped, retry, settleNow } from '@meridian/core/coordination/paxos/proposer';
+import { type OpenLease, openLeases } from '@meridian/core/coordination/paxos/readers';
 import type { RecordKey, StoreName } from '@meridian/core/ids';
 import { isEnough } from '@meridian/core/placement/quorum';
 import { MeridianError } from '@meridian/core/wire/errors';
@@ -20,6 +27,8 @@ export interface RunContext {
   readonly rounds: Rounds;
   /** Whether this node's own store takes writes, as far as the node knows. */
   readonly isWritableHere: () => boolean;
+  /** See `AskReplicas.endLease`. */
+  readonly endLease: (key: RecordKey, lease: OpenLease, requestId: string) => Promise<boolean>;
 }
 
 export interface OperationCall {
@@ -69,6 +78,9 @@ export class OperationRun implements Participant {
   /** Whether this node's own store did not accept what it was asked for last. */
   #isMissingHere = false;
   #retries = 0;
+  /** The leases whose end was asked for, with the round. */
+  #endingLeases: Set<string> | undefined;
+  #endsAwaited = 0;
   /** Set when the outcome is known, while the own store's answer is awaited. */
   #done: Done | undefined;
   isOver = false;
@@ -106,7 +118,27 @@ export class OperationRun implements Participant {
       if (step.send) this.#send(step.send);
       else this.watchDeadline();
       if (step.canSettle) this.#after(SETTLE_AFTER_MS, () => this.#take(settleNow(this.#operation)));
+      for (const lease of openLeases(step.operation.phase)) void this.#endLease(lease);
     }
+  }
+
+  /** Has a lease run out whose reader does not answer. If that fails and nothing else is awaited, the operation tries again. */
+  async #endLease(lease: OpenLease): Promise<void> {
+    const { rounds } = this.#operation;
+    const name = `${rounds} ${lease.grantor.id} ${lease.reader}`;
+    this.#endingLeases ??= new Set();
+    if (this.#endingLeases.has(name)) return;
+    this.#endingLeases.add(name);
+    this.watchDeadline();
+    this.#endsAwaited += 1;
+    const isOver = await this.#context.endLease(this.key, lease, this.requestId);
+    this.#endsAwaited -= 1;
+    // In a later round, the grantor may have named a new lease.
+    const isAwaited = (): boolean =>
+      !this.isOver && this.#operation.rounds === rounds && this.#operation.phase.kind !== 'over';
+    if (isOver && isAwaited()) this.#take(onLeaseOver(this.#operation, lease));
+    if (isAwaited() && this.#endsAwaited === 0 && openLeases(this.#operation.phase).length > 0)
+      this.#take(retrying(this.#operation, []));
   }
 
   #send(outgoing: Outgoing): void {

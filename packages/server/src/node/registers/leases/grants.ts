@@ -1,0 +1,155 @@
+import {
+  type NamespaceId,
+  type NodeName,
+  namespaceIdOf,
+  type RecordKey,
+  type StoreId,
+  storeNameOf,
+} from '@meridian/core/ids';
+import type { EndLeaseCall, LeaseCall, LeaseResult } from '@meridian/core/wire/messages';
+import type { Random } from '../../../ports/random.ts';
+import type { NodeContext } from '../../context.ts';
+import { LEASE_KEPT_MS } from '../../limits.ts';
+import { GrantNote } from './grant-note.ts';
+import type { LeaseView } from './lease-view.ts';
+
+/** A reader that asks for leases but accepts nothing gets none for so long. Otherwise each write would wait for it. */
+const PAUSE_MS = 10_000;
+
+interface Grant {
+  /** Never used again, also after a restart. While it stays the same, the lease has not lapsed. */
+  readonly number: string;
+  untilMs: number;
+  /** The process that has asked last. It can give the lease up, but other processes of its store may count on it until `othersUntilMs`. */
+  run: string | undefined;
+  othersUntilMs: number;
+  /** It is not renewed. */
+  isEnding: boolean;
+  /** No other lease follows before this time. */
+  pausedUntilMs: number;
+}
+
+/** This store as a grantor: the leases that it has given to readers, for each namespace. Its acceptor names them to proposers. */
+export class Grants {
+  readonly #context: NodeContext;
+  readonly #view: LeaseView;
+  readonly #random: Random;
+  readonly #note: GrantNote;
+  readonly #grants = new Map<NamespaceId, Map<StoreId, Grant>>();
+
+  /** Before its start, the store may have granted all that its note has. */
+  constructor(context: NodeContext, view: LeaseView, random: Random) {
+    this.#context = context;
+    this.#view = view;
+    this.#random = random;
+    this.#note = new GrantNote(context);
+    for (const [namespace, reader] of this.#note.pairs()) this.#begin(namespace, reader, undefined);
+  }
+
+  get #nowMs(): number {
+    return this.#context.clock.monotonicMs();
+  }
+
+  #begin(namespace: NamespaceId, reader: StoreId, run: string | undefined): Grant {
+    const grant = {
+      number: this.#random.id(16),
+      untilMs: this.#nowMs + LEASE_KEPT_MS,
+      run,
+      othersUntilMs: 0,
+      isEnding: false,
+      pausedUntilMs: 0,
+    };
+    this.#grants.set(namespace, (this.#grants.get(namespace) ?? new Map<StoreId, Grant>()).set(reader, grant));
+    return grant;
+  }
+
+  onTick(): void {
+    for (const [namespace, grants] of this.#grants) {
+      for (const [reader, { untilMs, pausedUntilMs }] of grants)
+        if (Math.max(untilMs, pausedUntilMs) <= this.#nowMs) grants.delete(reader);
+      if (grants.size === 0) this.#grants.delete(namespace);
+    }
+    this.#note.update();
+  }
+
+  onLease(from: NodeName, [, reader, run, view, namespaces]: LeaseCall): LeaseResult {
+    if (namespaces.length === 0) this.#release(reader, run);
+    const mayGrant = view === this.#view.fingerprint() && this.#isReachedByAll(from);
+    return namespaces.map((namespace) => (mayGrant ? this.#grant(namespace, reader, run) : null));
+  }
+
+  /** If one link is broken, each write over it would have to wait until the lease has run out. */
+  #isReachedByAll(node: NodeName): boolean {
+    const { peers } = this.#context;
+    const reader = peers.get(node);
+    if (!reader || peers.isRetired(reader)) return false;
+    return ![...peers.all()].some((peer) => peers.isLive(peer) && peer.layout?.unreachable.includes(reader.storeName));
+  }
+
+  #grant(namespace: NamespaceId, reader: StoreId, run: string): string | null {
+    if (!this.#note.keep(namespace, reader)) return null;
+    const grant = this.#grants.get(namespace)?.get(reader);
+    if (grant && grant.pausedUntilMs > this.#nowMs) return null;
+    if (!grant || grant.untilMs <= this.#nowMs) return this.#begin(namespace, reader, run).number;
+    if (grant.isEnding) {
+      grant.pausedUntilMs = grant.untilMs + PAUSE_MS;
+      return null;
+    }
+    if (grant.run !== run) grant.othersUntilMs = grant.untilMs;
+    grant.run = run;
+    grant.untilMs = this.#nowMs + LEASE_KEPT_MS;
+    return grant.number;
+  }
+
+  #release(reader: StoreId, run: string): void {
+    for (const grants of this.#grants.values()) {
+      const grant = grants.get(reader);
+      if (grant?.run === run) grant.untilMs = grant.othersUntilMs;
+    }
+  }
+
+  /** The stores that may read in the namespace because of this one. */
+  readersIn(namespace: NamespaceId): readonly StoreId[] {
+    const grants = [...(this.#grants.get(namespace) ?? [])];
+    return grants.filter(([, { untilMs }]) => untilMs > this.#nowMs).map(([reader]) => reader);
+  }
+
+  /** Those of them that hold the key; `undefined` for none. Ask only once the row that is reported can be read by others. */
+  readersOf(key: RecordKey): readonly StoreId[] | undefined {
+    if (this.#grants.size === 0) return undefined;
+    const { catalog } = this.#context;
+    const readers = this.readersIn(namespaceIdOf(key)).filter((id) => catalog.isHeldBy(storeNameOf(id), key));
+    return readers.length > 0 ? readers : undefined;
+  }
+
+  /** A proposer cannot reach the reader. Resolves once the lease that runs now is over. */
+  async onEnd([, reader, namespace]: EndLeaseCall): Promise<StoreId> {
+    const grant = this.#grants.get(namespace)?.get(reader);
+    if (grant) {
+      grant.isEnding = true;
+      await this.#untilOver(grant);
+    }
+    return this.#context.store.id;
+  }
+
+  /** Whether no reader can count on this store. */
+  get areOver(): boolean {
+    return this.#all().every(({ untilMs }) => untilMs <= this.#nowMs);
+  }
+
+  /** For a caller that has made `LeaseView` prevent new ones. */
+  async untilAllOver(): Promise<void> {
+    for (const grant of this.#all()) await this.#untilOver(grant);
+  }
+
+  #all(): readonly Grant[] {
+    return [...this.#grants.values()].flatMap((grants) => [...grants.values()]);
+  }
+
+  async #untilOver(grant: Grant): Promise<void> {
+    while (grant.untilMs > this.#nowMs)
+      await new Promise<void>(
+        (resolve) => void this.#context.clock.timer(Math.max(1, grant.untilMs - this.#nowMs), resolve),
+      );
+  }
+}

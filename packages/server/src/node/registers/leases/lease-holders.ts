@@ -1,0 +1,18 @@
+import { storeNameOf } from '@meridian/core/ids';
+import type { NodeContext } from '../../context.ts';
+import type { LeaseHolders } from '../../service/status.ts';
+import type { Grants } from './grants.ts';
+import type { HeldLeases } from './held-leases.ts';
+
+/** For each namespace with `localReads`, the regions to which this store has granted a lease, and its own if it holds one. */
+export function leaseHolders(
+  { catalog, peers, self }: NodeContext,
+  grants: Grants,
+  held: HeldLeases,
+): readonly LeaseHolders[] {
+  return catalog.all().flatMap(({ id, name, localReads }) => {
+    if (localReads === undefined) return [];
+    const others = grants.readersIn(id).flatMap((reader) => peers.ofStore(storeNameOf(reader))?.region ?? []);
+    return { name, regions: [...new Set([...(held.in(id).length > 0 ? [self.region] : []), ...others])] };
+  });
+}

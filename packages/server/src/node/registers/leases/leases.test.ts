@@ -1,0 +1,106 @@
+import { LEASE, REQUEST } from '@meridian/core/wire/messages';
+import { describe, expect, it } from 'vitest';
+import { codeOf, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
+import { LEASE_KEPT_MS } from '../../limits.ts';
+import type { NamespaceChange } from '../../service/namespaces.ts';
+import { EXACT, NODES, onStrongCluster, type StrongClients } from '../strong-cluster.testing.ts';
+
+const ALL = { localReads: 'all' } as const;
+/** The longest round trip between the simulated regions, twice. */
+const ROUNDS_MS = 300;
+
+/** Whether the second of two reads is answered alone. The first may have to confirm the key. */
+async function readsByLease(clients: StrongClients, node: string, key = 'key'): Promise<boolean> {
+  await clients.read(node, key);
+  await clients.cluster.time.sleep(ROUNDS_MS);
+  return (await clients.read(node, key)).head.receipt.isByLease === true;
+}
+
+async function writeMs(clients: StrongClients, value: string): Promise<number> {
+  const { time } = clients.cluster;
+  const startedAtMs = time.nowMs;
+  await clients.put('us-1', 'key', value, undefined, { timeoutMs: 5_000 });
+  return time.nowMs - startedAtMs;
+}
+
+const change = (cluster: TestCluster, settings: NamespaceChange, name = EXACT) =>
+  cluster.node('us-1').service.namespaces.put(name, settings, optionsOf());
+
+describe('a strong namespace with local reads', () => {
+  it('is read without a round, also after a write, and also where a key is absent', () =>
+    onStrongCluster(THREE_REGIONS, ALL, async (clients, cluster) => {
+      for (const node of NODES) expect(await readsByLease(clients, node)).toBe(true);
+      await clients.put('us-1', 'key', 'one');
+      await cluster.time.sleep(ROUNDS_MS);
+      for (const node of NODES) {
+        const { head, values } = await clients.read(node, 'key');
+        expect(values).toHaveLength(1);
+        expect(head.receipt).toMatchObject({ level: 'strong', rounds: 0, tookMs: 0, isByLease: true });
+      }
+      const { localReads } = await cluster.node('us-1').service.status.health();
+      expect(localReads).toEqual([{ name: EXACT, regions: expect.toSatisfy(({ length }) => length === 3) }]);
+    }));
+
+  it('follows its setting, and sends nothing for leases without it', () =>
+    onStrongCluster(THREE_REGIONS, { localReads: ['eu'] }, async (clients, cluster) => {
+      expect([await readsByLease(clients, 'eu-1'), await readsByLease(clients, 'ap-1')]).toEqual([true, false]);
+      await change(cluster, { localReads: 'none' });
+      await cluster.settle();
+      let asked = 0;
+      cluster.simulated.network.inspect = (_from, _to, message) => {
+        asked += Number(message[0] === REQUEST && message[4][0] === LEASE);
+      };
+      await cluster.settle();
+      expect([await readsByLease(clients, 'eu-1'), asked]).toEqual([false, 0]);
+    }));
+
+  it('needs mode strong, and regions that exist', () =>
+    onStrongCluster(THREE_REGIONS, {}, async (_clients, cluster) => {
+      expect(await codeOf(change(cluster, ALL, 'default'))).toBe('INVALID_NAMESPACE');
+      expect(await codeOf(change(cluster, { localReads: ['mars'] }))).toBe('INVALID_NAMESPACE');
+    }));
+
+  it.each([
+    ['is cut off', ['us-1', 'eu-1']],
+    ['has lost one link', ['us-1']],
+  ])('delays one write if a region %s, which then shows nothing older', (_how, others) =>
+    onStrongCluster(THREE_REGIONS, ALL, async (clients, cluster) => {
+      await clients.put('us-1', 'key', 'one');
+      expect(await readsByLease(clients, 'ap-1')).toBe(true);
+      for (const other of others) cluster.split(other, 'ap-1');
+      await cluster.time.sleep(1_000);
+      expect(await writeMs(clients, 'two')).toBeLessThan(LEASE_KEPT_MS + (others.length === 1 ? 1_000 : 0));
+      expect(await clients.get('ap-1', 'key').catch(() => 'two')).toBe('two');
+      for (let later = 0; later < 20; later++) {
+        expect(await writeMs(clients, 'more')).toBeLessThan(2 * ROUNDS_MS);
+        await cluster.time.sleep(1_000);
+      }
+      cluster.heal();
+      await cluster.settle();
+      await cluster.settle();
+      expect(await readsByLease(clients, 'ap-1')).toBe(true);
+    }),
+  );
+
+  it('delays no write after a node has stopped in order', () =>
+    onStrongCluster(THREE_REGIONS, ALL, async (clients, cluster) => {
+      await cluster.node('ap-1').stop();
+      expect(await writeMs(clients, 'one')).toBeLessThan(ROUNDS_MS);
+    }));
+
+  it('has a majority decide that a value has expired', () =>
+    onStrongCluster(THREE_REGIONS, ALL, async (clients, cluster) => {
+      await clients.put('us-1', 'key', 'one', undefined, { ttlSeconds: 2 });
+      await cluster.time.sleep(ROUNDS_MS);
+      expect(await readsByLease(clients, 'ap-1')).toBe(true);
+      await cluster.time.sleep(2_000);
+      const { head, values } = await clients.read('ap-1', 'key');
+      expect([values, head.receipt.isByLease]).toEqual([[], undefined]);
+    }));
+
+  it('is read by a majority at the nodes of a shared store', () =>
+    onStrongCluster({ ...THREE_REGIONS, eu: { sharing: 2 } }, ALL, async (clients) => {
+      expect(await readsByLease(clients, 'eu-1')).toBe(false);
+      expect(await readsByLease(clients, 'us-1')).toBe(true);
+    }));
+});
