@@ -23,6 +23,8 @@ export interface Mix {
   readonly changesLayout?: boolean;
   /** Further clients send increments. */
   readonly hasIncrements?: boolean;
+  /** All regions read the strong namespace by lease. */
+  readonly hasLeases?: boolean;
   /** Nothing is broken: only a node that restarts may leave requests without an answer. */
   readonly isGentle?: boolean;
   /**

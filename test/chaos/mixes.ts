@@ -149,6 +149,16 @@ export const MIXES: readonly Mix[] = [
     round: (nemesis) => mixOf(nemesis.random.pick(['kill', 'halves', 'restarts', 'wipe'])).round(nemesis),
   },
   {
+    name: 'leases',
+    description: 'read by lease, while regions are paused, killed, cut off, and lose their disks',
+    hasLeases: true,
+    round: async (nemesis) => {
+      await mixOf(nemesis.random.pick(['pause', 'kill', 'halves', 'one-way', 'wipe'])).round(nemesis);
+      // Leases need time to come back.
+      await nemesis.wait(...PAUSE_MS);
+    },
+  },
+  {
     name: 'upgrade',
     description: 'upgrade one node after the other from the previous release, and take them back',
     release: NEWEST,

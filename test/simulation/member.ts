@@ -14,6 +14,8 @@ export interface Member {
   /** A new one after a wipe. A database if several members share the store. */
   disk: SimulatedDisk | SimulatedServer;
   clockOffsetMs: number;
+  /** Of its monotonic clock, from its next start on. By default 1. */
+  clockRate?: number;
   /** The newest version of the protocol that its program speaks, from its next start on. */
   protocol: number;
   /** The cluster file of a node that has joined later. The others keep theirs. */

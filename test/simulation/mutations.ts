@@ -1,6 +1,7 @@
 import { BACKUP_MUTATIONS } from './backup-mutations.ts';
 import { COUNTER_MUTATIONS } from './counter-mutations.ts';
 import { LAYOUT_MUTATIONS } from './layout-mutations.ts';
+import { LEASE_MUTATIONS } from './lease-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { REGISTER_MUTATIONS } from './register-mutations.ts';
 
@@ -11,6 +12,7 @@ const SIMULATED = 'test/simulation';
 export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...BACKUP_MUTATIONS,
   ...COUNTER_MUTATIONS,
+  ...LEASE_MUTATIONS,
   ...LAYOUT_MUTATIONS,
   ...REGISTER_MUTATIONS,
   'acknowledge-before-sync': {
@@ -244,8 +246,8 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/requests/seen-values.ts`,
-        find: 'context.clusterClock.wallMs()',
-        replacement: 'context.clusterClock.wallMs() - 60_000',
+        find: 'canExpire ? context.clusterClock.wallMs()',
+        replacement: 'canExpire ? context.clusterClock.wallMs() - 60_000',
       },
     ],
     seedsMax: 20,

@@ -63,6 +63,8 @@ const LAYOUT_STREAM_LIMITS = { batchRowsMax: 16, batchBytesMax: 4_000, windowByt
 /** Of the clients, one of each kind. */
 const FEW_CLIENTS = 4;
 
+export const LEASE_SEEDS = 500_000;
+
 /** In runs that count. */
 const COUNTING_CLIENTS = 4;
 
@@ -149,6 +151,11 @@ function hasCounters(seed: number): boolean {
 /** Whether namespaces are dropped and restored: in two of ten seeds. A request that moves a dropped one would create another. */
 function hasDrops(seed: number): boolean {
   return seed < MOVE_SEEDS && (seed % 10 === 3 || seed % 10 === 6);
+}
+
+/** Whether all regions read strong namespaces by lease: in the upper half of each million seeds, except while nodes are upgraded. */
+function hasLeases(seed: number): boolean {
+  return seed % 1_000_000 > LEASE_SEEDS && (hasDrops(seed) || seed % UPGRADE_SEEDS !== 4);
 }
 
 /** One run: starts a cluster, injects faults under load, ends them, waits, and checks. Depends on nothing but `seed`. */
@@ -406,7 +413,7 @@ class Run {
     for (const { name, placement, conflict, mode } of [...ALL_NAMESPACES.slice(1), ...more]) {
       await this.#cluster.members[0]?.process?.node.service.namespaces.put(
         name,
-        { placement, conflict, mode },
+        { placement, conflict, mode, localReads: mode === 'strong' && hasLeases(this.#seed) ? 'all' : undefined },
         this.#clients.options('quorum'),
       );
     }

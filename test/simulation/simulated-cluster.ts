@@ -192,6 +192,7 @@ export class SimulatedCluster {
   async start(member: Member): Promise<void> {
     if (this.installsNeededProgram) member.protocol = Math.max(member.protocol, member.disk.versionNeeded);
     const clock = new ProcessClock(this.time, member.clockOffsetMs);
+    clock.rate = member.clockRate ?? 1;
     const random = this.#random.fork();
     const { store, releaseStore } = this.#open(member, clock, random);
     const transport = this.network.transport(member.name, (fire) => clock.whenAwake(fire));

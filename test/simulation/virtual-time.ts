@@ -99,6 +99,8 @@ export class ProcessClock implements Clock {
   readonly #time: VirtualTime;
   /** How much the wall clock is ahead. */
   offsetMs: number;
+  /** How fast its monotonic clock and its timers run. Set it before the process uses the clock. */
+  rate = 1;
   #isDead = false;
   /** What arrived while the process was paused, in order. */
   #held: (() => void)[] | undefined;
@@ -113,12 +115,12 @@ export class ProcessClock implements Clock {
   }
 
   monotonicMs(): number {
-    return this.#time.nowMs;
+    return this.#time.nowMs * this.rate;
   }
 
   timer(delayMs: number, fire: () => void): CancelTimer {
     let isCancelled = false;
-    const cancel = this.#time.at(delayMs, () =>
+    const cancel = this.#time.at(delayMs / this.rate, () =>
       this.whenAwake(() => {
         if (!isCancelled) fire();
       }),
