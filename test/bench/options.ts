@@ -51,8 +51,8 @@ export interface Options {
 
 export const HELP = `Compares Meridian with a bare Fastify route, and with etcd and pgbench if they are installed, and prints the ratios.
 
-  npm run bench                    run all parts, in about 17 minutes
-  npm run bench -- --quick         run all parts less precisely, in under 4 minutes
+  npm run bench                    run all parts, in about half an hour
+  npm run bench -- --quick         run all parts faster, and less precisely
   npm run bench -- --only put      run one part, or several: --only get --only put
                                    (${PARTS.join(', ')})
   npm run bench -- --rounds 9      run more rounds (choose an odd number)

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Receipt } from '@meridian/client/types';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Demo, REGIONS, type Region, startDemo } from '../support/demo.ts';
 import { eventually } from '../support/eventually.ts';
@@ -39,6 +40,24 @@ describe('a namespace of mode strong in three regions', () => {
   });
 
   afterAll(() => demo?.remove());
+
+  it('is read by lease where it has local reads, and with a bound on staleness elsewhere', async () => {
+    const receipts: Receipt[] = [];
+    const clientIn = (region: Region) =>
+      demo.client(region, { namespace: 'flags', receipt: (one) => receipts.push(one) });
+    const [writer, reader] = [clientIn('us-east'), clientIn('ap-northeast')];
+    await writer.putNamespace('flags', { mode: 'strong', localReads: ['ap-northeast'] });
+    for (const value of [1, 2, 3]) {
+      await writer.put('flag', value);
+      expect((await reader.get('flag'))?.value).toBe(value);
+      await eventually(async () => (await reader.get('flag')) && receipts.at(-1)?.isByLease, { what: 'a lease' });
+    }
+    await eventually(
+      async () => (await writer.get('flag', { maxStalenessMs: 60_000 })) && receipts.at(-1)?.rounds === 0,
+      { what: 'a read without a round' },
+    );
+    await writer.dropNamespace('flags');
+  });
 
   it('lets exactly one of three regions succeed with a compare-and-set', async () => {
     const wins = new Map<Region, number>();

@@ -59,7 +59,7 @@ function Row({ request }: { readonly request: SlowRequest }): VNode {
         {outcome === 'ok' && hops.length === 0 && <span class="hint">this node's store</span>}
         {hops.map((hop) => (
           <div key={`${hop.round} ${hop.node}`} class="hint">
-            {hop.node}, {durationText(hop.ms)}
+            {hop.node}, {durationText(hop.ms).replace(' ', '\u00a0')}
             <svg aria-hidden="true">
               <rect x={share(hop.atMs)} width={share(hop.ms)} height="100%" rx="2" />
             </svg>

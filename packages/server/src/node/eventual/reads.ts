@@ -65,10 +65,10 @@ export class Reads {
     const others = this.#peers.live(key).filter(({ node }) => node !== nearest.node);
     const refusal = () => tooStale(nearest.stalenessMs, options);
     const attempts = others.map((peer) => {
-      const { patienceMs, run } = this.#attempt(peer, key, cover, options);
+      const attempt = this.#attempt(peer, key, cover, options);
       const checked = (found: ReadOutcome) =>
         isFreshEnough(found.stalenessMs, options) ? found : Promise.reject(refusal());
-      return { patienceMs, run: () => run().then(checked) };
+      return { ...attempt, run: () => attempt.run().then(checked) };
     });
     if (attempts.length === 0) throw refusal();
     return this.#hedged(attempts, untilMs - clock.monotonicMs(), refusal).catch(() => Promise.reject(refusal()));
