@@ -443,6 +443,8 @@ export const EXTRA = {
   edit: 16,
   /** REQUEST with a WRITE: `Context.totals`, as `sentTotals`. The result is an `editedWriteResult`. */
   totals: 17,
+  /** PING: the sender has lately not told all replicas of a value that is chosen, as `hasUntold`. */
+  untold: 18,
 } as const;
 /** Of the program, as text; of the protocol: that of the program that made the store, and the one that is needed to open it. */
 export const announcedVersions = tuple(text(64), whole, whole);
@@ -485,6 +487,7 @@ export type AnnouncedAlerts = ValueOf<typeof announcedAlerts>;
 export const changedLinks = text(100_000);
 export const requestEpoch = whole;
 export const leavesOutDeleted = flag;
+export const hasUntold = flag;
 /**
  * The edge up to which the page goes (`node/requests/direction.ts`; null: it covers the range), and what a session has seen of the keys that
  * were left out.

@@ -189,6 +189,7 @@ export class Heartbeat {
       [EXTRA.versions, upgrade.announced()],
       [EXTRA.layout, layout],
       ...(problems.length === 0 ? [] : [[EXTRA.problems, problems] as const]),
+      ...(peers.hasUntold ? [[EXTRA.untold, true] as const] : []),
     ];
     if (catalog.layout.epoch === 0) return always;
     const { epoch, isDone } = layoutProgress(store, catalog.layout.epoch);

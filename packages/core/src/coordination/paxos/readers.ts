@@ -41,10 +41,13 @@ function placeOf({ members }: Tally<Reply>, reader: StoreId): number {
   return members.findIndex(({ id }) => id === reader);
 }
 
-/** Whether enough replicas may still accept. If a reader has refused the ballot, only a higher one can reach it. */
+/** Whether the reply may yet count. If a reader has refused the ballot, only a higher one can reach it. */
 export function mayCount(reply: AcceptReply, accepts: Tally<AcceptReply>): boolean {
-  const hasRefused = (id: StoreId): boolean => replyAt(accepts, placeOf(accepts, id))?.kind === 'refused';
-  return reply.kind === 'accepted' && !reply.readers?.some(hasRefused);
+  return reply.kind === 'accepted' && !reply.readers?.some((id) => hasRefused(accepts, id));
+}
+
+function hasRefused(accepts: Tally<AcceptReply>, reader: StoreId): boolean {
+  return replyAt(accepts, placeOf(accepts, reader))?.kind === 'refused';
 }
 
 /** The leases of readers from which no acceptance will come. The operation can go on once their grantors say that they are over. */
@@ -53,7 +56,9 @@ export function openLeases(phase: Phase): readonly OpenLease[] {
   const { accepts, proposal } = phase;
   const queries = phase.kind === 'settle' ? phase.queries : undefined;
   const isLost = (id: StoreId): boolean =>
-    !isOpen(accepts, placeOf(accepts, id)) && !isFenced({ readers: [id] }, proposal.ballot, accepts, queries);
+    !isOpen(accepts, placeOf(accepts, id)) &&
+    !hasRefused(accepts, id) &&
+    !isFenced({ readers: [id] }, proposal.ballot, accepts, queries);
   return accepts.members.flatMap((grantor, at): readonly OpenLease[] => {
     const reply = replyAt(accepts, at);
     const readers = reply?.kind === 'accepted' ? reply.readers : undefined;

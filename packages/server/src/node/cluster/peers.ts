@@ -19,6 +19,7 @@ import {
   EXTRA,
   extraOf,
   type Greeting,
+  hasUntold,
   type Ping,
 } from '@meridian/core/wire/messages';
 import { vectorSince } from '@meridian/core/wire/vector-entries';
@@ -67,6 +68,8 @@ export class Peer {
    * `UNMARKED_MS`. Until then, having everything that was sent proves nothing.
    */
   registersFreshAtMs: number | undefined;
+  /** See `Peers.onUntold`. */
+  hasUntold = false;
   /** How far its wall clock is ahead of this node's monotonic clock; `undefined` before its first ping (`ClusterClock`). */
   clockAheadMs: number | undefined;
   /** The version of the protocol that its connection uses; `undefined` before it came up. */
@@ -126,6 +129,7 @@ export class Peers {
   #pausedMs = 0;
   #lastPause = { ms: 0, endedAtMs: 0 };
   /** Stores for which this holds count as down. */
+  #untoldUntilMs = Number.NEGATIVE_INFINITY;
   isLeftOut: (id: StoreId) => boolean = () => false;
 
   constructor(nodes: readonly LayoutNode[], self: NodeName, clock: Clock) {
@@ -369,6 +373,7 @@ export class Peers {
     const [keys, bytes] = extraOf(ping, EXTRA.copied, announcedSize) ?? [0, 0];
     peer.copied = { keys, bytes };
     peer.isServing = isServing;
+    peer.hasUntold = extraOf(ping, EXTRA.untold, hasUntold) ?? false;
     this.#reported(peer, storeId, sequence, isFilled, applied);
   }
 
@@ -389,6 +394,15 @@ export class Peers {
     peer.nearestRttMs = Math.min(rttMs, (peer.nearestRttMs ?? rttMs) * NEAREST_RISE);
   }
 
+  /** This node knows of a chosen value, and cannot tell all replicas. Its pings say so until the streams have brought the value. */
+  onUntold(): void {
+    this.#untoldUntilMs = this.#clock.monotonicMs() + UNMARKED_MS;
+  }
+
+  get hasUntold(): boolean {
+    return this.#clock.monotonicMs() < this.#untoldUntilMs;
+  }
+
   /** Call this when this store or the peer's is another one than before. */
   forgetFresh(peer: Peer): void {
     peer.freshAtMs = undefined;
@@ -405,7 +419,7 @@ export class Peers {
       if (other.storeId === storeId) sequence = Math.max(sequence, other.sequence);
     if (appliedOf(storeId) < sequence || peer.reportedAtMs === Number.NEGATIVE_INFINITY) return;
     peer.freshAtMs = peer.reportedAtMs;
-    if (peer.reportedAtMs - peer.upAtMs >= UNMARKED_MS) peer.registersFreshAtMs = peer.reportedAtMs;
+    if (!peer.hasUntold && peer.reportedAtMs - peer.upAtMs >= UNMARKED_MS) peer.registersFreshAtMs = peer.reportedAtMs;
   }
 }
 

@@ -10,6 +10,7 @@ import { VisibleRegister } from '../registers/chosen/visible-register.ts';
 import { DurableAcceptor } from '../registers/durable-acceptor.ts';
 import { Grants } from '../registers/leases/grants.ts';
 import { HeldLeases } from '../registers/leases/held-leases.ts';
+import { LeaseEnds } from '../registers/leases/lease-ends.ts';
 import { LeaseView } from '../registers/leases/lease-view.ts';
 import { LeasedReads } from '../registers/leases/leased-reads.ts';
 import { RegisterRequests } from '../registers/register-requests.ts';
@@ -25,7 +26,7 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
   const reads = new Reads(context, absentRecords, (key, bytes) => view.ofBytes(key, bytes));
   const leaseView = new LeaseView(context, knownStores);
   const grants = new Grants(context, leaseView, random);
-  const heldLeases = new HeldLeases(context, leaseView, random);
+  const heldLeases = new HeldLeases(context, leaseView, random, () => acceptor.commits.isSlow);
   // A store that replaces a lost one does not know what that one has granted. So it is filled only from stores without leases from before.
   knownStores.changing = (write) => {
     heldLeases.drop();
@@ -50,7 +51,7 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
   );
   const view = new VisibleRegister(marks, (key) => floorOf(store, key).round);
   const notices = new ChosenNotices(context, transport, marks);
-  const registers = new Registers(context, acceptor, knownStores, notices, grants, random);
+  const registers = new Registers(context, acceptor, knownStores, notices, new LeaseEnds(context, grants), random);
   const unfinished = new UnfinishedProposals(context, registers, random, () => marks);
   const registerRequests = new RegisterRequests(
     context,

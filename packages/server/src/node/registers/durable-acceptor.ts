@@ -23,6 +23,7 @@ import { notReady } from '../errors.ts';
 import { RECORD_BYTES_MAX } from '../limits.ts';
 import { untilReady } from '../store/readiness.ts';
 import { floorOf } from '../store/register-floors.ts';
+import { CommitWatch } from './commit-watch.ts';
 import type { KnownStores } from './known-stores.ts';
 
 /** A question that an acceptor cannot answer without writing. */
@@ -35,6 +36,7 @@ const nothing = (): void => undefined;
  * disk before the reply is sent.
  */
 export class DurableAcceptor {
+  readonly commits: CommitWatch;
   readonly #context: NodeContext;
   readonly #stores: KnownStores;
   readonly #addChosen: AddChosen;
@@ -48,6 +50,7 @@ export class DurableAcceptor {
     mayAccept: (key: RecordKey, value: RegisterValue | null) => boolean = () => true,
     readersOf: (key: RecordKey) => readonly StoreId[] | undefined = () => undefined,
   ) {
+    this.commits = new CommitWatch(context.clock);
     this.#readersOf = readersOf;
     this.#mayAccept = mayAccept;
     this.#context = context;
@@ -116,7 +119,11 @@ export class DurableAcceptor {
       // A question that fails gets no reply.
       answering.push(reply.then(taken, nothing));
     }
-    if (answering.length > 0) await Promise.all(answering);
+    if (answering.length > 0) {
+      this.commits.onBegin();
+      await Promise.all(answering);
+      this.commits.onEnd();
+    }
     // Only now: a store may have got a lease during the commit, and read the row before it.
     return replies.map((reply, at) => withReaders(reply, this.#readersOf(keys[at] as RecordKey)));
   }

@@ -19,7 +19,7 @@ import { within } from '../timing.ts';
 import type { ChosenNotices } from './chosen/chosen-notices.ts';
 import type { DurableAcceptor } from './durable-acceptor.ts';
 import type { KnownStores } from './known-stores.ts';
-import type { Grants } from './leases/grants.ts';
+import type { LeaseEnds } from './leases/lease-ends.ts';
 import { AskReplicas } from './proposing/ask-replicas.ts';
 import { BallotCache } from './proposing/ballot-cache.ts';
 import { Distances } from './proposing/distances.ts';
@@ -72,7 +72,7 @@ export class Registers {
     acceptor: DurableAcceptor,
     knownStores: KnownStores,
     notices: ChosenNotices,
-    grants: Grants,
+    leaseEnds: LeaseEnds,
     random: Random,
   ) {
     const { clock, self, localStore } = context;
@@ -82,7 +82,7 @@ export class Registers {
     this.#identity = new ProposerIdentity(context.store, knownStores, random);
     this.#distances = new Distances(context);
     this.#queues = new KeyQueues(clock, (key) => this.#replicasOf(key));
-    const askReplicas = new AskReplicas(context, acceptor, grants);
+    const askReplicas = new AskReplicas(context, acceptor);
     this.#askReplicas = askReplicas;
     const rounds = new Rounds({
       clock,
@@ -101,7 +101,7 @@ export class Registers {
       self: self.store,
       rounds,
       isWritableHere: () => localStore.failure === undefined,
-      endLease: (...lease) => askReplicas.endLease(...lease),
+      endLease: (...lease) => leaseEnds.end(...lease),
     };
     // Replicas would refuse a ballot below one that was chosen, and after a refusal the proposer waits before it tries again.
     notices.onOthers = (key, ballot) => this.#cache.dropBelow(key, ballot);
@@ -145,6 +145,7 @@ export class Registers {
     const outcome = await OperationRun.run(this.#runContext, replicas, call, first);
     const { chosen, behind } = outcome.done;
     if (chosen) this.#notices.tell(call.key, chosen, behind.includes(self.store));
+    if (outcome.chosenButNotHere) this.#context.peers.onUntold();
     if (catalog.isInForce(call.key, replicas.replicas, replicas.quorum)) return outcome;
     // The layout has changed meanwhile. What was decided must also hold among the new replicas, before anybody is told.
     return this.#repeat(call.key, outcome, deadlineMs - clock.monotonicMs(), call.requestId);

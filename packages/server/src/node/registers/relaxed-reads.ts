@@ -69,7 +69,9 @@ export class RelaxedReads {
     const behindMs = stalenessMs(this.#context, namespaceIdOf(key));
     if (!catalog.isReplicaHere(key) || !filling.isFilled() || !isFreshEnough(behindMs, options)) return undefined;
     const answer = await this.read(key, options);
-    return answer.served.rounds === 0 && isFreshEnough(answer.stalenessMs, options) ? answer : undefined;
+    // A value that is unfinished here, or was missed, may have been chosen long ago.
+    const isSure = answer.served.rounds === 0 && !this.#unfinished.mayHave(key);
+    return isSure && isFreshEnough(answer.stalenessMs, options) ? answer : undefined;
   }
 
   #answerHere(key: RecordKey, bytes: Uint8Array | undefined, before: KnownBefore): RelaxedAnswer {

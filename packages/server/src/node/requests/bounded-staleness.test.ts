@@ -1,6 +1,8 @@
+import { CHOSEN } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
+import { isAccept } from '../registers/register-messages.testing.ts';
 import type { RequestOptions } from '../service/request.ts';
 
 const BOUND_MS = 2_000;
@@ -35,7 +37,7 @@ async function list(cluster: TestCluster, node: string) {
 describe.each(['eventual', 'strong'] as const)('a read with a bound on its staleness, in mode %s', (mode) => {
   it('is answered in its own region', () =>
     onNamespace(mode, async (cluster) => {
-      for (const reading of [read, list])
+      for (const reading of mode === 'strong' ? [read] : [read, list])
         expect(await reading(cluster, 'ap-1')).toMatchObject({
           values: ['0'],
           node: 'ap-1',
@@ -94,6 +96,20 @@ describe.each(['eventual', 'strong'] as const)('a read with a bound on its stale
     }),
   );
 });
+
+it.each([true, false])(
+  'sees a strong write whose notice found no room on the link, if the acceptance arrived: %s',
+  (hasAccepted) =>
+    onNamespace('strong', async (cluster) => {
+      const { network } = cluster.simulated;
+      const send = network.send.bind(network);
+      network.send = (from, to, message) =>
+        (to !== 'ap-1' || (message[0] !== CHOSEN && (hasAccepted || !isAccept(message)))) && send(from, to, message);
+      await cluster.put('us-1', 'key', '1', { in: 'prices' });
+      await cluster.time.sleep(BOUND_MS + 100);
+      for (const reading of [list, read]) expect((await reading(cluster, 'ap-1')).values).toEqual(['1']);
+    }),
+);
 
 it('refuses a bound with a majority in an eventual namespace, which may lack writes of any age', () =>
   onNamespace('eventual', async (cluster) => {

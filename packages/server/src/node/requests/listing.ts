@@ -78,7 +78,9 @@ export class Listing implements ListingService {
     refuseOutside(this.#context);
     const namespace = await this.#namespaces.find(namespaceName, asked);
     if (namespace.mode !== 'strong') refuseBoundOnMajority(asked);
-    const level = levelIn(namespace, asked);
+    // A store does not know which chosen values of a range it lacks.
+    const isBounded = namespace.mode === 'strong' && asked.maxStalenessMs !== undefined;
+    const level = isBounded ? 'strong' : levelIn(namespace, asked);
     const isStrong = level === 'strong';
     const options: RequestOptions = { ...asked, level: isStrong ? 'quorum' : level };
     const purpose = cursorPurpose(namespace, range);
@@ -88,10 +90,7 @@ export class Listing implements ListingService {
     const { items, isComplete, edge, seen } = progress;
     const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(purpose, utf8.encode(plainKeyOf(edge))) };
     const receipt = { ...this.#receiptOf(progress, stores.length), level };
-    if (!isFreshEnough(receipt.stalenessMs, asked)) {
-      if (namespace.mode !== 'strong') throw tooStale(receipt.stalenessMs, asked);
-      return this.list(namespaceName, range, { ...asked, level: 'strong', timeoutMs: Math.max(1, progress.leftMs()) });
-    }
+    if (!isFreshEnough(receipt.stalenessMs, asked)) throw tooStale(receipt.stalenessMs, asked);
     return { items, ...cursor, session: this.#tokens.session(seen), receipt };
   }
 

@@ -39,7 +39,10 @@ export class ChosenNotices {
     const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
     this.#marks.add(key, ballot, isOwn && !isMissingHere);
     // The others would wait for the stream of this store, which proposed the value but does not have it.
-    if (isOwn && isMissingHere) return;
+    if (isOwn && isMissingHere) {
+      peers.onUntold();
+      return;
+    }
     // Each node of a shared store has marks of its own.
     for (const { store } of catalog.holders(key)) {
       for (const peer of peers.nodesOf(store)) if (peer.isUp) this.#add(peer.node, key, ballot);
@@ -92,6 +95,9 @@ export class ChosenNotices {
     const byProposer = this.#pending.get(node);
     this.#pending.delete(node);
     for (const [proposer, { keys, rounds }] of byProposer ?? [])
-      if (!this.#transport.send(node, [CHOSEN, proposer, keys, rounds])) this.#marks.onNoticeMissed();
+      if (!this.#transport.send(node, [CHOSEN, proposer, keys, rounds])) {
+        this.#marks.onNoticeMissed();
+        this.#context.peers.onUntold();
+      }
   }
 }

@@ -70,6 +70,10 @@ export class UnfinishedProposals {
     return this.#unsettled.size;
   }
 
+  mayHave(key: RecordKey): boolean {
+    return this.#unsettled.has(key) || this.#hasMore;
+  }
+
   note(key: RecordKey, ballot: Ballot, isMissed = false): void {
     const before = this.#unsettled.get(key);
     if (sameBallot(before?.ballot, ballot) && before?.isMissed === isMissed) return;

@@ -26,11 +26,13 @@ export class HeldLeases {
   readonly #context: NodeContext;
   readonly #view: LeaseView;
   readonly #random: Random;
+  readonly #isSlow: () => boolean;
   #run: string | undefined;
   #term: Term | undefined;
   #isStopped = false;
 
-  constructor(context: NodeContext, view: LeaseView, random: Random) {
+  constructor(context: NodeContext, view: LeaseView, random: Random, isSlow: () => boolean) {
+    this.#isSlow = isSlow;
     this.#context = context;
     this.#view = view;
     this.#random = random;
@@ -41,9 +43,11 @@ export class HeldLeases {
     const wanted = catalog
       .all()
       .filter((namespace) => readsLocallyIn(namespace, self.region) && replicasPerRegion(namespace, self.region) > 0);
-    // A store that takes no writes would hold up those of all others.
+    // A store that takes no writes, or is slow with them, would hold up those of all others.
     const view =
-      wanted.length === 0 || this.#isStopped || localStore.failure !== undefined ? undefined : this.#view.fingerprint();
+      wanted.length === 0 || this.#isStopped || localStore.failure !== undefined || this.#isSlow()
+        ? undefined
+        : this.#view.fingerprint();
     if (view !== this.#term?.view) this.drop();
     if (view === undefined) return;
     this.#term ??= { view, leases: new Map() };

@@ -1,3 +1,4 @@
+import { LEASES_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../../context.ts';
 import type { KnownStores } from '../known-stores.ts';
 
@@ -17,8 +18,11 @@ export class LeaseView {
 
   /** `undefined` while this store neither grants nor holds leases. Nodes of a shared store would not know what the others have granted. */
   fingerprint(): string | undefined {
-    const { store, catalog, filling, peers, hashes } = this.#context;
-    if (this.#suspensions > 0 || store.shared || catalog.layout.isChanging || !filling.isFilled()) return undefined;
+    const { store, catalog, localStore, peers, upgrade, hashes } = this.#context;
+    if (this.#suspensions > 0 || store.shared || catalog.layout.isChanging || !localStore.isSurelyFilled())
+      return undefined;
+    // Proposers of earlier releases would not wait for readers. A restored namespace can have the setting before.
+    if (!upgrade.isOn(LEASES_SINCE)) return undefined;
     const others = [...peers.otherStores()].map(([name]) => this.#stores.idOf(name) ?? name);
     const ids = [store.id, ...others].sort((one, other) => (one < other ? -1 : 1));
     return hashes.text(`${catalog.layout.epoch} ${ids.join(' ')}`).toString(36);

@@ -84,8 +84,8 @@ export class LeasedReads {
 
   /** Whether the grantors are a majority, together with this store. */
   #areEnough(key: RecordKey, leases: readonly Lease[]): boolean {
-    const { catalog, self, filling } = this.#context;
-    if (catalog.layout.isChanging || !filling.isFilled()) return false;
+    const { catalog, self, localStore } = this.#context;
+    if (catalog.layout.isChanging || !localStore.isSurelyFilled()) return false;
     const stores = new Set([self.store, ...leases.map(({ grantor }) => grantor)]);
     return isEnough(catalog.quorum(catalog.replicas(key)), stores);
   }

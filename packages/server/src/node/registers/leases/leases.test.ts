@@ -82,6 +82,28 @@ describe('a strong namespace with local reads', () => {
     }),
   );
 
+  it('delays writes once if the disk of a reader becomes slow', () =>
+    onStrongCluster(THREE_REGIONS, ALL, async (clients, cluster) => {
+      cluster.disk('ap-1').slowness = 2_000;
+      let delayed = 0;
+      for (let writes = 0; writes < 60; writes++) {
+        delayed += Number((await writeMs(clients, 'one')) > 2 * ROUNDS_MS);
+        await cluster.time.sleep(1_000);
+      }
+      expect(delayed).toBe(1);
+    }));
+
+  it('has few calls wait for the end of a lease, however many writes do', () =>
+    onStrongCluster(THREE_REGIONS, ALL, async (clients, cluster) => {
+      cluster.crash('ap-1');
+      const writes = Array.from({ length: 500 }, (_none, at) =>
+        clients.put('us-1', `${at}`, '', undefined, { timeoutMs: 5_000 }),
+      );
+      await cluster.time.sleep(1_000);
+      expect(cluster.node('us-1').figures().callsPending).toBeLessThan(100);
+      await Promise.all(writes);
+    }));
+
   it('delays no write after a node has stopped in order', () =>
     onStrongCluster(THREE_REGIONS, ALL, async (clients, cluster) => {
       await cluster.node('ap-1').stop();

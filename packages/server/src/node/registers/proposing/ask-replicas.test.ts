@@ -9,7 +9,6 @@ import { CallFailed } from '../../cluster/calls.ts';
 import type { NodeContext } from '../../context.ts';
 import { CALLS_PENDING_MAX } from '../../limits.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
-import type { Grants } from '../leases/grants.ts';
 import { writtenValue } from '../registers.testing.ts';
 import { AskReplicas } from './ask-replicas.ts';
 
@@ -53,11 +52,7 @@ class Bench {
         return take('here', keys, questions);
       },
     };
-    this.askReplicas = new AskReplicas(
-      context as unknown as NodeContext,
-      acceptor as unknown as DurableAcceptor,
-      {} as Grants,
-    );
+    this.askReplicas = new AskReplicas(context as unknown as NodeContext, acceptor as unknown as DurableAcceptor);
   }
 
   async ask(to: StoreName, ...asked: readonly (readonly [RecordKey, Question])[]) {

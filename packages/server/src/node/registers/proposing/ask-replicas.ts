@@ -1,35 +1,25 @@
 import type { Question, Reply } from '@meridian/core/coordination/paxos/messages';
-import { type OpenLease, withReaders } from '@meridian/core/coordination/paxos/readers';
-import { namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/ids';
-import {
-  END_LEASE,
-  type EndLeaseCall,
-  endLeaseResult,
-  fencedRegisterResult,
-  REGISTER,
-  type RegisterCall,
-} from '@meridian/core/wire/messages';
+import { withReaders } from '@meridian/core/coordination/paxos/readers';
+import type { RecordKey, StoreName } from '@meridian/core/ids';
+import { fencedRegisterResult, REGISTER, type RegisterCall } from '@meridian/core/wire/messages';
 import { encodeQuestions } from '@meridian/core/wire/register-question-codec';
 import { decodeReplies } from '@meridian/core/wire/register-reply-codec';
 import type { Peer } from '../../cluster/peers.ts';
 import type { NodeContext } from '../../context.ts';
-import { CALLS_PENDING_MAX, LEASE_KEPT_MS } from '../../limits.ts';
+import { CALLS_PENDING_MAX } from '../../limits.ts';
 import { storeWithin } from '../../store/readiness.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
-import type { Grants } from '../leases/grants.ts';
 
 /** Asks the acceptors of replicas, this store's own among them. */
 export class AskReplicas {
   readonly #context: NodeContext;
   readonly #acceptor: DurableAcceptor;
-  readonly #grants: Grants;
   /** How many questions to peers are unanswered. */
   #pending = 0;
   /** The encoded questions, since the same ones go to several replicas. */
   readonly #bytesOf = new WeakMap<readonly Question[], Uint8Array>();
 
-  constructor(context: NodeContext, acceptor: DurableAcceptor, grants: Grants) {
-    this.#grants = grants;
+  constructor(context: NodeContext, acceptor: DurableAcceptor) {
     this.#context = context;
     this.#acceptor = acceptor;
   }
@@ -65,18 +55,6 @@ export class AskReplicas {
     } catch {
       return undefined;
     }
-  }
-
-  /** Resolves with whether the grantor has said that the lease is over. Does not throw. */
-  async endLease(key: RecordKey, { grantor, reader }: OpenLease, requestId: string): Promise<boolean> {
-    const { self, peers, calls } = this.#context;
-    const call: EndLeaseCall = [END_LEASE, reader, namespaceIdOf(key)];
-    const node = peers.ofStore(grantor.name)?.node;
-    const answer =
-      grantor.name === self.store
-        ? this.#grants.onEnd(call)
-        : node && calls.call(node, requestId, 2 * LEASE_KEPT_MS, call, endLeaseResult).catch(() => undefined);
-    return (await answer) === grantor.id;
   }
 
   #encoded(questions: readonly Question[]): Uint8Array {

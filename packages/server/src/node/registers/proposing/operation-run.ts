@@ -27,7 +27,7 @@ export interface RunContext {
   readonly rounds: Rounds;
   /** Whether this node's own store takes writes, as far as the node knows. */
   readonly isWritableHere: () => boolean;
-  /** See `AskReplicas.endLease`. */
+  /** See `LeaseEnds.end`. */
   readonly endLease: (key: RecordKey, lease: OpenLease, requestId: string) => Promise<boolean>;
 }
 
@@ -78,9 +78,8 @@ export class OperationRun implements Participant {
   /** Whether this node's own store did not accept what it was asked for last. */
   #isMissingHere = false;
   #retries = 0;
-  /** The leases whose end was asked for, with the round. */
-  #endingLeases: Set<string> | undefined;
-  #endsAwaited = 0;
+  /** The leases whose end was asked for in this round, and whether the answer is awaited. */
+  #ending: Map<string, boolean> | undefined;
   /** Set when the outcome is known, while the own store's answer is awaited. */
   #done: Done | undefined;
   isOver = false;
@@ -124,24 +123,23 @@ export class OperationRun implements Participant {
 
   /** Has a lease run out whose reader does not answer. If that fails and nothing else is awaited, the operation tries again. */
   async #endLease(lease: OpenLease): Promise<void> {
-    const { rounds } = this.#operation;
-    const name = `${rounds} ${lease.grantor.id} ${lease.reader}`;
-    this.#endingLeases ??= new Set();
-    if (this.#endingLeases.has(name)) return;
-    this.#endingLeases.add(name);
+    this.#ending ??= new Map();
+    const ending = this.#ending;
+    const name = `${lease.grantor.id} ${lease.reader}`;
+    if (ending.has(name)) return;
+    ending.set(name, true);
     this.watchDeadline();
-    this.#endsAwaited += 1;
     const isOver = await this.#context.endLease(this.key, lease, this.requestId);
-    this.#endsAwaited -= 1;
+    ending.set(name, false);
     // In a later round, the grantor may have named a new lease.
-    const isAwaited = (): boolean =>
-      !this.isOver && this.#operation.rounds === rounds && this.#operation.phase.kind !== 'over';
+    const isAwaited = (): boolean => !this.isOver && this.#ending === ending && this.#operation.phase.kind !== 'over';
     if (isOver && isAwaited()) this.#take(onLeaseOver(this.#operation, lease));
-    if (isAwaited() && this.#endsAwaited === 0 && openLeases(this.#operation.phase).length > 0)
+    if (isAwaited() && ![...ending.values()].includes(true) && openLeases(this.#operation.phase).length > 0)
       this.#take(retrying(this.#operation, []));
   }
 
   #send(outgoing: Outgoing): void {
+    this.#ending = undefined;
     this.#cancelTimer?.();
     if (outgoing.message.kind === 'accept' && outgoing.to.some(({ name }) => name === this.#context.self))
       this.#own = outgoing;
