@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
-import { constants } from 'node:os';
+import { constants, getPriority } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 
@@ -8,7 +8,7 @@ import type { Readable } from 'node:stream';
  * About a third of the usual CPU share. With the lowest priority on a busy machine, a vitest worker may not start
  * within its limit of one minute.
  */
-const LOW_PRIORITY = 5;
+const LOW_PRIORITY = Math.min(getPriority() + 5, constants.priority.PRIORITY_LOW);
 /** More than there are processors, because integration tests often wait. */
 const INTEGRATION_WORKERS = 3;
 const FAILURES_FD = 3;
@@ -42,7 +42,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 const background = vitest(['--project', 'unit', '--project', 'pure'], true);
 const integration = await vitest(['--project', 'integration', '--maxWorkers', String(INTEGRATION_WORKERS)]);
 // On a busy machine, a run with low priority might never end.
-for (const { pid } of lowPriority) setPriority(pid, constants.priority.PRIORITY_NORMAL);
+for (const { pid } of lowPriority) setPriority(pid, getPriority());
 const others = await background;
 process.stdout.write(others.output);
 const failed = [integration, others].filter(({ code }) => code !== 0);
