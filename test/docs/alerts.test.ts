@@ -55,7 +55,8 @@ describe('the alerts', () => {
 
   it('count every error that is the fault of the cluster', () => {
     const own = Object.entries(ERRORS).filter(([, { status }]) => status >= 500);
-    const uncounted = ['NOT_BUILT', 'SHUTTING_DOWN', 'QUOTA_EXCEEDED'];
+    // A client gets `TOO_STALE` from a healthy cluster too, if its bound is short enough.
+    const uncounted = ['NOT_BUILT', 'SHUTTING_DOWN', 'QUOTA_EXCEEDED', 'TOO_STALE'];
     expect([...COUNTED_FROM_START, ...uncounted].sort()).toEqual(own.map(([code]) => code).sort());
     const [requestsFail] = alerts;
     expect(requestsFail.expr).toContain(`"${[...COUNTED_FROM_START].join('|')}"`);

@@ -20,6 +20,7 @@ describe('outcomeOfAnswer', () => {
       'QUORUM_UNAVAILABLE',
       'REPLICA_UNAVAILABLE',
       'SESSION_NOT_COVERED',
+      'TOO_STALE',
       'SHUTTING_DOWN',
       'STORE_UNAVAILABLE',
       'STORE_FULL',

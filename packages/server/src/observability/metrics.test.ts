@@ -67,6 +67,8 @@ const nodeFigures = {
     { name: 'carts', keys: 3, bytes: 400 },
     { name: 'new', keys: null, bytes: null },
   ],
+  readsByLease: 0,
+  leases: [],
   quotas: [{ name: 'carts', bytes: 410, quotaBytes: 500 }],
 } as unknown as ReturnType<MeridianNode['figures']>;
 
