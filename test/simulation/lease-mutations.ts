@@ -79,11 +79,17 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'LEASE_KEPT_MS = 2_500',
     'LEASE_KEPT_MS = 2_000',
   ]),
-  'grant-numbers-repeat': ofScene('a lease that has lapsed gets a new number', 2, [
+  'grant-numbers-repeat': ofScene('the number of a lease is never used again', 2, [
     `${LEASES}/grants.ts`,
     'this.#random.id(16)',
     "'1'",
   ]),
+  'grant-number-kept': ofScene(
+    'a lease that has lapsed is not renewed',
+    2,
+    [`${LEASES}/grants.ts`, 'if (!grant || grant.untilMs <= this.#nowMs) return', 'if (!grant) return'],
+    [`${LEASES}/grants.ts`, '<= this.#nowMs) grants.delete(reader);', '<= 0) grants.delete(reader);'],
+  ),
   'grants-forgotten': ofScene('a store keeps its word over a restart', 8, [
     `${LEASES}/grants.ts`,
     'of this.#note.pairs())',
