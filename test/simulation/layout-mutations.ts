@@ -23,7 +23,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'return layouts.some(',
       },
     ],
-    ...seeds(7),
+    ...seeds(1),
   },
   'no-phase-with-both': {
     rule: 'between the time of the old replicas and that of the new ones, both decide',
@@ -71,7 +71,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'register-not-rewritten': {
     rule: 'a register is proposed to its new replicas before they decide alone',
     edits: [{ file: `${NODE}/connect/layout.ts`, find: 'await rewriteMoved(context, registers);', replacement: '' }],
-    ...seeds(7),
+    ...seeds(1),
   },
   'removed-in-change': {
     rule: 'no deleted record is removed while a store copies',

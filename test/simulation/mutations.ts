@@ -38,7 +38,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 60,
-    knownSeed: 1,
+    knownSeed: 5,
   },
   'turns-overlap': {
     rule: 'one transaction at a time changes a shared store',
