@@ -20,6 +20,8 @@ const never = (name, from, to, comment) => ({
 const CORE = '^packages/core/src';
 const CLIENT = '^packages/client/src';
 const CONSOLE = '^packages/console/src';
+/** Functions from bytes to bytes: there is nothing to choose. */
+const CODINGS = `${S}/adapters/compression/codings`;
 /** Each folder of node/ imports only those before it. */
 const NODE_FOLDERS = [
   ...['service', 'cluster', 'store', 'eventual', 'registers', 'namespaces', 'access'],
@@ -112,7 +114,7 @@ module.exports = {
     only(
       'backup-reads-backups',
       `${S}/backup`,
-      { folders: [CORE, `${S}/(ports|backup)/`, `${S}/node/backup/segment`], libraries: true },
+      { folders: [CORE, `${S}/(ports|backup)/`, `${S}/node/backup/segment`, CODINGS], libraries: true },
       'backup/ reads what nodes have written to a target, without a node',
     ),
     only(
@@ -170,7 +172,7 @@ module.exports = {
       severity: 'error',
       comment: 'only serve/ and main.ts choose the adapters',
       from: { path: '^packages/', pathNot: [`${S}/(adapters|serve|main)`, '\\.test\\.ts$', '\\.testing\\.ts$'] },
-      to: { path: `${S}/adapters` },
+      to: { path: `${S}/adapters`, pathNot: CODINGS },
     },
     {
       name: 'only-main-imports-serve',

@@ -29,6 +29,7 @@ import { type Store, StoreFailedError, StoreOpenError } from '@meridian/server/p
 import type { Caches } from './caches.ts';
 import type { Member } from './member.ts';
 import type { SeededRandom } from './seeded-random.ts';
+import { simulatedCompressor } from './simulated-compressor.ts';
 import { SimulatedServer } from './simulated-database.ts';
 import { SimulatedNetwork } from './simulated-network.ts';
 import { SimulatedDisk, SimulatedStore } from './simulated-store.ts';
@@ -212,6 +213,7 @@ export class SimulatedCluster {
       seal: SEAL,
       hashes: xxh3Hashes,
       sha256,
+      compressor: simulatedCompressor(clock, 1 + 3 * (this.members.indexOf(member) % 3)),
       openBackupTarget: async () => this.backups,
       backupSchedules: this.backupSchedules,
       segmentLimits: SEGMENT_LIMITS,

@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 
 /** Programs that the tests need. The Debian packages have the same names. */
-const PROGRAMS = ['age', 'chromium', 'faketime', 'redis-server', 'strace'] as const;
+const PROGRAMS = ['age', 'chromium', 'curl', 'faketime', 'redis-server', 'strace'] as const;
 type Program = (typeof PROGRAMS)[number];
 
 /**

@@ -8,6 +8,8 @@ export interface HealthAnswer {
   readonly node: string;
   readonly region: string;
   readonly version: string;
+  /** False if the node packs no values, because it runs on a Node without zstd. */
+  readonly canPack?: boolean;
   readonly uptimeSeconds: number;
   readonly store: {
     readonly id: string;

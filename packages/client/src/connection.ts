@@ -52,6 +52,7 @@ export class HttpConnection implements Sender {
   readonly endpoint: string;
   readonly #timeoutMs: number;
   readonly #fetch: typeof fetch;
+  readonly #headers: Readonly<Record<string, string>>;
 
   /**
    * @throws TypeError if `endpoint` is not an http or https URL. `localhost:8001` is read as `http://localhost:8001`.
@@ -59,6 +60,8 @@ export class HttpConnection implements Sender {
   constructor(endpoint: string, timeoutMs: number, fetchFunction: typeof fetch) {
     this.endpoint = urlOf(endpoint).href.replace(/\/+$/, '');
     this.#timeoutMs = timeoutMs;
+    const codings = fetchFunction === globalThis.fetch && readsZstd() && { 'accept-encoding': 'zstd, gzip' };
+    this.#headers = { accept: 'application/json', ...codings };
     // Browsers refuse to call `fetch` as a method of another object.
     this.#fetch = (input, init) => fetchFunction(input, init);
   }
@@ -108,7 +111,7 @@ export class HttpConnection implements Sender {
     try {
       const response = await this.#fetch(this.#url(request), {
         method: request.method,
-        headers: headersOf(request, timeoutMs),
+        headers: headersOf(this.#headers, request, timeoutMs),
         signal: end.signal,
         redirect: 'manual',
         ...(request.body === undefined ? {} : { body: request.body as string | Uint8Array<ArrayBuffer> }),
@@ -177,8 +180,19 @@ function isRedirect({ status }: HttpAnswer): boolean {
   return status === 0 || (status >= 300 && status < 400 && status !== 304);
 }
 
-function headersOf(request: HttpRequest, timeoutMs: number): Record<string, string> {
-  const headers: Record<string, string> = { accept: 'application/json', 'meridian-timeout': String(timeoutMs) };
+/** Node's `fetch` reads zstd from undici 7.11 on, but does not always ask for it. Browsers ask for what they can read. */
+function readsZstd(): boolean {
+  const { undici = '', zstd } = globalThis.process?.versions ?? {};
+  const [major = 0, minor = 0] = undici.split('.').map(Number);
+  return zstd !== undefined && (major > 7 || (major === 7 && minor >= 11));
+}
+
+function headersOf(
+  common: Readonly<Record<string, string>>,
+  request: HttpRequest,
+  timeoutMs: number,
+): Record<string, string> {
+  const headers: Record<string, string> = { ...common, 'meridian-timeout': String(timeoutMs) };
   for (const [name, value] of Object.entries(request.headers ?? {})) if (value !== undefined) headers[name] = value;
   return headers;
 }

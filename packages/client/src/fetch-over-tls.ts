@@ -1,8 +1,12 @@
 import type { IncomingMessage } from 'node:http';
+import type { Readable, Transform } from 'node:stream';
 import type { SecureContext } from 'node:tls';
+
+type Zlib = typeof import('node:zlib');
 
 /** Statuses whose answers have no body, not even an empty one, in `Response`. */
 const WITHOUT_BODY = new Set([204, 205, 304]);
+const ACCEPT_ZSTD = { 'accept-encoding': 'zstd' };
 const CERTIFICATE = '-----BEGIN CERTIFICATE-----';
 
 export interface TlsOptions {
@@ -29,6 +33,7 @@ export function fetchOverTls({ ca, clientCertificate }: TlsOptions): typeof fetc
     throw new TypeError(
       '`ca` and `clientCertificate` need Node 20.16 or newer. Browsers only trust the certificates that they know themselves, and ask their user which one to show.',
     );
+  const { createZstdDecompress } = globalThis.process.getBuiltinModule('node:zlib') as Partial<Zlib>;
   const roots = ca === undefined ? undefined : ([ca].flat() as readonly string[]);
   if (roots?.every((text) => String(text).includes(CERTIFICATE)) === false)
     throw new TypeError('`ca` must be the text of a certificate in the PEM format, not the path of a file.');
@@ -40,13 +45,13 @@ export function fetchOverTls({ ca, clientCertificate }: TlsOptions): typeof fetc
       const request = https.request(url, {
         agent,
         method: init.method ?? 'GET',
-        headers: init.headers as Record<string, string>,
+        headers: { ...(init.headers as Record<string, string>), ...(createZstdDecompress && ACCEPT_ZSTD) },
         ...(init.signal ? { signal: init.signal } : {}),
       });
       request.on('error', reject);
       request.on('response', (answer) => {
         try {
-          resolve(responseOf(answer));
+          resolve(responseOf(answer, createZstdDecompress));
         } catch (error) {
           // A status or header that no `Response` can have: this is not an HTTP server.
           answer.destroy();
@@ -82,7 +87,7 @@ function checked({ certificate, key }: ClientCertificate): { readonly cert: stri
   return { cert: certificate, key };
 }
 
-function responseOf(answer: IncomingMessage): Response {
+function responseOf(answer: IncomingMessage, unpacker: (() => Transform) | undefined): Response {
   const headers = new Headers();
   for (let at = 0; at < answer.rawHeaders.length; at += 2)
     headers.append(answer.rawHeaders[at] as string, answer.rawHeaders[at + 1] as string);
@@ -91,16 +96,22 @@ function responseOf(answer: IncomingMessage): Response {
     answer.resume();
     return new Response(null, { status, headers });
   }
-  return new Response(bodyOf(answer), { status, headers });
+  const unpacking = headers.get('content-encoding') === 'zstd' ? unpacker?.() : undefined;
+  return new Response(bodyOf(answer, unpacking ? answer.pipe(unpacking) : answer), { status, headers });
 }
 
 /** Fails like the body of Node's own `fetch` if the connection breaks. */
-function bodyOf(answer: IncomingMessage): ReadableStream<Uint8Array> {
+function bodyOf(answer: IncomingMessage, content: Readable): ReadableStream<Uint8Array> {
   return new ReadableStream({
     start: (controller) => {
-      answer.on('data', (part: Uint8Array) => controller.enqueue(part));
-      answer.on('end', () => controller.close());
-      answer.on('error', (error) => controller.error(error));
+      content.on('data', (part: Uint8Array) => controller.enqueue(part));
+      content.on('end', () => controller.close());
+      for (const stream of new Set([answer, content]))
+        stream.on('error', (error) => {
+          answer.destroy();
+          content.destroy();
+          controller.error(error);
+        });
     },
   });
 }

@@ -6,6 +6,7 @@ import type { Layout } from '@meridian/core/placement/layout';
 import { PlacementTable } from '@meridian/core/placement/placement-table';
 import type { Call } from '@meridian/core/wire/messages';
 import * as wire from '@meridian/core/wire/messages';
+import { NO_PACKING } from '@meridian/core/wire/packed-value.testing';
 import { PROTOCOL_VERSION } from '@meridian/core/wire/protocol';
 import { encodeRecord } from '@meridian/core/wire/record-codec';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
@@ -79,7 +80,7 @@ class Side {
       placement,
       self: { node: name, store: name },
       storeChunks: new StoreChunks(shared),
-      localStore: new LocalStore(store, catalog, systemClock),
+      localStore: new LocalStore(store, catalog, systemClock, NO_PACKING),
       peers: { ofStore: () => peer, isLive: () => true },
       calls: { call: (_to: string, _id: string, _timeoutMs: number, call: Call) => this.#call(call) },
       metrics: newMetrics(),

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { Agent, type IncomingMessage, request } from 'node:http';
-import { zstdCompressSync } from 'node:zlib';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '../../simulation/seeded-random.ts';
 import { eventually } from '../../support/eventually.ts';
 import { type Figure, figure } from '../figure.ts';
@@ -21,10 +21,11 @@ type Size = (typeof SIZES)[number];
 /** Enough that LevelDB gets most of it from the log. */
 const WRITTEN_BYTES = 96 * 1024 * 1024;
 const LOG_BYTES = 32 * 1024 * 1024;
+const LARGEST_BYTES = 8_000_000;
 const CONNECTIONS = 16;
 const [FIRST, SECOND] = REGIONS;
 
-/** What JSON values take on disk and between regions, and what compressed bodies cost a node. */
+/** What JSON values take on disk and between regions, and what packing them costs a node. */
 export const compressionPart: Part = async (context) => {
   const figures: Figure[] = [];
   for (const size of SIZES) {
@@ -33,6 +34,7 @@ export const compressionPart: Part = async (context) => {
     try {
       if (size.bytes >= 1_000) figures.push(...(await sizeFigures(demo, size)));
       figures.push(...(await speedFigures(context, demo, size)));
+      if (size === SIZES.at(-1)) figures.push(await latencyFigure(context, demo));
     } finally {
       await demo.stop();
     }
@@ -70,10 +72,8 @@ async function sizeFigures(demo: Demo, { name, bytes, size: target }: Size): Pro
   const onDisk = (await health()).store.bytesUsed - LOG_BYTES;
   const { text } = await http.send('GET', `${url}/metrics`);
   http.close();
-  const sent = (form: string): number => {
-    const lines = text.split('\n').filter((line) => line.startsWith('meridian_compression_bytes_total{'));
-    return Number(lines.find((line) => line.includes(`"${form}"`) && line.includes(`"${SECOND}"`))?.split(' ')[1]);
-  };
+  const links = text.split('\n').filter((line) => line.startsWith('meridian_compression_bytes_total{'));
+  const sent = Number(links.find((line) => line.includes('"after"') && line.includes(`"${SECOND}"`))?.split(' ')[1]);
   const row = (what: string, measured: number, value: number): Figure =>
     figure({
       part,
@@ -83,7 +83,7 @@ async function sizeFigures(demo: Demo, { name, bytes, size: target }: Size): Pro
       beside: { what: 'uncompressed', value: value / 1_000 },
       target,
     });
-  return [row('on disk', onDisk, written), row('between regions', sent('after'), sent('before'))];
+  return [row('on disk', onDisk, written), row('between regions', sent, written)];
 }
 
 async function speedFigures(
@@ -91,28 +91,62 @@ async function speedFigures(
   demo: Demo,
   { name, bytes, speed }: Size,
 ): Promise<readonly Figure[]> {
-  const plain = Buffer.from(envelopeOf(bytes, new SeededRandom(1)));
-  const json = { 'content-type': 'application/json' };
-  const side = (method: string, headers: Readonly<Record<string, string>>, body?: Buffer) => () =>
-    perProcessorSecond(demo, options.loadSeconds, method, headers, body);
+  const body = Buffer.from(envelopeOf(bytes, new SeededRandom(1)));
+  const side = (method: string, key: string, headers: Readonly<Record<string, string>>) => () =>
+    perProcessorSecond(demo, options.loadSeconds, method, key, headers, method === 'PUT' ? body : undefined);
+  // The same bytes under two types of the same length. A node never packs archives.
   const sides = {
-    put: side('PUT', json, plain),
-    packedPut: side('PUT', { ...json, 'content-encoding': 'zstd' }, zstdCompressSync(plain)),
-    get: side('GET', {}),
-    packedGet: side('GET', { 'accept-encoding': 'zstd' }),
+    plainPut: side('PUT', 'zip', { 'content-type': 'application/zip' }),
+    put: side('PUT', 'any', { 'content-type': 'application/any' }),
+    plainGet: side('GET', 'zip', {}),
+    get: side('GET', 'any', {}),
+    packedGet: side('GET', 'any', { 'accept-encoding': 'zstd' }),
   };
   await interleave(1, sides);
-  const { put, packedPut, get, packedGet } = await interleave(options.rounds, sides);
+  const { plainPut, put, plainGet, get, packedGet } = await interleave(options.rounds, sides);
   const row = (what: string, measured: readonly number[], beside: readonly number[]): Figure =>
     figure({
       part,
       what: `${name}: ${what}, per second of processor time`,
       unit: 'requests/s',
       measured: median(measured),
-      beside: { what: 'without', value: median(beside) },
+      beside: { what: 'not packed', value: median(beside) },
       target: speed,
     });
-  return [row('GET with Accept-Encoding', packedGet, get), row('PUT with Content-Encoding', packedPut, put)];
+  return [row('PUT', put, plainPut), row('GET', get, plainGet), row('GET that accepts zstd', packedGet, plainGet)];
+}
+
+/** What small writes wait for while one of the largest values arrives twice a second. */
+async function latencyFigure({ options }: PartContext, demo: Demo): Promise<Figure> {
+  const body = Buffer.from(envelopeOf(LARGEST_BYTES, new SeededRandom(1)));
+  const side = (type: string) => async (): Promise<number> => {
+    const http = new HttpClient(1);
+    const untilMs = performance.now() + 2_000 * options.loadSeconds;
+    const sendLarge = async (): Promise<void> => {
+      const init = { method: 'PUT', headers: { 'content-type': type }, body };
+      while (performance.now() < untilMs)
+        await Promise.all([fetch(`${demo.url[FIRST]}/kv/largest`, init).then((answer) => answer.text()), sleep(500)]);
+    };
+    const sending = sendLarge();
+    const tookMs: number[] = [];
+    for (let atMs = performance.now(); atMs < untilMs; atMs = performance.now()) {
+      await http.send('PUT', `${demo.url[FIRST]}/kv/small`, '{"value":1}');
+      tookMs.push(performance.now() - atMs);
+    }
+    await sending;
+    http.close();
+    return tookMs.sort((left, right) => left - right)[Math.floor(0.99 * tookMs.length)] ?? Number.NaN;
+  };
+  const sides = { packed: side('application/any'), plain: side('application/zip') };
+  const { packed, plain } = await interleave(options.rounds, sides);
+  return figure({
+    part,
+    what: 'p99 of small PUTs while values of 8 MB arrive',
+    unit: 'ms',
+    measured: median(packed),
+    beside: { what: 'not packed', value: median(plain) },
+    target: { atMost: 2 },
+  });
 }
 
 /** This client is slower than the node, so the node's processor time counts instead of the rate. */
@@ -120,6 +154,7 @@ async function perProcessorSecond(
   demo: Demo,
   seconds: number,
   method: string,
+  key: string,
   headers: Readonly<Record<string, string>>,
   body: Buffer | undefined,
 ): Promise<number> {
@@ -129,7 +164,11 @@ async function perProcessorSecond(
   let count = 0;
   const work = async (_none: unknown, at: number): Promise<void> => {
     for (; performance.now() < untilMs; count++) {
-      const sent = request(`${demo.url[FIRST]}/kv/busy-${at}`, { method, headers, agent }).end(body);
+      const sent = request(`${demo.url[FIRST]}/kv/${key}-${at}${method === 'GET' ? '?raw' : ''}`, {
+        method,
+        headers,
+        agent,
+      }).end(body);
       const [answer] = (await once(sent, 'response')) as [IncomingMessage];
       if ((answer.statusCode ?? 0) >= 300) throw new Error(`${method} was answered ${answer.statusCode}`);
       await once(answer.resume(), 'end');

@@ -1,3 +1,4 @@
+import { PACKED, plainBytesOf } from '../wire/packed-value.ts';
 import { compareDots } from './dot.ts';
 import { compareSiblings, type LedgerEntry, type Sibling } from './record.ts';
 
@@ -14,6 +15,7 @@ export function sameEntry(left: LedgerEntry, right: LedgerEntry): boolean {
   return (
     left.hiddenAtMs === right.hiddenAtMs &&
     left.keepUntilMs === right.keepUntilMs &&
+    left.sibling.contentType === right.sibling.contentType &&
     compareDots(left.sibling.dot, right.sibling.dot) === 0
   );
 }
@@ -29,20 +31,23 @@ export function ledgerOf(entries: readonly LedgerEntry[], winner: Sibling | unde
     if (entry.keepUntilMs <= (winner?.timeMs ?? 0)) continue;
     const name = `${entry.sibling.dot.store}:${entry.sibling.dot.sequence}`;
     const other = byDot.get(name);
-    if (!other || compareHiding(entry, other) < 0) byDot.set(name, entry);
+    byDot.set(name, other ? oneOf(other, entry) : entry);
   }
   const kept: LedgerEntry[] = [];
   let bytes = 0;
   for (const entry of [...byDot.values()].sort(compareEntries)) {
-    bytes += entry.sibling.body?.length ?? 0;
+    bytes += plainBytesOf(entry.sibling);
     if (kept.length === LEDGER_ENTRIES_MAX || bytes > LEDGER_BYTES_MAX) break;
     kept.push(entry);
   }
   return kept;
 }
 
-function compareHiding(left: LedgerEntry, right: LedgerEntry): number {
-  return left.hiddenAtMs - right.hiddenAtMs || left.keepUntilMs - right.keepUntilMs;
+/** Of two entries for one value: the earlier times, and the packed form if one has it. */
+function oneOf(one: LedgerEntry, other: LedgerEntry): LedgerEntry {
+  const isOtherEarlier = (other.hiddenAtMs - one.hiddenAtMs || other.keepUntilMs - one.keepUntilMs) < 0;
+  const [earlier, later] = isOtherEarlier ? [other, one] : [one, other];
+  return later.sibling.contentType === PACKED ? { ...earlier, sibling: later.sibling } : earlier;
 }
 
 /** Returns `local` itself if nothing changes, so that callers can compare by identity. */

@@ -1,6 +1,7 @@
 import { sameDot } from './dot.ts';
 import { mergeLedgers, sameEntry } from './ledger.ts';
 import { compareSiblings, EMPTY_RECORD, type LedgerEntry, type Sibling, type VersionedRecord } from './record.ts';
+import { isPacked } from './sibling-kinds.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from './version-vector.ts';
 
 export interface MergeOutcome {
@@ -18,6 +19,8 @@ export interface MergeOutcome {
  * `applied` names, for each store, the sequence up to which this store has merged all its writes. An incoming sibling from before
  * that sequence has been here. If the local record lacks it, it was replaced, and stays away. So late and repeated messages bring
  * nothing back, even after the record was removed (Gonçalves et al., *DottedDB*, 2017). Pass an empty vector to merge records alone.
+ *
+ * An import can bring the plain form of a write that others hold packed. The packed one stays, so that all replicas have the same bytes.
  */
 export function mergeRecords(
   local: VersionedRecord | undefined,
@@ -25,9 +28,13 @@ export function mergeRecords(
   applied: VersionVector = EMPTY_VECTOR,
 ): MergeOutcome {
   const before = local ?? EMPTY_RECORD;
-  const keptLocal = before.siblings.filter(
-    (sibling) => !covers(incoming.vector, sibling.dot) || holds(incoming.siblings, sibling),
-  );
+  const keptLocal: Sibling[] = [];
+  let isLocalKept = true;
+  for (const sibling of before.siblings) {
+    const kept = covers(incoming.vector, sibling.dot) ? keptOf(sibling, incoming.siblings) : sibling;
+    if (kept) keptLocal.push(kept);
+    if (kept !== sibling) isLocalKept = false;
+  }
   const taken = incoming.siblings.filter(
     (sibling) => !covers(before.vector, sibling.dot) && !covers(applied, sibling.dot),
   );
@@ -37,17 +44,19 @@ export function mergeRecords(
   const isKnown = local === undefined && taken.length === 0 && descends(applied, incoming.vector);
   const changed =
     !isKnown &&
-    (local === undefined ||
-      keptLocal.length !== before.siblings.length ||
-      taken.length > 0 ||
-      ledger !== before.ledger ||
-      vector !== before.vector);
+    (local === undefined || !isLocalKept || taken.length > 0 || ledger !== before.ledger || vector !== before.vector);
   const record = { vector, siblings, ledger };
   return { record, changed, isIncoming: changed && isSame(record, incoming) };
 }
 
-function holds(siblings: readonly Sibling[], wanted: Sibling): boolean {
-  return siblings.some((sibling) => sameDot(sibling.dot, wanted.dot));
+/** What stays of a sibling that the other side has seen. */
+function keptOf(own: Sibling, others: readonly Sibling[]): Sibling | undefined {
+  const other = others.find(({ dot }) => sameDot(dot, own.dot));
+  return other && (isPacked(other) && !isPacked(own) ? other : own);
+}
+
+function sameSibling(one: Sibling, other: Sibling): boolean {
+  return sameDot(one.dot, other.dot) && isPacked(one) === isPacked(other);
 }
 
 function isSame(record: VersionedRecord, other: VersionedRecord): boolean {
@@ -56,7 +65,7 @@ function isSame(record: VersionedRecord, other: VersionedRecord): boolean {
     record.ledger.length === other.ledger.length &&
     record.vector.size === other.vector.size &&
     descends(other.vector, record.vector) &&
-    record.siblings.every((sibling, at) => sameDot(sibling.dot, (other.siblings[at] as Sibling).dot)) &&
+    record.siblings.every((sibling, at) => sameSibling(sibling, other.siblings[at] as Sibling)) &&
     record.ledger.every((entry, at) => sameEntry(entry, other.ledger[at] as LedgerEntry))
   );
 }

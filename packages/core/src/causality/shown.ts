@@ -1,5 +1,6 @@
 import { bodyOfNumber, wholeNumberIn } from '../edits/whole-number.ts';
 import { JSON_MEDIA } from '../wire/media-types.ts';
+import { plainBytesOf } from '../wire/packed-value.ts';
 import { type Dot, sameDot } from './dot.ts';
 import { compareSiblings, isLive, type Sibling, type VersionedRecord } from './record.ts';
 import {
@@ -39,6 +40,14 @@ export function isPlainRecord({ siblings }: VersionedRecord): boolean {
   return siblings.length === 1 ? isPlain(siblings[0] as Sibling) : siblings.every(isPlain);
 }
 
+/** How many bytes the values of a record have for its readers, hidden ones included. */
+export function plainBytesIn({ siblings, ledger }: VersionedRecord): number {
+  let bytes = 0;
+  for (const sibling of siblings) bytes += plainBytesOf(plainOf(sibling));
+  for (const { sibling } of ledger) bytes += plainBytesOf(sibling);
+  return bytes;
+}
+
 /** Whether the record still has a value, expired or not. */
 export function holdsValue(record: VersionedRecord | undefined): boolean {
   if (!record) return false;
@@ -63,7 +72,7 @@ export function siblingsDeadFromMs(record: VersionedRecord): number | undefined 
 
 /** A value, a tombstone, or a part of a counter. */
 export interface HeldValue {
-  /** With its lifetime of now. The value of an `OVERWRITE` is unpacked. */
+  /** With its lifetime of now. An `OVERWRITE` is replaced by its value. */
   readonly sibling: Sibling;
   readonly part: Part | undefined;
   /** By which a lifetime names it. */

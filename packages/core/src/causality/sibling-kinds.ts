@@ -1,5 +1,6 @@
 import type { Sequence, StoreId } from '../ids.ts';
 import { ByteReader, ByteWriter, MalformedBytes } from '../wire/bytes.ts';
+import { checkPacked, PACKED } from '../wire/packed-value.ts';
 import type { Dot } from './dot.ts';
 import type { Sibling } from './record.ts';
 
@@ -66,13 +67,17 @@ export function partIn({ body }: Sibling): Part {
   return part;
 }
 
+/** What follows the marks of an overwrite. */
+const NO_VALUE = 0;
+const TYPED_VALUE = 1;
+const PACKED_VALUE = 2;
+
 export function overwriteBody({ marks, body, contentType }: Overwrite): Uint8Array {
   writeMarks(writer, marks);
-  writer.uint8(body === null ? 0 : 1);
-  if (body !== null) {
-    writer.shortText(contentType);
-    writer.raw(body);
-  }
+  const form = body === null ? NO_VALUE : contentType === PACKED ? PACKED_VALUE : TYPED_VALUE;
+  writer.uint8(form);
+  if (form === TYPED_VALUE) writer.shortText(contentType);
+  if (body !== null) writer.raw(body);
   return writer.take();
 }
 
@@ -80,10 +85,10 @@ export function overwriteBody({ marks, body, contentType }: Overwrite): Uint8Arr
 export function overwriteIn({ body }: Sibling): Overwrite {
   const reader = readerOf(body);
   const marks = readMarks(reader);
-  const hasValue = reader.uint8();
-  if (hasValue === 0 && reader.isAtEnd) return { marks, body: null, contentType: '' };
-  if (hasValue !== 1) throw new MalformedBytes('a value with marks is damaged');
-  const contentType = reader.shortText();
+  const form = reader.uint8();
+  if (form === NO_VALUE && reader.isAtEnd) return { marks, body: null, contentType: '' };
+  if (form !== TYPED_VALUE && form !== PACKED_VALUE) throw new MalformedBytes('a value with marks is damaged');
+  const contentType = form === PACKED_VALUE ? PACKED : reader.shortText();
   return { marks, body: (body as Uint8Array).subarray(reader.at), contentType };
 }
 
@@ -130,11 +135,17 @@ export function readMarks(reader: ByteReader): Marks {
   return marks;
 }
 
-/** Checks a sibling that is not plain. @throws MalformedBytes */
+/** Whether the value of a sibling is packed (`wire/packed-value.ts`). */
+export function isPacked(sibling: Sibling): boolean {
+  return (sibling.contentType === OVERWRITE ? overwriteIn(sibling) : sibling).contentType === PACKED;
+}
+
+/** Checks the body of a sibling, unless it is a client's bytes. @throws MalformedBytes */
 export function checkKind(sibling: Sibling): void {
   if (sibling.contentType === PART) partIn(sibling);
-  else if (sibling.contentType === OVERWRITE) overwriteIn(sibling);
-  else renewedIn(sibling);
+  else if (sibling.contentType === OVERWRITE) checkPacked(overwriteIn(sibling));
+  else if (sibling.contentType === LIFETIME) renewedIn(sibling);
+  else checkPacked(sibling);
 }
 
 function readerOf(body: Uint8Array | null): ByteReader {

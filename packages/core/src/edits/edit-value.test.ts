@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
+import { NO_PACKING } from '../wire/packed-value.testing.ts';
 import type { Edit } from './edit.ts';
 import { editValue, type PlainValue } from './edit-value.ts';
 import { MERGE_BYTES_MAX } from './merge-json.ts';
@@ -12,7 +13,7 @@ const value = (text: string, more: Partial<PlainValue> = {}): PlainValue => ({
   ...more,
 });
 const edited = (current: PlainValue | undefined, edit: Edit): unknown => {
-  const { value: made, refusal } = editValue(current, edit, NOW);
+  const { value: made, refusal } = editValue(current, edit, NOW, NO_PACKING);
   return made ? { ...made, body: new TextDecoder().decode(made.body) } : refusal;
 };
 const add = (by: number, more: object = {}): Edit => ({ kind: 'increment', by, ttlMs: null, ...more });

@@ -1,9 +1,10 @@
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
+import { type Packing, plainBytesOf, unpacked } from '../wire/packed-value.ts';
 import type { Edit, Increment, Merge } from './edit.ts';
 import { MERGE_BYTES_MAX, mergeJson } from './merge-json.ts';
 import { bodyOfNumber, NUMBER_BYTES_MAX, wholeNumberIn } from './whole-number.ts';
 
-/** A value as its reader sees it. */
+/** A value with its lifetime. It may be packed. */
 export interface PlainValue {
   readonly body: Uint8Array;
   readonly contentType: string;
@@ -22,10 +23,10 @@ export type Edited =
   | { readonly refusal: EditRefusal; readonly value?: undefined };
 
 /** Applies a change to the live value of a key; `undefined` if it has none. `wallMs` is the time of the change. */
-export function editValue(current: PlainValue | undefined, edit: Edit, wallMs: number): Edited {
+export function editValue(current: PlainValue | undefined, edit: Edit, wallMs: number, packing: Packing): Edited {
   if (edit.kind === 'increment') return increment(current, edit, wallMs);
   if (!current) return { refusal: 'absent' };
-  if (edit.kind === 'merge') return merge(current, edit);
+  if (edit.kind === 'merge') return merge(current, edit, packing);
   return { value: { body: current.body, contentType: current.contentType, expiresAtMs: endOf(edit.ttlMs, wallMs) } };
 }
 
@@ -40,11 +41,13 @@ function increment(current: PlainValue | undefined, { by, min, max, ttlMs = null
   return { value: { body, contentType: 'application/json', expiresAtMs: endOf(ttlMs, wallMs) } };
 }
 
-function merge(current: PlainValue, { patch }: Merge): Edited {
-  if (Math.max(current.body.length, patch.length) > MERGE_BYTES_MAX) return { refusal: 'too-large' };
+function merge(current: PlainValue, { patch }: Merge, { pack, unpack }: Packing): Edited {
+  if (Math.max(plainBytesOf(current), patch.length) > MERGE_BYTES_MAX) return { refusal: 'too-large' };
+  const plain = unpacked(withBody(current, current.body), unpack);
   try {
-    const body = mergeJson(current.body, patch);
-    return body ? { value: withBody(current, body) } : { refusal: 'no-object' };
+    const body = mergeJson(plain.body, patch);
+    if (!body) return { refusal: 'no-object' };
+    return { value: { ...pack({ body, contentType: plain.contentType }), expiresAtMs: plain.expiresAtMs } };
   } catch (error) {
     if (error instanceof RangeError) return { refusal: 'too-large' };
     throw error;

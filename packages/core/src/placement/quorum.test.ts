@@ -5,6 +5,7 @@ import { ballot, holding, P, proposal } from '../coordination/paxos/register.tes
 import { addReadFailure, addReply, isReadDecided, isReadImpossible, startRead } from '../coordination/read.ts';
 import { addDurable, addWriteFailure, isWriteDecided, isWriteImpossible, startWrite } from '../coordination/write.ts';
 import type { RegionName, StoreId, StoreName } from '../ids.ts';
+import { NO_PACKING } from '../wire/packed-value.testing.ts';
 import type { Replica } from './by-distance.ts';
 import { subsetsOf } from './quorum.testing.ts';
 import { isAsStrict, isEnough, majorityOf, majorityOfBoth } from './quorum.ts';
@@ -58,7 +59,7 @@ describe.each(CHANGES)('while two layouts decide, and $what', ({ before, after }
     const members = all.map((name): Member => ({ name, id: `${name}.1` as StoreId }));
     const reply: Held = { kind: 'held', promised: ballot(4), ...holding(proposal(4)) };
     for (const { stores, suffices } of answers) {
-      const { operation } = startRegisterRead({ id: P, quorum }, { round: 9, wallMs: 0, members });
+      const { operation } = startRegisterRead({ id: P, quorum, packing: NO_PACKING }, { round: 9, wallMs: 0, members });
       const heard = members.map((member): Answer => ({ member, reply: stores.has(member.name) ? reply : undefined }));
       expect([...stores, onAnswers(operation, heard).kind]).toEqual([...stores, suffices ? 'done' : 'retry']);
     }

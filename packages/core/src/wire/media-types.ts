@@ -31,3 +31,11 @@ export function isInUtf8(type: string): boolean {
   const charset = CHARSET.exec(type)?.[1];
   return charset === undefined || UTF8_NAMES.has(charset.toLowerCase());
 }
+
+const COMPRESSED_TYPE =
+  /^(?:image\/(?!svg|bmp)|video\/|audio\/|font\/woff|application\/(?:zip|gzip|zstd|x-7z|x-rar|pdf))/i;
+
+/** Whether values of this type are compressed by their own format, so that compressing them gains nothing. */
+export function isCompressedType(contentType: string): boolean {
+  return COMPRESSED_TYPE.test(contentType);
+}

@@ -14,7 +14,7 @@
  * 10. Messages can end with extra fields, and messages of unknown kinds are skipped. Stores ask each other what they have removed
  *     (ABSENT), and are compared by digests (DIGESTS).
  * 11. Embedded stores keep their rows in LevelDB. Nodes have each other copy their stores (BACKUP). Keys can be listed in reverse
- *     (SCAN_BACK) and changed in place (`EXTRA.edit`), and records can have the parts of counters. Stores grant each other leases (LEASE,
+ *     (SCAN_BACK) and changed in place (`EXTRA.edit`), and records can have the parts of counters, and packed values. Stores grant each other leases (LEASE,
  *     END_LEASE).
  */
 export const PROTOCOL_VERSION = 11;
@@ -57,3 +57,6 @@ export const EDITS_SINCE = 11;
 
 /** The first version whose proposers wait for stores that read with a lease. */
 export const LEASES_SINCE = 11;
+
+/** The first version whose nodes can read packed values. */
+export const PACKING_SINCE = 11;

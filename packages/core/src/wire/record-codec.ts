@@ -7,6 +7,7 @@ import { checkKind, LIFETIME, OVERWRITE, PART } from '../causality/sibling-kinds
 import { EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
 import type { Sequence, StoreId } from '../ids.ts';
 import { ByteReader, ByteWriter, MalformedBytes } from './bytes.ts';
+import { PACKED } from './packed-value.ts';
 
 /**
  * The first byte of an encoded record. Disk and network use the same bytes, so replication sends records as they are stored. The
@@ -19,14 +20,15 @@ const FLAG_EXPIRES = 2;
 const FLAG_SESSION = 4;
 const TYPE_SHIFT = 3;
 /**
- * Common types are stored as their index. Index 0 means that the text of the type follows. The last three mark siblings that are not simply
- * values (`sibling-kinds.ts`). Nodes before version 11 of the protocol cannot read them.
+ * Common types are stored as their index. Index 0 means that the text of the type follows. The last four mark siblings that are not simply
+ * values (`sibling-kinds.ts`), and packed values. Nodes before version 11 of the protocol cannot read them.
  */
 const KNOWN_TYPES = [
   ...['', 'application/json', 'application/octet-stream', 'text/plain', 'text/plain;charset=utf-8'],
-  ...[PART, OVERWRITE, LIFETIME],
+  ...[PART, OVERWRITE, LIFETIME, PACKED],
 ];
 const FIRST_KIND = KNOWN_TYPES.indexOf(PART);
+const LAST_COMPOSED = KNOWN_TYPES.indexOf(LIFETIME);
 
 const writer = new ByteWriter();
 
@@ -186,7 +188,8 @@ export function recordDeadFromMs(bytes: Uint8Array): number | undefined {
   let deadFromMs = 0;
   for (let left = reader.count(); left > 0; left--) {
     // Then the siblings count together. A new lifetime comes before the values that have it, because it is newer.
-    if ((bytes[reader.at] as number) >> TYPE_SHIFT >= FIRST_KIND) return composedDeadFromMs(decodeRecord(bytes));
+    const type = (bytes[reader.at] as number) >> TYPE_SHIFT;
+    if (type >= FIRST_KIND && type <= LAST_COMPOSED) return composedDeadFromMs(decodeRecord(bytes));
     const untilMs = skipSibling(reader);
     if (untilMs === undefined) return undefined;
     deadFromMs = Math.max(deadFromMs, untilMs);

@@ -4,6 +4,7 @@ import { OWN_REQUEST_VERSIONS, REQUEST_ID_LENGTH_MAX, REQUESTS_MAX } from '../co
 import type { AppliedRequest, RegisterValue } from '../coordination/paxos/register.ts';
 import type { Sequence, StoreId } from '../ids.ts';
 import { ByteReader, type ByteWriter, MalformedBytes } from './bytes.ts';
+import { checkPacked, PACKED } from './packed-value.ts';
 import { addVector, readVector, writeVector } from './record-codec.ts';
 
 /**
@@ -17,7 +18,9 @@ const FLAG_TOMBSTONE = 2;
 const FLAG_EXPIRES = 4;
 const FLAG_SESSION = 8;
 const FLAG_REQUESTS = 16;
-const VALUE_FLAGS = VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES | FLAG_SESSION | FLAG_REQUESTS;
+/** The text of the type is empty then. Versions before `PACKING_SINCE` do not know this. */
+const FLAG_PACKED = 32;
+const VALUE_FLAGS = VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES | FLAG_SESSION | FLAG_REQUESTS | FLAG_PACKED;
 
 const REQUEST_HAS_KEY = 1;
 const REQUEST_EXISTED = 2;
@@ -116,12 +119,13 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
       (body === null ? FLAG_TOMBSTONE : 0) |
       (expiresAtMs === null ? 0 : FLAG_EXPIRES) |
       (session.size === 0 ? 0 : FLAG_SESSION) |
-      (requests.length === 0 ? 0 : FLAG_REQUESTS),
+      (requests.length === 0 ? 0 : FLAG_REQUESTS) |
+      (contentType === PACKED ? FLAG_PACKED : 0),
   );
   writer.varint(version);
   writer.shortText(value.writer);
   writeTime(writer, timeMs);
-  writer.shortText(contentType);
+  writer.shortText(contentType === PACKED ? '' : contentType);
   if (expiresAtMs !== null) writeTime(writer, expiresAtMs);
   if (session.size > 0) writeVector(writer, session);
   if (requests.length > 0) writeRequests(writer, value);
@@ -201,6 +205,7 @@ export function readValue(reader: ByteReader): RegisterValue | null {
   const head = readHead(reader, flags);
   const requests = flags & FLAG_REQUESTS ? readRequests(reader, head) : [];
   const value = { ...head, requests, body: readBody(reader, flags) };
+  checkPacked(value);
   const wrong = flags & FLAG_REQUESTS ? wrongRequests(value) : undefined;
   if (wrong) throw new MalformedBytes(wrong);
   return value;
@@ -223,7 +228,9 @@ function readHead(reader: ByteReader, flags: number): Omit<ShownValue, 'body'> {
   const writer = reader.shortText() as StoreId;
   if (version === 0 || writer === '') throw new MalformedBytes('a value has no version or no writer');
   const timeMs = readTime(reader);
-  const contentType = reader.shortText();
+  const type = reader.shortText();
+  if (flags & FLAG_PACKED && type !== '') throw new MalformedBytes('a packed value has a type');
+  const contentType = flags & FLAG_PACKED ? PACKED : type;
   const expiresAtMs = flags & FLAG_EXPIRES ? readTime(reader) : null;
   const session = flags & FLAG_SESSION ? readVector(reader) : EMPTY_VECTOR;
   if (flags & FLAG_SESSION && session.size === 0) throw new MalformedBytes('a session is missing');
@@ -280,7 +287,7 @@ function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
   reader.skipText();
   if (flags & FLAG_EXPIRES) readTime(reader);
   if (flags & FLAG_SESSION && readVector(reader).size === 0) throw new MalformedBytes('a session is missing');
-  if (flags & FLAG_REQUESTS && !skipRequests(reader, version)) {
+  if (flags & FLAG_PACKED || (flags & FLAG_REQUESTS && !skipRequests(reader, version))) {
     reader.rewind(from);
     return readValue(reader) as RegisterValue;
   }

@@ -15,9 +15,11 @@ import {
 } from '@meridian/core/definitions/namespace-definition';
 import { endOfNamespace, type NamespaceId, namespaceIdOf, plainKeyOf, type RecordKey } from '@meridian/core/ids';
 import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
+import { unpacked } from '@meridian/core/wire/packed-value';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { ClassicLevel } from 'classic-level';
+import { unpack } from '../adapters/compression/codings.ts';
 import { type BackupRow, segmentRows } from '../node/backup/segment.ts';
 import type { BackupTarget } from '../ports/backup-target.ts';
 import type { StorePoint } from './restore-point.ts';
@@ -112,7 +114,7 @@ export class MergedRows {
   async *keys({ id, definition }: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<BackupKey> {
     for await (const [key, bytes] of this.#in(id)) {
       const values = this.#valuesOf(bytes, definition.conflict === 'lww');
-      if (values.length > 0) yield { key: plainKeyOf(key), values };
+      if (values.length > 0) yield { key: plainKeyOf(key), values: values.map((value) => unpacked(value, unpack)) };
     }
   }
 

@@ -3,6 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { codingFor } from './codings.ts';
 import { openHttp } from './http.testing.ts';
 
+const CODINGS = ['zstd', 'gzip'] as const;
 const LONG = { text: 'one of many words '.repeat(500) };
 const BOMB_BYTES = 64 * 1024 * 1024;
 
@@ -16,13 +17,13 @@ describe('the coding of an answer', () => {
     ['', undefined],
     [undefined, undefined],
   ])('for "%s" is %s', (accept, coding) => {
-    expect(codingFor(accept, 'Content-Type: text/plain\r\n', 100_000)).toBe(coding);
+    expect(codingFor(CODINGS, accept, 'Content-Type: text/plain\r\n', 100_000)).toBe(coding);
   });
 
   it('is none for what is short or compressed already', () => {
-    expect(codingFor('gzip, zstd', 'Content-Type: text/plain\r\n', 100)).toBeUndefined();
-    expect(codingFor('gzip', 'Content-Type: text/plain\r\n', 4_000)).toBeUndefined();
-    expect(codingFor('gzip, zstd', 'X-Request-Id: a\r\nContent-Type: image/png\r\n', 100_000)).toBeUndefined();
+    expect(codingFor(CODINGS, 'gzip, zstd', 'Content-Type: text/plain\r\n', 100)).toBeUndefined();
+    expect(codingFor(CODINGS, 'gzip', 'Content-Type: text/plain\r\n', 4_000)).toBeUndefined();
+    expect(codingFor(CODINGS, 'gzip, zstd', 'X-Request-Id: a\r\nContent-Type: image/png\r\n', 100_000)).toBeUndefined();
   });
 });
 

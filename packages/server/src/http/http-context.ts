@@ -11,6 +11,7 @@ import type { TlsHandshakes } from '../front/tls-connections.ts';
 import type { RequestLimits } from '../node/service/request-limits.ts';
 import type { ServiceAccess } from '../node/service/service.ts';
 import type { ClientCertificates } from '../ports/client-certificates.ts';
+import type { Compressor } from '../ports/compressor.ts';
 import type { Log } from '../ports/log.ts';
 import type { ArrivingBodies, UnsentAnswers } from './connection/client-memory.ts';
 import type { HttpLimits } from './limits.ts';
@@ -58,6 +59,7 @@ export interface HttpContext {
   readonly unsent: UnsentAnswers;
   readonly arriving: ArrivingBodies;
   readonly pauses: Pauses;
+  readonly compressor: Compressor;
   readonly log: Log;
   /** The regions of the layout. They can change. */
   readonly regions: () => readonly string[];

@@ -1,6 +1,7 @@
 import type { AccessRules } from '@meridian/core/access/access-rules';
 import type { RateLimits } from '@meridian/core/access/rate-limits';
 import type { LightMyRequestResponse } from 'fastify';
+import { ThreadedCompressor } from '../adapters/compression/threaded-compressor.ts';
 import { jwtVerifier } from '../adapters/jwt/jwt-verifier.ts';
 import { sha256 } from '../adapters/system/sha256.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
@@ -78,6 +79,7 @@ export async function openHttp(opening: Opening = {}): Promise<Opened> {
       })
     : openAccess(service);
   const http = await createHttpServer({
+    compressor: new ThreadedCompressor(),
     access: serviceAccess,
     requestLimits: rateLimits && new RequestLimits(rateLimits, systemClock, log),
     trustedProxies,

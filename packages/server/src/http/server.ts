@@ -10,6 +10,7 @@ import type { TlsHandshakes } from '../front/tls-connections.ts';
 import type { RequestLimits } from '../node/service/request-limits.ts';
 import type { ServiceAccess } from '../node/service/service.ts';
 import type { ClientCertificates } from '../ports/client-certificates.ts';
+import type { Compressor } from '../ports/compressor.ts';
 import type { Log } from '../ports/log.ts';
 import { authenticated } from './authentication.ts';
 import { ArrivingBodies, UnsentAnswers } from './connection/client-memory.ts';
@@ -32,6 +33,7 @@ export interface HttpServerOptions {
   /** Addresses and subnets of proxies whose `X-Forwarded-For` counts. */
   readonly trustedProxies?: readonly string[] | undefined;
   readonly metrics: MetricsSource;
+  readonly compressor: Compressor;
   /** Only with `--wan-lab`. */
   readonly wan?: WanLab | undefined;
   /** Default: true. */
@@ -169,6 +171,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     unsent: new UnsentAnswers(limits.unsentBytesMax, clientOf),
     arriving: new ArrivingBodies(limits.arrivingBytesMax, clientOf),
     pauses: new Pauses(limits.pauseMsMin),
+    compressor: options.compressor,
     refusedForLoad: 0,
     isStopping: false,
     closesConnections: false,

@@ -17,6 +17,7 @@ import type { Filling } from './replication/filling.ts';
 import type { Catalog } from './store/catalog.ts';
 import type { Coverage } from './store/coverage.ts';
 import type { LocalStore } from './store/local-store.ts';
+import type { Packer } from './store/packer.ts';
 
 /** This node's name, region and store. */
 export interface Self {
@@ -66,6 +67,7 @@ export interface NodeContext {
   readonly layoutFingerprint: number;
   readonly store: Store;
   readonly localStore: LocalStore;
+  readonly packer: Packer;
   readonly catalog: Catalog;
   /** Digests, keys and bytes of what the store holds. */
   readonly storeChunks: StoreChunks;

@@ -5,6 +5,7 @@ import type { PlacementTable } from '@meridian/core/placement/placement-table';
 import type { AlertNews } from '../ports/alerts.ts';
 import type { BackupSchedule, OpenBackupTarget } from '../ports/backup-target.ts';
 import type { Clock } from '../ports/clock.ts';
+import type { Compressor } from '../ports/compressor.ts';
 import type { Sha256 } from '../ports/digest.ts';
 import type { Hashes } from '../ports/hash.ts';
 import type { JwtVerifier } from '../ports/jwt-verifier.ts';
@@ -30,6 +31,7 @@ export interface NodeOptions {
   readonly seal: Seal;
   readonly hashes: Hashes;
   readonly sha256: Sha256;
+  readonly compressor: Compressor;
   /** Without them the cluster is open: every client may do everything. */
   readonly accessRules?: AccessRules | undefined;
   readonly rateLimits?: RateLimits | undefined;

@@ -128,6 +128,7 @@ export class MeridianNode {
     const isMember = service.status.isMember();
     return {
       ...context.metrics,
+      packedBytes: context.packer.bytes,
       sender: sender.figures(),
       receiver: receiver.figures(),
       callsPending: context.calls.pendingCount,

@@ -8,6 +8,7 @@ import type { Namespace } from '@meridian/core/placement/namespace';
 import { isEnough, type Quorum } from '@meridian/core/placement/quorum';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { EditedWriteResult, Request, WriteCall } from '@meridian/core/wire/messages';
+import type { TypedBytes } from '@meridian/core/wire/packed-value';
 import { EDITS_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from './context.ts';
 import {
@@ -50,7 +51,7 @@ export interface WriteParts {
  * Every write of a key, in stages:
  *
  * 1. **Find** the namespace. A strong one has its own way from here: `requests/strong-key-values.ts`.
- * 2. **Check** what the client has sent.
+ * 2. **Check** what the client has sent. A large value is packed first, because quotas count what is stored.
  * 3. **Place** the write: this store, if it is a replica of the key and takes writes. Otherwise the nearest node with such a store does
  *    the next three stages.
  * 4. **Read before** from other replicas, if the write must follow something that this store may lack.
@@ -71,24 +72,26 @@ export class Writes {
 
   /** A write of a client. */
   async write(name: string, plainKey: string, change: ValueChange, given: RequestOptions): Promise<WriteAnswer> {
-    const { catalog, clock } = this.#context;
+    const { catalog, clock, packer } = this.#context;
     const { catalogWatch, namespaces, strong, tokens } = this.#parts;
     const startedAtMs = clock.monotonicMs();
     let options = catalogWatch.isFresh(startedAtMs) ? given : await catalogWatch.untilFresh(given);
     if (change.edit)
       options = await this.#context.upgrade.ensureOn(EDITS_SINCE, 'Values can be changed in place', options);
     const namespace = catalog.get(name) ?? (await namespaces.find(name, options));
+    const packing = change.value && packer.pack(change.value);
+    const stored = packing instanceof Promise ? await packing : packing;
     let { refusal } = change;
     if (namespace.quotaBytes !== undefined) {
       const askedAtMs = clock.monotonicMs();
-      refusal = await this.#checkQuota(namespace, plainKey, change, options);
+      refusal = await this.#checkQuota(namespace, plainKey, { ...change, value: stored }, options);
       options = { ...options, timeoutMs: Math.max(1, options.timeoutMs - (clock.monotonicMs() - askedAtMs)) };
     }
-    if (namespace.mode === 'strong') return strong.change(namespace, plainKey, { ...change, refusal }, options);
+    if (namespace.mode === 'strong') return strong.change(namespace, plainKey, { ...change, refusal }, stored, options);
     if (refusal) throw refusal;
     const key = recordKey(namespace.id, plainKey);
     const session = tokens.openSession(options.session);
-    const input = this.#check(namespace, key, change, session, options);
+    const input = this.#check(namespace, key, change, stored, session, options);
     const outcome = await this.#place(key, input, options);
     return this.#answer(key, outcome, session, startedAtMs, options);
   }
@@ -132,6 +135,7 @@ export class Writes {
     namespace: Namespace,
     key: RecordKey,
     { value, edit, context, onlyIfAbsent }: ValueChange,
+    stored: TypedBytes | undefined,
     session: SessionToken,
     { conditions, level }: RequestOptions,
   ): LocalWrite {
@@ -146,8 +150,8 @@ export class Writes {
     const lifetime = lifetimeOf(value, namespace, nowMs);
     if (hasExpired(lifetime, nowMs)) throw alreadyExpired();
     return {
-      body: value ? value.body : null,
-      contentType: value ? value.contentType : '',
+      body: stored ? stored.body : null,
+      contentType: stored ? stored.contentType : '',
       ttlMs: lifetime.ttlMs,
       expiresAtMs: lifetime.expiresAtMs,
       context: this.#parts.tokens.openContext(key, context),

@@ -45,6 +45,12 @@ export class Metrics {
       labels: ['namespace'],
       read: () => figures().leases.map(({ name, held }) => ({ labels: { namespace: name }, value: held })),
     });
+    this.#readEach({
+      name: 'packed_bytes_total',
+      help: 'Bytes of the values that this node has packed, before and after',
+      labels: ['form'],
+      read: () => Object.entries(figures().packedBytes).map(([form, value]) => ({ labels: { form }, value })),
+    });
     total('stores_replaced_total', 'Peers that came back with another store', (now) => now.storesReplaced);
     total('comparisons_total', 'Comparisons with other stores that have ended', (now) => now.comparisons);
     total(

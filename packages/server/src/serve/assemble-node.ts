@@ -1,5 +1,6 @@
 import type { NodeName, RegionName, StoreName } from '@meridian/core/ids';
 import { PlacementTable } from '@meridian/core/placement/placement-table';
+import { ThreadedCompressor } from '../adapters/compression/threaded-compressor.ts';
 import { deriveKey } from '../adapters/system/derive-key.ts';
 import { sealOfSecrets } from '../adapters/system/seal-of-secrets.ts';
 import { sha256 } from '../adapters/system/sha256.ts';
@@ -88,9 +89,10 @@ async function assembleNode({ clusterFile, secrets, nodeName, settings, version 
   const metrics = new Metrics({ node, region });
   const alerts = openAlerts(clusterFile, { node, region }, system);
   const jwtVerifier = await openJwtVerifier(clusterFile.access?.issuers, system);
+  const compressor = new ThreadedCompressor();
   const meridian = new MeridianNode({
     ...system,
-    ...{ node, region, placement, store, version },
+    ...{ node, region, placement, store, version, compressor },
     storeName: place.storeName as StoreName,
     transport: wan ?? tcp,
     seal: sealOfSecrets(secrets),
@@ -127,7 +129,7 @@ async function assembleNode({ clusterFile, secrets, nodeName, settings, version 
     ],
   );
   const http = await createHttpServer({
-    ...{ access: meridian.access, requestLimits: meridian.requestLimits, metrics, wan, log, version },
+    ...{ access: meridian.access, requestLimits: meridian.requestLimits, metrics, compressor, wan, log, version },
     limits: httpLimits(settings),
     regions: () => meridian.regionNames,
     trustedProxies: settings.trustedProxies,

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { StoreId, StoreName } from '../../ids.ts';
+import { NO_PACKING } from '../../wire/packed-value.testing.ts';
 import { type Ballot, ZERO_BALLOT } from './ballot.ts';
 import type { Member, Reply } from './messages.ts';
 import type { Attempt, Step } from './operation.ts';
@@ -55,7 +56,7 @@ function mostly(yes: fc.Arbitrary<Reply>, asked: Ballot): fc.Arbitrary<readonly 
   return fc.array(one, { minLength: 5, maxLength: 5 });
 }
 
-const proposer = (required: number) => ({ id: P, quorum: { required } });
+const proposer = (required: number) => ({ id: P, quorum: { required }, packing: NO_PACKING });
 
 describe.each([
   {

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { TIME_MS_MAX } from '../../causality/hybrid-clock.ts';
 import type { StoreId } from '../../ids.ts';
+import { NO_PACKING } from '../../wire/packed-value.testing.ts';
 import {
   IDEMPOTENCY_KEY_LENGTH,
   mayBeForgotten,
@@ -30,6 +31,7 @@ const SETTING: ChangeSetting = {
   wallMs: NOW,
   isExpired: false,
   agreedMs: null,
+  packing: NO_PACKING,
   floor: NO_FLOOR,
 };
 const apply = (

@@ -4,6 +4,7 @@ import type { Edit } from '../../edits/edit.ts';
 import { type EditRefusal, editValue, type PlainValue } from '../../edits/edit-value.ts';
 import { wholeNumberIn } from '../../edits/whole-number.ts';
 import type { StoreId } from '../../ids.ts';
+import type { Packing } from '../../wire/packed-value.ts';
 import { appliedUnderKey, keptRequests, mayBeSame, REQUESTS_MAX, versionBefore } from './applied-requests.ts';
 import { type ProposerId, proposerStoreOf } from './ballot.ts';
 import type { Floor } from './floor.ts';
@@ -53,6 +54,7 @@ export interface ChangeSetting {
   readonly agreedMs: number | null;
   /** If the register has no value: no version that it had before it was removed is above this. */
   readonly floor: Floor;
+  readonly packing: Packing;
 }
 
 export type VerdictKind =
@@ -130,7 +132,7 @@ export function applyChange(
   const live = isAbsent(current) || setting.isExpired ? null : current;
   const refused = refusal(current, live, request);
   if (refused) return withoutChange(refused, current, live, setting);
-  const next = nextValue(live, request, setting.wallMs);
+  const next = nextValue(live, request, setting);
   if (typeof next === 'string') return withoutChange(next, current, live, setting);
   const kept = keptRequests(current, setting.proposer, setting.ownId, setting.agreedMs);
   if (idempotencyId !== null && kept.filter(({ hasIdempotencyKey }) => hasIdempotencyKey).length >= REQUESTS_MAX)
@@ -162,10 +164,14 @@ function refusal(
 
 type NextValue = Pick<RegisterValue, 'body' | 'contentType' | 'expiresAtMs'>;
 
-function nextValue(live: RegisterValue | null, request: ChangeRequest, wallMs: number): NextValue | EditRefusal {
+function nextValue(
+  live: RegisterValue | null,
+  request: ChangeRequest,
+  { wallMs, packing }: ChangeSetting,
+): NextValue | EditRefusal {
   const { edit, body, contentType, ttlMs } = request;
   if (edit) {
-    const edited = editValue(live?.body ? (live as PlainValue) : undefined, edit, wallMs);
+    const edited = editValue(live?.body ? (live as PlainValue) : undefined, edit, wallMs, packing);
     return edited.value ?? edited.refusal;
   }
   const endMs = request.expiresAtMs ?? (ttlMs === null ? null : Math.floor(wallMs) + ttlMs);

@@ -1,3 +1,4 @@
+import { NO_PACKING } from '../../wire/packed-value.testing.ts';
 import { accept, commit, prepare, query, replay } from './acceptor.ts';
 import type { Held } from './messages.ts';
 import { onAnswers, startRead } from './proposer.ts';
@@ -7,7 +8,10 @@ import { EMPTY_REGISTER, type Proposal, type RegisterState } from './register.ts
 const ACCEPTORS = [0, 1, 2] as const;
 const REQUIRED = 2;
 const NOBODY = (): undefined => undefined;
-const READ = startRead({ id: P, quorum: { required: REQUIRED } }, { round: 9, wallMs: 0, members: MEMBERS });
+const READ = startRead(
+  { id: P, quorum: { required: REQUIRED }, packing: NO_PACKING },
+  { round: 9, wallMs: 0, members: MEMBERS },
+);
 
 /** A moment of one register: what its acceptors hold, what is on the way, and what a read has heard so far. */
 interface Moment {

@@ -1,5 +1,6 @@
 import type { StoreName } from '../../ids.ts';
 import type { Quorum } from '../../placement/quorum.ts';
+import type { Packing } from '../../wire/packed-value.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import type { CacheEntry } from './cache-entry.ts';
 import type { ChangeRequest, Verdict } from './change.ts';
@@ -21,6 +22,7 @@ export interface Proposer {
   readonly id: ProposerId;
   /** Of all replicas of the key. */
   readonly quorum: Quorum;
+  readonly packing: Packing;
   /** For how many versions all proposers of the key remember changes without idempotency keys. By default `OWN_REQUEST_VERSIONS`. */
   readonly keptVersions?: number | undefined;
 }

@@ -85,6 +85,7 @@ function decideChanges(
     isExpired,
     agreedMs,
     floor,
+    packing: proposer.packing,
   });
 }
 

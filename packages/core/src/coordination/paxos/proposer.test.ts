@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreId } from '../../ids.ts';
+import { NO_PACKING } from '../../wire/packed-value.testing.ts';
 import type { CacheEntry } from './cache-entry.ts';
 import type { Accept, Reply } from './messages.ts';
 import type { Attempt, Operation, OperationResult, Proposer, Step } from './operation.ts';
@@ -22,7 +23,7 @@ import {
 } from './register.testing.ts';
 import type { Proposal, RegisterValue } from './register.ts';
 
-const PROPOSER: Proposer = { id: P, quorum: { required: 2 } };
+const PROPOSER: Proposer = { id: P, quorum: { required: 2 }, packing: NO_PACKING };
 const attempt = (round: number, wallMs = 1000): Attempt => ({ round, wallMs, members: MEMBERS });
 const [a, b, c] = MEMBERS.map(({ name }) => name) as [
   (typeof MEMBERS)[0]['name'],

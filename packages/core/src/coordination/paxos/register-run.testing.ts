@@ -1,5 +1,6 @@
 import type { StoreId, StoreName } from '../../ids.ts';
 import { randomSource } from '../../replication/stream-run.testing.ts';
+import { NO_PACKING } from '../../wire/packed-value.testing.ts';
 import { commit } from './acceptor.ts';
 import { ballotText, type ProposerId, proposerIdFor, Rounds } from './ballot.ts';
 import type { CacheEntry } from './cache-entry.ts';
@@ -263,7 +264,7 @@ class Run {
 
   #start(slot: Slot, asked: readonly Asked[]): void {
     const number = ++this.#number;
-    const proposer = { id: slot.id, quorum: { required: this.#required } };
+    const proposer = { id: slot.id, quorum: { required: this.#required }, packing: NO_PACKING };
     const attempt = this.#attempt(slot, 0);
     const { cache } = slot;
     if (!this.#without.has('cache-dropped-in-doubt')) slot.cache = undefined;

@@ -1,6 +1,5 @@
-import * as zlib from 'node:zlib';
-import { constants, type ZstdOptions } from 'node:zlib';
 import type { Clock } from '../../ports/clock.ts';
+import { compress, expand, hasZstd } from '../compression/codings.ts';
 import type { LinkFigures } from './metrics.ts';
 
 /**
@@ -21,15 +20,9 @@ const COMPRESSED_FROM_BYTES = 256;
 const TIME_SHARE_MAX = 0.05;
 /** So much of this time can be saved up while little is sent. It is also the longest that requests have to wait for it. */
 const TIME_SAVED_MS_MAX = 20;
-/** Without the checksum, most damaged blocks would be read as something else. */
-const FAST_AND_CHECKED: ZstdOptions = {
-  params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 },
-};
-/** Node 22 accepts a frame of zstd whose end is missing. It then reads this byte, which follows each frame, as a part of it, and that shows. */
-const END = Uint8Array.of(0);
 
 /** Whether this version of Node can compress and read blocks. */
-export const hasBlocks = 'zstdCompressSync' in zlib;
+export const hasBlocks = hasZstd;
 
 export const EMPTY_BLOCK = headerOf(0, false);
 
@@ -79,9 +72,11 @@ export class BlockWriter {
     this.#savedMs = Math.min(TIME_SAVED_MS_MAX, this.#savedMs + TIME_SHARE_MAX * (nowMs - this.#atMs));
     this.#atMs = nowMs;
     if (length >= COMPRESSED_FROM_BYTES && this.#savedMs > 0) {
-      const compressed = zlib.zstdCompressSync(
+      // Without a checksum, most damaged blocks would be read as something else.
+      const compressed = compress(
         pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces),
-        FAST_AND_CHECKED,
+        'zstd',
+        true,
       );
       this.#savedMs -= this.#clock.monotonicMs() - nowMs;
       if (compressed.length < 0.9 * length) {
@@ -91,13 +86,6 @@ export class BlockWriter {
     }
     return [headerOf(length, false), ...pieces];
   }
-}
-
-/** What Node returns with the option `info`. */
-interface Unpacked {
-  readonly buffer: Buffer;
-  /** `bytesWritten`: how much of its input it has taken. */
-  readonly engine: { readonly bytesWritten: number };
 }
 
 export interface Block {
@@ -114,9 +102,9 @@ export function blockIn(header: number): Block | undefined {
 /** The bytes that were put into a block. @throws if they are not what the other side has compressed, or too many */
 export function openBlock(bytes: Uint8Array, { isCompressed }: Block): Uint8Array {
   if (!isCompressed) return bytes;
-  const options = { maxOutputLength: BLOCK_BYTES, info: true } as const;
-  const { buffer, engine } = zlib.zstdDecompressSync(Buffer.concat([bytes, END]), options) as unknown as Unpacked;
-  if (engine.bytesWritten !== bytes.length) throw new RangeError('it is not one whole frame');
+  const buffer = expand(bytes, 'zstd', BLOCK_BYTES);
+  if (typeof buffer === 'string')
+    throw new RangeError(`a compressed block is ${buffer === 'damaged' ? buffer : 'too large'}`);
   // As in `PeerConnection`, a plain view.
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
 }

@@ -35,6 +35,9 @@ export function statusLines(
     ...attentionLines({ health, regions }, nowMs, style),
     ...backupLines(health, style),
     ...leaseLines(health, style),
+    ...(health.canPack === false
+      ? [style('dim', `${health.node} stores large values unpacked: it needs Node 22.15 or newer`)]
+      : []),
     ...accessLines(health, style),
     ...namespaceLines(health, style),
     `${regionsText(regions, style)}${style('dim', ` · ${health.node} ${health.status}, up ${durationText(health.uptimeSeconds * 1_000)}, version ${health.version}`)}`,

@@ -16,11 +16,18 @@ export class JsonWriter {
   #text = '';
   #bytes = 0;
 
+  /** A body that has only these bytes. */
+  static of(bytes: Uint8Array): JsonWriter {
+    const body = new JsonWriter();
+    body.bytes(bytes);
+    return body;
+  }
+
   get byteLength(): number {
     return this.#bytes + this.#text.length;
   }
 
-  /** Adds JSON text that consists of ASCII characters. */
+  /** Adds JSON text that consists of ASCII characters, or binary text. */
   ascii(text: string): void {
     this.#text += text;
   }

@@ -2,7 +2,7 @@ import { JsonError } from '@meridian/core/json/scanner';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { essenceOf, isInUtf8, JSON_MEDIA } from '@meridian/core/wire/media-types';
 import type { FastifyContextConfig, FastifyReply, FastifyRequest } from 'fastify';
-import { codingOf, decompress } from '../codings.ts';
+import { codingOf, expandBody } from '../codings.ts';
 import { readBody } from '../connection/read-body.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { ALL, PartError, readJson, readLoneValue, type Shape, withoutByteOrderMark } from '../json/reader.ts';
@@ -54,13 +54,13 @@ export function installBodyParsers(app: App, http: HttpContext): void {
       done(null, undefined);
       return;
     }
-    const coding = codingOf(request.headers['content-encoding']);
+    const coding = codingOf(http.compressor.codings, request.headers['content-encoding']);
     const { shape, bytesMax } = checkType(request, kind) ? json[kind] : kind === 'edit' ? merge : rawValue;
     readBody(request.raw, bytesMax, http.arriving, (error, bytes) => {
       if (error) done(error);
       else if (coding === undefined) decode(http, request, bytes as Buffer, shape, done);
       else
-        decompress(bytes as Buffer, coding, bytesMax).then(
+        expandBody(http.compressor, bytes as Buffer, coding, bytesMax).then(
           (content) => process.nextTick(decode, http, request, content, shape, done),
           (failure: Error) => process.nextTick(done, failure),
         );

@@ -9,6 +9,7 @@ import type { HttpContext } from '../http-context.ts';
 import { isJson } from '../json/reader.ts';
 import { escapeText } from '../json/text.ts';
 import { JsonWriter, jsonString } from '../json/writer.ts';
+import { frameAround } from './frame-around.ts';
 import { commonHeaders, headerLine, JSON_TYPE, send, sendFailure } from './send.ts';
 
 export interface KeyData {
@@ -102,6 +103,15 @@ export function renderEnvelope(key: string, answer: ReadAnswer): JsonWriter {
   writeEnvelope(json, { key, context, version, values: answer.values });
   return json;
 }
+
+/** The envelope of a key whose only value is packed JSON, as a frame of zstd. */
+export function packedEnvelope(key: string, { head }: ReadAnswer, value: SeenValue, plainBytes: number): JsonWriter {
+  const [empty] = renderEnvelope(key, { head, values: [{ ...value, body: NO_BYTES }] }).take() as readonly [string];
+  const valueAt = `{"key":${jsonString(key)},"value":`.length;
+  return frameAround(empty.slice(0, valueAt), { frame: value.body, plainBytes }, empty.slice(valueAt));
+}
+
+const NO_BYTES = Buffer.alloc(0);
 
 export function renderList(items: readonly ListItem[], cursor: string | undefined, withValues: boolean): JsonWriter {
   const json = new JsonWriter();

@@ -1,10 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { ERRORS, type ErrorCode, type MeridianError } from '@meridian/core/wire/errors';
-import { CODINGS, codingFor, compress } from '../codings.ts';
+import type { Coding } from '../../ports/compressor.ts';
+import { codingFor } from '../codings.ts';
 import { isFollowed } from '../connection/pipelining.ts';
 import { dateText, PlainResponse } from '../connection/plain/plain-response.ts';
 import type { HttpContext } from '../http-context.ts';
-import { binaryText, type JsonWriter } from '../json/writer.ts';
+import { binaryText, JsonWriter } from '../json/writer.ts';
 import { inTurns } from '../turns.ts';
 import { PROBLEM_TYPE, publicError, RETRY_AFTER_SECONDS, renderProblem } from './problem.ts';
 
@@ -117,18 +118,25 @@ export function sendRead(
 /** Compresses the body if the client accepts that, and it is worth it. */
 function sendCoded(http: HttpContext, raw: ServerResponse, headers: string, body: JsonWriter): void | Promise<void> {
   const { byteLength } = body;
-  const coding = codingFor(raw.req.headers['accept-encoding'], headers, byteLength);
-  const compressed = coding && compress(bytesOf(body), coding);
-  const sendIt = (bytes: Buffer | undefined): void => {
-    if (!bytes) {
-      sendBody(http, raw, headers, body);
-      return;
-    }
-    // Another form of the value has another tag.
-    const tagged = headers.replace(/^ETag: "(.*)"\r$/m, `ETag: "$1-${coding}"\r`);
-    send(http, raw, 200, `${tagged}Content-Encoding: ${coding}\r\n`, bytes.toString('latin1'));
+  const coding = codingFor(http.compressor.codings, raw.req.headers['accept-encoding'], headers, byteLength);
+  if (!coding) return sendBody(http, raw, headers, body);
+  const sendIt = (bytes: Uint8Array | undefined): void => {
+    if (!bytes || bytes.length >= 0.9 * byteLength) sendBody(http, raw, headers, body);
+    else sendBody(http, raw, codedHeaders(headers, coding), JsonWriter.of(bytes));
   };
+  const compressed = http.compressor.compress(bytesOf(body), coding);
   return compressed instanceof Promise ? compressed.then(sendIt) : sendIt(compressed);
+}
+
+/** Sends the answer to a read whose body is a frame of zstd already. @throws RATE_LIMITED */
+export function sendFrame(http: HttpContext, raw: ServerResponse, headers: string, frame: JsonWriter): void {
+  http.unsent.admit(raw, frame.byteLength);
+  sendBody(http, raw, codedHeaders(headers, 'zstd'), frame);
+}
+
+/** Another form of a value has another tag. */
+function codedHeaders(headers: string, coding: Coding): string {
+  return `${headers.replace(/^ETag: "(.*)"\r$/m, `ETag: "$1-${coding}"\r`)}Content-Encoding: ${coding}\r\n`;
 }
 
 function bytesOf(body: JsonWriter): Buffer {
@@ -185,7 +193,7 @@ export function sendFailure(
     return;
   }
   const delay = String(error.figures.retryAfterSeconds ?? RETRY_AFTER_SECONDS);
-  const hints = hintsFor(status, raw.req) + (retry === 'later' ? headerLine('Retry-After', delay) : '');
+  const hints = hintsFor(http, status, raw.req) + (retry === 'later' ? headerLine('Retry-After', delay) : '');
   const headers = commonHeaders(requestId, PROBLEM_TYPE) + more + hints;
   send(http, raw, status, headers, binaryText(renderProblem(error, requestId)));
 }
@@ -204,7 +212,7 @@ export function refuse(
 }
 
 /** Headers that some statuses need, besides those that are added where the error is thrown. */
-function hintsFor(status: number, { method, headers }: IncomingMessage): string {
+function hintsFor({ compressor }: HttpContext, status: number, { method, headers }: IncomingMessage): string {
   const { authorization, ...sent } = headers;
   // RFC 6750, 3: an error only if there was a token.
   const hasToken = authorization !== undefined && /^bearer /i.test(authorization);
@@ -212,7 +220,7 @@ function hintsFor(status: number, { method, headers }: IncomingMessage): string 
   if (status === 403 && hasToken) return headerLine('WWW-Authenticate', 'Bearer error="insufficient_scope"');
   if (status !== 415) return '';
   // RFC 9110, 15.5.16
-  if (sent['content-encoding'] !== undefined) return headerLine('Accept-Encoding', CODINGS.join(', '));
+  if (sent['content-encoding'] !== undefined) return headerLine('Accept-Encoding', compressor.codings.join(', '));
   return method === 'PATCH' ? ACCEPT_PATCH : '';
 }
 

@@ -14,6 +14,9 @@ const HealthBody = Type.Object({
   node: Type.String(),
   region: Type.String(),
   version: Type.String(),
+  canPack: Type.Optional(
+    Type.Boolean({ description: 'False if the node packs no values, because it runs on a Node without zstd.' }),
+  ),
   uptimeSeconds: Type.Number(),
   store: Type.Object({
     id: Type.String(),

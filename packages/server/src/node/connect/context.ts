@@ -12,6 +12,7 @@ import { Filling } from '../replication/filling.ts';
 import { Catalog } from '../store/catalog.ts';
 import { Coverage } from '../store/coverage.ts';
 import { LocalStore } from '../store/local-store.ts';
+import { Packer } from '../store/packer.ts';
 import type { WriteGate } from '../store/write-gate.ts';
 
 /** What nearly every part works with. */
@@ -24,7 +25,9 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
   peers.isLeftOut = (id) => catalog.layout.isRetired(id);
   const fingerprint = layoutFingerprint(placement.layout);
   const storeChunks = new StoreChunks({ ...options, catalog, clusterClock });
-  const localStore = new LocalStore(store, catalog, clusterClock);
+  const upgrade = new Upgrade({ ...options, peers, program: options.version });
+  const packer = new Packer(options.compressor, upgrade);
+  const localStore = new LocalStore(store, catalog, clusterClock, packer.atOnce);
   localStore.onGrowth = (growth) => storeChunks.onGrowth(growth);
   const self: Self = { node, region, store: storeName, whoAmI: () => ({ node, region, store: store.id }) };
   return {
@@ -34,13 +37,14 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
     layoutFingerprint: Number(BigInt.asUintN(32, hashes.text(fingerprint))),
     store,
     localStore,
+    packer,
     catalog,
     storeChunks,
     coverage: new Coverage(store, catalog, peers, clock),
     filling: new Filling({ ...options, peers, catalog }, fingerprint),
     peers,
     calls,
-    upgrade: new Upgrade({ ...options, peers, program: options.version }),
+    upgrade,
     requestLimits: options.rateLimits && new RequestLimits(options.rateLimits, clock, log),
     quotas: new NamespaceQuotas({ catalog, storeChunks, placement, peers, storeName }),
     clock,

@@ -12,6 +12,7 @@ import {
   WRITE,
   type WriteCall,
 } from '@meridian/core/wire/messages';
+import { checkPacked } from '@meridian/core/wire/packed-value';
 import {
   contextEntries,
   contextOf,
@@ -75,6 +76,7 @@ export function forwardedWrite(
   call: WriteCall,
 ): { readonly input: LocalWrite; readonly level: Level } {
   const [, , body, contentType, ttlMs, context, session, level, conditions] = call;
+  checkPacked({ body, contentType });
   const edit = extraOf(request, EXTRA.edit, sentEdit);
   const totals = extraOf(request, EXTRA.totals, sentTotals);
   const input = {

@@ -2,6 +2,7 @@ import { mergeRecords } from '@meridian/core/causality/merge';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import type { SessionToken } from '@meridian/core/coordination/session';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
+import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { ReadCall } from '@meridian/core/wire/messages';
 import { decodeStored } from '@meridian/core/wire/stored-record';
@@ -48,7 +49,7 @@ export class Reads {
     const { catalog, filling } = this.#context;
     if (options.level === 'eventual') {
       if (!catalog.isReplicaHere(key)) return this.#readNearest(key, options);
-      const here = this.#readHereFirst(key, null, options, this.#readHere(key));
+      const here = this.#readHereFirst(key, null, options);
       return filling.isFilled() ? here : this.#mergeWithFilled(key, null, options, here);
     }
     return options.level === 'session' ? this.#readSession(key, token, options) : this.readQuorum(key, options);
@@ -125,9 +126,30 @@ export class Reads {
     key: RecordKey,
     token: SessionToken | null,
     options: RequestOptions,
-    here: ReadOutcome | Promise<ReadOutcome>,
   ): ReadOutcome | Promise<ReadOutcome> {
-    return here instanceof Promise ? this.hereFirst(key, token, options, here, (found) => found) : here;
+    try {
+      const here = token ? this.#readCovered(key, token) : this.#readHere(key);
+      if (!(here instanceof Promise)) return here;
+      return this.hereFirst(key, token, options, here, (found) => found).catch((error: unknown) =>
+        this.readUndamaged(key, token, options, error),
+      );
+    } catch (error) {
+      return this.readUndamaged(key, token, options, error);
+    }
+  }
+
+  /** If `error` says that this store's record is damaged, another replica answers. */
+  readUndamaged(
+    key: RecordKey,
+    token: SessionToken | null,
+    options: RequestOptions,
+    error: unknown,
+  ): Promise<ReadOutcome> {
+    if (!(error instanceof MalformedBytes)) throw error;
+    this.#context.storeChunks.onDamaged(key);
+    const attempts = this.#peers.live(key).map((peer) => this.#attempt(peer, key, token, options));
+    if (attempts.length === 0) throw damagedHere();
+    return this.#hedged(attempts, options.timeoutMs, noneInTime);
   }
 
   /**
@@ -225,7 +247,7 @@ export class Reads {
     const { catalog, coverage, filling } = this.#context;
     const isHeldHere = catalog.isReplicaHere(key);
     if (isHeldHere && coverage.isCovered(key, token)) {
-      const here = this.#readHereFirst(key, token, options, this.#readCovered(key, token));
+      const here = this.#readHereFirst(key, token, options);
       return filling.isFilled() ? here : this.#mergeWithFilled(key, token, options, here);
     }
     const attempts = this.#peers.live(key).map((peer) => this.#attempt(peer, key, token, options));
@@ -257,6 +279,13 @@ export class Reads {
   readQuorum(key: RecordKey, options: RequestOptions): Promise<ReadOutcome> {
     return this.#quorum.read(key, options);
   }
+}
+
+function damagedHere(): MeridianError {
+  return new MeridianError(
+    'REPLICA_UNAVAILABLE',
+    'The disk has damaged the record of this key, and no other replica can be reached.',
+  );
 }
 
 const NO_HOPS: readonly Hop[] = [];

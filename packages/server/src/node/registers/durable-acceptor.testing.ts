@@ -3,6 +3,7 @@ import type { RegisterState } from '@meridian/core/coordination/paxos/register';
 import { KnownLayout } from '@meridian/core/definitions/known-layout';
 import { namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
 import { type NodeName, type RecordKey, recordKey } from '@meridian/core/ids';
+import { NO_PACKING } from '@meridian/core/wire/packed-value.testing';
 import { decodeRegister } from '@meridian/core/wire/register-codec';
 import type { SimulatedDisk, SimulatedStore } from '../../../../../test/simulation/simulated-store.ts';
 import type { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
@@ -62,7 +63,7 @@ export function onAcceptor(play: (acceptor: AcceptorAlone) => Promise<void>): Pr
         byId: () => undefined,
       } as unknown as NodeContext['catalog'];
       const known = new KnownStores(on, peers);
-      const localStore = new LocalStore(on, catalog, clock);
+      const localStore = new LocalStore(on, catalog, clock, NO_PACKING);
       localStore.isSurelyFilled = () => node.isFilled;
       const context = {
         catalog,

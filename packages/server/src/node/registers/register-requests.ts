@@ -19,6 +19,7 @@ import {
   type Request,
   sentEdit,
 } from '@meridian/core/wire/messages';
+import { checkPacked } from '@meridian/core/wire/packed-value';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/wire/register-codec';
 import { vectorEntries, vectorOf } from '@meridian/core/wire/vector-entries';
 import type { NodeContext } from '../context.ts';
@@ -95,6 +96,7 @@ export class RegisterRequests {
     const [, , requestId] = message;
     const [, key, idempotencyId, body, contentType, ttlMs, session, kind, versions] = call;
     this.#ensureHeld(key);
+    checkPacked({ body, contentType });
     const condition = conditionFromWire(kind, versions);
     const otherIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
     const sent = extraOf(message, EXTRA.edit, sentEdit);

@@ -57,10 +57,14 @@ export class RelaxedReads {
         : await this.#reads.readFilled(key, null, options);
     if (elsewhere) return answerOf(elsewhere);
     const before = { mark: this.#marks.of(key), behindMs: stalenessMs(this.#context, namespaceIdOf(key)) };
-    const reading = localStore.readBytes(key);
-    if (!(reading instanceof Promise)) return this.#answerHere(key, reading, before);
-    const here = reading.then((bytes) => this.#answerHere(key, bytes, before));
-    return this.#reads.hereFirst(key, null, options, here, answerOf);
+    try {
+      const reading = localStore.readBytes(key);
+      if (!(reading instanceof Promise)) return this.#answerHere(key, reading, before);
+      const here = reading.then((bytes) => this.#answerHere(key, bytes, before));
+      return await this.#reads.hereFirst(key, null, options, here, answerOf);
+    } catch (error) {
+      return answerOf(await this.#reads.readUndamaged(key, null, options, error));
+    }
   }
 
   /** The answer of this node's store, if it is as fresh as `options` ask. Other stores cannot say that exactly, and a majority is about as near. */

@@ -26,7 +26,7 @@ describe('a damaged record', () => {
       cluster.crash('ap-1');
       await damage(cluster, 'key');
       await cluster.time.sleep(30_000);
-      expect(await codeOf(cluster.get('eu-1', 'key'))).not.toBe('no error');
+      expect(await cluster.get('eu-1', 'key')).toEqual(['value']);
       expect(figuresOf(cluster)).toEqual([1, 0]);
       await cluster.put('us-1', 'key', 'next');
       await cluster.put('us-1', 'other', 'next');

@@ -1,3 +1,5 @@
+import type { VersionedRecord } from '@meridian/core/causality/record';
+import { plainBytesIn } from '@meridian/core/causality/shown';
 import { type NamespaceId, NO_SEQUENCE, namespaceIdOf, plainKeyOf, type Sequence } from '@meridian/core/ids';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { decodeStored } from '@meridian/core/wire/stored-record';
@@ -49,9 +51,9 @@ export class ChangeFeed implements ChangeService {
       removed.filter(({ sequence }) => sequence <= page.upTo),
       limit,
     );
-    const isCut = rows.length > limit;
-    const shown = isCut ? rows.slice(0, limit) : rows;
-    const upTo = isCut ? (shown[shown.length - 1] as StoredRow).sequence : page.upTo;
+    const shown = fitting(rows.slice(0, limit));
+    const isCut = shown.length < rows.length;
+    const upTo = isCut ? (shown.at(-1) as DecodedRow).sequence : page.upTo;
     const isComplete = page.isComplete && !isCut;
     this.#remember(upTo, isComplete ? now : readSince);
     return { store: store.id, changes: this.#changesOf(shown, namespaceName), upTo, isComplete };
@@ -75,12 +77,12 @@ export class ChangeFeed implements ChangeService {
     }
   }
 
-  #changesOf(rows: readonly StoredRow[], namespaceName: string | undefined): ChangesAnswer['changes'] {
+  #changesOf(rows: readonly DecodedRow[], namespaceName: string | undefined): ChangesAnswer['changes'] {
     return rows.flatMap(({ key, sequence, record }) => {
       const name = this.#nameOf(namespaceIdOf(key));
       if (name === undefined || (namespaceName !== undefined && name !== namespaceName)) return [];
-      const shown = decodeStored(record);
-      return shown ? [{ sequence, record: toPortable(name, plainKeyOf(key), shown) }] : [];
+      const { unpack } = this.#context.packer.atOnce;
+      return record ? [{ sequence, record: toPortable(name, plainKeyOf(key), record, unpack) }] : [];
     });
   }
 
@@ -91,6 +93,21 @@ export class ChangeFeed implements ChangeService {
     if (!namespace || namespace === 'dropped') return undefined;
     return catalog.get(namespace.name) === namespace ? namespace.name : undefined;
   }
+}
+
+type DecodedRow = Omit<StoredRow, 'record'> & { readonly record: VersionedRecord | undefined };
+
+/** The first rows, until their values fill a page. Packed ones have many times the size of their rows. */
+function fitting(rows: readonly StoredRow[]): readonly DecodedRow[] {
+  const page: DecodedRow[] = [];
+  let bytes = 0;
+  for (const row of rows) {
+    if (bytes >= CHANGES_BYTES_MAX) break;
+    const record = decodeStored(row.record);
+    bytes += record ? plainBytesIn(record) : 0;
+    page.push({ ...row, record });
+  }
+  return page;
 }
 
 /** Both in order. A key that was removed after the page was read is in both. */

@@ -79,7 +79,8 @@ export class KeyValues implements KeyValueService {
     options: RequestOptions,
     startedAtMs: number,
   ): ReadAnswer | Promise<ReadAnswer> {
-    if (namespace.mode === 'strong') return this.#parts.strong.get(namespace, plainKey, options);
+    if (namespace.mode === 'strong')
+      return this.#parts.strong.get(namespace, plainKey, options).then((answer) => this.#unpacked(answer, options));
     const key = recordKey(namespace.id, plainKey);
     const token = this.#parts.tokens.openSession(options.session);
     const { reads } = this.#parts;
@@ -97,7 +98,7 @@ export class KeyValues implements KeyValueService {
     outcome: ReadOutcome,
     startedAtMs: number,
     options: RequestOptions,
-  ): ReadAnswer {
+  ): ReadAnswer | Promise<ReadAnswer> {
     const values = options.isMerging
       ? valuesToMerge(this.#context, outcome.record, namespace)
       : seenValues(this.#context, this.#parts.tokens, key, outcome.record, namespace);
@@ -106,7 +107,15 @@ export class KeyValues implements KeyValueService {
     const etagSuffix = outcome.record && values.length < outcome.record.siblings.length ? `.${values.length}` : '';
     const { stalenessMs } = outcome;
     const seen = { key, context, token: tokenAfterRead(token, outcome.record), stalenessMs, etagSuffix };
-    return { head: this.#heads.of(seen, outcome, options.level, startedAtMs), values };
+    return this.#unpacked({ head: this.#heads.of(seen, outcome, options.level, startedAtMs), values }, options);
+  }
+
+  #unpacked(answer: ReadAnswer, { takesPacked }: RequestOptions): ReadAnswer | Promise<ReadAnswer> {
+    const { head, values } = answer;
+    const packed = values.find(({ plainBytes }) => plainBytes !== undefined);
+    if (!packed || (values.length === 1 && takesPacked?.(packed.contentType))) return answer;
+    const plain = this.#context.packer.unpack(values);
+    return plain instanceof Promise ? plain.then((later) => ({ head, values: later })) : { head, values: plain };
   }
 
   async #measured<Answer extends { readonly head: AnswerHead }>(

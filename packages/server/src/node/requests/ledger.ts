@@ -10,7 +10,7 @@ import { MeridianError } from '@meridian/core/wire/errors';
 import type { NodeContext } from '../context.ts';
 import type { Reads } from '../eventual/reads.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
-import type { WriteAnswer } from '../service/key-values.ts';
+import type { SeenValue, WriteAnswer } from '../service/key-values.ts';
 import type { LedgerAnswer, LedgerService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { KeyValues } from './key-values.ts';
@@ -41,10 +41,12 @@ export class Ledger implements LedgerService {
 
   async list(namespaceName: string, key: string, options: RequestOptions): Promise<LedgerAnswer> {
     const { entries, token } = await this.#find(namespaceName, key, options);
-    const items = entries.map(({ sibling, hiddenAtMs }) => ({
+    const seen = entries.map(({ sibling }) => seenValue(this.#context, sibling, sibling.dot.store));
+    const values = await this.#context.packer.unpack(seen);
+    const items = entries.map(({ sibling, hiddenAtMs }, at) => ({
       id: dotText(sibling.dot),
       key,
-      value: seenValue(this.#context, sibling, sibling.dot.store),
+      value: values[at] as SeenValue,
       hiddenAtMs,
     }));
     return { items, session: token.size === 0 ? '' : this.#tokens.session(token) };
@@ -59,8 +61,11 @@ export class Ledger implements LedgerService {
         'The ledger of this key has no value with this id. List the ledger to see the ids.',
         { key },
       );
-    const { body, contentType, expiresAtMs } = entry.sibling;
-    const value = { body: body ?? new Uint8Array(0), contentType, ttlSeconds: this.#secondsLeft(expiresAtMs) };
+    const [plain] = await this.#context.packer.unpack([
+      seenValue(this.#context, entry.sibling, entry.sibling.dot.store),
+    ]);
+    const { body, contentType, expiresAtMs } = plain as SeenValue;
+    const value = { body, contentType, ttlSeconds: this.#secondsLeft(expiresAtMs) };
     return this.#keyValues.put(namespaceName, key, value, undefined, {
       ...options,
       session: this.#tokens.session(token),

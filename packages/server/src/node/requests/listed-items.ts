@@ -10,7 +10,7 @@ import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { decodeStored } from '@meridian/core/wire/stored-record';
 import type { NodeContext } from '../context.ts';
-import type { SeenValue } from '../service/key-values.ts';
+import type { ListItem, SeenValue } from '../service/key-values.ts';
 import type { KeyValues } from './key-values.ts';
 import type { MergedPages } from './listing-pages.ts';
 import type { ListingProgress } from './listing-progress.ts';
@@ -77,6 +77,15 @@ export class ListedItems {
       if (outcome.status === 'rejected') throw outcome.reason;
       yield [key, outcome.value];
     }
+  }
+
+  /** All values are unpacked together, so that a page with many holds up nobody. */
+  async unpacked(items: readonly ListItem[]): Promise<readonly ListItem[]> {
+    const all = items.flatMap(({ values }) => values);
+    if (all.every(({ plainBytes }) => plainBytes === undefined)) return items;
+    const plain = await this.#context.packer.unpack(all);
+    let next = 0;
+    return items.map((item) => ({ ...item, values: item.values.map(() => plain[next++] as SeenValue) }));
   }
 
   #itemOf(namespace: Namespace, key: RecordKey, record: VersionedRecord): ListedItem {

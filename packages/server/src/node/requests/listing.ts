@@ -91,7 +91,7 @@ export class Listing implements ListingService {
     const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(purpose, utf8.encode(plainKeyOf(edge))) };
     const receipt = { ...this.#receiptOf(progress, stores.length), level };
     if (!isFreshEnough(receipt.stalenessMs, asked)) throw tooStale(receipt.stalenessMs, asked);
-    return { items, ...cursor, session: this.#tokens.session(seen), receipt };
+    return { items: await this.#items.unpacked(items), ...cursor, session: this.#tokens.session(seen), receipt };
   }
 
   async deletePage(namespace: string, range: KeyRange, options: RequestOptions): Promise<DeletedPage> {
@@ -287,7 +287,7 @@ function add(progress: ListingProgress, key: RecordKey, { context, version, valu
   progress.seen = join(progress.seen, seen);
   if (values.length === 0) return false;
   const kept = progress.withBodies ? values : values.map(withoutBody);
-  for (const value of kept) progress.bytes += value.body.length;
+  for (const value of kept) progress.bytes += value.plainBytes ?? value.body.length;
   progress.items.push({ key: plainKeyOf(key), context, version, values: kept });
   return isFull(progress);
 }
@@ -316,7 +316,7 @@ function cursorPurpose(namespace: Namespace, { prefix, start, end, isReverse }: 
 }
 
 function withoutBody(value: SeenValue): SeenValue {
-  return { ...value, body: NO_BODY };
+  return { ...value, body: NO_BODY, plainBytes: undefined };
 }
 
 const NO_BODY = new Uint8Array(0);

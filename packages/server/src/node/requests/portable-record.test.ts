@@ -1,3 +1,4 @@
+import { NO_PACKING } from '@meridian/core/wire/packed-value.testing';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -33,7 +34,9 @@ describe('a portable record', () => {
     fc.assert(
       fc.property(portable, (given) => {
         const record = fromPortable(given);
-        const again = fromPortable(JSON.parse(JSON.stringify(toPortable('default', 'key', record))) as PortableRecord);
+        const again = fromPortable(
+          JSON.parse(JSON.stringify(toPortable('default', 'key', record, NO_PACKING.unpack))) as PortableRecord,
+        );
         expect(encodeRecord(again)).toEqual(encodeRecord(record));
         expect(encodeRecord(decodeRecord(encodeRecord(record)))).toEqual(encodeRecord(record));
       }),

@@ -2,11 +2,21 @@ import type { Dot } from '@meridian/core/causality/dot';
 import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
 import { compareEntries } from '@meridian/core/causality/ledger';
 import { compareSiblings, type LedgerEntry, type Sibling, type VersionedRecord } from '@meridian/core/causality/record';
-import { checkKind, isPlain, LIFETIME, OVERWRITE, PART } from '@meridian/core/causality/sibling-kinds';
+import {
+  checkKind,
+  isPacked,
+  isPlain,
+  LIFETIME,
+  OVERWRITE,
+  overwriteBody,
+  overwriteIn,
+  PART,
+} from '@meridian/core/causality/sibling-kinds';
 import { covers, type VersionVector } from '@meridian/core/causality/version-vector';
 import type { Sequence, StoreId } from '@meridian/core/ids';
 import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
+import { type Unpack, unpacked } from '@meridian/core/wire/packed-value';
 import type { PortableRecord, PortableSibling } from '../service/replication.ts';
 
 /** Converts records to and from the JSON form of `/replicate/`. */
@@ -23,15 +33,22 @@ function typeOfKind(kind: PortableSibling['kind']): string {
   throw invalid('A value has an unknown kind.');
 }
 
-export function toPortable(namespace: string, key: string, record: VersionedRecord): PortableRecord {
-  const ledger = record.ledger.map(({ sibling, ...times }) => ({ ...portableSibling(sibling), ...times }));
+/** Values are plain there, whatever their form on disk. */
+export function toPortable(namespace: string, key: string, record: VersionedRecord, unpack: Unpack): PortableRecord {
+  const portable = (sibling: Sibling): PortableSibling => portableSibling(unpackedSibling(sibling, unpack));
+  const ledger = record.ledger.map(({ sibling, ...times }) => ({ ...portable(sibling), ...times }));
   return {
     namespace,
     key,
     vector: Object.fromEntries(record.vector),
-    siblings: record.siblings.map(portableSibling),
+    siblings: record.siblings.map(portable),
     ...(ledger.length === 0 ? {} : { ledger }),
   };
+}
+
+function unpackedSibling(sibling: Sibling, unpack: Unpack): Sibling {
+  if (sibling.contentType !== OVERWRITE) return unpacked(sibling, unpack);
+  return { ...sibling, body: overwriteBody(unpacked(overwriteIn(sibling), unpack)) };
 }
 
 function portableSibling({ dot, timeMs, body, contentType, expiresAtMs, session }: Sibling): PortableSibling {
@@ -103,7 +120,8 @@ function siblingFrom(portable: PortableSibling, vector: VersionVector): Sibling 
 function isOfKind(sibling: Sibling): boolean {
   try {
     checkKind(sibling);
-    return true;
+    // Nodes trust the frames of packed values.
+    return !isPacked(sibling);
   } catch (error) {
     if (error instanceof MalformedBytes) return false;
     throw error;

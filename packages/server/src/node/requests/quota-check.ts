@@ -14,7 +14,7 @@ import type { RequestOptions } from '../service/request.ts';
 /** A value that a client wants to write. */
 export interface PlannedWrite {
   readonly key: RecordKey;
-  /** Of the value, or of all values in an imported record. For a change in place, the most that it can add. */
+  /** Of the value as it is stored, or of all values in an imported record. For a change in place, the most that it can add. */
   readonly valueBytes: number;
   readonly edit?: Edit | undefined;
   /** What the writer has seen of the key, and therefore replaces. `undefined`: all that the replica holds. */
@@ -62,7 +62,9 @@ export class QuotaCheck {
     const live = replaced.filter(({ body, expiresAtMs }) => body && (expiresAtMs === null || expiresAtMs > wallMs));
     if (live.length === 0) return bytesOf(write);
     const replacedBytes = live.reduce((sum, { body }) => sum + (body?.length ?? 0), 0);
-    return Math.max(0, (write.edit ? editedBytes(live, write.edit, wallMs) : write.valueBytes) - replacedBytes);
+    const edited = write.edit && editValue(live[0] as PlainValue, write.edit, wallMs, this.#context.packer.atOnce);
+    // A change that will be refused needs no room.
+    return Math.max(0, (edited ? (edited.value?.body.length ?? 0) : write.valueBytes) - replacedBytes);
   }
 
   async #chosen({ key }: PlannedWrite, options: RequestOptions): Promise<readonly HeldValue[]> {
@@ -77,11 +79,6 @@ export class QuotaCheck {
     const siblings = record?.siblings ?? [];
     return context ? siblings.filter(({ dot }) => hasSeen(context, dot)) : siblings;
   }
-}
-
-/** 0 for a change that will be refused. */
-function editedBytes([current]: readonly HeldValue[], edit: Edit, wallMs: number): number {
-  return editValue(current as PlainValue, edit, wallMs).value?.body.length ?? 0;
 }
 
 /** Keys count too. Otherwise a full namespace would take any number of empty values. */

@@ -85,8 +85,9 @@ export class Restore implements RestoreService {
     if (!first) return 'expired';
     if (namespace.mode === 'strong') return this.#change(namespace, key, first, replaces, options);
     const write = async (value: RestoredValue, isFirst: boolean): Promise<boolean> => {
+      const { body, contentType } = await this.#context.packer.pack(value);
       const input = {
-        ...{ body: value.body, contentType: value.contentType, expiresAtMs: value.expiresAtMs, session: EMPTY_VECTOR },
+        ...{ body, contentType, expiresAtMs: value.expiresAtMs, session: EMPTY_VECTOR },
         ttlMs: value.expiresAtMs === undefined ? null : Math.ceil(value.expiresAtMs - nowMs),
         // The first value replaces what is there. The others have seen nothing, and stay beside it.
         context: isFirst ? undefined : NOTHING_SEEN,
@@ -109,7 +110,7 @@ export class Restore implements RestoreService {
   ): Promise<Outcome> {
     const change = { value, context: undefined, onlyIfAbsent: !replaces };
     try {
-      await this.#parts.strong.change(namespace, key, change, options);
+      await this.#parts.strong.change(namespace, key, change, await this.#context.packer.pack(value), options);
       return 'written';
     } catch (error) {
       if (error instanceof MeridianError && error.code === 'KEY_EXISTS') return 'kept';

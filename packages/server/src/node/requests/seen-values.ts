@@ -5,6 +5,7 @@ import { isPlainRecord, lastWriterSibling, liveSiblings, totalsIn } from '@merid
 import { wholeNumberIn } from '@meridian/core/edits/whole-number';
 import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
+import { packedIn } from '@meridian/core/wire/packed-value';
 import type { NodeContext } from '../context.ts';
 import type { SeenValue } from '../service/key-values.ts';
 import type { Tokens } from './tokens.ts';
@@ -51,12 +52,22 @@ export function valuesToMerge(
   }));
 }
 
-/** A value of a record or of a register as clients see it. */
+/** A value of a record or of a register as clients see it, once `Packer.unpack` has had it. */
 export function seenValue(
   { placement }: Pick<NodeContext, 'placement'>,
   { body, contentType, timeMs, expiresAtMs }: Pick<Sibling, 'body' | 'contentType' | 'timeMs' | 'expiresAtMs'>,
   writer: StoreId,
 ): SeenValue {
   const region = placement.regionOfWriter(storeNameOf(writer)) ?? null;
+  const packed = packedIn({ body, contentType });
+  if (packed)
+    return {
+      body: packed.frame,
+      plainBytes: packed.plainBytes,
+      contentType: packed.contentType,
+      timeMs,
+      region,
+      expiresAtMs,
+    };
   return { body: body ?? EMPTY_BODY, contentType, timeMs, region, expiresAtMs };
 }

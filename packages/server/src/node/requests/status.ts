@@ -150,6 +150,7 @@ export class Status implements StatusService {
       node: self.node,
       region: self.region,
       version: this.#version,
+      canPack: this.#context.packer.canPack,
       uptimeSeconds: Math.floor((clock.monotonicMs() - this.#startedAtMs) / 1000),
       store: {
         id: store.id,

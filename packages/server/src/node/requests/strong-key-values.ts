@@ -7,6 +7,7 @@ import { isEditRefusal, refusedEdit } from '@meridian/core/edits/edit-refusals';
 import { type RecordKey, recordKey, type Sequence, type StoreId, storeNameOf } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
+import type { TypedBytes } from '@meridian/core/wire/packed-value';
 import type { NodeContext } from '../context.ts';
 import type { Served } from '../eventual/outcomes.ts';
 import { ABSENT_ENTRY, conditionOf, NO_VALUE, registerTag, requestIdsOf } from '../registers/conditions.ts';
@@ -82,11 +83,15 @@ export class StrongKeyValues {
       : this.#relaxed.readFresh(key, options);
   }
 
-  /** @throws CONDITION_FAILED, KEY_EXISTS, IDEMPOTENCY_KEY_REUSED, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, RATE_LIMITED, INVALID_CONTEXT, and `change.refusal` */
+  /**
+   * `stored` is the value of the change, perhaps packed. A repeated request is known by its plain value.
+   * @throws CONDITION_FAILED, KEY_EXISTS, IDEMPOTENCY_KEY_REUSED, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, RATE_LIMITED, INVALID_CONTEXT, and `change.refusal`
+   */
   async change(
     namespace: Namespace,
     plainKey: string,
     change: ValueChange,
+    stored: TypedBytes | undefined,
     options: RequestOptions,
   ): Promise<WriteAnswer> {
     const startedAtMs = this.#context.clock.monotonicMs();
@@ -102,9 +107,9 @@ export class StrongKeyValues {
     const condition = conditionOf(namespace, options.conditions, seen, onlyIfAbsent);
     const request: ChangeRequest = {
       ...requestIdsOf(this.#context, key, idempotencyKey, { value, edit, onlyIfAbsent, condition }),
-      body: value ? value.body : null,
+      body: stored ? stored.body : null,
       edit: edit && withDefaultLifetime(edit, namespace),
-      contentType: value ? value.contentType : '',
+      contentType: stored ? stored.contentType : '',
       ttlMs: lifetime.ttlMs,
       expiresAtMs: lifetime.expiresAtMs,
       session: token,

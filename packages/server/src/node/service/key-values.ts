@@ -137,6 +137,8 @@ export interface AnswerHead extends WithSession {
 
 export interface SeenValue {
   readonly body: Uint8Array;
+  /** If this is there, `body` is a frame of zstd that contains as many bytes. Callers get that only with `takesPacked`. */
+  readonly plainBytes?: number | undefined;
   readonly contentType: string;
   readonly timeMs: number;
   /** The region that wrote the value. `null` if its store is no longer in the layout. */

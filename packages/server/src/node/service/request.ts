@@ -19,6 +19,8 @@ export interface RequestOptions extends Caller {
   readonly maxStalenessMs?: number | undefined;
   /** For a reader that merges values: it gets those that the last writer hides too, each with its `history`. */
   readonly isMerging?: boolean | undefined;
+  /** A read may return a packed value as it is, if the key has no other, and this is true of its type. */
+  readonly takesPacked?: ((contentType: string) => boolean) | undefined;
   /** The session token as the client sent it. */
   readonly session?: string | undefined;
   readonly conditions?: WriteConditions | undefined;

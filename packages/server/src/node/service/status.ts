@@ -76,6 +76,8 @@ export interface Health extends HealthSummary {
   readonly node: NodeName;
   readonly region: RegionName;
   readonly version: string;
+  /** Whether this node has zstd, to pack large values. */
+  readonly canPack?: boolean;
   readonly uptimeSeconds: number;
   readonly store: {
     readonly id: StoreId;

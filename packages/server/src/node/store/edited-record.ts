@@ -9,6 +9,7 @@ import { refusedEdit } from '@meridian/core/edits/edit-refusals';
 import { editValue } from '@meridian/core/edits/edit-value';
 import { wholeNumberIn } from '@meridian/core/edits/whole-number';
 import { plainKeyOf, type RecordKey } from '@meridian/core/ids';
+import type { Packing } from '@meridian/core/wire/packed-value';
 
 /** Changes a record of an eventual namespace in place. Only an increment needs no live value. @throws WRONG_TYPE, VALUE_TOO_LARGE */
 export function editedRecord(
@@ -17,6 +18,7 @@ export function editedRecord(
   edit: Edit,
   writing: Writing,
   ledgerPolicy: LedgerPolicy | undefined,
+  packing: Packing,
 ): VersionedRecord {
   const shown = shownIn(current, writing.wallMs, ledgerPolicy);
   if (edit.kind === 'increment') {
@@ -27,7 +29,7 @@ export function editedRecord(
   }
   if (edit.kind === 'touch') return touchRecord(current as VersionedRecord, expiryAfter(edit.ttlMs, writing), writing);
   const winner = shown[0] as Sibling & { readonly body: Uint8Array };
-  const { value, refusal } = editValue(winner, edit, writing.wallMs);
+  const { value, refusal } = editValue(winner, edit, writing.wallMs, packing);
   if (!value) throw refusedEdit(refusal, plainKeyOf(key));
   // Other concurrent values stay, because the client has not seen them.
   const context = shown.length > 1 ? contextOfOne(winner) : undefined;

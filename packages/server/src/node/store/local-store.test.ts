@@ -1,4 +1,5 @@
 import type { RecordKey } from '@meridian/core/ids';
+import { NO_PACKING } from '@meridian/core/wire/packed-value.testing';
 import { describe, expect, it } from 'vitest';
 import type { Decide, Store, UpdateView } from '../../ports/store.ts';
 import { codeOf } from '../cluster.testing.ts';
@@ -20,9 +21,14 @@ describe('a write that waits for a shared store', () => {
         }).then(() => decide(view).result),
     };
     const layout = { epoch: 1 };
-    const localStore = new LocalStore(store as unknown as Store, { layout } as unknown as Catalog, {
-      wallMs: () => 0,
-    });
+    const localStore = new LocalStore(
+      store as unknown as Store,
+      { layout } as unknown as Catalog,
+      {
+        wallMs: () => 0,
+      },
+      NO_PACKING,
+    );
     const write = () => localStore.update([KEY], () => ({ writes: [], result: undefined }));
     const late = codeOf(write());
     [noted, layout.epoch] = [2, 2];

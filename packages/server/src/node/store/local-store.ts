@@ -1,6 +1,6 @@
 import { type Context, contextAfter, contextOfAll, vectorBeyond } from '@meridian/core/causality/context';
 import type { VersionedRecord } from '@meridian/core/causality/record';
-import { holdsValue, lastWriterSibling, liveSiblings } from '@meridian/core/causality/shown';
+import { holdsValue, lastWriterSibling, liveSiblings, plainBytesIn } from '@meridian/core/causality/shown';
 import { addsTooManySiblings, type LedgerPolicy, SIBLINGS_MAX, updateRecord } from '@meridian/core/causality/update';
 import { descends, EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import type { Edit } from '@meridian/core/edits/edit';
@@ -8,6 +8,7 @@ import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence, type St
 import { bytesOfRow } from '@meridian/core/repair/chunk-count';
 import { recordBefore } from '@meridian/core/replication/removal';
 import { MeridianError } from '@meridian/core/wire/errors';
+import type { Packing } from '@meridian/core/wire/packed-value';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import { decodeStored, unseenFromMs } from '@meridian/core/wire/stored-record';
 import type { WallClock } from '../../ports/clock.ts';
@@ -71,6 +72,7 @@ export class LocalStore {
   readonly #store: Store;
   readonly #catalog: Catalog;
   readonly #clock: WallClock;
+  readonly #packing: Packing;
   /** See `MergeResult.missingOwnSequence`. */
   onOwnWriteMissing: (sequence: Sequence) => void = () => {};
   /** Asked with each merge. A store that may lack records may also have lost what it promised for registers. */
@@ -88,7 +90,8 @@ export class LocalStore {
   #pendingBytes = 0;
 
   /** `clock` is the cluster's clock. With its own, a node that is an hour ahead would hide values that others still show. */
-  constructor(store: Store, catalog: Catalog, clock: WallClock) {
+  constructor(store: Store, catalog: Catalog, clock: WallClock, packing: Packing) {
+    this.#packing = packing;
     this.#store = store;
     this.#catalog = catalog;
     this.#clock = clock;
@@ -246,7 +249,7 @@ export class LocalStore {
     const dot = { store: view.store, sequence };
     if (input.edit && (!this.isSurelyFilled() || this.#catalog.isArriving(key))) throw mayLackCount();
     const record = input.edit
-      ? editedRecord(key, current, input.edit, { dot, wallMs, session: input.session }, ledgerPolicy)
+      ? editedRecord(key, current, input.edit, { dot, wallMs, session: input.session }, ledgerPolicy, this.#packing)
       : updateRecord(current, input.context, value, dot, wallMs, ledgerPolicy);
     if (addsTooManySiblings(current, record)) {
       const siblings = record.siblings.length - 1;
@@ -257,7 +260,7 @@ export class LocalStore {
       );
     }
     const bytes = encodeRecord(record);
-    if (bytes.length > RECORD_BYTES_MAX) {
+    if (Math.max(bytes.length, plainBytesIn(record)) > RECORD_BYTES_MAX) {
       throw new MeridianError(
         'VALUE_TOO_LARGE',
         'The concurrent values of this key are too large together. Read them all, and write what you need of them as one value, with the context of the answer.',

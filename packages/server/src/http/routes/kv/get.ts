@@ -1,8 +1,10 @@
 import { namesTag, namesVersion, rawTag } from '@meridian/core/wire/entity-tags';
 import { MeridianError } from '@meridian/core/wire/errors';
+import { JSON_MEDIA } from '@meridian/core/wire/media-types';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import type { AnswerHead, ReadAnswer, SeenValue } from '../../../node/service/key-values.ts';
+import { accepts } from '../../codings.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { JsonWriter } from '../../json/writer.ts';
 import { keyOf, namespaceOf, readOptionsOf, serviceOf } from '../../request/call.ts';
@@ -10,12 +12,13 @@ import { wantedForm } from '../../request/media.ts';
 import {
   headersWithoutBody,
   keyHeaders,
+  packedEnvelope,
   renderEnvelope,
   sendKeyNotFound,
   valueHeaders,
 } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
-import { commonHeaders, send, sendRead } from '../../response/send.ts';
+import { commonHeaders, send, sendFrame, sendRead } from '../../response/send.ts';
 import { emptyAnswer, operationResponses, valueAnswer } from '../responses.ts';
 import {
   type Base,
@@ -66,7 +69,16 @@ export function getValueRoute(app: App, http: HttpContext, base: Base): void {
 
 function read(http: HttpContext, request: FastifyRequest, reply: FastifyReply): void | Promise<void> {
   const key = keyOf(request);
-  const answer = serviceOf(http, request).keyValues.get(namespaceOf(request), key, readOptionsOf(http, request));
+  const options = readOptionsOf(http, request);
+  const codings = request.headers['accept-encoding'];
+  const takesPacked = (type: string): boolean =>
+    (type === JSON_MEDIA || formOf(request, type) === 'bytes') && accepts(codings as string, 'zstd');
+  const { keyValues } = serviceOf(http, request);
+  const answer = keyValues.get(
+    namespaceOf(request),
+    key,
+    codings === undefined ? options : { ...options, takesPacked },
+  );
   return answer instanceof Promise
     ? answer.then((later) => sendAnswer(http, request, reply, key, later))
     : sendAnswer(http, request, reply, key, answer);
@@ -84,8 +96,7 @@ function sendAnswer(
     sendKeyNotFound(http, request, reply, key, answer.head);
     return;
   }
-  const isRaw = (request.query as { raw?: string }).raw !== undefined;
-  const wanted = isRaw ? 'bytes' : wantedForm(request.headers.accept, winner.contentType);
+  const wanted = formOf(request, winner.contentType);
   const etag = wanted === 'bytes' ? rawTag(answer.head.etag) : answer.head.etag;
   const head = wanted === 'bytes' ? headOfOne(answer.head, winner) : answer.head;
   if (isUnchanged(request, answer, etag)) {
@@ -93,12 +104,20 @@ function sendAnswer(
     send(http, reply.raw, 304, headersWithoutBody(request, etag) + VARY + keyHeaders(request, head));
     return;
   }
-  if (wanted === 'envelope')
-    return sendRead(http, reply.raw, valueHeaders(request, head) + VARY, renderEnvelope(key, answer));
+  const { plainBytes } = winner;
+  if (wanted === 'envelope') {
+    const headers = valueHeaders(request, head) + VARY;
+    if (plainBytes === undefined) return sendRead(http, reply.raw, headers, renderEnvelope(key, answer));
+    return sendFrame(http, reply.raw, headers, packedEnvelope(key, answer, winner, plainBytes));
+  }
   const headers = `${commonHeaders(request.id, winner.contentType)}ETag: "${etag}"\r\n${VARY}${RAW_POLICY}`;
-  const body = new JsonWriter();
-  body.bytes(winner.body);
-  return sendRead(http, reply.raw, headers + keyHeaders(request, head), body);
+  const sendBytes = plainBytes === undefined ? sendRead : sendFrame;
+  return sendBytes(http, reply.raw, headers + keyHeaders(request, head), JsonWriter.of(winner.body));
+}
+
+/** @throws NOT_ACCEPTABLE */
+function formOf({ query, headers }: FastifyRequest, contentType: string): ReturnType<typeof wantedForm> {
+  return (query as { raw?: string }).raw === undefined ? wantedForm(headers.accept, contentType) : 'bytes';
 }
 
 /** Raw bytes show the winner of a conflict only, so the next write must not replace the other values. */

@@ -64,7 +64,7 @@ export class ReplicaSet {
     const { id } = this.#identity;
     const keptVersions = this.#context.upgrade.isOn(EDITS_SINCE) ? undefined : OWN_REQUEST_VERSIONS_OF_RELEASE;
     if (this.#proposer?.id !== id || this.#proposer.keptVersions !== keptVersions)
-      this.#proposer = { id, quorum: this.quorum, keptVersions };
+      this.#proposer = { id, quorum: this.quorum, packing: this.#context.packer.atOnce, keptVersions };
     return this.#proposer;
   }
 

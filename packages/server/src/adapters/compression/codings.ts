@@ -1,0 +1,48 @@
+import * as zlib from 'node:zlib';
+import type { Frame } from '@meridian/core/wire/packed-value';
+import { decompress as unpackInJavaScript } from 'fzstd';
+import type { Coding, Expanded } from '../../ports/compressor.ts';
+
+/** The work itself. All of it is synchronous: the other functions of `node:zlib` share four threads with the syncs of the disk. */
+
+/** zstd came with Node 22.15. */
+export const hasZstd = 'zstdCompressSync' in zlib;
+
+/** Node's buffers for the output must have this size at least. */
+const CHUNK_BYTES_MIN = 64;
+/** Node 22 accepts a frame whose end is missing. It then reads this byte, which follows the frame, as a part of it, and that shows. */
+const END = Uint8Array.of(0);
+
+/** What Node returns with the option `info`. */
+interface WithInfo {
+  readonly buffer: Buffer;
+  /** `bytesWritten`: how much of its input it has taken. */
+  readonly engine: { readonly bytesWritten: number };
+}
+
+/** The fastest level of each coding. A frame of zstd looks back 512 KiB at most then. `isChecked`: it ends with a checksum. */
+export function compress(bytes: Uint8Array, coding: Coding, isChecked = false): Uint8Array {
+  const { Z_BEST_SPEED, ZSTD_c_compressionLevel, ZSTD_c_checksumFlag } = zlib.constants;
+  if (coding === 'gzip') return zlib.gzipSync(bytes, { level: Z_BEST_SPEED });
+  const params = { [ZSTD_c_compressionLevel]: 1, ...(isChecked && { [ZSTD_c_checksumFlag]: 1 }) };
+  return zlib.zstdCompressSync(bytes, { params, chunkSize: Math.max(CHUNK_BYTES_MIN, bytes.length >> 1) });
+}
+
+/** Of zstd, only one whole frame is accepted: Node before version 26 ignores what follows the first. */
+export function expand(bytes: Uint8Array, coding: Coding, maxOutputLength: number): Expanded {
+  try {
+    if (coding === 'gzip') return zlib.gunzipSync(bytes, { maxOutputLength });
+    const read = zlib.zstdDecompressSync(Buffer.concat([bytes, END]), { maxOutputLength, info: true });
+    const { buffer, engine } = read as unknown as WithInfo;
+    return engine.bytesWritten === bytes.length ? buffer : 'damaged';
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE' ? 'too-large' : 'damaged';
+  }
+}
+
+/** Only for frames that a node has made, and whose checksum was checked. */
+export function unpack({ frame, plainBytes }: Frame): Uint8Array {
+  if (!hasZstd) return unpackInJavaScript(frame, new Uint8Array(plainBytes));
+  // With a byte to spare, Node sees the end without another buffer.
+  return zlib.zstdDecompressSync(frame, { chunkSize: CHUNK_BYTES_MIN + plainBytes });
+}

@@ -1,0 +1,73 @@
+import { readFile } from 'node:fs/promises';
+import { gunzipSync, gzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { ThreadedCompressor } from './threaded-compressor.ts';
+
+const MIB = 1024 * 1024;
+const textOf = (bytes: number): Buffer =>
+  Buffer.from(Array.from({ length: bytes / 8 }, (_none, at) => String(at * 7).padStart(8)).join(''));
+const LARGE = textOf(8 * MIB);
+const frameOf = (plain: Uint8Array) => ({ frame: zstdCompressSync(plain), plainBytes: plain.length });
+
+describe('the compressor', () => {
+  const compressor = new ThreadedCompressor();
+
+  it('does little work at once, and much in a thread, and leaves its input whole', async () => {
+    const small = textOf(4_000);
+    expect(zstdDecompressSync(compressor.compress(small, 'zstd') as Uint8Array)).toEqual(small);
+    expect(compressor.unpack([frameOf(small)])).toEqual([small]);
+    const large = textOf(MIB);
+    const frames = [frameOf(large), frameOf(small)];
+    const jobs = [compressor.unpack(frames), compressor.expand(gzipSync(large), 'gzip', MIB)] as const;
+    expect(jobs.every((job) => job instanceof Promise)).toBe(true);
+    const [[one, two], expanded] = await Promise.all(jobs);
+    expect([one, expanded].every((bytes) => large.equals(bytes as Uint8Array))).toBe(true);
+    expect(small.equals(two as Uint8Array)).toBe(true);
+    expect(large.equals(gunzipSync((await compressor.compress(large, 'gzip')) as Uint8Array))).toBe(true);
+    expect(large.equals(zstdDecompressSync(frames[0]?.frame as Uint8Array))).toBe(true);
+  });
+
+  it('compresses nothing more while its threads have enough to do', async () => {
+    const results = Array.from({ length: 200 }, () => compressor.compress(LARGE, 'zstd'));
+    expect(results[0]).toBeInstanceOf(Promise);
+    expect(results.at(-1)).toBeUndefined();
+    await Promise.all(results);
+    expect(await compressor.compress(LARGE, 'zstd')).toBeInstanceOf(Uint8Array);
+  });
+
+  it('takes none of the threads that read and sync files', async () => {
+    const frame = frameOf(LARGE);
+    let done = 0;
+    const jobs = Array.from({ length: 12 }, async () => {
+      await compressor.unpack([frame]);
+      done += 1;
+    });
+    // Behind twelve jobs in Node's four threads, this would wait for nine of them.
+    await readFile(import.meta.filename);
+    expect(done).toBeLessThan(9);
+    await Promise.all(jobs);
+  });
+
+  it('goes on after a job has ended its thread', async () => {
+    await expect(compressor.unpack([{ frame: textOf(64), plainBytes: MIB }])).rejects.toThrow();
+    expect((await compressor.unpack([frameOf(LARGE)]))[0]).toHaveLength(LARGE.length);
+  });
+});
+
+describe('on a Node without zstd, the compressor', () => {
+  afterEach(() => {
+    vi.doUnmock('node:zlib');
+    vi.resetModules();
+  });
+
+  it('offers only gzip, and unpacks what other nodes have packed', async () => {
+    vi.resetModules();
+    vi.doMock('node:zlib', () => ({ gzipSync, gunzipSync }));
+    const older = new (await import('./threaded-compressor.ts')).ThreadedCompressor();
+    expect(older.codings).toEqual(['gzip']);
+    for (const plain of [textOf(1_024), textOf(MIB)]) {
+      const frame = new ThreadedCompressor().atOnce.zstd(plain);
+      expect(plain.equals(older.atOnce.unpack({ frame, plainBytes: plain.length }))).toBe(true);
+    }
+  });
+});

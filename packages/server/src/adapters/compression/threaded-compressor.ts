@@ -1,0 +1,97 @@
+import { availableParallelism } from 'node:os';
+import { Worker } from 'node:worker_threads';
+import type { Frame } from '@meridian/core/wire/packed-value';
+import type { Coding, Compressor, Expanded } from '../../ports/compressor.ts';
+import { compress, expand, hasZstd, unpack } from './codings.ts';
+import type { Job, Results } from './compression-thread.ts';
+
+/** Up to this many plain bytes, the work takes less time than to pass it to a thread. gzip compresses ten times slower. */
+const AT_ONCE_BYTES_MAX = 32 * 1024;
+/** A thread takes no more to compress while it has this many plain bytes to work on, which take it about 20 ms. */
+const WAITING_BYTES_MAX = 4 * 1024 * 1024;
+/** The bundle has it beside its other files. */
+const PROGRAM = new URL(`./compression-thread.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url);
+
+/** Gives large work to threads of its own, at most one for every four cores. They start when they are first needed. */
+export class ThreadedCompressor implements Compressor {
+  readonly codings: readonly Coding[] = hasZstd ? ['zstd', 'gzip'] : ['gzip'];
+  readonly atOnce = { zstd: (bytes: Uint8Array): Uint8Array => compress(bytes, 'zstd'), unpack };
+  readonly #threads = Array.from({ length: Math.max(1, availableParallelism() >> 2) }, () => new Thread());
+
+  compress(bytes: Uint8Array, coding: Coding): Uint8Array | undefined | Promise<Uint8Array | undefined> {
+    if (coding === 'zstd' && bytes.length <= AT_ONCE_BYTES_MAX) return compress(bytes, coding);
+    const thread = this.#leastBusy();
+    if (thread.waitingBytes >= WAITING_BYTES_MAX) return undefined;
+    const weight = coding === 'zstd' ? bytes.length : 10 * bytes.length;
+    return thread.run({ kind: 'compress', bytes: new Uint8Array(bytes), coding }, weight).then(
+      ([compressed]) => compressed as Uint8Array,
+      () => undefined,
+    );
+  }
+
+  expand(bytes: Uint8Array, coding: Coding, bytesMax: number): Expanded | Promise<Expanded> {
+    if (bytes.length <= AT_ONCE_BYTES_MAX) {
+      const small = expand(bytes, coding, Math.min(bytesMax, AT_ONCE_BYTES_MAX));
+      if (small !== 'too-large') return small;
+    }
+    const job = { kind: 'expand', bytes: new Uint8Array(bytes), coding, bytesMax } as const;
+    // Nobody knows the size yet. JSON has about four times that of its compressed form.
+    return this.#leastBusy()
+      .run(job, 4 * bytes.length)
+      .then(([expanded]) => expanded as Expanded);
+  }
+
+  unpack(frames: readonly Frame[]): readonly Uint8Array[] | Promise<readonly Uint8Array[]> {
+    const bytes = frames.reduce((sum, { plainBytes }) => sum + plainBytes, 0);
+    if (bytes <= 4 * AT_ONCE_BYTES_MAX) return frames.map(unpack);
+    const copies = frames.map(({ frame, plainBytes }) => ({ frame: new Uint8Array(frame), plainBytes }));
+    return this.#leastBusy().run({ kind: 'unpack', frames: copies }, bytes / 2) as Promise<readonly Uint8Array[]>;
+  }
+
+  #leastBusy(): Thread {
+    return this.#threads.reduce((least, thread) => (thread.waitingBytes < least.waitingBytes ? thread : least));
+  }
+}
+
+interface Waiting {
+  readonly weight: number;
+  readonly resolve: (results: Results) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** Keeps the process alive only while it has work. If it fails, so do its jobs, and the next job starts another. */
+class Thread {
+  waitingBytes = 0;
+  #worker: Worker | undefined;
+  readonly #waiting: Waiting[] = [];
+
+  /** The thread takes over the memory of the job's bytes. */
+  run(job: Job, weight: number): Promise<Results> {
+    this.#worker ??= this.#start();
+    const sent = job.kind === 'unpack' ? job.frames.map(({ frame }) => frame) : [job.bytes];
+    this.#worker.postMessage(
+      job,
+      sent.map(({ buffer }) => buffer as ArrayBuffer),
+    );
+    this.#worker.ref();
+    this.waitingBytes += weight;
+    return new Promise((resolve, reject) => this.#waiting.push({ weight, resolve, reject }));
+  }
+
+  #start(): Worker {
+    const worker = new Worker(PROGRAM);
+    worker.on('message', (results: Results) => {
+      if (this.#worker !== worker) return;
+      const done = this.#waiting.shift();
+      this.waitingBytes -= done?.weight ?? 0;
+      if (this.#waiting.length === 0) worker.unref();
+      done?.resolve(results);
+    });
+    worker.on('error', (error) => {
+      this.#worker = undefined;
+      this.waitingBytes = 0;
+      for (const { reject } of this.#waiting.splice(0)) reject(error);
+    });
+    return worker;
+  }
+}

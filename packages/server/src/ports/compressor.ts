@@ -1,0 +1,20 @@
+import type { Frame, Unpack } from '@meridian/core/wire/packed-value';
+
+/** As HTTP names them (RFC 9110, 8.4.1). */
+export type Coding = 'zstd' | 'gzip';
+
+/** Compresses and expands. Little is done at once, and returned without a promise. More is done where it holds up no other request. */
+export interface Compressor {
+  /** What it can write, the best first. Node 20 has no zstd, but can `unpack`. */
+  readonly codings: readonly Coding[];
+  /** `undefined` if too much waits already. */
+  compress(bytes: Uint8Array, coding: Coding): Uint8Array | undefined | Promise<Uint8Array | undefined>;
+  /** Expands a client's bytes, and stops as soon as there are more than `bytesMax`. */
+  expand(bytes: Uint8Array, coding: Coding, bytesMax: number): Expanded | Promise<Expanded>;
+  /** Expands frames that a node has made. */
+  unpack(frames: readonly Frame[]): readonly Uint8Array[] | Promise<readonly Uint8Array[]>;
+  /** Whatever the size. */
+  readonly atOnce: { readonly zstd: (bytes: Uint8Array) => Uint8Array; readonly unpack: Unpack };
+}
+
+export type Expanded = Uint8Array | 'too-large' | 'damaged';
