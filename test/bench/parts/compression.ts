@@ -18,14 +18,14 @@ const SIZES = [
   { name: '1 MB', bytes: 1_000_000, speed: undefined, size: undefined },
 ] as const;
 type Size = (typeof SIZES)[number];
-/** Enough that LevelDB gets most of it from the log. */
 const WRITTEN_BYTES = 96 * 1024 * 1024;
-const LOG_BYTES = 32 * 1024 * 1024;
 const LARGEST_BYTES = 8_000_000;
+/** A node counts its rows in the background. */
+const COUNTED_MS = 20_000;
 const CONNECTIONS = 16;
 const [FIRST, SECOND] = REGIONS;
 
-/** What JSON values take on disk and between regions, and what packing them costs a node. */
+/** What JSON values take in stores and between regions, and what packing them costs a node. */
 export const compressionPart: Part = async (context) => {
   const figures: Figure[] = [];
   for (const size of SIZES) {
@@ -64,12 +64,16 @@ async function sizeFigures(demo: Demo, { name, bytes, size: target }: Size): Pro
     await http.send('POST', `${url}/kv/batch`, `{"operations":[${operations.join(',')}]}`);
     written += values.reduce((sum, { length }) => sum + length, 0);
   }
-  type Health = { readonly store: { readonly bytesUsed: number }; readonly peers: readonly { lagMs: number }[] };
+  type Health = {
+    readonly namespaces: readonly { bytes: number | null }[];
+    readonly peers: readonly { lagMs: number }[];
+  };
   const health = () => http.json<Health>('GET', `${url}/health`);
   await eventually(async () => (await health()).peers.every(({ lagMs }) => lagMs === 0), {
     what: 'the end of the lag',
   });
-  const onDisk = (await health()).store.bytesUsed - LOG_BYTES;
+  await sleep(COUNTED_MS);
+  const stored = (await health()).namespaces[0]?.bytes ?? Number.NaN;
   const { text } = await http.send('GET', `${url}/metrics`);
   http.close();
   const links = text.split('\n').filter((line) => line.startsWith('meridian_compression_bytes_total{'));
@@ -83,7 +87,10 @@ async function sizeFigures(demo: Demo, { name, bytes, size: target }: Size): Pro
       beside: { what: 'uncompressed', value: value / 1_000 },
       target,
     });
-  return [row('on disk', onDisk, written), row('between regions', sent, written)];
+  return [
+    row('stored, before the engine compresses its files', stored, written),
+    row('between regions', sent, written),
+  ];
 }
 
 async function speedFigures(
