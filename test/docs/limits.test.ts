@@ -12,6 +12,7 @@ import { KEY_BYTES_MAX } from '@meridian/server/front/check-key';
 import * as http from '@meridian/server/http/limits';
 import * as node from '@meridian/server/node/limits';
 import { WAITING_MAX } from '@meridian/server/node/registers/proposing/key-queues';
+import { PACKED_FROM_BYTES } from '@meridian/server/node/store/packer';
 import { RESP_LIMITS } from '@meridian/server/resp/limits';
 import { describe, expect, it } from 'vitest';
 
@@ -42,6 +43,7 @@ const constants = new Map([
     JSON_DEPTH_MAX,
     KEYS_KEPT_MS,
     MERGE_BYTES_MAX,
+    PACKED_FROM_BYTES,
     PARTITIONS,
     PATCH_FIELDS_MAX,
     REPLICAS_PER_REGION_MAX,

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { gunzipSync } from 'node:zlib';
+import { zstdDecompressSync } from 'node:zlib';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { segmentRows } from '@meridian/server/node/backup/segment';
 import { startNode } from '@meridian/server/serve/assemble-node';
@@ -102,7 +102,7 @@ describe('a backup of three regions', () => {
     const stores = join(demo.dataDir, 'secret', 'stores');
     const [name = ''] = (await readdir(stores, { recursive: true })).filter((one) => one.endsWith('-end'));
     const decrypted = spawnSync('age', ['-d', '-i', 'backup.key', join(stores, name)], { cwd: demo.dataDir });
-    expect([...segmentRows(gunzipSync(decrypted.stdout))].length).toBeGreaterThan(CARTS.length);
+    expect([...segmentRows(zstdDecompressSync(decrypted.stdout))].length).toBeGreaterThan(CARTS.length);
   });
 
   it('is complete and restores, though a node is killed meanwhile', async () => {

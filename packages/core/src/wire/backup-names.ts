@@ -4,7 +4,7 @@ import { type Sequence, type StoreId, storeNameOf } from '../ids.ts';
  * A backup consists of segments. Each has rows of one store, and is never changed. Its name says which rows, so a list of the names is enough to
  * know what can be restored:
  *
- * `stores/<store id>/<copy>.<layout>/<after>-<up to>-<time>-<end | part>`
+ * `stores/<store id>/<copy>.<layout>/<after>-<up to>-<time>-<end | part | keys>`
  */
 export const BACKUP_FORMAT = 1;
 
@@ -24,6 +24,11 @@ export interface SegmentName {
   readonly atMs: number;
   /** Whether the copy was complete with this segment. Then the state of the store at that time can be restored. */
   readonly isEnd: boolean;
+  /**
+   * The segment has a range of keys instead. A copy can begin with such segments, whose `after` and `upTo` only count them. Together with the next
+   * segment, they have all rows up to its `upTo`.
+   */
+  readonly isByKey?: true;
 }
 
 const SEQUENCE_DIGITS = 16;
@@ -34,14 +39,14 @@ export function segmentsOf(store: StoreId): string {
   return `stores/${store}/`;
 }
 
-export function segmentName({ store, copy, epoch, after, upTo, atMs, isEnd }: SegmentName): string {
+export function segmentName({ store, copy, epoch, after, upTo, atMs, isEnd, isByKey }: SegmentName): string {
   const range = `${sequenceText(after)}-${sequenceText(upTo)}`;
-  return `${segmentsOf(store)}${copy}.${epoch}/${range}-${atMs}-${isEnd ? 'end' : 'part'}`;
+  return `${segmentsOf(store)}${copy}.${epoch}/${range}-${atMs}-${isEnd ? 'end' : isByKey ? 'keys' : 'part'}`;
 }
 
 /** Milliseconds since 1970. They sort by time until the year 2286. */
 const TIME = '(\\d{13})';
-const NAME = new RegExp(`^stores/([^/]+)/${TIME}\\.(\\d+)/(\\d{16})-(\\d{16})-${TIME}-(end|part)$`);
+const NAME = new RegExp(`^stores/([^/]+)/${TIME}\\.(\\d+)/(\\d{16})-(\\d{16})-${TIME}-(end|part|keys)$`);
 
 /** `undefined` for the name of another object. */
 export function parseSegmentName(name: string): SegmentName | undefined {
@@ -55,6 +60,7 @@ export function parseSegmentName(name: string): SegmentName | undefined {
     upTo: Number(upTo) as Sequence,
     atMs: Number(at),
     isEnd: kind === 'end',
+    ...(kind === 'keys' && { isByKey: true }),
   };
 }
 

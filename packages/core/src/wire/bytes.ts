@@ -18,8 +18,12 @@ const SHORT_TEXT_LENGTH_MAX = 255;
  * that `ByteReader` could not read is refused with a `RangeError`, so that no unreadable bytes get to a disk.
  */
 export class ByteWriter {
-  #bytes = new Uint8Array(1024);
+  #bytes: Uint8Array;
   #length = 0;
+
+  constructor(expectedBytes = 1024) {
+    this.#bytes = new Uint8Array(expectedBytes);
+  }
 
   /** Drops what was written since the last `take`, and throws. @throws RangeError */
   refuse(reason: string): never {
@@ -77,6 +81,11 @@ export class ByteWriter {
     this.#reserve(bytes.length);
     this.#bytes.set(bytes, this.#length);
     this.#length += bytes.length;
+  }
+
+  /** What was written, without a copy. For a writer that is not used again. */
+  view(): Uint8Array {
+    return this.#bytes.subarray(0, this.#length);
   }
 
   take(): Uint8Array {

@@ -1,13 +1,6 @@
-import { promisify } from 'node:util';
-import { constants, gunzip, gzip } from 'node:zlib';
 import { type BackupObject, type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 import { decryptAge, encryptAge, isAge, isPublicKey } from './age-file.ts';
-
-/** More than any object has. A damaged or foreign one must not fill the memory. */
-const OBJECT_BYTES_MAX = 256 * 1024 * 1024;
-
-const compress = promisify<Uint8Array, { level: number }, Buffer>(gzip);
-const decompress = promisify<Uint8Array, { maxOutputLength: number }, Buffer>(gunzip);
+import { compressObject, expandObject } from './object-coding.ts';
 
 export interface PackingKeys {
   /** Objects are encrypted for its owner. `undefined`: they are not encrypted. */
@@ -16,7 +9,7 @@ export interface PackingKeys {
   readonly identity?: string | undefined;
 }
 
-/** Compresses objects before they go to the target, and encrypts them. `age -d -i KEY OBJECT | gunzip` undoes both. */
+/** Compresses objects before they go to the target, and encrypts them. `age -d -i KEY OBJECT | zstd -d` undoes both. */
 export class PackedTarget implements BackupTarget {
   readonly #target: BackupTarget;
   readonly #keys: PackingKeys;
@@ -34,18 +27,16 @@ export class PackedTarget implements BackupTarget {
 
   async write(name: string, bytes: Uint8Array): Promise<void> {
     const { publicKey } = this.#keys;
-    const compressed = await compress(bytes, { level: constants.Z_BEST_SPEED });
+    const compressed = await compressObject(bytes);
     await this.#target.write(name, publicKey === undefined ? compressed : await encryptAge(compressed, publicKey));
   }
 
   async read(name: string): Promise<Uint8Array> {
     const bytes = await this.#target.read(name);
     const compressed = isAge(bytes) ? await this.#decrypt(name, bytes) : bytes;
-    try {
-      return await decompress(compressed, { maxOutputLength: OBJECT_BYTES_MAX });
-    } catch (cause) {
-      throw new BackupTargetError('DAMAGED', `The backup is damaged: ${name} cannot be read.`, { cause });
-    }
+    const content = expandObject(compressed);
+    if (!content) throw new BackupTargetError('DAMAGED', `The backup is damaged: ${name} cannot be read.`);
+    return content;
   }
 
   async #decrypt(name: string, bytes: Uint8Array): Promise<Uint8Array> {

@@ -176,9 +176,8 @@ export class Backups implements BackupService {
       this.#start({ target, publicKey: publicKey ?? schedule?.publicKey }, schedule);
     }
     if (this.#copies.size === 0) return [['none', null, null, null, 0, 0, 0, null]];
-    const { sequence } = this.#context.store;
     return [...this.#copies.values()].map(({ state, place, startedAtMs, completeAtMs, progress, problem }) => {
-      const thousandths = state === 'done' ? 1_000 : Math.floor((1_000 * progress.upTo) / Math.max(1, sequence));
+      const thousandths = state === 'done' ? 1_000 : Math.floor(1_000 * Math.min(1, progress.share));
       return [state, place.target, startedAtMs, completeAtMs, progress.records, progress.bytes, thousandths, problem];
     });
   }
@@ -205,7 +204,7 @@ export class Backups implements BackupService {
     const copy: Copy = {
       ...{ place, schedule, state: 'running', isAskedAgain: false, problem: null },
       startedAtMs: this.#context.clusterClock.wallMs(),
-      progress: { upTo: before?.progress.upTo ?? NO_SEQUENCE, records: 0, bytes: 0 },
+      progress: { upTo: before?.progress.upTo ?? NO_SEQUENCE, records: 0, bytes: 0, share: 0 },
       completeAtMs: before?.completeAtMs ?? null,
       last: before?.last,
     };

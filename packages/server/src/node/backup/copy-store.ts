@@ -5,7 +5,7 @@ import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { PageLimits } from '../../ports/store.ts';
 import type { NodeContext } from '../context.ts';
 import { untracedRemovalMs } from '../store/removed-notes.ts';
-import { restAfter } from '../timing.ts';
+import { type PageToCopy, pagesToCopy } from './pages-to-copy.ts';
 import { SegmentWriter } from './segment.ts';
 
 /** The simulator uses small ones, so that a few keys fill many segments. */
@@ -17,7 +17,7 @@ export interface SegmentLimits {
 
 const SEGMENT_LIMITS: SegmentLimits = {
   segmentBytes: 8 * 1024 * 1024,
-  page: { rowsMax: 500, bytesMax: 1024 * 1024 },
+  page: { rowsMax: 2_000, bytesMax: 1024 * 1024 },
 };
 /** After this time a store is copied afresh, so that a restore has to read the changes of a week at most. */
 const COPY_AGAIN_MS = 7 * 24 * 3_600_000;
@@ -25,13 +25,13 @@ const COPY_AGAIN_MS = 7 * 24 * 3_600_000;
 /** If a store does not change, an empty segment is written after this time. It shows that the store is still copied. */
 const QUIET_MS_MAX = 3_600_000;
 
-const IDLE_AFTER_MS = 1_000;
-
 export interface CopyProgress {
   /** The sequence up to which the target has everything. */
   upTo: Sequence;
   records: number;
   bytes: number;
+  /** About how much of the store the target has, from 0 to 1. */
+  share: number;
 }
 
 export interface CopyOptions {
@@ -72,35 +72,40 @@ export async function copyStore(
   const { copy, epoch } = before ?? { copy: newCopy, epoch: catalog.layout.epoch };
   const removedBefore = removedUpTo(context);
   let after = before?.upTo ?? NO_SEQUENCE;
+  // The sequence up to which the segments so far have all rows.
+  let covered = after;
   progress.upTo = after;
-  const rest = restingForClients(context);
+  // After a copy by key was cut off, the next one goes by sequence: that one gets further with each attempt.
+  const pages = pagesToCopy(context, before || found?.isByKey ? after : 'all', limits.page);
+  const nextPage = async (): Promise<PageToCopy> => {
+    ensureGoingOn();
+    return (await pages.next()).value;
+  };
   // One segment is written while the next one is read.
   let writing: Promise<void> = Promise.resolve();
   for (;;) {
-    const segment = new SegmentWriter();
-    const from = after;
-    let atMs: number;
-    let isEnd: boolean;
-    do {
-      ensureGoingOn();
-      const startedAtMs = clock.monotonicMs();
-      atMs = clusterClock.wallMs();
-      const page = await store.changes(after, limits.page);
+    let page = await nextPage();
+    const segment = new SegmentWriter(page.isEnd ? undefined : limits.segmentBytes + limits.page.bytesMax);
+    for (; ; page = await nextPage()) {
       for (const row of page.rows) if (isFor(region, row.key, context)) segment.add(row);
-      after = page.upTo;
-      isEnd = page.isComplete;
-      await rest(startedAtMs);
-    } while (!isEnd && segment.bytes < limits.segmentBytes);
-    const name: SegmentName = { store: id, copy, epoch, after: from, upTo: after, atMs, isEnd };
+      if (page.isEnd || segment.bytes >= limits.segmentBytes) break;
+    }
+    const { upTo, atMs, isEnd, share } = page;
+    // Each segment by key has a row, so there are no more of them than sequences.
+    const range =
+      upTo === undefined ? ({ after, upTo: (after + 1) as Sequence, isByKey: true } as const) : { after, upTo };
+    const name: SegmentName = { store: id, copy, epoch, ...range, atMs, isEnd };
     const { rows, bytes } = segment;
     await writing;
     ensureGoingOn();
     if (store.id !== id) throw new Error('the store has taken a new id');
     // A removal that began before the copy did not wait for it. Comparisons with other stores never wait.
-    if (removedUpTo(context) > Math.max(from, removedBefore) || untracedRemovalMs(store) >= copy)
+    if (removedUpTo(context) > Math.max(covered, removedBefore) || untracedRemovalMs(store) >= copy)
       return copyStore(context, target, { ...options, last: undefined });
+    [after, covered] = [name.upTo, upTo ?? covered];
     writing = target.write(segmentName(name), segment.take()).then(() => {
-      progress.upTo = name.upTo;
+      progress.upTo = upTo ?? progress.upTo;
+      progress.share = share;
       progress.records += rows;
       progress.bytes += bytes;
     });
@@ -112,17 +117,6 @@ export async function copyStore(
     await writing;
     return { end: name, completeAtMs: atMs };
   }
-}
-
-/** Returns what to wait for after each page. A node that has served no client for a second copies at full speed. */
-function restingForClients({ clock, metrics }: NodeContext): (startedAtMs: number) => Promise<void> {
-  const servedNow = (): number => metrics.readsLocal + metrics.readsQuorum + metrics.writesAcknowledged;
-  let [served, servedAtMs] = [servedNow(), clock.monotonicMs()];
-  return (startedAtMs) => {
-    if (served !== servedNow()) [served, servedAtMs] = [servedNow(), startedAtMs];
-    if (startedAtMs - servedAtMs < IDLE_AFTER_MS) return restAfter(clock, startedAtMs);
-    return new Promise((resolve) => clock.soon(resolve));
-  };
 }
 
 /** The definitions go everywhere. */
@@ -151,7 +145,7 @@ async function lastSegment(target: BackupTarget, { store }: NodeContext): Promis
 /** Otherwise the store must be copied afresh. */
 function canBeContinued(last: SegmentName, context: NodeContext): boolean {
   const { store, clusterClock, catalog } = context;
-  if (last.store !== store.id || last.upTo > store.sequence) return false;
+  if (last.isByKey || last.store !== store.id || last.upTo > store.sequence) return false;
   if (clusterClock.wallMs() - last.copy > COPY_AGAIN_MS) return false;
   const { isChanging, epoch } = catalog.layout;
   return (epoch === last.epoch || isChanging) && !hasRemovedSince(last, context);

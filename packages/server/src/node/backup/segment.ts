@@ -8,15 +8,19 @@ export interface BackupRow {
 }
 
 const encoder = new TextEncoder();
+/** No store takes a key of even half this size. */
+const keyBytes = new Uint8Array(4_096);
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
 /** Gathers the rows of one segment. */
 export class SegmentWriter {
-  readonly #writer = new ByteWriter();
+  readonly #writer: ByteWriter;
   #bytes = 0;
   #rows = 0;
 
-  constructor() {
+  /** A buffer that grows leaves megabytes of garbage, and each full collection holds up requests. */
+  constructor(expectedBytes?: number) {
+    this.#writer = new ByteWriter(expectedBytes);
     this.#writer.uint8(BACKUP_FORMAT);
   }
 
@@ -29,7 +33,7 @@ export class SegmentWriter {
   }
 
   add({ key, record }: BackupRow): void {
-    const name = encoder.encode(key);
+    const name = keyBytes.subarray(0, encoder.encodeInto(key, keyBytes).written);
     this.#writer.blob(name);
     this.#writer.blob(record);
     this.#bytes += name.length + record.length;
@@ -37,7 +41,7 @@ export class SegmentWriter {
   }
 
   take(): Uint8Array {
-    return this.#writer.take();
+    return this.#writer.view();
   }
 }
 
