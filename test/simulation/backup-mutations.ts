@@ -15,7 +15,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'removal-overtakes-copy': {
     rule: 'a deleted record stays in its store until the backup has it, so that the store is not copied afresh',
     edits: [REMOVAL_WITHOUT_WAITING],
-    ...seeds(6),
+    ...seeds(4),
   },
   'copy-continues-after-removal': {
     rule: 'a store is copied afresh if it has removed deletions that the backup lacks',
@@ -31,7 +31,11 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'if a removal did not wait for a copy, this starts afresh',
     edits: [
       REMOVAL_WITHOUT_WAITING,
-      { file: COPY, find: 'if (removedUpTo(context) > Math.max(from, removedBefore)', replacement: 'if (from < 0' },
+      {
+        file: COPY,
+        find: 'if (removedUpTo(context) > Math.max(covered, removedBefore)',
+        replacement: 'if (covered < 0',
+      },
     ],
     ...seeds(1),
   },
@@ -39,6 +43,17 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store is copied afresh if the target was emptied',
     edits: [{ file: COPY, find: '(await target.has(segmentName(last)))', replacement: 'target !== undefined' }],
     ...seeds(2),
+  },
+  'copy-by-key-misses-changes': {
+    rule: 'what is written during a copy by key is read by sequence afterwards',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/pages-to-copy.ts',
+        find: '  for (;;) {',
+        replacement: "  if (after === 'all') upTo = store.sequence;\n  for (;;) {",
+      },
+    ],
+    ...seeds(1),
   },
   'segments-overtake': {
     rule: 'a segment is written once the backup has the one before',

@@ -13,18 +13,35 @@ import {
   namespaceIdFor,
   namespaceNameOf,
 } from '@meridian/core/definitions/namespace-definition';
-import { endOfNamespace, type NamespaceId, namespaceIdOf, plainKeyOf, type RecordKey } from '@meridian/core/ids';
+import {
+  endOfNamespace,
+  type NamespaceId,
+  namespaceIdOf,
+  plainKeyOf,
+  type RecordKey,
+  recordKey,
+} from '@meridian/core/ids';
 import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
 import { unpacked } from '@meridian/core/wire/packed-value';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
-import { ClassicLevel } from 'classic-level';
+import { ClassicLevel, type Iterator } from 'classic-level';
 import { unpack } from '../adapters/compression/codings.ts';
 import { type BackupRow, segmentRows } from '../node/backup/segment.ts';
 import type { BackupTarget } from '../ports/backup-target.ts';
 import type { StorePoint } from './restore-point.ts';
 
 const ROWS_AT_ONCE = 2_000;
+const BYTES_AT_ONCE = 1024 * 1024;
+/** With larger buffers and files than by default, LevelDB writes each row fewer times. */
+const LEVEL_OPTIONS = {
+  keyEncoding: 'utf8',
+  valueEncoding: 'view',
+  writeBufferSize: 32 * 1024 * 1024,
+  maxFileSize: 16 * 1024 * 1024,
+};
+
+type Rows = ClassicLevel<RecordKey, Uint8Array>;
 
 /** A key as a backup has it. */
 export interface BackupKey {
@@ -46,11 +63,11 @@ export interface BackupNamespace {
  */
 export class MergedRows {
   readonly #folder: string;
-  readonly #rows: ClassicLevel<string, Uint8Array>;
+  readonly #rows: Rows;
   /** When the last of the stores was copied. What had expired by then is left out. */
   readonly atMs: number;
 
-  private constructor(folder: string, rows: ClassicLevel<string, Uint8Array>, atMs: number) {
+  private constructor(folder: string, rows: Rows, atMs: number) {
     this.#folder = folder;
     this.#rows = rows;
     this.atMs = atMs;
@@ -68,7 +85,7 @@ export class MergedRows {
     onRead: (bytes: number) => void = () => {},
   ): Promise<MergedRows> {
     const folder = await mkdtemp(join(parentFolder, 'meridian-restore-'));
-    const rows = new ClassicLevel<string, Uint8Array>(folder, { keyEncoding: 'utf8', valueEncoding: 'view' });
+    const rows = new ClassicLevel<RecordKey, Uint8Array>(folder, LEVEL_OPTIONS);
     const merged = new MergedRows(folder, rows, Math.max(...point.map(({ atMs }) => atMs)));
     try {
       await rows.open();
@@ -93,9 +110,13 @@ export class MergedRows {
   async #add(rows: readonly BackupRow[]): Promise<void> {
     // If a segment has a key twice, the later row includes the earlier one.
     const found = await this.#rows.getMany(rows.map(({ key }) => key));
-    await this.#rows.batch(
-      rows.map(({ key, record }, at) => ({ type: 'put', key, value: mergedBytes(found[at], record) })),
-    );
+    const batch = this.#rows.batch();
+    for (const [at, { key, record }] of rows.entries()) {
+      const merged = mergedBytes(found[at], record);
+      // Most rows of the second store are those of the first.
+      if (merged !== found[at]) batch.put(key, merged);
+    }
+    await batch.write();
   }
 
   /** The namespaces that could be used then. */
@@ -111,15 +132,40 @@ export class MergedRows {
   }
 
   /** The keys of a namespace that had a value, in order. */
-  async *keys({ id, definition }: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<BackupKey> {
-    for await (const [key, bytes] of this.#in(id)) {
-      const values = this.#valuesOf(bytes, definition.conflict === 'lww');
-      if (values.length > 0) yield { key: plainKeyOf(key), values: values.map((value) => unpacked(value, unpack)) };
+  async *keys(namespace: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<BackupKey> {
+    for await (const page of this.#pages(namespace))
+      for (const { key, values } of page) yield { key, values: values.map((value) => unpacked(value, unpack)) };
+  }
+
+  /** How many of them there are, and the bytes that they and their values take in a store. */
+  async sizeOf(namespace: BackupNamespace): Promise<{ readonly keys: number; readonly bytes: number }> {
+    const size = { keys: 0, bytes: 0 };
+    for await (const page of this.#pages(namespace)) {
+      size.keys += page.length;
+      for (const { key, values } of page)
+        size.bytes += values.reduce((sum, { body }) => sum + (body?.length ?? 0), key.length);
+    }
+    return size;
+  }
+
+  /** Values may still be packed. */
+  async *#pages({ id, definition }: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<readonly BackupKey[]> {
+    const rows = this.#in(id);
+    try {
+      for (let page = await rows.nextv(ROWS_AT_ONCE); page.length > 0; page = await rows.nextv(ROWS_AT_ONCE))
+        yield page
+          .map(([key, bytes]) => ({
+            key: plainKeyOf(key),
+            values: this.#valuesOf(bytes, definition.conflict === 'lww'),
+          }))
+          .filter(({ values }) => values.length > 0);
+    } finally {
+      await rows.close();
     }
   }
 
-  #in(id: NamespaceId): AsyncIterable<[RecordKey, Uint8Array]> {
-    return this.#rows.iterator({ gte: `${id}\0`, lt: endOfNamespace(id) }) as AsyncIterable<[RecordKey, Uint8Array]>;
+  #in(id: NamespaceId): Iterator<Rows, RecordKey, Uint8Array> {
+    return this.#rows.iterator({ gte: recordKey(id, ''), lt: endOfNamespace(id), highWaterMarkBytes: BYTES_AT_ONCE });
   }
 
   /** What readers saw then. */

@@ -69,6 +69,8 @@ export const BATCH_OPERATIONS_MAX = 1000;
 export const RECORDS_MAX = 1000;
 /** A record is checked and merged in one piece. This is enough for 100 siblings whose sessions have seen 500 stores each. */
 export const RECORD_PARTS_MAX = 50_000;
+/** All concurrent values of a key come in one request, as base64, and a megabyte of other keys with them. */
+export const RESTORE_BYTES_MAX = 132 * 1024 * 1024;
 /** A hundred years. For longer, leave out the `ttl`. */
 export const TTL_SECONDS_MAX = 100 * 366 * 24 * 3600;
 

@@ -33,7 +33,7 @@ import type { StrongKeyValues, ValueChange } from './requests/strong-key-values.
 import type { Tokens } from './requests/tokens.ts';
 import type { WriteAnswer } from './service/key-values.ts';
 import type { Level, RequestOptions, WriteConditions } from './service/request.ts';
-import type { LocalWrite, LocalWriteResult } from './store/local-store.ts';
+import type { KeyWrite, LocalWrite, LocalWriteResult } from './store/local-store.ts';
 import { isReachable, untilReady } from './store/readiness.ts';
 import { stalenessMs } from './store/staleness.ts';
 import { roundMs, within } from './timing.ts';
@@ -96,9 +96,25 @@ export class Writes {
     return this.#answer(key, outcome, session, startedAtMs, options);
   }
 
-  /** A write of a restore, which has found its namespace. */
-  async writeRestored(key: RecordKey, input: LocalWrite, options: RequestOptions): Promise<WriteOutcome> {
-    return this.#place(key, input, options);
+  /**
+   * Writes of a restore, to different keys. Says of each whether it was written. Those that need no stage but "store" take it together, which
+   * halves their cost.
+   */
+  async writeRestored(all: readonly KeyWrite[], options: RequestOptions): Promise<readonly boolean[]> {
+    const { clock, localStore } = this.#context;
+    if (!all.every((write) => this.#needsOnlyStoring(write, options)))
+      return Promise.all(
+        all.map(async ({ key, input }) => (await this.#place(key, input, options)).sequence !== NO_SEQUENCE),
+      );
+    return within(clock, options.timeoutMs, localStore.writeAll(all), () => storeUnconfirmed(options));
+  }
+
+  #needsOnlyStoring({ key, input }: KeyWrite, options: RequestOptions): boolean {
+    const { catalog, readyToWrite } = this.#context;
+    const { level } = options;
+    if (countsAllRegions(level) || catalog.layout.isChanging || readyToWrite()) return false;
+    if (!catalog.isReplicaHere(key) || this.#mustAvoidLocalStore(key, level)) return false;
+    return this.#deciding(key, level).length === 1 && !this.#parts.readBefore.isNeeded(key, input, options);
   }
 
   /** A write that another node has placed here. */

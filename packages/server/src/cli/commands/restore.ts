@@ -146,14 +146,7 @@ async function partsOf(merged: MergedRows, { namespace }: Wanted, { as }: Restor
       `The backup has no namespace "${namespace}" at that time. It has ${namespaces.map(({ name }) => name).join(', ')}.`,
     );
   const parts: Part[] = [];
-  for (const from of found) {
-    let [keys, bytes] = [0, 0];
-    for await (const { key, values } of merged.keys(from)) {
-      keys += 1;
-      bytes += key.length + values.reduce((sum, { body }) => sum + (body?.length ?? 0), 0);
-    }
-    parts.push({ from, into: as ?? from.name, keys, bytes });
-  }
+  for (const from of found) parts.push({ from, into: as ?? from.name, ...(await merged.sizeOf(from)) });
   return parts;
 }
 

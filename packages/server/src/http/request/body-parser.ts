@@ -6,7 +6,7 @@ import { codingOf, expandBody } from '../codings.ts';
 import { readBody } from '../connection/read-body.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { ALL, PartError, readJson, readLoneValue, type Shape, withoutByteOrderMark } from '../json/reader.ts';
-import { envelopeBytesMax } from '../limits.ts';
+import { envelopeBytesMax, RESTORE_BYTES_MAX } from '../limits.ts';
 import { inTurns } from '../turns.ts';
 import { refuseBareEnvelope } from './bare-envelope.ts';
 import { BATCH, EDIT, ENVELOPE, RECORDS, RESTORE } from './body-shapes.ts';
@@ -42,7 +42,7 @@ export function installBodyParsers(app: App, http: HttpContext): void {
     edit: { shape: EDIT, bytesMax: envelope.bytesMax },
     batch: { shape: BATCH, bytesMax: batchBytesMax },
     records: { shape: RECORDS, bytesMax: batchBytesMax },
-    restore: { shape: RESTORE, bytesMax: batchBytesMax },
+    restore: { shape: RESTORE, bytesMax: RESTORE_BYTES_MAX },
     json: { shape: ALL, bytesMax: OTHER_JSON_BYTES_MAX },
   };
   const rawValue = { shape: undefined, bytesMax: valueBytesMax };

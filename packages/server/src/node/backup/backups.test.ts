@@ -1,7 +1,10 @@
+import { plainKeyOf } from '@meridian/core/ids';
 import { BACKUP, REQUEST } from '@meridian/core/wire/messages';
 import { BACKUPS_SINCE } from '@meridian/core/wire/protocol';
 import { expect, it } from 'vitest';
+import { isWhole, pointAt, segmentsIn } from '../../backup/restore-point.ts';
 import { onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
+import { segmentRows } from './segment.ts';
 
 it('asks only nodes that know of backups how far they are', () =>
   onCluster(
@@ -20,3 +23,30 @@ it('asks only nodes that know of backups how far they are', () =>
       cluster.member('eu-1').protocol = BACKUPS_SINCE - 1;
     },
   ));
+
+it('begins again if a copy by key was cut off, and then gets further with each attempt', () =>
+  onCluster({ us: 1 }, async (cluster) => {
+    // The last keys have the first sequences.
+    const keys = Array.from({ length: 60 }, (_none, at) => `key-${99 - at}`);
+    for (const key of keys) await cluster.put('us-1', key, 'a value');
+    const target = cluster.simulated.backups;
+    const kinds: string[] = [];
+    while (!kinds.includes('end')) {
+      let left = 2;
+      target.onWrite = async (name, _bytes, store) => {
+        if (left-- <= 0) throw new Error('the target is full');
+        kinds.push(name.slice(name.lastIndexOf('-') + 1));
+        store();
+      };
+      await cluster.node('us-1').service.backups.start({ target: 'file:///backups' }, optionsOf());
+      await cluster.settle();
+      expect(kinds.length).toBeLessThan(20);
+    }
+    expect(kinds.join()).toMatch(/^keys,keys,(part,){2,}end$/);
+    const [point] = pointAt(await segmentsIn(target), Number.MAX_SAFE_INTEGER);
+    expect(point && isWhole(point)).toBe(true);
+    const rows = point?.segments.flatMap(({ object }) => [
+      ...segmentRows(target.objects.get(object.name) as Uint8Array),
+    ]);
+    expect(rows?.map(({ key }) => plainKeyOf(key))).toEqual(expect.arrayContaining(keys));
+  }));

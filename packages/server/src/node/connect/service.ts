@@ -78,7 +78,7 @@ export function connectService(
     upgrade: context.upgrade,
     layout: layoutRequests,
     backups,
-    backupRestore: new Restore(context, { definitions, writes, strong }),
+    backupRestore: new Restore(context, { definitions, writes, strong, keyValues }),
     access: new AccessAdministration(context, new DefinitionRegisters(context, registers), options),
   } satisfies Service;
   const closedAccess =

@@ -1,17 +1,22 @@
-import { NOTHING_SEEN } from '@meridian/core/causality/context';
+import { type Context, NOTHING_SEEN } from '@meridian/core/causality/context';
 import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
 import { withFilling } from '@meridian/core/definitions/namespace-changes';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
-import { type NamespaceId, NO_SEQUENCE, recordKey } from '@meridian/core/ids';
+import { type NamespaceId, type RecordKey, recordKey } from '@meridian/core/ids';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/placement/namespace';
+import { sameBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
+import type { TypedBytes } from '@meridian/core/wire/packed-value';
+import { LEASES_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../context.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import { ensureLasting, ensurePlacement } from '../namespaces/placement-checks.ts';
 import type { RestoreCounts, RestoredRecord, RestoredValue, RestoreService } from '../service/backups.ts';
+import type { KeyValueService } from '../service/key-values.ts';
 import type { NamespaceChange } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
+import type { KeyWrite } from '../store/local-store.ts';
 import type { Writes } from '../write.ts';
 import type { StrongKeyValues } from './strong-key-values.ts';
 
@@ -21,10 +26,16 @@ const FILL_MS_MAX = 7 * 24 * 3_600_000;
 interface RestoreParts {
   readonly definitions: DefinitionRegisters;
   readonly writes: Writes;
+  readonly keyValues: Pick<KeyValueService, 'get'>;
   readonly strong: StrongKeyValues;
 }
 
-type Outcome = keyof RestoreCounts;
+/** A key with its values that have not expired. */
+interface LiveRecord {
+  readonly key: string;
+  readonly first: RestoredValue;
+  readonly others: readonly RestoredValue[];
+}
 
 /**
  * Writes the values of a backup as new writes: the stores have seen the old ones, and would drop them as outdated. Several nodes can do this at
@@ -47,6 +58,8 @@ export class Restore implements RestoreService {
   ): Promise<NamespaceId> {
     if (!isNamespaceName(name)) throw invalidName(name);
     if (settings.placement !== undefined) ensurePlacement(settings.placement, this.#context);
+    if (settings.localReads)
+      await this.#context.upgrade.ensureOn(LEASES_SINCE, 'Namespaces can be read locally', options);
     const nowMs = this.#context.clusterClock.wallMs();
     const definition = await this.#parts.definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
@@ -67,38 +80,71 @@ export class Restore implements RestoreService {
     const { catalog } = this.#context;
     const known = catalog.byId(into as NamespaceId) ?? catalog.get(into);
     if (!known || known === 'dropped') throw namespaceNotFound(into, catalog.restorable());
-    const outcomes = await Promise.all(records.map((record) => this.#writeOne(known, record, replaces, options)));
-    const counts = { written: 0, kept: 0, expired: 0 };
-    for (const outcome of outcomes) counts[outcome] += 1;
-    return counts;
+    if (new Set(records.map(({ key }) => key)).size < records.length)
+      throw new MeridianError('INVALID_BODY', 'Two records have the same key. Nothing was written.');
+    const nowMs = this.#context.clusterClock.wallMs();
+    const live = records.flatMap(({ key, values }) => {
+      const [first, ...others] = values.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);
+      return first ? { key, first, others: known.conflict === 'lww' ? [] : others } : [];
+    });
+    const outcomes =
+      known.mode === 'strong'
+        ? await Promise.all(live.map(({ key, first }) => this.#change(known, key, first, replaces, options)))
+        : await this.#writeAll(known, live, replaces, options);
+    const written = outcomes.filter(Boolean).length;
+    return { written, kept: live.length - written, expired: records.length - live.length };
   }
 
-  async #writeOne(
+  /** The first value of a key replaces what is there. The others have seen nothing, and stay beside it. Says of each key whether it was written. */
+  async #writeAll(
     namespace: Namespace,
-    { key, values }: RestoredRecord,
+    records: readonly LiveRecord[],
     replaces: boolean,
     options: RequestOptions,
-  ): Promise<Outcome> {
-    const nowMs = this.#context.clusterClock.wallMs();
-    const live = values.filter(({ expiresAtMs }) => expiresAtMs === undefined || expiresAtMs > nowMs);
-    const [first, ...others] = namespace.conflict === 'lww' ? live.slice(0, 1) : live;
-    if (!first) return 'expired';
-    if (namespace.mode === 'strong') return this.#change(namespace, key, first, replaces, options);
-    const write = async (value: RestoredValue, isFirst: boolean): Promise<boolean> => {
-      const { body, contentType } = await this.#context.packer.pack(value);
-      const input = {
-        ...{ body, contentType, expiresAtMs: value.expiresAtMs, session: EMPTY_VECTOR },
-        ttlMs: value.expiresAtMs === undefined ? null : Math.ceil(value.expiresAtMs - nowMs),
-        // The first value replaces what is there. The others have seen nothing, and stay beside it.
-        context: isFirst ? undefined : NOTHING_SEEN,
-        onlyIfAbsent: isFirst && !replaces,
-      };
-      const { sequence } = await this.#parts.writes.writeRestored(recordKey(namespace.id, key), input, options);
-      return sequence !== NO_SEQUENCE;
+  ): Promise<readonly boolean[]> {
+    const { writes } = this.#parts;
+    const firsts: KeyWrite[] = [];
+    for (const { key, first } of records) {
+      const packing = this.#context.packer.pack(first);
+      const stored = packing instanceof Promise ? await packing : packing;
+      firsts.push(this.#writeOf(recordKey(namespace.id, key), first, stored, undefined, !replaces));
+    }
+    const written = [...(await writes.writeRestored(firsts, options))];
+    const addOthers = async (record: LiveRecord, at: number): Promise<void> => {
+      for (const value of written[at] ? record.others : await this.#leftOver(namespace, record, options)) {
+        const stored = await this.#context.packer.pack(value);
+        const write = this.#writeOf(recordKey(namespace.id, record.key), value, stored, NOTHING_SEEN, false);
+        await writes.writeRestored([write], options);
+        written[at] = true;
+      }
     };
-    if (!(await write(first, true))) return 'kept';
-    for (const value of others) await write(value, false);
-    return 'written';
+    await Promise.all(records.flatMap((record, at) => (record.others.length > 0 ? addOthers(record, at) : [])));
+    return written;
+  }
+
+  /** If the key has only the first values of the record, a restore was cut off between them. Returns the others. */
+  async #leftOver(
+    namespace: Namespace,
+    { key, first, others }: LiveRecord,
+    options: RequestOptions,
+  ): Promise<readonly RestoredValue[]> {
+    const { values } = await this.#parts.keyValues.get(namespace.name, key, options);
+    const isThere = ({ body, contentType }: RestoredValue): boolean =>
+      values.some((value) => value.contentType === contentType && sameBytes(value.body, body));
+    const wasCutOff = values.length > 0 && [first, ...others].slice(0, values.length).every(isThere);
+    return wasCutOff ? others.slice(values.length - 1) : [];
+  }
+
+  #writeOf(
+    key: RecordKey,
+    { expiresAtMs }: RestoredValue,
+    { body, contentType }: TypedBytes,
+    context: Context | undefined,
+    onlyIfAbsent: boolean,
+  ): KeyWrite {
+    const ttlMs =
+      expiresAtMs === undefined ? null : Math.max(1, Math.ceil(expiresAtMs - this.#context.clusterClock.wallMs()));
+    return { key, input: { body, contentType, expiresAtMs, ttlMs, session: EMPTY_VECTOR, context, onlyIfAbsent } };
   }
 
   async #change(
@@ -107,13 +153,13 @@ export class Restore implements RestoreService {
     value: RestoredValue,
     replaces: boolean,
     options: RequestOptions,
-  ): Promise<Outcome> {
+  ): Promise<boolean> {
     const change = { value, context: undefined, onlyIfAbsent: !replaces };
     try {
       await this.#parts.strong.change(namespace, key, change, await this.#context.packer.pack(value), options);
-      return 'written';
+      return true;
     } catch (error) {
-      if (error instanceof MeridianError && error.code === 'KEY_EXISTS') return 'kept';
+      if (error instanceof MeridianError && error.code === 'KEY_EXISTS') return false;
       throw error;
     }
   }

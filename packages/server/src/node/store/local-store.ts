@@ -45,6 +45,11 @@ export interface LocalWrite {
   readonly edit?: Edit | undefined;
 }
 
+export interface KeyWrite {
+  readonly key: RecordKey;
+  readonly input: LocalWrite;
+}
+
 export interface LocalWriteResult {
   readonly store: StoreId;
   /** The record after the write; `undefined` if there is none. */
@@ -188,6 +193,37 @@ export class LocalStore {
    */
   async write(key: RecordKey, input: LocalWrite): Promise<LocalWriteResult> {
     const bytes = input.body?.length ?? 0;
+    this.#admit(1, bytes);
+    try {
+      return await this.update([key], (view) => this.#decideWrite(view, { key, input }, 0, view.nextSequence));
+    } finally {
+      this.#pendingWrites -= 1;
+      this.#pendingBytes -= bytes;
+    }
+  }
+
+  /** Like `write`, for different keys in one step. Says of each whether it was written. */
+  async writeAll(all: readonly KeyWrite[]): Promise<readonly boolean[]> {
+    const bytes = all.reduce((sum, { input }) => sum + (input.body?.length ?? 0), 0);
+    const keys = all.map(({ key }) => key);
+    this.#admit(all.length, bytes);
+    try {
+      return await this.update(keys, (view) => {
+        const writes: RecordWrite[] = [];
+        const result = all.map((write, at) => {
+          const decided = this.#decideWrite(view, write, at, (view.nextSequence + writes.length) as Sequence);
+          writes.push(...decided.writes);
+          return decided.writes.length > 0;
+        });
+        return { writes, result };
+      });
+    } finally {
+      this.#pendingWrites -= all.length;
+      this.#pendingBytes -= bytes;
+    }
+  }
+
+  #admit(writes: number, bytes: number): void {
     const isTooMuch = bytes > SMALL_BYTES && this.#pendingBytes + bytes > WRITE_BYTES_PENDING_MAX;
     if (this.#pendingWrites >= WRITES_PENDING_MAX || isTooMuch) {
       const figures = { writesPending: this.#pendingWrites, bytesPending: this.#pendingBytes };
@@ -197,20 +233,20 @@ export class LocalStore {
         figures,
       );
     }
-    this.#pendingWrites += 1;
+    this.#pendingWrites += writes;
     this.#pendingBytes += bytes;
-    try {
-      return await this.update([key], (view) => this.#decideWrite(view, key, input));
-    } finally {
-      this.#pendingWrites -= 1;
-      this.#pendingBytes -= bytes;
-    }
   }
 
-  #decideWrite(view: UpdateView, key: RecordKey, input: LocalWrite): UpdateDecision<LocalWriteResult> {
+  /** `at`: the place of the key among those of the update. `sequence`: the one that the write gets. */
+  #decideWrite(
+    view: UpdateView,
+    { key, input }: KeyWrite,
+    at: number,
+    sequence: Sequence,
+  ): UpdateDecision<LocalWriteResult> {
     // The layout may have changed since the request came. Nobody would look for the value here.
     if (this.#catalog.layout.epoch > 0 && !this.#catalog.isReplicaHere(key)) throw otherLayout();
-    const before = view.record(0);
+    const before = view.record(at);
     const held = before && decodeRecord(before);
     const current = held ?? recordBefore(this.removedNotes.of(view, namespaceIdOf(key))?.seen);
     const wallMs = this.#clock.wallMs();
@@ -239,7 +275,6 @@ export class LocalStore {
           sequence: undefined,
         },
       };
-    const sequence = view.nextSequence;
     const value = {
       body: input.body,
       contentType: input.contentType,

@@ -1,0 +1,61 @@
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { describe, expect, it } from 'vitest';
+import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+
+const recordOf = (key: string, ...texts: string[]) => ({
+  key,
+  values: texts.map((text) => ({ body: new TextEncoder().encode(text), contentType: 'text/plain' })),
+});
+const restore = (cluster: TestCluster, records: ReturnType<typeof recordOf>[], replaces = false) =>
+  cluster.node('us-1').service.backupRestore.write('default', records, replaces, optionsOf());
+const valuesAt = async (cluster: TestCluster, key: string) => (await cluster.get('eu-1', key)).toSorted();
+
+const SHAPES: readonly Regions[] = [THREE_REGIONS, { us: 3, eu: 1 }, { us: { sharing: 2 }, eu: 1 }];
+
+describe.each(SHAPES)('a restore into %o', (regions) => {
+  it('writes each key that has no value, and all regions get it', () =>
+    onCluster(regions, async (cluster) => {
+      await cluster.put('us-1', 'b', 'present');
+      await cluster.settle();
+      const records = [recordOf('a', 'one'), recordOf('b', 'old', 'older'), recordOf('c', 'x', 'y'), recordOf('d')];
+      expect(await restore(cluster, records)).toEqual({ written: 2, kept: 1, expired: 1 });
+      await cluster.settle();
+      const found = await Promise.all(['a', 'b', 'c', 'd'].map((key) => valuesAt(cluster, key)));
+      expect(found).toEqual([['one'], ['present'], ['x', 'y'], []]);
+      expect(await restore(cluster, records, true)).toMatchObject({ written: 3 });
+      await cluster.settle();
+      expect(await valuesAt(cluster, 'b')).toEqual(['old', 'older']);
+    }));
+
+  it('completes the concurrent values of a key if it was cut off between them, and adds none twice', () =>
+    onCluster(regions, async (cluster) => {
+      const whole = recordOf('key', 'x', 'y', 'z');
+      await restore(cluster, [recordOf('key', 'x', 'y')]);
+      await cluster.settle();
+      expect(await restore(cluster, [whole])).toMatchObject({ written: 1 });
+      await cluster.settle();
+      expect(await restore(cluster, [whole])).toMatchObject({ kept: 1 });
+      expect(await valuesAt(cluster, 'key')).toEqual(['x', 'y', 'z']);
+    }));
+});
+
+it('a restore refuses a key that is named twice', () =>
+  onCluster({ us: 1 }, async (cluster) => {
+    expect(await codeOf(restore(cluster, [recordOf('key', 'x'), recordOf('key', 'y')]))).toBe('INVALID_BODY');
+  }));
+
+it('a restore turns no local reads on before the upgrade is finished', () =>
+  onCluster(
+    { us: 1 },
+    async (cluster) => {
+      cluster.crash('us-1');
+      cluster.member('us-1').protocol = PROTOCOL_VERSION;
+      await cluster.start('us-1');
+      const settings = { mode: 'strong', localReads: 'all' } as const;
+      const { backupRestore } = cluster.node('us-1').service;
+      expect(await codeOf(backupRestore.prepare('flags', settings, 0, optionsOf()))).toBe('UPGRADE_NOT_READY');
+    },
+    (cluster) => {
+      cluster.member('us-1').protocol = PROTOCOL_VERSION_MIN;
+    },
+  ));
