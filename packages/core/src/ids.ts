@@ -43,7 +43,7 @@ export function recordKey(namespace: NamespaceId, key: string): RecordKey {
 let lastNamespace = '' as NamespaceId;
 
 export function namespaceIdOf(key: RecordKey): NamespaceId {
-  const isOfLast = key.startsWith(SEPARATOR, lastNamespace.length) && key.startsWith(lastNamespace);
+  const isOfLast = key.charCodeAt(lastNamespace.length) === 0 && key.startsWith(lastNamespace);
   if (!isOfLast) lastNamespace = key.slice(0, key.indexOf(SEPARATOR)) as NamespaceId;
   return lastNamespace;
 }
@@ -65,10 +65,16 @@ export function storeIdFor(name: StoreName, random: string): StoreId {
   return `${name}.${random}` as StoreId;
 }
 
+/** The last result, as `lastNamespace`. */
+let lastStore = { id: '', name: '' };
+
 /** The name of the store with this id. Works for ids of lost disks, too. */
 export function storeNameOf(id: StoreId): StoreName {
-  return id.slice(0, id.lastIndexOf('.')) as StoreName;
+  if (id !== lastStore.id) lastStore = { id, name: id.slice(0, id.lastIndexOf('.')) };
+  return lastStore.name as StoreName;
 }
+
+const HIGH_UNIT = /[\ud800-\uffff]/;
 
 /**
  * Compares strings by their UTF-8 bytes, which is the order of keys in stores. JavaScript's `<` compares UTF-16 units,
@@ -77,6 +83,8 @@ export function storeNameOf(id: StoreId): StoreName {
 export function compareKeys(left: string, right: string): number {
   // V8 compares whole words for this. Merged ranges often have the same key twice.
   if (left === right) return 0;
+  // V8 knows at once that a text of one-byte characters has no such unit.
+  if (!HIGH_UNIT.test(left)) return left < right ? -1 : 1;
   const shared = Math.min(left.length, right.length);
   for (let at = 0; at < shared; at++) {
     const a = left.charCodeAt(at);

@@ -11,7 +11,8 @@ interface Lock {
  * lock, so that they still reach the disk together.
  */
 export class KeyLocks {
-  readonly #locks = new Map<string, Lock>();
+  /** By namespace and key. A text joined from both would have to be copied and hashed for every write. */
+  readonly #locks = new Map<string, Map<string, Lock>>();
   readonly #waitMsMax: number;
 
   constructor(waitMsMax: number) {
@@ -19,12 +20,19 @@ export class KeyLocks {
   }
 
   /** @throws RATE_LIMITED if its turn comes too late: the client may have given up */
-  async hold<Result>(name: string, isExclusive: boolean, work: () => Promise<Result>): Promise<Result> {
-    let lock = this.#locks.get(name);
+  async hold<Result>(
+    namespace: string,
+    key: string,
+    isExclusive: boolean,
+    work: () => Promise<Result>,
+  ): Promise<Result> {
+    const locks = this.#locks.get(namespace) ?? new Map<string, Lock>();
+    if (locks.size === 0) this.#locks.set(namespace, locks);
+    let lock = locks.get(key);
     let waitedMs = 0;
     if (!lock) {
       lock = { holders: 1, isExclusive, waiting: [] };
-      this.#locks.set(name, lock);
+      locks.set(key, lock);
     } else if (!isExclusive && !lock.isExclusive && lock.waiting.length === 0) {
       lock.holders += 1;
     } else {
@@ -41,16 +49,17 @@ export class KeyLocks {
         );
       return await work();
     } finally {
-      this.#leave(name, lock);
+      this.#leave(locks, key, lock);
+      if (locks.size === 0) this.#locks.delete(namespace);
     }
   }
 
-  #leave(name: string, lock: Lock): void {
+  #leave(locks: Map<string, Lock>, key: string, lock: Lock): void {
     lock.holders -= 1;
     if (lock.holders > 0) return;
     const { waiting } = lock;
     if (waiting.length === 0) {
-      this.#locks.delete(name);
+      locks.delete(key);
       return;
     }
     const sharers = waiting.findIndex(({ isExclusive }) => isExclusive);

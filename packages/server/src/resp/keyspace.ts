@@ -123,7 +123,7 @@ export class Keyspace {
   }
 
   #holding<Result>(key: string, isExclusive: boolean, work: () => Promise<Result>): Promise<Result> {
-    return this.door.locks.hold(`${this.name}\0${key}`, isExclusive, work);
+    return this.door.locks.hold(this.name, key, isExclusive, work);
   }
 }
 

@@ -66,8 +66,8 @@ export class KeyOrder {
   /** `start` neither throws nor rejects. */
   run(keys: readonly string[], start: () => Answer): Answer {
     const last = this.#last;
-    const before = last.size === 0 ? [] : keys.flatMap((key) => last.get(key) ?? []);
-    const answer = before.length === 0 ? start() : Promise.all(before).then(start);
+    const isFree = last.size === 0 || !keys.some((key) => last.has(key));
+    const answer = isFree ? start() : Promise.all(keys.flatMap((key) => last.get(key) ?? [])).then(start);
     if (!(answer instanceof Promise)) return answer;
     for (const key of keys) last.set(key, answer);
     void answer.then(() => {

@@ -32,34 +32,42 @@ export class AnswerHeads {
   }
 
   of(seen: Seen, served: Served, level: Level, startedAtMs: number): AnswerHead {
-    const receipt: Receipt = {
-      region: served.region,
-      node: served.node,
-      store: served.store,
-      level,
-      replicasAsked: served.asked,
-      replicasAnswered: served.answered,
-      rounds: served.rounds,
-      hops: served.hops,
-      tookMs: roundMs(this.#clock.monotonicMs() - startedAtMs),
-      stalenessMs: seen.stalenessMs,
-      isByLease: served.isByLease,
-    };
-    return new SignedWhenRead(this.#tokens, seen, receipt);
+    return new MadeWhenRead(this.#tokens, seen, served, level, this.#clock.monotonicMs() - startedAtMs);
   }
 }
 
 /** Signs a token only when somebody reads it: a batch needs one session token for all its answers, and a Redis client needs none. */
-class SignedWhenRead implements AnswerHead {
-  readonly receipt: Receipt;
+class MadeWhenRead implements AnswerHead {
   readonly #tokens: Tokens;
   readonly #seen: Seen;
+  readonly #served: Served;
+  readonly #level: Level;
+  readonly #tookMs: number;
   #context: string | undefined;
 
-  constructor(tokens: Tokens, seen: Seen, receipt: Receipt) {
-    this.receipt = receipt;
+  constructor(tokens: Tokens, seen: Seen, served: Served, level: Level, tookMs: number) {
     this.#tokens = tokens;
     this.#seen = seen;
+    this.#served = served;
+    this.#level = level;
+    this.#tookMs = tookMs;
+  }
+
+  get receipt(): Receipt {
+    const { region, node, store, asked, answered, rounds, hops, isByLease } = this.#served;
+    return {
+      region,
+      node,
+      store,
+      level: this.#level,
+      replicasAsked: asked,
+      replicasAnswered: answered,
+      rounds,
+      hops,
+      tookMs: roundMs(this.#tookMs),
+      stalenessMs: this.#seen.stalenessMs,
+      isByLease,
+    };
   }
 
   get context(): string {
