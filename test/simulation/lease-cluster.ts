@@ -3,6 +3,8 @@ import type { LocalReads } from '@meridian/core/placement/namespace';
 import * as wire from '@meridian/core/wire/messages';
 import { optionsOf, type Regions, TestCluster } from '../../packages/server/src/node/cluster.testing.ts';
 import { isAccept } from '../../packages/server/src/node/registers/register-messages.testing.ts';
+import type { Process } from './member.ts';
+import { SimulatedDisk } from './simulated-store.ts';
 
 const NAMESPACE = 'flags';
 const KEY = 'flag';
@@ -96,18 +98,27 @@ export class LeaseCluster extends TestCluster {
     return this.result;
   }
 
-  read(node: string): Promise<boolean> {
-    return this.#request(node, false, 2_000);
+  read(node: string, process = this.member(node).process): Promise<boolean> {
+    return this.#request(node, process, false, 2_000);
+  }
+
+  /** Starts the node anew on an empty disk. Its former process goes on, and reaches nobody. Returns that one. */
+  async replaceRunning(node: string): Promise<Process | undefined> {
+    const member = this.member(node);
+    const former = member.process;
+    former?.transport.kill('connection reset');
+    Object.assign(member, { process: undefined, disk: new SimulatedDisk() });
+    await this.start(node);
+    return former;
   }
 
   write(node: string, timeoutMs = WRITE_MS): Promise<boolean> {
-    return this.#request(node, true, timeoutMs);
+    return this.#request(node, this.member(node).process, true, timeoutMs);
   }
 
   /** Returns whether it was answered. A process that is killed meanwhile never answers. */
-  async #request(node: string, isWrite: boolean, timeoutMs: number): Promise<boolean> {
+  async #request(node: string, process: Process | undefined, isWrite: boolean, timeoutMs: number): Promise<boolean> {
     const { result, time } = this;
-    const { process } = this.member(node);
     if (!process || process.clock.isPaused) return false;
     const least = this.#known;
     const options = optionsOf({ isDefaultLevel: true, timeoutMs });

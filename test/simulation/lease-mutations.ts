@@ -14,7 +14,7 @@ function of(rule: string, knownSeed: number, ...replacements: readonly Replaceme
 
 /** A scripted scene finds it. */
 function ofScene(...mutation: Parameters<typeof of>): Mutation {
-  return { ...of(...mutation), module: 'test/simulation/lease-scenes.ts', seedsMax: 50 };
+  return { ...of(...mutation), module: 'test/simulation/lease-scenes.ts', seedsMax: 55 };
 }
 
 export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -115,10 +115,15 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     [`${NODE}/registers/durable-acceptor.ts`, 'this.#readersOf(keys[at] as RecordKey)', 'early[at]'],
   ),
-  'replaced-at-once': ofScene('a new disk is filled only when the leases from before are over', 20, [
+  'replaced-at-once': ofScene('a new disk is filled only when the leases from before are over', 21, [
     `${NODE}/connect/registers.ts`,
     'grants.areOver ? write()',
     'true ? write()',
+  ]),
+  'new-disk-at-once': ofScene('a new disk gets nothing from a store that has not noted its id', 21, [
+    `${NODE}/replication/sender.ts`,
+    'this.#parts.learn(follower.storeId).then(',
+    'Promise.race([this.#parts.learn(follower.storeId), undefined]).then(',
   ]),
   'lost-grants-count': ofScene(
     'what a lost disk has granted counts no more',

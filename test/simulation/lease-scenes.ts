@@ -44,7 +44,7 @@ async function writeAfterStart(cluster: LeaseCluster): Promise<void> {
   await cluster.write(WRITER);
 }
 
-const SCENES: readonly ((cluster: LeaseCluster) => Promise<unknown>)[] = [
+const SCENES: readonly ((cluster: LeaseCluster, letNewsPass: () => void) => Promise<unknown>)[] = [
   // The reader has promised a higher ballot, which nobody else has seen.
   async (cluster) => {
     cluster.trouble(fromReader(GRANTOR, 'questions'), fromReader(WRITER, 'questions'));
@@ -104,6 +104,14 @@ const SCENES: readonly ((cluster: LeaseCluster) => Promise<unknown>)[] = [
     return writeAfterStart(cluster);
   },
   unnoticedLoss,
+  // The reader is taken for dead and replaced, but still serves clients.
+  async (cluster, letNewsPass) => {
+    letNewsPass();
+    const former = await cluster.replaceRunning(READER);
+    while (!cluster.node(READER).figures().isFilled) await cluster.time.sleep(20);
+    await cluster.write(WRITER);
+    await cluster.read(READER, former);
+  },
 ];
 
 /** Among five regions, the grantor loses its disk, and is filled again without the reader, which has a second lease. */
@@ -141,8 +149,7 @@ export function runSeed(seed: number): Promise<LeaseRun> {
     await cluster.read(READER);
     await cluster.time.sleep(300);
     await cluster.read(READER);
-    cluster.trouble(toReader(WRITER, 'news'), toReader(GRANTOR, 'news'));
-    await scene?.(cluster);
+    await scene?.(cluster, cluster.trouble(toReader(WRITER, 'news'), toReader(GRANTOR, 'news')));
     for (let reads = 0; reads < 2; reads++) await cluster.read(READER);
   });
 }

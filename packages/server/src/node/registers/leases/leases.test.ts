@@ -1,7 +1,8 @@
 import { LEASE, REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
-import { codeOf, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
-import { LEASE_KEPT_MS } from '../../limits.ts';
+import { codeOf, layoutOf, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
+import { LEASE_HELD_MS, LEASE_KEPT_MS } from '../../limits.ts';
+import { beginChange, untilPhase, untilStable } from '../../rebalance/changing-cluster.testing.ts';
 import type { NamespaceChange } from '../../service/namespaces.ts';
 import { EXACT, NODES, onStrongCluster, type StrongClients } from '../strong-cluster.testing.ts';
 
@@ -108,6 +109,32 @@ describe('a strong namespace with local reads', () => {
     onStrongCluster(THREE_REGIONS, ALL, async (clients, cluster) => {
       await cluster.node('ap-1').stop();
       expect(await writeMs(clients, 'one')).toBeLessThan(ROUNDS_MS);
+    }));
+
+  it('has no leases at a store that has started on a copy of its disk, which may be older', () =>
+    onStrongCluster(THREE_REGIONS, ALL, async (_clients, cluster) => {
+      const held = () => cluster.node('eu-1').figures().leases[0]?.held;
+      cluster.crash('eu-1');
+      cluster.member('eu-1').disk = cluster.disk('eu-1').copy();
+      // On a copy, it waits for all nodes to say how far its disk was.
+      cluster.passes = (from, to) => from !== 'ap-1' || to !== 'eu-1';
+      await cluster.start('eu-1');
+      await cluster.time.sleep(1_400);
+      expect(held()).toBe(0);
+      cluster.passes = () => true;
+      await cluster.settle();
+      expect(held()).toBe(2);
+    }));
+
+  it('keeps a change of the layout in its first phase until the leases are over', () =>
+    onStrongCluster(THREE_REGIONS, ALL, async (clients, cluster) => {
+      await beginChange(cluster, layoutOf({ ...THREE_REGIONS, sa: 1 }).regions);
+      const announcedAtMs = cluster.time.nowMs;
+      await untilPhase(cluster, 'copying');
+      expect(cluster.time.nowMs - announcedAtMs).toBeGreaterThan(LEASE_HELD_MS);
+      await untilStable(cluster);
+      await cluster.settle();
+      expect(await readsByLease(clients, 'sa-1')).toBe(true);
     }));
 
   it('has a majority decide that a value has expired', () =>
