@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ANSWER, CHANGES, FOLLOW, GREETING, MERGE, type Message, READ, REQUEST } from '@meridian/core/wire/messages';
+import { MERGE, READ } from '@meridian/core/wire/calls';
+import { ANSWER, CHANGES, FOLLOW, GREETING, type Message, REQUEST } from '@meridian/core/wire/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { packSmall } from '@meridian/server/adapters/tcp/message-codec';
 import { readSecret } from '@meridian/server/config/secret-file';

@@ -1,4 +1,5 @@
-import { MERGE, REQUEST } from '@meridian/core/wire/messages';
+import { MERGE } from '@meridian/core/wire/calls';
+import { REQUEST } from '@meridian/core/wire/messages';
 import { isAccept, isChosenNotice, isPrepare } from '@meridian/server/node/registers/register-messages.testing';
 import { isWhole, type Member } from './member.ts';
 import { retireForAWhile } from './retirement.ts';

@@ -1,5 +1,6 @@
 import type { NodeName } from '@meridian/core/ids';
 import type { LocalReads } from '@meridian/core/placement/namespace';
+import * as asked from '@meridian/core/wire/calls';
 import * as wire from '@meridian/core/wire/messages';
 import { optionsOf, type Regions, TestCluster } from '../../packages/server/src/node/cluster.testing.ts';
 import { isAccept } from '../../packages/server/src/node/registers/register-messages.testing.ts';
@@ -63,9 +64,9 @@ export class LeaseCluster extends TestCluster {
   #kindsOf(from: NodeName, to: NodeName, message: wire.Message): readonly Kind[] {
     if (message[0] === wire.CHOSEN || message[0] === wire.CHANGES) return ['all', 'news'];
     if (message[0] === wire.ANSWER) return ['all', this.#answers.get(`${to} ${message[1]}`) ?? 'all'];
-    if (message[0] !== wire.REQUEST || (message[4][0] !== wire.LEASE && message[4][0] !== wire.REGISTER))
+    if (message[0] !== wire.REQUEST || (message[4][0] !== asked.LEASE && message[4][0] !== asked.REGISTER))
       return ['all'];
-    const isLease = message[4][0] === wire.LEASE;
+    const isLease = message[4][0] === asked.LEASE;
     this.#answers.set(`${from} ${message[1]}`, isLease ? 'grants' : 'replies');
     return isLease ? ['all', 'leases'] : ['all', 'questions', isAccept(message) ? 'accepts' : 'all'];
   }

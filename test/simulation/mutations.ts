@@ -305,7 +305,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a dropped namespace is replicated until it is removed',
     edits: [
       {
-        file: `${NODE}/store/catalog.ts`,
+        file: `${NODE}/store/known-definitions.ts`,
         find: 'this.#byId.set(namespace.id, namespace);',
         replacement:
           "this.#byId.set(namespace.id, namespace.id === this.#byName.get(name)?.id ? namespace : 'dropped');",

@@ -16,14 +16,8 @@ import {
 import { CATALOG_NAMESPACE } from '@meridian/core/definitions/namespace-definition';
 import { type NodeName, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/ids';
 import { quorumOf } from '@meridian/core/placement/by-distance';
-import {
-  ANSWER,
-  type Message,
-  REGISTER,
-  REQUEST,
-  type RegisterCall,
-  type RegisterResult,
-} from '@meridian/core/wire/messages';
+import { REGISTER, type RegisterCall, type RegisterResult } from '@meridian/core/wire/calls';
+import { ANSWER, type Message, REQUEST } from '@meridian/core/wire/messages';
 import { decodeRegister, isRegisterBytes, registerDeadFromMs } from '@meridian/core/wire/register-codec';
 import { decodeQuestions } from '@meridian/core/wire/register-question-codec';
 import { decodeReplies } from '@meridian/core/wire/register-reply-codec';

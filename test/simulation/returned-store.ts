@@ -1,7 +1,8 @@
 import type { NodeName, RecordKey } from '@meridian/core/ids';
 import { quorumOf } from '@meridian/core/placement/by-distance';
+import { MERGE, REGISTER } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { MERGE, type Message, REGISTER, REQUEST } from '@meridian/core/wire/messages';
+import { type Message, REQUEST } from '@meridian/core/wire/messages';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { InvariantBroken } from './invariant-broken.ts';
 import type { Member } from './member.ts';

@@ -4,8 +4,8 @@ import type { NamespaceId, NodeName, RecordKey, RegionName, Sequence, StoreId, S
 import { recordKey } from '@meridian/core/ids';
 import type { Layout } from '@meridian/core/placement/layout';
 import { PlacementTable } from '@meridian/core/placement/placement-table';
-import type { Call } from '@meridian/core/wire/messages';
-import * as wire from '@meridian/core/wire/messages';
+import type { Call } from '@meridian/core/wire/calls';
+import * as asked from '@meridian/core/wire/calls';
 import { NO_PACKING } from '@meridian/core/wire/packed-value.testing';
 import { PROTOCOL_VERSION } from '@meridian/core/wire/protocol';
 import { encodeRecord } from '@meridian/core/wire/record-codec';
@@ -104,14 +104,14 @@ class Side {
 
   async #answer(call: Call, from: NodeName): Promise<unknown> {
     const { localStore } = this.context;
-    if (call[0] === wire.DIGESTS) return this.digests.onCall(from, call);
-    if (call[0] === wire.SCAN) {
+    if (call[0] === asked.DIGESTS) return this.digests.onCall(from, call);
+    if (call[0] === asked.SCAN) {
       const page = await this.store.scan(call[1], call[2], { rowsMax: call[3], bytesMax: call[4] });
       const rows = page.rows.map(({ key, record }) => [key, fingerprintOf(record, xxh3Hashes)]);
       return [this.store.id, rows, page.isComplete, true, 0];
     }
-    if (call[0] === wire.FETCH) return Promise.all(call[1].map(async (key) => [key, await localStore.readBytes(key)]));
-    if (call[0] !== wire.MERGE) throw new Error(`A comparison is not expected to make the call ${call[0]}.`);
+    if (call[0] === asked.FETCH) return Promise.all(call[1].map(async (key) => [key, await localStore.readBytes(key)]));
+    if (call[0] !== asked.MERGE) throw new Error(`A comparison is not expected to make the call ${call[0]}.`);
     const { changed } = await localStore.merge(call[1].map(([key, bytes]) => ({ key, bytes })));
     return [this.store.id, changed.length, 0];
   }

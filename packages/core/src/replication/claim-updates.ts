@@ -1,6 +1,6 @@
 import { EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
 import type { Sequence, StoreId } from '../ids.ts';
-import type { VectorEntries } from '../wire/messages.ts';
+import type { VectorEntries } from '../wire/message-fields.ts';
 import { vectorSince } from '../wire/vector-entries.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Edit } from '../edits/edit.ts';
 import { editEntries, editOf } from './edit-entries.ts';
-import { sentEdit } from './messages.ts';
+import { sentEdit } from './extra-fields.ts';
 
 it.each<Edit>([
   { kind: 'increment', by: -1, min: 0, max: 2 ** 53 - 1, ttlMs: 60_000 },

@@ -1,5 +1,5 @@
 import type { Edit } from '../edits/edit.ts';
-import type { SentEdit } from './messages.ts';
+import type { SentEdit } from './extra-fields.ts';
 
 /** An edit as nodes send it to each other. Its lifetime must be known. */
 export function editEntries(edit: Edit): SentEdit {

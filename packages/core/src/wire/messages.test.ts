@@ -2,9 +2,12 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MalformedBytes } from './bytes.ts';
+import * as asked from './calls.ts';
+import { EXTRA, extraOf, withExtras } from './extra-fields.ts';
 import * as wire from './messages.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from './protocol.ts';
 import { ensure, type Shape, text, whole } from './shape.ts';
+import { wireShapes } from './wire-shapes.testing.ts';
 
 /** Hash of the message shapes of each protocol version. Add lines for new versions, but never change one. */
 const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
@@ -29,7 +32,7 @@ const SUPPORTED = Array.from(
 
 describe('the protocol', () => {
   it.each(SUPPORTED)('does not change in version %i', (version) => {
-    const hash = createHash('sha256').update(wire.wireShapes(version)).digest('hex');
+    const hash = createHash('sha256').update(wireShapes(version)).digest('hex');
     expect(hash, 'Released nodes cannot read these messages. Add a version here and in protocol.ts.').toBe(
       SHAPES_BY_VERSION[version],
     );
@@ -43,20 +46,20 @@ describe('the protocol', () => {
 
   it('includes every field of every message and result in the hash', () => {
     for (const shape of [
-      wire.readResult,
-      wire.mergeResult,
-      wire.writeResult,
-      wire.scanResult,
-      wire.statusResult,
-      wire.fetchResult,
-      wire.registerResult,
-      wire.changeResult,
-      wire.consultResult,
-      wire.latestResult,
+      asked.readResult,
+      asked.mergeResult,
+      asked.writeResult,
+      asked.scanResult,
+      asked.statusResult,
+      asked.fetchResult,
+      asked.registerResult,
+      asked.changeResult,
+      asked.consultResult,
+      asked.latestResult,
     ]) {
-      expect(wire.wireShapes()).toContain(shape.name);
+      expect(wireShapes()).toContain(shape.name);
     }
-    for (let kind = wire.GREETING; kind <= wire.CHOSEN; kind++) expect(wire.wireShapes()).toContain(`(${kind}, `);
+    for (let kind = wire.GREETING; kind <= wire.CHOSEN; kind++) expect(wireShapes()).toContain(`(${kind}, `);
   });
 });
 
@@ -67,20 +70,30 @@ const vector = [
 ];
 const rows = [['shop.1\0cart', bytes]];
 const calls = {
-  read: [wire.READ, 'shop.1\0k', null],
-  'read within a session': [wire.READ, 'shop.1\0k', vector],
-  merge: [wire.MERGE, rows],
-  write: [wire.WRITE, 'shop.1\0k', bytes, 'text/plain', 1000, [vector, null], [], 'eventual', 0],
-  'write after one of its own': [wire.WRITE, 'shop.1\0k', bytes, '', null, [vector, ['us-1.a1', 7]], [], 'eventual', 0],
-  'delete without context': [wire.WRITE, 'shop.1\0k', null, '', null, null, vector, 'quorum', 1],
-  scan: [wire.SCAN, 'a', 'b', 100, 1000, vector, false],
-  'scan in reverse': [wire.SCAN_BACK, 'a', 'b', 100, 1000, vector, true],
-  status: [wire.STATUS],
-  fetch: [wire.FETCH, ['a', 'b']],
-  'questions about registers': [wire.REGISTER, ['shop.1\0k', 'shop.1\0l'], bytes],
-  change: [wire.CHANGE, 'shop.1\0k', 'hash', bytes, 'text/plain', 1000, vector, 'versions', [3, 4]],
-  'change that deletes': [wire.CHANGE, 'shop.1\0k', null, null, '', null, [], 'always', []],
-  consult: [wire.CONSULT, 'shop.1\0k'],
+  read: [asked.READ, 'shop.1\0k', null],
+  'read within a session': [asked.READ, 'shop.1\0k', vector],
+  merge: [asked.MERGE, rows],
+  write: [asked.WRITE, 'shop.1\0k', bytes, 'text/plain', 1000, [vector, null], [], 'eventual', 0],
+  'write after one of its own': [
+    asked.WRITE,
+    'shop.1\0k',
+    bytes,
+    '',
+    null,
+    [vector, ['us-1.a1', 7]],
+    [],
+    'eventual',
+    0,
+  ],
+  'delete without context': [asked.WRITE, 'shop.1\0k', null, '', null, null, vector, 'quorum', 1],
+  scan: [asked.SCAN, 'a', 'b', 100, 1000, vector, false],
+  'scan in reverse': [asked.SCAN_BACK, 'a', 'b', 100, 1000, vector, true],
+  status: [asked.STATUS],
+  fetch: [asked.FETCH, ['a', 'b']],
+  'questions about registers': [asked.REGISTER, ['shop.1\0k', 'shop.1\0l'], bytes],
+  change: [asked.CHANGE, 'shop.1\0k', 'hash', bytes, 'text/plain', 1000, vector, 'versions', [3, 4]],
+  'change that deletes': [asked.CHANGE, 'shop.1\0k', null, null, '', null, [], 'always', []],
+  consult: [asked.CONSULT, 'shop.1\0k'],
 };
 const request = (call: unknown) => [wire.REQUEST, 1, 'request-1', 500, call];
 const messages: Readonly<Record<string, readonly unknown[]>> = {
@@ -134,21 +147,21 @@ describe.each(each)('a message of kind %s', (_name, message) => {
 
 describe('extra fields', () => {
   const greeting = messages.greeting as unknown as wire.Greeting;
-  const extended = wire.withExtras(greeting, [[wire.EXTRA.versions, '1.2.3']]);
+  const extended = withExtras(greeting, [[EXTRA.versions, '1.2.3']]);
 
   it('can follow any message from version 10 on', () => {
     for (const [, message] of each) {
-      const sent = wire.withExtras(message as unknown as wire.Message, [[wire.EXTRA.layout, [1, 2]]]);
+      const sent = withExtras(message as unknown as wire.Message, [[EXTRA.layout, [1, 2]]]);
       expect(isMessage(sent, 10)).toBe(true);
       expect(isMessage(sent, 9)).toBe(false);
     }
   });
 
   it('are found by their tag if they have the expected shape', () => {
-    expect(wire.extraOf(extended, wire.EXTRA.versions, text(64))).toBe('1.2.3');
-    expect(wire.extraOf(extended, wire.EXTRA.versions, whole)).toBeUndefined();
-    expect(wire.extraOf(extended, wire.EXTRA.layout, text(64))).toBeUndefined();
-    expect(wire.extraOf(greeting, wire.EXTRA.versions, text(64))).toBeUndefined();
+    expect(extraOf(extended, EXTRA.versions, text(64))).toBe('1.2.3');
+    expect(extraOf(extended, EXTRA.versions, whole)).toBeUndefined();
+    expect(extraOf(extended, EXTRA.layout, text(64))).toBeUndefined();
+    expect(extraOf(greeting, EXTRA.versions, text(64))).toBeUndefined();
   });
 
   it('are removed for a node of version 9', () => {
@@ -170,14 +183,14 @@ describe('a call', () => {
   });
 
   it('is refused if a text or list is too long', () => {
-    expect(isMessage(request([wire.READ, 'k'.repeat(1200), null]))).toBe(true);
-    expect(isMessage(request([wire.READ, 'k'.repeat(1201), null]))).toBe(false);
-    expect(isMessage(request([wire.FETCH, new Array(10_000).fill('k')]))).toBe(true);
-    expect(isMessage(request([wire.FETCH, new Array(10_001).fill('k')]))).toBe(false);
-    expect(isMessage(request([wire.FETCH, new Array(3)]))).toBe(false);
-    const registers = (count: number) => request([wire.REGISTER, new Array(count).fill('k'), bytes]);
-    expect(isMessage(registers(wire.REGISTERS_MAX))).toBe(true);
-    expect(isMessage(registers(wire.REGISTERS_MAX + 1))).toBe(false);
+    expect(isMessage(request([asked.READ, 'k'.repeat(1200), null]))).toBe(true);
+    expect(isMessage(request([asked.READ, 'k'.repeat(1201), null]))).toBe(false);
+    expect(isMessage(request([asked.FETCH, new Array(10_000).fill('k')]))).toBe(true);
+    expect(isMessage(request([asked.FETCH, new Array(10_001).fill('k')]))).toBe(false);
+    expect(isMessage(request([asked.FETCH, new Array(3)]))).toBe(false);
+    const registers = (count: number) => request([asked.REGISTER, new Array(count).fill('k'), bytes]);
+    expect(isMessage(registers(asked.REGISTERS_MAX))).toBe(true);
+    expect(isMessage(registers(asked.REGISTERS_MAX + 1))).toBe(false);
     expect(isMessage(request(calls.change.with(8, new Array(64).fill(1))))).toBe(true);
     expect(isMessage(request(calls.change.with(8, new Array(65).fill(1))))).toBe(false);
     expect(isMessage(request(calls.change.with(2, 'x'.repeat(33))))).toBe(false);
@@ -262,14 +275,14 @@ describe('an invalid message', () => {
 describe('a result', () => {
   const store = 'us-1.a1';
   const results: readonly (readonly [string, Shape<unknown>, readonly unknown[]])[] = [
-    ['read', wire.readResult, [bytes, store, true, null]],
-    ['merge', wire.mergeResult, [store, 2, 1]],
-    ['write', wire.writeResult, [store, 7, [vector, [store, 7]], 1000, null, false, 3, 2, 1, vector]],
-    ['scan', wire.scanResult, [store, rows, true, true, 12]],
-    ['status', wire.statusResult, [1, 2, 3]],
-    ['questions to an acceptor', wire.registerResult, [store, bytes]],
-    ['change', wire.changeResult, [store, 'changed', 3, 1000, null, true, store, 1, 3, 2, vector]],
-    ['consultation', wire.consultResult, [store, bytes, 1, 3, 2]],
+    ['read', asked.readResult, [bytes, store, true, null]],
+    ['merge', asked.mergeResult, [store, 2, 1]],
+    ['write', asked.writeResult, [store, 7, [vector, [store, 7]], 1000, null, false, 3, 2, 1, vector]],
+    ['scan', asked.scanResult, [store, rows, true, true, 12]],
+    ['status', asked.statusResult, [1, 2, 3]],
+    ['questions to an acceptor', asked.registerResult, [store, bytes]],
+    ['change', asked.changeResult, [store, 'changed', 3, 1000, null, true, store, 1, 3, 2, vector]],
+    ['consultation', asked.consultResult, [store, bytes, 1, 3, 2]],
   ];
 
   it.each(results)(
@@ -284,8 +297,8 @@ describe('a result', () => {
   );
 
   it('of a fetch has a limited number of rows', () => {
-    expect(ensure(wire.fetchResult, rows)).toBe(rows);
-    expect(() => ensure(wire.fetchResult, [['k', 'not bytes']])).toThrow(MalformedBytes);
-    expect(() => ensure(wire.fetchResult, new Array(100_001).fill(rows[0]))).toThrow(MalformedBytes);
+    expect(ensure(asked.fetchResult, rows)).toBe(rows);
+    expect(() => ensure(asked.fetchResult, [['k', 'not bytes']])).toThrow(MalformedBytes);
+    expect(() => ensure(asked.fetchResult, new Array(100_001).fill(rows[0]))).toThrow(MalformedBytes);
   });
 });

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { anyVector, vector } from '../causality/record.testing.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
-import type { VectorEntries } from './messages.ts';
+import type { VectorEntries } from './message-fields.ts';
 import { vectorEntries, vectorOf, vectorSince } from './vector-entries.ts';
 
 const entries = (...list: [string, number][]) => list as unknown as VectorEntries;

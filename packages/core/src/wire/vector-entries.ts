@@ -2,7 +2,8 @@ import type { Context } from '../causality/context.ts';
 import type { Marks } from '../causality/sibling-kinds.ts';
 import { EMPTY_VECTOR, sequenceIn, type VersionVector } from '../causality/version-vector.ts';
 import type { Sequence, StoreId } from '../ids.ts';
-import type { ContextEntries, SentTotals, VectorEntries } from './messages.ts';
+import type { SentTotals } from './calls.ts';
+import type { ContextEntries, VectorEntries } from './message-fields.ts';
 
 export function vectorEntries(vector: VersionVector): VectorEntries {
   return [...vector];

@@ -1,5 +1,6 @@
 import type { StoreId, StoreName } from '@meridian/core/ids';
-import { GREETING, type Message, PING, PONG, READ, REQUEST } from '@meridian/core/wire/messages';
+import { READ } from '@meridian/core/wire/calls';
+import { GREETING, type Message, PING, PONG, REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from './cluster.testing.ts';
 import { UNANSWERED_MS } from './limits.ts';

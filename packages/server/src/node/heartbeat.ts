@@ -5,22 +5,17 @@ import {
   EXTRA,
   type Extras,
   extraOf,
-  GREETING,
-  type Greeting,
-  PING,
-  type Ping,
-  PONG,
-  type Pong,
   PROBLEM_LENGTH_MAX,
   PROBLEMS_MAX,
   reportedNamespaces,
   reportedUsage,
   withExtras,
-} from '@meridian/core/wire/messages';
+} from '@meridian/core/wire/extra-fields';
+import { GREETING, type Greeting, PING, type Ping, PONG, type Pong } from '@meridian/core/wire/messages';
 import { vectorEntries } from '@meridian/core/wire/vector-entries';
 import type { Transport } from '../ports/transport.ts';
 import { ClaimExchange } from './cluster/claim-exchange.ts';
-import type { Peer } from './cluster/peers.ts';
+import type { Peer } from './cluster/peer.ts';
 import { reportOthersProgress } from './cluster/shared-store-nodes.ts';
 import type { NodeContext } from './context.ts';
 import { SUSPECT_MS } from './limits.ts';

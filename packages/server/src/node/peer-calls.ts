@@ -1,7 +1,10 @@
 import { isInCatalog } from '@meridian/core/definitions/namespace-definition';
 import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/ids';
+import * as asked from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import * as wire from '@meridian/core/wire/messages';
+import { EXTRA, extraOf, requestEpoch } from '@meridian/core/wire/extra-fields';
+import type { RowEntries } from '@meridian/core/wire/message-fields';
+import type * as wire from '@meridian/core/wire/messages';
 import { isReadable } from '@meridian/core/wire/stored-record';
 import type { Backups } from './backup/backups.ts';
 import type { SharedStoreNodes } from './cluster/shared-store-nodes.ts';
@@ -42,9 +45,9 @@ export interface CallTargets {
 const NO_KEYS: readonly RecordKey[] = [];
 
 /** The layout itself must reach nodes that follow another one. */
-function dependsOnLayout(call: wire.Call): boolean {
-  if (call[0] === wire.MERGE) return !call[1].every(([key]) => isInCatalog(key));
-  return call[0] !== wire.FETCH && call[0] !== wire.STATUS && call[0] !== wire.LATEST && call[0] !== wire.BACKUP;
+function dependsOnLayout(call: asked.Call): boolean {
+  if (call[0] === asked.MERGE) return !call[1].every(([key]) => isInCatalog(key));
+  return call[0] !== asked.FETCH && call[0] !== asked.STATUS && call[0] !== asked.LATEST && call[0] !== asked.BACKUP;
 }
 
 /** Answers the calls of other nodes. A failure goes back with its error code. */
@@ -77,7 +80,7 @@ export class PeerCalls {
           `The node ${this.#context.self.node} was paused, and the request may be over. Nothing was written. Try again.`,
         ),
       );
-    const epoch = wire.extraOf(request, wire.EXTRA.epoch, wire.requestEpoch) ?? 0;
+    const epoch = extraOf(request, EXTRA.epoch, requestEpoch) ?? 0;
     if (epoch !== this.#context.catalog.layout.epoch && dependsOnLayout(call))
       return this.#onOtherEpoch(from, request, epoch);
     return this.#onKnownLayout(from, request);
@@ -88,7 +91,7 @@ export class PeerCalls {
    * which must not be overwritten.
    */
   #isLate(from: NodeName, [, , , timeoutMs, call]: wire.Request): boolean {
-    if (call[0] !== wire.WRITE && call[0] !== wire.CHANGE) return false;
+    if (call[0] !== asked.WRITE && call[0] !== asked.CHANGE) return false;
     const { peers } = this.#context;
     const peer = peers.get(from);
     return peer !== undefined && peers.mayBeOld(peer, Math.min(timeoutMs, SUSPECT_MS));
@@ -118,7 +121,7 @@ export class PeerCalls {
     const { clock } = this.#context;
     const askedAtMs = clock.monotonicMs();
     // The namespace may be new, and known to the caller only. So learn of it before answering that this store has nothing.
-    const isMany = call[0] === wire.REGISTER;
+    const isMany = call[0] === asked.REGISTER;
     const learned = unknown.map((key) => {
       const learning = this.#targets.namespaces.learnOf(key, requestId, timeoutMs);
       // If one namespace cannot be learned of, the registers of the others are still answered.
@@ -131,18 +134,18 @@ export class PeerCalls {
   }
 
   /** Keys whose namespace this node does not know. */
-  #unknownKeysOf(call: wire.Call): readonly RecordKey[] {
+  #unknownKeysOf(call: asked.Call): readonly RecordKey[] {
     const { catalog } = this.#context;
     switch (call[0]) {
-      case wire.READ:
-      case wire.WRITE:
-      case wire.CHANGE:
-      case wire.CONSULT:
-      case wire.DIGESTS:
+      case asked.READ:
+      case asked.WRITE:
+      case asked.CHANGE:
+      case asked.CONSULT:
+      case asked.DIGESTS:
         return catalog.knows(call[1]) ? NO_KEYS : [call[1]];
-      case wire.REGISTER:
+      case asked.REGISTER:
         return this.#unknownNamespacesOf(call[1]);
-      case wire.MERGE:
+      case asked.MERGE:
         return call[1].filter(([key]) => !catalog.knows(key)).map(([key]) => key);
       default:
         return NO_KEYS;
@@ -160,14 +163,14 @@ export class PeerCalls {
    * Whether the caller's store was retired, does not know it yet, and would add this store's answer to what it holds. This store may
    * have removed deletions that the other lacks, so the result could be a deleted value.
    */
-  #isFromRetired(from: NodeName, call: wire.Call): boolean {
+  #isFromRetired(from: NodeName, call: asked.Call): boolean {
     const { peers } = this.#context;
     const peer = peers.get(from);
     // Once it knows, it is being filled, and trusts the others more than its own data.
     if (!peer?.isFilled || !peers.isRetired(peer)) return false;
-    if (call[0] === wire.REGISTER) return !call[1].every(isInCatalog);
-    if (call[0] === wire.SCAN_BACK) return true;
-    return (call[0] === wire.READ && !isInCatalog(call[1])) || (call[0] === wire.SCAN && !call[6]);
+    if (call[0] === asked.REGISTER) return !call[1].every(isInCatalog);
+    if (call[0] === asked.SCAN_BACK) return true;
+    return (call[0] === asked.READ && !isInCatalog(call[1])) || (call[0] === asked.SCAN && !call[6]);
   }
 
   #answer(from: NodeName, request: wire.Request, timeoutMs: number): Promise<unknown> {
@@ -175,41 +178,41 @@ export class PeerCalls {
     const { reads, writes, listing, status, acceptor, registerRequests, sharedStoreNodes, absentRecords } =
       this.#targets;
     switch (call[0]) {
-      case wire.READ:
+      case asked.READ:
         return reads.onCall(call, timeoutMs);
-      case wire.MERGE:
+      case asked.MERGE:
         return this.#onMerge(call[1]);
-      case wire.WRITE:
+      case asked.WRITE:
         return writes.onCall(from, request, call, timeoutMs);
-      case wire.SCAN:
+      case asked.SCAN:
         return listing.onCall(request, call, timeoutMs);
-      case wire.SCAN_BACK:
+      case asked.SCAN_BACK:
         return listing.onBackCall(call, timeoutMs);
-      case wire.STATUS:
+      case asked.STATUS:
         return status.onStatus();
-      case wire.FETCH:
+      case asked.FETCH:
         return this.#onFetch(call[1]);
-      case wire.REGISTER:
+      case asked.REGISTER:
         return acceptor.onCall(from, call, timeoutMs);
-      case wire.CHANGE:
+      case asked.CHANGE:
         return registerRequests.onChange(request, call, timeoutMs);
-      case wire.CONSULT:
+      case asked.CONSULT:
         return registerRequests.onConsult(call, requestId, timeoutMs);
-      case wire.LATEST:
+      case asked.LATEST:
         return sharedStoreNodes.onLatest();
-      case wire.ABSENT:
+      case asked.ABSENT:
         return absentRecords.onCall(call);
-      case wire.DIGESTS:
+      case asked.DIGESTS:
         return this.#targets.digestComparison.onCall(from, call);
-      case wire.TOMBSTONES:
+      case asked.TOMBSTONES:
         return this.#targets.tombstoneQuestions.onTombstones(call);
-      case wire.REMOVED:
+      case asked.REMOVED:
         return this.#targets.removedElsewhere.onCall(call);
-      case wire.BACKUP:
+      case asked.BACKUP:
         return Promise.resolve(this.#targets.backups.onCall(call));
-      case wire.LEASE:
+      case asked.LEASE:
         return Promise.resolve(this.#targets.grants.onLease(from, call));
-      case wire.END_LEASE:
+      case asked.END_LEASE:
         return this.#targets.grants.onEnd(call);
       default:
         // From version 10 of the protocol on, a later program may send calls that this one does not know.
@@ -217,7 +220,7 @@ export class PeerCalls {
     }
   }
 
-  async #onMerge(rows: wire.RowEntries): Promise<readonly unknown[]> {
+  async #onMerge(rows: RowEntries): Promise<readonly unknown[]> {
     const { catalog, localStore, store } = this.#context;
     // Learn definitions even if the disk turns out to be full: this node must not go on with the old ones.
     catalog.learnRows(rows);
@@ -231,7 +234,7 @@ export class PeerCalls {
     return [store.id, changed.length, changed.filter(({ isConflict }) => isConflict).length];
   }
 
-  async #onFetch(keys: readonly RecordKey[]): Promise<wire.RowEntries> {
+  async #onFetch(keys: readonly RecordKey[]): Promise<RowEntries> {
     const found = await this.#context.localStore.readAllBytes(keys);
     return keys.flatMap((key, at) => {
       const bytes = found[at];

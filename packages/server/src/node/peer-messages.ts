@@ -1,8 +1,9 @@
 import { sequenceIn } from '@meridian/core/causality/version-vector';
 import type { NodeName } from '@meridian/core/ids';
+import { EXTRA, extraOf, requestEpoch } from '@meridian/core/wire/extra-fields';
 import * as wire from '@meridian/core/wire/messages';
 import type { Refusal, TransportHandler } from '../ports/transport.ts';
-import type { Peer } from './cluster/peers.ts';
+import type { Peer } from './cluster/peer.ts';
 import type { SharedStoreNodes } from './cluster/shared-store-nodes.ts';
 import type { NodeContext } from './context.ts';
 import type { Heartbeat } from './heartbeat.ts';
@@ -91,7 +92,7 @@ export class PeerMessages implements TransportHandler {
    */
   #mayFollow(from: NodeName, message: wire.Follow): boolean {
     const { layoutNews } = this.#targets;
-    const fit = layoutNews.fitOf(from, wire.extraOf(message, wire.EXTRA.epoch, wire.requestEpoch) ?? 0);
+    const fit = layoutNews.fitOf(from, extraOf(message, EXTRA.epoch, requestEpoch) ?? 0);
     if (fit === 'behind') layoutNews.tell(from);
     if (fit === 'ahead') inBackground(this.#context.log, 'learning the layout', layoutNews.learnFrom(from, LEARN_MS));
     return fit === 'fits';

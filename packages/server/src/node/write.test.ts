@@ -1,4 +1,5 @@
-import { ANSWER, MERGE, REQUEST } from '@meridian/core/wire/messages';
+import { MERGE } from '@meridian/core/wire/calls';
+import { ANSWER, REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from './cluster.testing.ts';
 import { WRITES_PENDING_MAX } from './limits.ts';

@@ -6,8 +6,9 @@ import { NO_SEQUENCE, type NodeName, namespaceIdOf, type RecordKey, recordKey } 
 import type { Replica } from '@meridian/core/placement/by-distance';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { isEnough, type Quorum } from '@meridian/core/placement/quorum';
+import type { EditedWriteResult, WriteCall } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { EditedWriteResult, Request, WriteCall } from '@meridian/core/wire/messages';
+import type { Request } from '@meridian/core/wire/messages';
 import type { TypedBytes } from '@meridian/core/wire/packed-value';
 import { EDITS_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from './context.ts';

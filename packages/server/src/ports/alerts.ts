@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/ids';
-import type { AnnouncedAlerts } from '@meridian/core/wire/messages';
+import type { AnnouncedAlerts } from '@meridian/core/wire/extra-fields';
 
 /** What the nodes tell each other about alerts, with their pings. */
 export interface AlertNews {

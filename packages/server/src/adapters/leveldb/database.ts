@@ -1,37 +1,34 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import { deadFromMs } from '@meridian/core/wire/stored-record';
 import { ClassicLevel, type Iterator } from 'classic-level';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Row, StoreState } from '../commit-batch.ts';
 import type { DeadEntry, DeadOrder } from '../dead-place.ts';
+import { Batch } from './batch.ts';
 import { cutTornFileList } from './file-list.ts';
 import { InTurn } from './in-turn.ts';
-import { KEY_BYTES_MAX, readSequence, SEQUENCE_BYTES, writeSequence } from './key-codec.ts';
-import type { PendingRow } from './pending-rows.ts';
-
-/** What a key of LevelDB stands for: its first character. */
-const KIND = { record: 'r', index: 'i', dead: 'd', position: 'p', note: 'n', head: 'h' } as const;
-type Kind = (typeof KIND)[keyof typeof KIND];
-const HEAD_KEY = KIND.head;
-/** Where the rows came from, if an earlier release wrote them. */
-const ORIGIN_KEY = 'o';
-/** Set once earlier releases cannot open the store any more. */
-const FINAL_KEY = 'f';
-/** The number of records. Each batch writes it, so that it is right whenever a batch was the last. */
-const COUNT_KEY = 'c';
-
-const FIRST_KEY = '\0';
-const LAST_KEY = '\u{10ffff}';
-const NOTHING = Buffer.alloc(0);
-
-/** Formats 1 to 3 were those of LMDB's trees. */
-const FORMAT = 4;
-
-/** Whole numbers up to 2^53 as text that sorts in their order. */
-const DIGITS = 11;
-const numberText = (number: number): string => number.toString(32).padStart(DIGITS, '0');
-const numberOf = (text: string, at: number): number => Number.parseInt(text.slice(at, at + DIGITS), 32);
+import { KEY_BYTES_MAX } from './key-codec.ts';
+import {
+  COUNT_KEY,
+  DIGITS,
+  FINAL_KEY,
+  FIRST_KEY,
+  FORMAT,
+  HEAD_KEY,
+  type Head,
+  type IndexEntry,
+  indexEntryOf,
+  KIND,
+  LAST_KEY,
+  NOTHING,
+  numberOf,
+  numberText,
+  ORIGIN_KEY,
+  type Origin,
+  parse,
+  rangeOf,
+  rowOf,
+} from './stored-form.ts';
 
 /** LevelDB reads a block of this size for each row, and a row of a larger one takes less on the disk. */
 const BLOCK_BYTES = 8 * 1024;
@@ -40,27 +37,6 @@ const SORTED_FILES_MAX = 26;
 /** How many rows a walk reads at once, and up to which size. */
 const ROWS_READ = 512;
 const BYTES_READ = 1024 * 1024;
-
-export interface Head {
-  readonly id: StoreId;
-  readonly sequence: Sequence;
-  /** The last commit of the log that LevelDB has. */
-  readonly logNumber: number;
-  readonly logSalt: number;
-  /** What each file of the log has at least. */
-  readonly logBytes: number;
-}
-
-/** The store of an earlier release from which the rows were taken. */
-export interface Origin {
-  /** See `ReleasedStore.mark`. */
-  readonly mark: string;
-  /** See `lastWriteOf`. */
-  readonly lastWrite: string | undefined;
-  /** How that store and this one can be told from copies. Notes of the store name the former. */
-  readonly formerBirth: string | undefined;
-  readonly birth: string | undefined;
-}
 
 /** What LevelDB has beside the rows. */
 export interface Found {
@@ -359,115 +335,8 @@ async function* pages<Item>(
   }
 }
 
-type ChainedBatch = ReturnType<ClassicLevel<string, Buffer>['batch']>;
-
-/** Changes that LevelDB takes together or not at all. */
-export class Batch {
-  readonly #batch: ChainedBatch;
-  readonly #take: (write: () => Promise<void>, records: number, stale: number) => Promise<void>;
-  #records: number;
-  #stale = 0;
-  #value = Buffer.alloc(4 * 1024);
-  #bytes = 0;
-  #rows = 0;
-
-  constructor(
-    batch: ChainedBatch,
-    records: number,
-    take: (write: () => Promise<void>, records: number, stale: number) => Promise<void>,
-  ) {
-    this.#batch = batch;
-    this.#records = records;
-    this.#take = take;
-  }
-
-  get rows(): number {
-    return this.#rows;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  /** Puts a row in the place of the one that it replaces, or removes that one. */
-  change({ key, sequence, record, replaces, replacesDeadFromMs }: PendingRow): void {
-    if (replaces > 0) {
-      this.#stale += 1;
-      this.#batch.del(KIND.index + numberText(replaces));
-      if (replacesDeadFromMs !== undefined)
-        this.#batch.del(KIND.dead + numberText(replacesDeadFromMs) + numberText(replaces));
-    }
-    if (record) this.#put(key, sequence, record);
-    else if (replaces > 0) this.#batch.del(KIND.record + key);
-    this.#records += (record ? 1 : 0) - (replaces > 0 ? 1 : 0);
-    this.#rows += 1;
-  }
-
-  #put(key: RecordKey, sequence: Sequence, record: Uint8Array): void {
-    const length = SEQUENCE_BYTES + record.length;
-    if (length > this.#value.length) this.#value = Buffer.alloc(length * 2);
-    writeSequence(sequence, this.#value, 0);
-    this.#value.set(record, SEQUENCE_BYTES);
-    this.#batch.put(KIND.record + key, this.#value.subarray(0, length));
-    this.#batch.put(KIND.index + numberText(sequence), Buffer.from(`${record.length} ${key}`));
-    const fromMs = deadFromMs(record);
-    if (fromMs !== undefined) this.#batch.put(KIND.dead + numberText(fromMs) + numberText(sequence), Buffer.from(key));
-    this.#bytes += length + key.length;
-  }
-
-  setOrigin(origin: Origin): void {
-    this.#batch.put(ORIGIN_KEY, jsonBytes(origin));
-  }
-
-  /** The state with everything of the log up to `logNumber`. */
-  changeState(before: StoreState, after: StoreState, log: Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>): void {
-    const { id, sequence, positions, notes } = after;
-    this.#batch.put(HEAD_KEY, jsonBytes({ format: FORMAT, id, sequence, ...log }));
-    if (positions !== before.positions) {
-      for (const [origin, position] of positions)
-        if (before.positions.get(origin) !== position) this.#batch.put(KIND.position + origin, jsonBytes(position));
-      for (const origin of before.positions.keys()) if (!positions.has(origin)) this.#batch.del(KIND.position + origin);
-    }
-    if (notes === before.notes) return;
-    for (const [name, text] of notes)
-      if (before.notes.get(name) !== text) this.#batch.put(KIND.note + name, Buffer.from(text));
-  }
-
-  /**
-   * Durable when it resolves. Each batch is synced: LevelDB begins a new file now and then without syncing the one before, so a later
-   * sync would not cover this batch.
-   * @throws what LevelDB failed with. It takes no further batches then until it is opened anew.
-   */
-  async write(): Promise<void> {
-    this.#batch.put(COUNT_KEY, Buffer.from(String(this.#records)));
-    await this.#take(() => this.#batch.write({ sync: true }), this.#records, this.#stale);
-  }
-
-  /** For a batch that is not written. */
-  drop(): Promise<void> {
-    return this.#batch.close();
-  }
-}
-
 export class UnknownFormat extends Error {
   override readonly name = 'UnknownFormat';
-}
-
-/** A row is kept as 8 bytes of sequence, then the record. */
-function rowOf(value: Buffer): Row {
-  return { sequence: readSequence(value, 0) as Sequence, record: value.subarray(SEQUENCE_BYTES) };
-}
-
-/** A row in the index by sequence, with the length of its record. */
-interface IndexEntry {
-  readonly key: RecordKey;
-  readonly bytes: number;
-}
-
-function indexEntryOf(value: Buffer): IndexEntry {
-  const text = value.toString('utf8');
-  const end = text.indexOf(' ');
-  return { key: text.slice(end + 1) as RecordKey, bytes: Number(text.slice(0, end)) };
 }
 
 /** Keys whose records are read together. They may be long, and a page may need only the first. */
@@ -483,16 +352,4 @@ function* readAtOnce(entries: readonly IndexEntry[], keysMax: number): Generator
     sum = 0;
   }
   if (keys.length > 0) yield keys;
-}
-
-function rangeOf(kind: Kind): { readonly gte: string; readonly lt: string } {
-  return { gte: kind, lt: String.fromCharCode(kind.charCodeAt(0) + 1) };
-}
-
-function jsonBytes(value: unknown): Buffer {
-  return Buffer.from(JSON.stringify(value));
-}
-
-function parse(bytes: Buffer): unknown {
-  return JSON.parse(bytes.toString('utf8'));
 }

@@ -160,15 +160,15 @@ export class EmbeddedStore implements Store {
 
   scan(from: RecordKey, to: RecordKey, limits: ScanLimits, mayLeaveOut?: MayLeaveOut): Promise<RowPage> {
     if (compareKeys(from, to) >= 0) return this.#read(async () => EMPTY_PAGE);
-    return this.#read(() => this.#logged.scan(from, to, limits, mayLeaveOut));
+    return this.#read(() => this.#logged.pages().scan(from, to, limits, mayLeaveOut));
   }
 
   changes(after: Sequence, limits: PageLimits): Promise<ChangesPage> {
-    return this.#read(() => this.#logged.changes(after, limits));
+    return this.#read(() => this.#logged.pages().changes(after, limits));
   }
 
   deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
-    return this.#read(() => this.#logged.deadRows(atMs, after, limits));
+    return this.#read(() => this.#logged.pages().deadRows(atMs, after, limits));
   }
 
   renewId(): Promise<void> {

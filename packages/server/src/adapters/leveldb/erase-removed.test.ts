@@ -10,8 +10,9 @@ import { randomSource } from '@meridian/core/replication/stream-run.testing';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { Store } from '../../ports/store.ts';
 import { systemRandom } from '../system/system-random.ts';
+import { Batch } from './batch.ts';
 import { CommitLog } from './commit-log.ts';
-import { Batch, Database } from './database.ts';
+import { Database } from './database.ts';
 import { openEmbeddedStore } from './open-store.ts';
 
 /** Texts that no file contains by chance. */

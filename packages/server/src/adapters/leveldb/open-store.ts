@@ -7,7 +7,7 @@ import type { StoreState } from '../commit-batch.ts';
 import { lastWriteOf, ReleasedStore } from '../lmdb/released-store.ts';
 import type { FileLock } from '../system/file-lock.ts';
 import { CommitLog, removeEmptyLog, SEGMENT_FILES } from './commit-log.ts';
-import { Database, type DatabaseLimits, type Found, type Origin, UnknownFormat } from './database.ts';
+import { Database, type DatabaseLimits, type Found, UnknownFormat } from './database.ts';
 import { DiskSpace, OPEN_BYTES_MIN, RESERVE_BYTES } from './disk-space.ts';
 import { EmbeddedStore, type EmbeddedStoreOptions, FULL_CODES, ID_LENGTH } from './embedded-store.ts';
 import { TURN_LIMITS } from './logged-database.ts';
@@ -15,6 +15,7 @@ import { messageOf } from './message-of.ts';
 import { PendingRows } from './pending-rows.ts';
 import { birthOf, makeDirectory, outliveBirth, syncDirectories } from './store-directory.ts';
 import { lockStore } from './store-lock.ts';
+import type { Origin } from './stored-form.ts';
 import { emptyState, rowsOf, takeOver } from './take-over.ts';
 import { type LogMark, type RoomCheck, writeRows } from './write-rows.ts';
 

@@ -1,9 +1,10 @@
 import { NO_SEQUENCE, type StoreId } from '@meridian/core/ids';
 import type { StoreState } from '../commit-batch.ts';
 import type { ReleasedStore } from '../lmdb/released-store.ts';
-import type { Database, Origin } from './database.ts';
+import type { Database } from './database.ts';
 import { type LogEntry, stateAfter } from './log-entry.ts';
 import { PendingRows } from './pending-rows.ts';
+import type { Origin } from './stored-form.ts';
 import { type LogMark, type RoomCheck, RowWriter, writeRows } from './write-rows.ts';
 
 export function emptyState(id: StoreId): StoreState {

@@ -1,6 +1,8 @@
 import { deadFromMs } from '@meridian/core/wire/stored-record';
-import type { Batch, Database, Head } from './database.ts';
+import type { Batch } from './batch.ts';
+import type { Database } from './database.ts';
 import type { PendingRow, PendingRows } from './pending-rows.ts';
+import type { Head } from './stored-form.ts';
 
 const BATCH = { rows: 4_096, bytes: 4 * 1024 * 1024 };
 /** Rows that are encoded before requests are served again: some 1 ms of the event loop. */

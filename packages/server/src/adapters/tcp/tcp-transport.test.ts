@@ -1,6 +1,7 @@
 import { connect, createServer, type Socket } from 'node:net';
 import type { NodeName, RegionName, Sequence, StoreId, StoreName } from '@meridian/core/ids';
-import { EXTRA, GREETING, type Greeting, withExtras } from '@meridian/core/wire/messages';
+import { EXTRA, withExtras } from '@meridian/core/wire/extra-fields';
+import { GREETING, type Greeting } from '@meridian/core/wire/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { Packr } from 'msgpackr';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';

@@ -2,7 +2,7 @@ import { addressBlock } from '@meridian/core/access/address-block';
 import { RateBuckets } from '@meridian/core/access/rate-buckets';
 import { type Rate, type RateLimits, rateOf } from '@meridian/core/access/rate-limits';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { ReportedUsage } from '@meridian/core/wire/messages';
+import type { ReportedUsage } from '@meridian/core/wire/extra-fields';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { COUNTED_CLIENTS_MAX, PING_MS, REPORTED_CLIENTS_MAX } from '../limits.ts';

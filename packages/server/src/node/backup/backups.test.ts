@@ -1,5 +1,6 @@
 import { plainKeyOf } from '@meridian/core/ids';
-import { BACKUP, REQUEST } from '@meridian/core/wire/messages';
+import { BACKUP } from '@meridian/core/wire/calls';
+import { REQUEST } from '@meridian/core/wire/messages';
 import { BACKUPS_SINCE } from '@meridian/core/wire/protocol';
 import { expect, it } from 'vitest';
 import { isWhole, pointAt, segmentsIn } from '../../backup/restore-point.ts';

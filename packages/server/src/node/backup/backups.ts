@@ -1,7 +1,7 @@
 import { NO_SEQUENCE, type Sequence, type StoreId } from '@meridian/core/ids';
 import { needlessSince, parseSegmentName, type SegmentName } from '@meridian/core/wire/backup-names';
+import { BACKUP, type BackupCall, type BackupResult, backupResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { BACKUP, type BackupCall, type BackupResult, backupResult } from '@meridian/core/wire/messages';
 import { BACKUPS_SINCE, PROTOCOL_VERSION } from '@meridian/core/wire/protocol';
 import {
   type BackupPlace,

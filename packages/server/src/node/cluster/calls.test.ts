@@ -1,18 +1,7 @@
 import type { NodeName, RecordKey } from '@meridian/core/ids';
+import { type Call, CHANGE, FETCH, MERGE, STATUS, statusResult, WRITE } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import {
-  ANSWER,
-  type Call,
-  CHANGE,
-  FETCH,
-  MERGE,
-  type Message,
-  REQUEST,
-  type Request,
-  STATUS,
-  statusResult,
-  WRITE,
-} from '@meridian/core/wire/messages';
+import { ANSWER, type Message, REQUEST, type Request } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
 import { CALLS_PENDING_MAX } from '../limits.ts';

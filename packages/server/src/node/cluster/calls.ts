@@ -1,21 +1,8 @@
 import type { NodeName } from '@meridian/core/ids';
+import { type Call, CHANGE, LATEST, MERGE, STATUS, WRITE } from '@meridian/core/wire/calls';
 import { type Figures, isErrorCode, MeridianError } from '@meridian/core/wire/errors';
-import {
-  ANSWER,
-  type Answer,
-  type Call,
-  CHANGE,
-  EXTRA,
-  type Extras,
-  type Failure,
-  LATEST,
-  MERGE,
-  REQUEST,
-  type Request,
-  STATUS,
-  WRITE,
-  withExtras,
-} from '@meridian/core/wire/messages';
+import { EXTRA, type Extras, withExtras } from '@meridian/core/wire/extra-fields';
+import { ANSWER, type Answer, type Failure, REQUEST, type Request } from '@meridian/core/wire/messages';
 import { ensure, type Shape } from '@meridian/core/wire/shape';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Transport } from '../../ports/transport.ts';

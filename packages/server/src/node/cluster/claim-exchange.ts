@@ -1,16 +1,9 @@
 import type { VersionVector } from '@meridian/core/causality/version-vector';
 import { afterUpdate, type ClaimUpdate, type HeardClaims, ToldClaims } from '@meridian/core/replication/claim-updates';
-import {
-  confirmedClaims,
-  EXTRA,
-  type Extras,
-  extraOf,
-  type Ping,
-  type Pong,
-  toldClaims,
-} from '@meridian/core/wire/messages';
+import { confirmedClaims, EXTRA, type Extras, extraOf, toldClaims } from '@meridian/core/wire/extra-fields';
+import type { Ping, Pong } from '@meridian/core/wire/messages';
 import { vectorSince } from '@meridian/core/wire/vector-entries';
-import type { Peer } from './peers.ts';
+import type { Peer } from './peer.ts';
 
 /**
  * Tells each peer in pings what this store has merged, and learns the same from it. A peer that has confirmed some of it gets only what has

@@ -3,7 +3,8 @@ import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../ports/clock.ts';
 import { layoutOf } from '../cluster.testing.ts';
 import { ClusterClock } from './cluster-clock.ts';
-import { type Peer, Peers } from './peers.ts';
+import type { Peer } from './peer.ts';
+import { Peers } from './peers.ts';
 
 const HOUR_MS = 3_600_000;
 const NOON_MS = Date.UTC(2026, 0, 1, 12);

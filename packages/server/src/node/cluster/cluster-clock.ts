@@ -1,5 +1,6 @@
 import type { Clock, WallClock } from '../../ports/clock.ts';
-import type { Peer, Peers } from './peers.ts';
+import type { Peer } from './peer.ts';
+import type { Peers } from './peers.ts';
 
 /** A clock this close to the median counts as right, because the others' clocks are not known more exactly. */
 const ERROR_MS_MAX = 1_000;

@@ -5,7 +5,8 @@ import { GREETING, PING } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
 import { PING_MS, SUSPECT_MS } from '../limits.ts';
-import { type Peer, Peers } from './peers.ts';
+import type { Peer } from './peer.ts';
+import { Peers } from './peers.ts';
 
 /** eu-2 and eu-3 share a store. */
 const NODES = [node('us', 1, 1), node('eu', 1, 1), node('eu', 2, 2), node('eu', 3, 2)];

@@ -1,10 +1,11 @@
 import { NO_SEQUENCE } from '@meridian/core/ids';
+import { LATEST, type LatestResult, latestResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { COMMITTED, type Committed, LATEST, type LatestResult, latestResult } from '@meridian/core/wire/messages';
+import { COMMITTED, type Committed } from '@meridian/core/wire/messages';
 import type { CommitNotice, StoredRow, TransactionMark } from '../../ports/store.ts';
 import type { Transport } from '../../ports/transport.ts';
 import type { NodeContext } from '../context.ts';
-import type { Peer } from './peers.ts';
+import type { Peer } from './peer.ts';
 
 /** Timeout and number of attempts when another node is asked for its latest transaction. Short, because writes wait for it. */
 const ASK_MS = 100;

@@ -1,6 +1,6 @@
 import type { NodeName } from '@meridian/core/ids';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { AnnouncedVersions } from '@meridian/core/wire/messages';
+import type { AnnouncedVersions } from '@meridian/core/wire/extra-fields';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -10,7 +10,8 @@ import { PING_MS } from '../limits.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { UpgradeService, UpgradeStatus } from '../service/status.ts';
 import { inBackground, isDoneWithin } from '../timing.ts';
-import type { Peer, Peers } from './peers.ts';
+import type { Peer } from './peer.ts';
+import type { Peers } from './peers.ts';
 
 const NOTE = 'protocol';
 

@@ -1,5 +1,5 @@
 import type { StoreId } from '@meridian/core/ids';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import { SharedStoreNodes } from '../cluster/shared-store-nodes.ts';
 import type { NodeContext } from '../context.ts';
 import { notReadyToWrite } from '../errors.ts';

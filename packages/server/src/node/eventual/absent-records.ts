@@ -1,14 +1,14 @@
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import { namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/ids';
 import { withoutRemoved } from '@meridian/core/replication/removal';
-import { ABSENT, type AbsentCall, absentResult } from '@meridian/core/wire/messages';
+import { ABSENT, type AbsentCall, absentResult } from '@meridian/core/wire/calls';
 import { REMOVAL_SINCE } from '@meridian/core/wire/protocol';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { deadFromMs } from '@meridian/core/wire/stored-record';
 import { vectorEntries, vectorOf } from '@meridian/core/wire/vector-entries';
 import type { RecordWrite, UpdateDecision, UpdateView } from '../../ports/store.ts';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { isCounted } from '../store/readiness.ts';

@@ -1,17 +1,14 @@
 import type { RecordKey } from '@meridian/core/ids';
-import { editEntries, editOf } from '@meridian/core/wire/edit-entries';
 import {
   type EditedWriteResult,
-  EXTRA,
-  type Extras,
   editedWriteResult,
-  extraOf,
-  type Request,
-  sentEdit,
   sentTotals,
   WRITE,
   type WriteCall,
-} from '@meridian/core/wire/messages';
+} from '@meridian/core/wire/calls';
+import { editEntries, editOf } from '@meridian/core/wire/edit-entries';
+import { EXTRA, type Extras, extraOf, sentEdit } from '@meridian/core/wire/extra-fields';
+import type { Request } from '@meridian/core/wire/messages';
 import { checkPacked } from '@meridian/core/wire/packed-value';
 import {
   contextEntries,

@@ -1,4 +1,5 @@
-import { ANSWER, REQUEST, WRITE } from '@meridian/core/wire/messages';
+import { WRITE } from '@meridian/core/wire/calls';
+import { ANSWER, REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { isAnswer } from '../registers/register-messages.testing.ts';

@@ -1,10 +1,11 @@
 import type { RecordKey } from '@meridian/core/ids';
 import { preferenceList, type Replica } from '@meridian/core/placement/by-distance';
+import type { Call } from '@meridian/core/wire/calls';
 import { type ErrorCode, MeridianError } from '@meridian/core/wire/errors';
-import type { Call, Extras } from '@meridian/core/wire/messages';
+import type { Extras } from '@meridian/core/wire/extra-fields';
 import type { Shape } from '@meridian/core/wire/shape';
 import { CallFailed } from '../cluster/calls.ts';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { noReplicaReached, outcomeUnknown } from '../errors.ts';
 import type { Hop } from '../service/key-values.ts';

@@ -1,9 +1,9 @@
 import type { SessionToken } from '@meridian/core/coordination/session';
 import type { RecordKey } from '@meridian/core/ids';
 import { preferenceList } from '@meridian/core/placement/by-distance';
-import { READ, type ReadCall, readResult } from '@meridian/core/wire/messages';
+import { READ, type ReadCall, readResult } from '@meridian/core/wire/calls';
 import { vectorEntries } from '@meridian/core/wire/vector-entries';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { Hop } from '../service/key-values.ts';
 import { roundMs } from '../timing.ts';

@@ -13,7 +13,7 @@ import type { RecordKey, StoreName } from '@meridian/core/ids';
 import type { Replica } from '@meridian/core/placement/by-distance';
 import { isEnough, type Quorum } from '@meridian/core/placement/quorum';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { NOT_READY, quorumUnavailable, whyMissing } from '../errors.ts';
 import { REPAIR_WAIT_MS } from '../limits.ts';

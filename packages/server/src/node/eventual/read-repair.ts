@@ -1,6 +1,6 @@
 import { type QuorumRead, staleReplicas } from '@meridian/core/coordination/read';
 import type { RecordKey } from '@meridian/core/ids';
-import { MERGE, mergeResult } from '@meridian/core/wire/messages';
+import { MERGE, mergeResult } from '@meridian/core/wire/calls';
 import { encodeRecord } from '@meridian/core/wire/record-codec';
 import type { NodeContext } from '../context.ts';
 import { REPAIR_WAIT_MS } from '../limits.ts';

@@ -1,4 +1,5 @@
-import { ANSWER, CHANGES, MERGE, READ, REQUEST } from '@meridian/core/wire/messages';
+import { MERGE, READ } from '@meridian/core/wire/calls';
+import { ANSWER, CHANGES, REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import type { Member } from '../../../../../test/simulation/member.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';

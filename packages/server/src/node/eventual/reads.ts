@@ -3,12 +3,12 @@ import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/versi
 import type { SessionToken } from '@meridian/core/coordination/session';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
 import { MalformedBytes } from '@meridian/core/wire/bytes';
+import type { ReadCall } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { ReadCall } from '@meridian/core/wire/messages';
 import { decodeStored } from '@meridian/core/wire/stored-record';
 import { vectorOf } from '@meridian/core/wire/vector-entries';
 import type { RecentRecord } from '../../ports/store.ts';
-import { claimsOf, type Peer } from '../cluster/peers.ts';
+import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { noneInTime, noReplicaHere, noReplicaReached, notCovered, storeTooSlow } from '../errors.ts';
 import { HEDGE_MS } from '../limits.ts';

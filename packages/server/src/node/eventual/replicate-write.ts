@@ -9,9 +9,10 @@ import {
 import type { RecordKey, StoreName } from '@meridian/core/ids';
 import type { Replica } from '@meridian/core/placement/by-distance';
 import type { Quorum } from '@meridian/core/placement/quorum';
-import { MERGE, mergeResult } from '@meridian/core/wire/messages';
+import { MERGE, mergeResult } from '@meridian/core/wire/calls';
 import { CallFailed } from '../cluster/calls.ts';
-import type { Peer, Peers } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
+import type { Peers } from '../cluster/peers.ts';
 import type { NodeContext } from '../context.ts';
 import type { Hop } from '../service/key-values.ts';
 import { storeWithin } from '../store/readiness.ts';

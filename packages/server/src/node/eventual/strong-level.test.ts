@@ -1,4 +1,5 @@
-import { MERGE, REQUEST } from '@meridian/core/wire/messages';
+import { MERGE } from '@meridian/core/wire/calls';
+import { REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { isChosenNotice } from '../registers/register-messages.testing.ts';

@@ -3,7 +3,7 @@ import type { RegisterValue } from '@meridian/core/coordination/paxos/register';
 import type { RecordKey } from '@meridian/core/ids';
 import { type ErrorCode, MeridianError } from '@meridian/core/wire/errors';
 import { decodeRegister, encodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { RowToMerge } from '../store/merge-rows.ts';

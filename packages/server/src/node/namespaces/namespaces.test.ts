@@ -1,4 +1,5 @@
-import { ANSWER, type Call, CHANGES, REQUEST } from '@meridian/core/wire/messages';
+import type { Call } from '@meridian/core/wire/calls';
+import { ANSWER, CHANGES, REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { asks } from '../registers/register-messages.testing.ts';

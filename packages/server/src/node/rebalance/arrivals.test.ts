@@ -1,4 +1,5 @@
-import { CHANGES, type Message, PING, REQUEST, SCAN } from '@meridian/core/wire/messages';
+import { SCAN } from '@meridian/core/wire/calls';
+import { CHANGES, type Message, PING, REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { SimulatedServer } from '../../../../../test/simulation/simulated-database.ts';
 import { layoutOf, onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';

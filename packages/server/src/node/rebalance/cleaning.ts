@@ -3,7 +3,7 @@ import { sameBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
 import type { StoredRow } from '../../ports/store.ts';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { fingerprintOf } from '../repair/compare-stores.ts';
 import { replicasPerRegion } from '../store/catalog.ts';

@@ -1,6 +1,6 @@
 import type { RecordKey } from '@meridian/core/ids';
 import { expect, it } from 'vitest';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { fingerprintsAt } from './fingerprints.ts';
 

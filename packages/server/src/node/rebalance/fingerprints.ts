@@ -1,7 +1,7 @@
 import type { RecordKey, StoreName } from '@meridian/core/ids';
+import { SCAN, scanResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { SCAN, scanResult } from '@meridian/core/wire/messages';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { above } from '../store/pages.ts';
 import { restAfter } from '../timing.ts';

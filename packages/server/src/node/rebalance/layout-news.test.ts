@@ -1,6 +1,7 @@
 import { LAYOUT_NAME } from '@meridian/core/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/definitions/namespace-definition';
-import { COMMITTED, MERGE, type Message, REGISTER, REQUEST } from '@meridian/core/wire/messages';
+import { MERGE, REGISTER } from '@meridian/core/wire/calls';
+import { COMMITTED, type Message, REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { SimulatedServer } from '../../../../../test/simulation/simulated-database.ts';
 import { codeOf, layoutOf, onCluster, optionsOf } from '../cluster.testing.ts';

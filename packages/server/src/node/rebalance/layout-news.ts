@@ -2,7 +2,7 @@ import { LAYOUT_NAME, type RunningLayout } from '@meridian/core/definitions/layo
 import { definitionKey } from '@meridian/core/definitions/namespace-definition';
 import type { NodeName } from '@meridian/core/ids';
 import type { LayoutNode } from '@meridian/core/placement/layout';
-import { FETCH, fetchResult } from '@meridian/core/wire/messages';
+import { FETCH, fetchResult } from '@meridian/core/wire/calls';
 import type { Transport } from '../../ports/transport.ts';
 import type { NodeContext } from '../context.ts';
 import { fingerprintOf } from '../layout/layout-agreement.ts';

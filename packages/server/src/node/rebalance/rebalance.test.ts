@@ -2,7 +2,8 @@ import { LAYOUT_NAME } from '@meridian/core/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/definitions/namespace-definition';
 import type { RecordKey } from '@meridian/core/ids';
 import { continuedLayout } from '@meridian/core/placement/plan/continued-layout';
-import { CHANGES, FETCH, MERGE, REGISTER, REQUEST } from '@meridian/core/wire/messages';
+import { FETCH, MERGE, REGISTER } from '@meridian/core/wire/calls';
+import { CHANGES, REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
 import {

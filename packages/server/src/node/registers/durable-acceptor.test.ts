@@ -1,7 +1,8 @@
 import { proposerIdFor } from '@meridian/core/coordination/paxos/ballot';
 import type { Accept, Member, Prepare, Query, Question } from '@meridian/core/coordination/paxos/messages';
 import type { NodeName, Sequence, StoreId, StoreName } from '@meridian/core/ids';
-import { GREETING, REGISTER } from '@meridian/core/wire/messages';
+import { REGISTER } from '@meridian/core/wire/calls';
+import { GREETING } from '@meridian/core/wire/messages';
 import { encodeRegister } from '@meridian/core/wire/register-codec';
 import { opened } from '@meridian/core/wire/register-codec.testing';
 import { encodeQuestions } from '@meridian/core/wire/register-question-codec';

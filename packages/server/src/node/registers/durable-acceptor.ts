@@ -7,8 +7,8 @@ import { withReaders } from '@meridian/core/coordination/paxos/readers';
 import { EMPTY_REGISTER, type RegisterState, type RegisterValue } from '@meridian/core/coordination/paxos/register';
 import { isInCatalog } from '@meridian/core/definitions/namespace-definition';
 import type { NodeName, RecordKey, StoreId } from '@meridian/core/ids';
+import type { FencedRegisterResult, RegisterCall } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { FencedRegisterResult, RegisterCall } from '@meridian/core/wire/messages';
 import {
   bytesOnceChosen,
   decodeRegister,

@@ -1,5 +1,6 @@
 import type { Question } from '@meridian/core/coordination/paxos/messages';
-import { ANSWER, type Call, CHANGES, CHOSEN, type Message, REGISTER, REQUEST } from '@meridian/core/wire/messages';
+import { type Call, REGISTER } from '@meridian/core/wire/calls';
+import { ANSWER, CHANGES, CHOSEN, type Message, REQUEST } from '@meridian/core/wire/messages';
 import { decodeQuestions } from '@meridian/core/wire/register-question-codec';
 
 export function isPrepare(message: Message): boolean {

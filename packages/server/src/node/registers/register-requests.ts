@@ -1,8 +1,6 @@
 import type { ChangeRequest, Condition, Verdict, VerdictKind } from '@meridian/core/coordination/paxos/change';
 import type { RegisterValue } from '@meridian/core/coordination/paxos/register';
 import type { RecordKey, StoreId } from '@meridian/core/ids';
-import { editEntries, editOf } from '@meridian/core/wire/edit-entries';
-import { MeridianError } from '@meridian/core/wire/errors';
 import {
   CHANGE,
   type ChangeCall,
@@ -11,14 +9,12 @@ import {
   type ConsultResult,
   consultResult,
   type EditedChangeResult,
-  EXTRA,
-  type Extras,
   editedChangeResult,
-  extraOf,
-  otherRequestIds,
-  type Request,
-  sentEdit,
-} from '@meridian/core/wire/messages';
+} from '@meridian/core/wire/calls';
+import { editEntries, editOf } from '@meridian/core/wire/edit-entries';
+import { MeridianError } from '@meridian/core/wire/errors';
+import { EXTRA, type Extras, extraOf, otherRequestIds, sentEdit } from '@meridian/core/wire/extra-fields';
+import type { Request } from '@meridian/core/wire/messages';
 import { checkPacked } from '@meridian/core/wire/packed-value';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/wire/register-codec';
 import { vectorEntries, vectorOf } from '@meridian/core/wire/vector-entries';

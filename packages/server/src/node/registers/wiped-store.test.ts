@@ -1,6 +1,7 @@
 import type { ProposerId } from '@meridian/core/coordination/paxos/ballot';
 import type { NodeName, RecordKey } from '@meridian/core/ids';
-import { MERGE, REQUEST } from '@meridian/core/wire/messages';
+import { MERGE } from '@meridian/core/wire/calls';
+import { REQUEST } from '@meridian/core/wire/messages';
 import { decodeRegister, encodeRegister } from '@meridian/core/wire/register-codec';
 import { describe, expect, it } from 'vitest';
 import { codeOf, crashOntoOlderDisk, THREE_REGIONS } from '../cluster.testing.ts';

@@ -6,7 +6,7 @@ import { decodeVector } from '@meridian/core/wire/record-codec';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { decodeStored, unseenFromMs } from '@meridian/core/wire/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
-import { claimsOf, type Peer } from '../cluster/peers.ts';
+import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { RemovalHealth } from '../service/status.ts';
 

@@ -3,13 +3,13 @@ import { floorFor, highestFloor } from '@meridian/core/coordination/paxos/floor'
 import { type NamespaceId, NO_SEQUENCE, type RecordKey, type StoreName } from '@meridian/core/ids';
 import { isEnough } from '@meridian/core/placement/quorum';
 import { sameBytes } from '@meridian/core/wire/bytes';
+import { ABSENT, absentResult, REMOVED, type RemovedCall, removedResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { ABSENT, absentResult, REMOVED, type RemovedCall, removedResult } from '@meridian/core/wire/messages';
 import { REMOVAL_SINCE } from '@meridian/core/wire/protocol';
 import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { vectorEntries, vectorOf } from '@meridian/core/wire/vector-entries';
 import type { StoredRow } from '../../ports/store.ts';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { pagesOf } from '../store/pages.ts';
 import { floorOfNamespace, raisedFloor } from '../store/register-floors.ts';

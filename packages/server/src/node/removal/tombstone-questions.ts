@@ -4,11 +4,11 @@ import type { Member, Members } from '@meridian/core/coordination/paxos/messages
 import type { Proposal } from '@meridian/core/coordination/paxos/register';
 import { agreesToRemove } from '@meridian/core/coordination/paxos/removal';
 import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/ids';
-import { TOMBSTONES, type TombstonesCall, tombstonesResult } from '@meridian/core/wire/messages';
+import { TOMBSTONES, type TombstonesCall, tombstonesResult } from '@meridian/core/wire/calls';
 import { decodeRegister, encodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { isReadable } from '@meridian/core/wire/stored-record';
 import type { RecordWrite, UpdateDecision } from '../../ports/store.ts';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { chosenRow } from '../namespaces/broadcast-definition.ts';
 import type { KnownStores } from '../registers/known-stores.ts';

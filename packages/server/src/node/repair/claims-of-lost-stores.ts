@@ -3,7 +3,7 @@ import { type Sequence, type StoreId, type StoreName, storeNameOf } from '@merid
 import { placementsOf } from '@meridian/core/placement/namespace';
 import { inheritedClaims } from '@meridian/core/replication/inherited-claims';
 import type { Report } from '@meridian/core/replication/removal';
-import { claimsOf, type Peer } from '../cluster/peers.ts';
+import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { changePositions } from '../store/positions.ts';
 

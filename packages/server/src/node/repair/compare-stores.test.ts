@@ -1,4 +1,5 @@
-import { ANSWER, MERGE, REQUEST } from '@meridian/core/wire/messages';
+import { MERGE } from '@meridian/core/wire/calls';
+import { ANSWER, REQUEST } from '@meridian/core/wire/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';

@@ -12,13 +12,13 @@ import {
 import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/placement/partition';
 import type { KeyRange } from '@meridian/core/repair/range-digests';
 import { sameBytes } from '@meridian/core/wire/bytes';
+import { FETCH, fetchResult, SCAN, scanResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { FETCH, fetchResult, SCAN, scanResult } from '@meridian/core/wire/messages';
 import { REMOVAL_SINCE } from '@meridian/core/wire/protocol';
 import { isReadable } from '@meridian/core/wire/stored-record';
 import type { Hashes } from '../../ports/hash.ts';
 import type { StoredRow } from '../../ports/store.ts';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { AbsentRecords } from '../eventual/absent-records.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';

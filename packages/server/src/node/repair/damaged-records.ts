@@ -1,6 +1,6 @@
 import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
-import { FETCH, fetchResult } from '@meridian/core/wire/messages';
+import { FETCH, fetchResult } from '@meridian/core/wire/calls';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { isReadable } from '@meridian/core/wire/stored-record';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';

@@ -8,9 +8,9 @@ import {
   type Pair,
   rangesOf,
 } from '@meridian/core/repair/range-digests';
-import { DIGESTS, type DigestsCall, digestsResult } from '@meridian/core/wire/messages';
+import { DIGESTS, type DigestsCall, digestsResult } from '@meridian/core/wire/calls';
 import { DIGESTS_SINCE } from '@meridian/core/wire/protocol';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { asMeridianError } from '../store/store-errors.ts';

@@ -2,7 +2,7 @@ import type { NamespaceId, NodeName, StoreName } from '@meridian/core/ids';
 import type { LayoutRegion } from '@meridian/core/placement/layout';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import type { PlacementTable } from '@meridian/core/placement/placement-table';
-import type { ReportedNamespaces } from '@meridian/core/wire/messages';
+import type { ReportedNamespaces } from '@meridian/core/wire/extra-fields';
 import type { Peers } from '../cluster/peers.ts';
 import { REPORTED_NAMESPACES_MAX } from '../limits.ts';
 import type { QuotaUsage } from '../service/status.ts';

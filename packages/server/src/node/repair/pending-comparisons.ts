@@ -2,7 +2,7 @@ import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/ids';
 import type { LayoutStore } from '@meridian/core/placement/layout';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Store } from '../../ports/store.ts';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { inBackground } from '../timing.ts';
 import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';

@@ -1,4 +1,5 @@
-import { DIGESTS, REQUEST, SCAN } from '@meridian/core/wire/messages';
+import { DIGESTS, SCAN } from '@meridian/core/wire/calls';
+import { REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 

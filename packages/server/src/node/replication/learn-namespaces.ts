@@ -1,6 +1,7 @@
 import { definitionKey, namespaceNameOf } from '@meridian/core/definitions/namespace-definition';
 import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/ids';
-import { FETCH, fetchResult, type RowEntries } from '@meridian/core/wire/messages';
+import { FETCH, fetchResult } from '@meridian/core/wire/calls';
+import type { RowEntries } from '@meridian/core/wire/message-fields';
 import { CallFailed } from '../cluster/calls.ts';
 import type { NodeContext } from '../context.ts';
 import { STREAM_STALL_MS } from '../limits.ts';

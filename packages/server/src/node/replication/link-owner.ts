@@ -1,6 +1,6 @@
 import { compareKeys, type NodeName, type StoreName } from '@meridian/core/ids';
 import { START_POSITION } from '@meridian/core/replication/change-stream';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 
 /** If a link makes no progress for this long, every node that reaches the origin follows it too. */

@@ -10,19 +10,11 @@ import {
 import { placementsOf } from '@meridian/core/placement/namespace';
 import { START_POSITION } from '@meridian/core/replication/change-stream';
 import { inheritedClaims } from '@meridian/core/replication/inherited-claims';
-import {
-  APPLIED,
-  bytesOfRows,
-  type Changes,
-  EXTRA,
-  FOLLOW,
-  type Follow,
-  rowsOf,
-  UNFOLLOW,
-  withExtras,
-} from '@meridian/core/wire/messages';
+import { EXTRA, withExtras } from '@meridian/core/wire/extra-fields';
+import { bytesOfRows } from '@meridian/core/wire/message-fields';
+import { APPLIED, type Changes, FOLLOW, type Follow, rowsOf, UNFOLLOW } from '@meridian/core/wire/messages';
 import type { Transport } from '../../ports/transport.ts';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { STREAM_STALL_MS, type StreamLimits } from '../limits.ts';
 import type { RowToMerge } from '../store/merge-rows.ts';

@@ -8,15 +8,8 @@ import {
   storeNameOf,
 } from '@meridian/core/ids';
 import { isWanted, type StreamBatch } from '@meridian/core/replication/change-stream';
-import {
-  APPLIED,
-  type Applied,
-  bytesOfRows,
-  CHANGES,
-  type Follow,
-  type RowEntries,
-  type Unfollow,
-} from '@meridian/core/wire/messages';
+import { bytesOfRows, type RowEntries } from '@meridian/core/wire/message-fields';
+import { APPLIED, type Applied, CHANGES, type Follow, type Unfollow } from '@meridian/core/wire/messages';
 import { decodeVector } from '@meridian/core/wire/record-codec';
 import { decodeBallots, isRegisterBytes, isSettledRegister } from '@meridian/core/wire/register-codec';
 import type { Commit, StoredRow } from '../../ports/store.ts';

@@ -1,8 +1,8 @@
 import { definitionKey } from '@meridian/core/definitions/namespace-definition';
 import type { NodeName } from '@meridian/core/ids';
 import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
-import { FETCH, fetchResult } from '@meridian/core/wire/messages';
-import type { Peer } from '../cluster/peers.ts';
+import { FETCH, fetchResult } from '@meridian/core/wire/calls';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { notReady } from '../errors.ts';
 import { PING_MS, SILENCE_MS } from '../limits.ts';

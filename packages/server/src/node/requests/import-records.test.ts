@@ -1,5 +1,6 @@
 import type { StoreId } from '@meridian/core/ids';
-import { ANSWER, MERGE, REQUEST, STATUS } from '@meridian/core/wire/messages';
+import { MERGE, STATUS } from '@meridian/core/wire/calls';
+import { ANSWER, REQUEST } from '@meridian/core/wire/messages';
 import { EDITS_SINCE } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';

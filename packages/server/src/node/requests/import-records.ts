@@ -12,11 +12,11 @@ import {
   storeNameOf,
 } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
+import { STATUS, statusResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { STATUS, statusResult } from '@meridian/core/wire/messages';
 import { EDITS_SINCE } from '@meridian/core/wire/protocol';
 import { decodeVector, encodeRecord } from '@meridian/core/wire/record-codec';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { scheduleComparisons } from '../repair/pending-comparisons.ts';

@@ -1,5 +1,6 @@
 import { compareKeys } from '@meridian/core/ids';
-import { CHANGES, MERGE, READ, REQUEST, SCAN } from '@meridian/core/wire/messages';
+import { MERGE, READ, SCAN } from '@meridian/core/wire/calls';
+import { CHANGES, REQUEST } from '@meridian/core/wire/messages';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';

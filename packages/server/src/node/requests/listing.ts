@@ -3,16 +3,11 @@ import type { Proven } from '@meridian/core/coordination/listing-proof';
 import { compareKeys, endOfNamespace, plainKeyOf, type RecordKey, recordKey, type StoreName } from '@meridian/core/ids';
 import { endOfPrefix } from '@meridian/core/placement/key-range';
 import type { Namespace } from '@meridian/core/placement/namespace';
+import type { ScanBackCall, ScanCall } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import {
-  EXTRA,
-  extraOf,
-  leavesOutDeleted,
-  type Request,
-  type RowEntries,
-  type ScanBackCall,
-  type ScanCall,
-} from '@meridian/core/wire/messages';
+import { EXTRA, extraOf, leavesOutDeleted } from '@meridian/core/wire/extra-fields';
+import type { RowEntries } from '@meridian/core/wire/message-fields';
+import type { Request } from '@meridian/core/wire/messages';
 import { vectorEntries } from '@meridian/core/wire/vector-entries';
 import type { NodeContext } from '../context.ts';
 import { isFreshEnough, refuseBoundOnMajority, tooStale } from '../eventual/freshness.ts';

@@ -2,7 +2,7 @@ import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
 import type { SessionToken } from '@meridian/core/coordination/session';
 import { namespaceIdOf, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/ids';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { VectorEntries } from '@meridian/core/wire/messages';
+import type { VectorEntries } from '@meridian/core/wire/message-fields';
 import { addSeen } from '@meridian/core/wire/record-codec';
 import { addRegisterSession, isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { deadFromMs } from '@meridian/core/wire/stored-record';

@@ -1,7 +1,8 @@
 import { namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
 import { type NodeName, recordKey } from '@meridian/core/ids';
 import { partitionOf } from '@meridian/core/placement/partition';
-import { CHANGES, FOLLOW, REQUEST, STATUS } from '@meridian/core/wire/messages';
+import { STATUS } from '@meridian/core/wire/calls';
+import { CHANGES, FOLLOW, REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';

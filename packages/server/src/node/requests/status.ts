@@ -1,9 +1,9 @@
 import { sequenceIn } from '@meridian/core/causality/version-vector';
 import type { Sequence } from '@meridian/core/ids';
 import type { LayoutNode } from '@meridian/core/placement/layout';
-import { STATUS, statusResult } from '@meridian/core/wire/messages';
+import { STATUS, statusResult } from '@meridian/core/wire/calls';
 import type { StoreFigures } from '../../ports/store.ts';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { LayoutAgreement } from '../layout/layout-agreement.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';

@@ -1,4 +1,5 @@
-import { type Call, type Message, REGISTER, REQUEST, SCAN } from '@meridian/core/wire/messages';
+import { type Call, REGISTER, SCAN } from '@meridian/core/wire/calls';
+import { type Message, REQUEST } from '@meridian/core/wire/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';

@@ -1,62 +1,14 @@
-import type { VersionedRecord } from '@meridian/core/causality/record';
-import { ACCESS_NAME, type AccessDefinition, NO_ACCESS_DEFINITION } from '@meridian/core/definitions/access-definition';
-import { KnownLayout } from '@meridian/core/definitions/known-layout';
-import {
-  LAYOUT_NAME,
-  type LayoutDefinition,
-  placedIn,
-  type RunningLayout,
-} from '@meridian/core/definitions/layout-definition';
-import { droppedIn } from '@meridian/core/definitions/namespace-changes';
-import {
-  CATALOG_NAMESPACE,
-  DEFAULT_DEFINITION,
-  type Definition,
-  type DroppedNamespace,
-  definitionKey,
-  lastGenerationOf,
-  namespaceIdFor,
-  namespaceOf,
-} from '@meridian/core/definitions/namespace-definition';
-import {
-  type NamespaceId,
-  namespaceIdOf,
-  plainKeyOf,
-  type RecordKey,
-  type RegionName,
-  type StoreName,
-} from '@meridian/core/ids';
+import { namespaceIdOf, type RecordKey, type RegionName, type StoreName } from '@meridian/core/ids';
 import type { Replica } from '@meridian/core/placement/by-distance';
 import { type ChangingPlacement, storesOf } from '@meridian/core/placement/changing-placement';
 import type { Placement } from '@meridian/core/placement/layout';
 import type { Side } from '@meridian/core/placement/layout-phases';
-import { DEFAULT_NAMESPACE, type Namespace, type Placed } from '@meridian/core/placement/namespace';
+import type { Namespace, Placed } from '@meridian/core/placement/namespace';
 import { type Partition, partitionOf } from '@meridian/core/placement/partition';
 import type { PlacementTable } from '@meridian/core/placement/placement-table';
 import { haveSameStores, isAsStrict, majorityOf, type Quorum } from '@meridian/core/placement/quorum';
-import type { RowEntries } from '@meridian/core/wire/messages';
-import { decodeStored } from '@meridian/core/wire/stored-record';
 import type { Hashes } from '../../ports/hash.ts';
-import type { Store, StoredRow } from '../../ports/store.ts';
-import { pagesOf } from './pages.ts';
-import { definitionIn } from './stored-definition.ts';
-
-const CATALOG_PREFIX = `${CATALOG_NAMESPACE}\0`;
-const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
-const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
-
-/** `dropped`: its data is removed. A dropped namespace that can still be restored counts as a normal one. */
-export type Known = Namespace | 'dropped';
-
-/** All namespaces that have had the same name. */
-interface Name {
-  readonly lastGeneration: number;
-  /** `held` with the placements in their definitions. */
-  readonly defined: readonly Namespace[];
-  /** Those whose data the stores hold: the live one, and those that can be restored. */
-  readonly held: readonly Namespace[];
-  readonly dropped: readonly DroppedNamespace[];
-}
+import { CATALOG_PREFIX, KnownDefinitions } from './known-definitions.ts';
 
 /** A layout that decides: one, or two while the layout changes. */
 export interface DecidingLayout {
@@ -66,18 +18,11 @@ export interface DecidingLayout {
   readonly replicaCounts: readonly number[];
 }
 
-/** The namespaces, tokens, roles and layout that this node knows, and which stores hold the keys of a namespace. */
-export class Catalog {
+/** Says which stores hold a key, by the definitions that this node knows. */
+export class Catalog extends KnownDefinitions {
   readonly #placement: PlacementTable;
   readonly #hashes: Hashes;
   readonly #self: StoreName;
-  readonly #byName = new Map<string, Namespace>();
-  readonly #byId = new Map<NamespaceId, Known>();
-  readonly #names = new Map<string, Name>();
-  /** For each name, the version of its definition. */
-  readonly #versions = new Map<string, number>();
-  /** 32 bits. Nodes with the same definitions, those of dropped namespaces included, have the same fingerprint. */
-  fingerprint = 0;
   #everyStore: readonly Replica[];
   /** Whether a store holds a whole namespace, because its region has no other stores. Then no key must be hashed to know. */
   #wholeHolders = new WeakMap<Namespace, Map<StoreName, boolean>>();
@@ -88,33 +33,12 @@ export class Catalog {
   change: ChangingPlacement | undefined;
   /** See `isArriving`. */
   mayLack: (key: RecordKey) => boolean = () => false;
-  #onPlacementChange: (namespace: Namespace) => void = () => {};
-  #onDrop: (id: NamespaceId) => void = () => {};
-  /** The layout that the nodes agreed on, and the retired stores. */
-  readonly layout = new KnownLayout();
-  /** The tokens and roles that were created while the cluster ran. */
-  access = NO_ACCESS_DEFINITION;
-  #onAccessChange: (access: AccessDefinition) => void = () => {};
-  /** The running layout has another phase than before. Called before anything else learns the definition. */
-  onLayoutChange: (layout: RunningLayout) => void = () => {};
-
   constructor(placement: PlacementTable, hashes: Hashes, self: StoreName) {
+    super(hashes);
     this.#placement = placement;
     this.#hashes = hashes;
     this.#self = self;
     this.#everyStore = storesOf(placement);
-    this.#set(DEFAULT_NAMESPACE, DEFAULT_DEFINITION);
-  }
-
-  /** `onPlacementChange`: a known namespace has another placement than before. */
-  listen(
-    onPlacementChange: (namespace: Namespace) => void,
-    onDrop: (id: NamespaceId) => void,
-    onAccessChange: (access: AccessDefinition) => void = () => {},
-  ): void {
-    this.#onPlacementChange = onPlacementChange;
-    this.#onDrop = onDrop;
-    this.#onAccessChange = onAccessChange;
   }
 
   /** The layout that places keys has changed. `change` is given while one replaces another. */
@@ -124,123 +48,7 @@ export class Catalog {
     this.#wholeHolders = new WeakMap();
     this.#commonReplicasOf = new WeakMap();
     this.#byRegion = new WeakMap();
-    for (const [name, entry] of this.#names) this.#hold(name, { ...entry, held: entry.defined.map(this.placed) });
-  }
-
-  /** The running layout may give a namespace another placement than its definition does. */
-  readonly placed = (namespace: Namespace): Namespace => {
-    const running = this.layout.latest?.running;
-    return running?.placements ? { ...namespace, ...placedIn(running, namespace.id, namespace.placement) } : namespace;
-  };
-
-  #hold(name: string, entry: Name): void {
-    this.#names.set(name, entry);
-    for (const namespace of entry.held) this.#byId.set(namespace.id, namespace);
-    const [first] = entry.held;
-    if (first && this.#byName.has(name)) this.#byName.set(name, first);
-  }
-
-  async load(store: Store): Promise<void> {
-    for await (const rows of pagesOf(store, CATALOG_NAMESPACE, PAGE)) this.onRows(rows);
-  }
-
-  /** Learns from rows that are on this node's disk. */
-  onRows(rows: readonly StoredRow[]): void {
-    for (const { key, record } of rows) {
-      const definition = this.#learnRow(key, record);
-      if (definition && key === LAYOUT_KEY) this.layout.saved(definitionIn<LayoutDefinition>(definition));
-    }
-  }
-
-  /** Learns from rows that another node has sent. */
-  learnRows(rows: RowEntries): void {
-    for (const [key, bytes] of rows) this.#learnRow(key, bytes);
-  }
-
-  #learnRow(key: RecordKey, bytes: Uint8Array): VersionedRecord | undefined {
-    if (!key.startsWith(CATALOG_PREFIX)) return undefined;
-    const record = decodeStored(bytes);
-    if (record) this.learn(plainKeyOf(key), record);
-    return record;
-  }
-
-  /** Learns a definition that was chosen, unless a newer one is known. */
-  learn(name: string, record: VersionedRecord): void {
-    const version = record.siblings[0]?.dot.sequence ?? 0;
-    const before = this.#versions.get(name) ?? 0;
-    if (version <= before) return;
-    this.#versions.set(name, version);
-    const added = this.#hashOf(name, version) - (before === 0 ? 0 : this.#hashOf(name, before));
-    this.fingerprint = (this.fingerprint + added) >>> 0;
-    if (name === ACCESS_NAME) {
-      this.access = definitionIn<AccessDefinition>(record) ?? NO_ACCESS_DEFINITION;
-      this.#onAccessChange(this.access);
-      return;
-    }
-    if (name === LAYOUT_NAME) {
-      const { epoch } = this.layout;
-      this.layout.learn(definitionIn<LayoutDefinition>(record));
-      const running = this.layout.latest?.running;
-      if (running && running.epoch > epoch) this.onLayoutChange(running);
-      return;
-    }
-    const definition = definitionIn(record);
-    if (definition) this.#set(name, definition);
-  }
-
-  #hashOf(name: string, version: number): number {
-    return Number(BigInt.asUintN(32, this.#hashes.text(`${name}:${version}`)));
-  }
-
-  #set(name: string, definition: Definition): void {
-    const before = this.#names.get(name);
-    const former = this.#byName.get(name);
-    const live = definition.isDropped ? undefined : namespaceOf(name, definition);
-    const kept = (definition.kept ?? []).map((drop) => namespaceOf(name, drop));
-    const defined = live ? [live, ...kept] : kept;
-    const held = defined.map(this.placed);
-    const lastGeneration = Math.max(lastGenerationOf(definition), before?.lastGeneration ?? 0);
-    if (live) this.#byName.set(name, live);
-    else this.#byName.delete(name);
-    this.#hold(name, { lastGeneration, defined, held, dropped: droppedIn(name, definition) });
-    // This node may have been down while some were created and dropped, so count through all generations.
-    const past = before?.held.map(({ id }) => id) ?? [];
-    for (let next = (before?.lastGeneration ?? 0) + 1; next <= lastGeneration; next++)
-      past.push(namespaceIdFor(name, next));
-    for (const id of past) if (!held.some((namespace) => namespace.id === id)) this.#drop(id);
-    const now = this.#byName.get(name);
-    if (former && now && former.id === now.id && JSON.stringify(former.placement) !== JSON.stringify(now.placement))
-      this.#onPlacementChange(now);
-  }
-
-  #drop(id: NamespaceId): void {
-    const was = this.#byId.get(id);
-    this.#byId.set(id, 'dropped');
-    if (was !== 'dropped') this.#onDrop(id);
-  }
-
-  get(name: string): Namespace | undefined {
-    return this.#byName.get(name);
-  }
-
-  all(): readonly Namespace[] {
-    return [...this.#byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
-  }
-
-  /** Those whose data the stores hold: the live ones, and those that can be restored. */
-  held(): readonly Namespace[] {
-    return [...this.#names.values()].flatMap(({ held }) => held);
-  }
-
-  /** Those that can be restored, ordered by name. */
-  restorable(): readonly DroppedNamespace[] {
-    const found = [...this.#names.values()].flatMap(({ dropped }) => dropped);
-    return found.sort((a, b) => (a.name === b.name ? a.droppedAtMs - b.droppedAtMs : a.name < b.name ? -1 : 1));
-  }
-
-  /** Those whose data must be removed. */
-  dropped(): readonly NamespaceId[] {
-    return [...this.#byId].filter(([, known]) => known === 'dropped').map(([id]) => id);
+    this.placeAgain();
   }
 
   /** The present layout, or the two of a change. A store that joins has made no promises together with a retired one. */
@@ -261,22 +69,13 @@ export class Catalog {
     });
   }
 
-  byId(id: NamespaceId): Known | undefined {
-    return this.#byId.get(id);
-  }
-
-  /** Whether the key's namespace is known here. */
-  knows(key: RecordKey): boolean {
-    return key.startsWith(CATALOG_PREFIX) || this.#byId.has(namespaceIdOf(key));
-  }
-
   /**
    * The replicas of a key, of which a `quorum` decides. Every store holds the catalog. Keys of dropped or unknown namespaces have no
    * replicas.
    */
   replicas(key: RecordKey): readonly Replica[] {
     if (key.startsWith(CATALOG_PREFIX)) return this.#everyStore;
-    const namespace = this.#byId.get(namespaceIdOf(key));
+    const namespace = this.byId(namespaceIdOf(key));
     if (!namespace || namespace === 'dropped') return [];
     return this.replicasIn(namespace, key);
   }
@@ -299,7 +98,7 @@ export class Catalog {
   holders(key: RecordKey): readonly Replica[] {
     if (!this.change) return this.replicas(key);
     if (key.startsWith(CATALOG_PREFIX)) return this.change.everyStore('stored');
-    const namespace = this.#byId.get(namespaceIdOf(key));
+    const namespace = this.byId(namespaceIdOf(key));
     if (!namespace || namespace === 'dropped') return [];
     return this.change.holders(namespace, partitionOf(this.#hashes.text, key));
   }
@@ -325,7 +124,7 @@ export class Catalog {
 
   /** Its placement may have changed since the caller got it. */
   #latest(namespace: Namespace): Namespace {
-    const known = this.#byId.get(namespace.id);
+    const known = this.byId(namespace.id);
     return known === undefined || known === 'dropped' ? namespace : known;
   }
 
@@ -353,7 +152,7 @@ export class Catalog {
   }
 
   #replicasBeside(change: ChangingPlacement, key: RecordKey): readonly Replica[] {
-    const namespace = this.#byId.get(namespaceIdOf(key));
+    const namespace = this.byId(namespaceIdOf(key));
     if (!namespace || namespace === 'dropped') return [];
     return change.replicasBeside(this.#self, namespace, partitionOf(this.#hashes.text, key));
   }
@@ -373,7 +172,7 @@ export class Catalog {
   /** Whether the store gets the writes of a key. */
   isHeldBy(store: StoreName, key: RecordKey): boolean {
     if (key.startsWith(CATALOG_PREFIX)) return true;
-    const namespace = this.#byId.get(namespaceIdOf(key));
+    const namespace = this.byId(namespaceIdOf(key));
     if (!namespace || namespace === 'dropped') return false;
     if (this.change) return this.change.hosts(store, namespace, partitionOf(this.#hashes.text, key));
     if (this.#holdsAllOf(namespace, store)) return true;

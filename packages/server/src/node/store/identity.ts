@@ -1,7 +1,7 @@
 import { EMPTY_VECTOR, sequenceIn } from '@meridian/core/causality/version-vector';
 import { NO_SEQUENCE, type Sequence, type StoreId, storeNameOf } from '@meridian/core/ids';
 import type { CancelTimer } from '../../ports/clock.ts';
-import { claimsOf, type Peer } from '../cluster/peers.ts';
+import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { FIRST_GREETING_MS, GREETINGS_OF_COPY_MS } from '../limits.ts';
 import { inBackground } from '../timing.ts';

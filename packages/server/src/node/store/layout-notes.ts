@@ -1,5 +1,5 @@
 import type { Store } from '../../ports/store.ts';
-import type { LayoutProgress } from '../cluster/peers.ts';
+import type { LayoutProgress } from '../cluster/peer.ts';
 
 /** What a store notes on its own disk about the running layout. All nodes of a shared store read the same. */
 

@@ -1,5 +1,5 @@
 import type { NamespaceId } from '@meridian/core/ids';
-import type { Peer } from '../cluster/peers.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { replicasPerRegion } from './catalog.ts';
 

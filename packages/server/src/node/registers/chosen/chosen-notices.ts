@@ -3,7 +3,7 @@ import type { NodeName, RecordKey } from '@meridian/core/ids';
 import { CHOSEN, type ChosenBallots } from '@meridian/core/wire/messages';
 import type { CancelTimer } from '../../../ports/clock.ts';
 import type { Transport } from '../../../ports/transport.ts';
-import type { Peer } from '../../cluster/peers.ts';
+import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../context.ts';
 import type { ChosenMarks } from './chosen-marks.ts';
 

@@ -6,7 +6,7 @@ import {
   type StoreId,
   storeNameOf,
 } from '@meridian/core/ids';
-import type { EndLeaseCall, LeaseCall, LeaseResult } from '@meridian/core/wire/messages';
+import type { EndLeaseCall, LeaseCall, LeaseResult } from '@meridian/core/wire/calls';
 import type { Random } from '../../../ports/random.ts';
 import type { NodeContext } from '../../context.ts';
 import { LEASE_KEPT_MS } from '../../limits.ts';

@@ -1,8 +1,8 @@
 import type { NamespaceId, StoreName } from '@meridian/core/ids';
 import { type Namespace, readsLocallyIn } from '@meridian/core/placement/namespace';
-import { LEASE, type LeaseCall, leaseResult } from '@meridian/core/wire/messages';
+import { LEASE, type LeaseCall, leaseResult } from '@meridian/core/wire/calls';
 import type { Random } from '../../../ports/random.ts';
-import type { Peer } from '../../cluster/peers.ts';
+import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../context.ts';
 import { LEASE_HELD_MS } from '../../limits.ts';
 import { replicasPerRegion } from '../../store/catalog.ts';

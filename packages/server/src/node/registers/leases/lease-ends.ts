@@ -1,6 +1,6 @@
 import type { OpenLease } from '@meridian/core/coordination/paxos/readers';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
-import { END_LEASE, type EndLeaseCall, endLeaseResult } from '@meridian/core/wire/messages';
+import { END_LEASE, type EndLeaseCall, endLeaseResult } from '@meridian/core/wire/calls';
 import type { NodeContext } from '../../context.ts';
 import { LEASE_KEPT_MS } from '../../limits.ts';
 import type { Grants } from './grants.ts';

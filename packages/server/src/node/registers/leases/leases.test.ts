@@ -1,4 +1,5 @@
-import { LEASE, REQUEST } from '@meridian/core/wire/messages';
+import { LEASE } from '@meridian/core/wire/calls';
+import { REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, layoutOf, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
 import { LEASE_HELD_MS, LEASE_KEPT_MS } from '../../limits.ts';

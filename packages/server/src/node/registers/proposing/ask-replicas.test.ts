@@ -1,7 +1,7 @@
 import { proposerIdFor } from '@meridian/core/coordination/paxos/ballot';
 import type { Question, Reply } from '@meridian/core/coordination/paxos/messages';
 import type { NodeName, RecordKey, StoreId, StoreName } from '@meridian/core/ids';
-import type { Call } from '@meridian/core/wire/messages';
+import type { Call } from '@meridian/core/wire/calls';
 import { decodeQuestions } from '@meridian/core/wire/register-question-codec';
 import { encodeReplies } from '@meridian/core/wire/register-reply-codec';
 import { describe, expect, it } from 'vitest';

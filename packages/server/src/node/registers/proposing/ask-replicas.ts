@@ -1,10 +1,10 @@
 import type { Question, Reply } from '@meridian/core/coordination/paxos/messages';
 import { withReaders } from '@meridian/core/coordination/paxos/readers';
 import type { RecordKey, StoreName } from '@meridian/core/ids';
-import { fencedRegisterResult, REGISTER, type RegisterCall } from '@meridian/core/wire/messages';
+import { fencedRegisterResult, REGISTER, type RegisterCall } from '@meridian/core/wire/calls';
 import { encodeQuestions } from '@meridian/core/wire/register-question-codec';
 import { decodeReplies } from '@meridian/core/wire/register-reply-codec';
-import type { Peer } from '../../cluster/peers.ts';
+import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../context.ts';
 import { CALLS_PENDING_MAX } from '../../limits.ts';
 import { storeWithin } from '../../store/readiness.ts';

@@ -2,7 +2,7 @@ import { proposerIdFor, Rounds as RoundNumbers, ZERO_BALLOT } from '@meridian/co
 import type { Accept, Held, Member, Question, Reply } from '@meridian/core/coordination/paxos/messages';
 import { startChanges, startRead } from '@meridian/core/coordination/paxos/proposer';
 import type { NodeName, RecordKey, RegionName, StoreId, StoreName } from '@meridian/core/ids';
-import { REGISTERS_MAX } from '@meridian/core/wire/messages';
+import { REGISTERS_MAX } from '@meridian/core/wire/calls';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../ports/clock.ts';
 import type { NodeContext } from '../../context.ts';

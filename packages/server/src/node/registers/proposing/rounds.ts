@@ -2,7 +2,7 @@ import type { Ballot } from '@meridian/core/coordination/paxos/ballot';
 import type { Answer, Member, Members, Question, Reply } from '@meridian/core/coordination/paxos/messages';
 import type { Outgoing } from '@meridian/core/coordination/paxos/operation';
 import type { RecordKey, StoreName } from '@meridian/core/ids';
-import { REGISTERS_MAX } from '@meridian/core/wire/messages';
+import { REGISTERS_MAX } from '@meridian/core/wire/calls';
 import { withBytes } from '@meridian/core/wire/register-codec';
 import type { CancelTimer, Clock } from '../../../ports/clock.ts';
 import type { AskReplicas } from './ask-replicas.ts';

@@ -1,0 +1,108 @@
+import type { RecordKey, Sequence } from '@meridian/core/ids';
+import { deadFromMs } from '@meridian/core/wire/stored-record';
+import type { ClassicLevel } from 'classic-level';
+import type { StoreState } from '../commit-batch.ts';
+import { SEQUENCE_BYTES, writeSequence } from './key-codec.ts';
+import type { PendingRow } from './pending-rows.ts';
+
+import {
+  COUNT_KEY,
+  FORMAT,
+  HEAD_KEY,
+  type Head,
+  jsonBytes,
+  KIND,
+  numberText,
+  ORIGIN_KEY,
+  type Origin,
+} from './stored-form.ts';
+
+type ChainedBatch = ReturnType<ClassicLevel<string, Buffer>['batch']>;
+
+/** Changes that LevelDB takes together or not at all. */
+export class Batch {
+  readonly #batch: ChainedBatch;
+  readonly #take: (write: () => Promise<void>, records: number, stale: number) => Promise<void>;
+  #records: number;
+  #stale = 0;
+  #value = Buffer.alloc(4 * 1024);
+  #bytes = 0;
+  #rows = 0;
+
+  constructor(
+    batch: ChainedBatch,
+    records: number,
+    take: (write: () => Promise<void>, records: number, stale: number) => Promise<void>,
+  ) {
+    this.#batch = batch;
+    this.#records = records;
+    this.#take = take;
+  }
+
+  get rows(): number {
+    return this.#rows;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Puts a row in the place of the one that it replaces, or removes that one. */
+  change({ key, sequence, record, replaces, replacesDeadFromMs }: PendingRow): void {
+    if (replaces > 0) {
+      this.#stale += 1;
+      this.#batch.del(KIND.index + numberText(replaces));
+      if (replacesDeadFromMs !== undefined)
+        this.#batch.del(KIND.dead + numberText(replacesDeadFromMs) + numberText(replaces));
+    }
+    if (record) this.#put(key, sequence, record);
+    else if (replaces > 0) this.#batch.del(KIND.record + key);
+    this.#records += (record ? 1 : 0) - (replaces > 0 ? 1 : 0);
+    this.#rows += 1;
+  }
+
+  #put(key: RecordKey, sequence: Sequence, record: Uint8Array): void {
+    const length = SEQUENCE_BYTES + record.length;
+    if (length > this.#value.length) this.#value = Buffer.alloc(length * 2);
+    writeSequence(sequence, this.#value, 0);
+    this.#value.set(record, SEQUENCE_BYTES);
+    this.#batch.put(KIND.record + key, this.#value.subarray(0, length));
+    this.#batch.put(KIND.index + numberText(sequence), Buffer.from(`${record.length} ${key}`));
+    const fromMs = deadFromMs(record);
+    if (fromMs !== undefined) this.#batch.put(KIND.dead + numberText(fromMs) + numberText(sequence), Buffer.from(key));
+    this.#bytes += length + key.length;
+  }
+
+  setOrigin(origin: Origin): void {
+    this.#batch.put(ORIGIN_KEY, jsonBytes(origin));
+  }
+
+  /** The state with everything of the log up to `logNumber`. */
+  changeState(before: StoreState, after: StoreState, log: Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>): void {
+    const { id, sequence, positions, notes } = after;
+    this.#batch.put(HEAD_KEY, jsonBytes({ format: FORMAT, id, sequence, ...log }));
+    if (positions !== before.positions) {
+      for (const [origin, position] of positions)
+        if (before.positions.get(origin) !== position) this.#batch.put(KIND.position + origin, jsonBytes(position));
+      for (const origin of before.positions.keys()) if (!positions.has(origin)) this.#batch.del(KIND.position + origin);
+    }
+    if (notes === before.notes) return;
+    for (const [name, text] of notes)
+      if (before.notes.get(name) !== text) this.#batch.put(KIND.note + name, Buffer.from(text));
+  }
+
+  /**
+   * Durable when it resolves. Each batch is synced: LevelDB begins a new file now and then without syncing the one before, so a later
+   * sync would not cover this batch.
+   * @throws what LevelDB failed with. It takes no further batches then until it is opened anew.
+   */
+  async write(): Promise<void> {
+    this.#batch.put(COUNT_KEY, Buffer.from(String(this.#records)));
+    await this.#take(() => this.#batch.write({ sync: true }), this.#records, this.#stale);
+  }
+
+  /** For a batch that is not written. */
+  drop(): Promise<void> {
+    return this.#batch.close();
+  }
+}

@@ -1,0 +1,212 @@
+import type { VersionedRecord } from '@meridian/core/causality/record';
+import { ACCESS_NAME, type AccessDefinition, NO_ACCESS_DEFINITION } from '@meridian/core/definitions/access-definition';
+import { KnownLayout } from '@meridian/core/definitions/known-layout';
+import {
+  LAYOUT_NAME,
+  type LayoutDefinition,
+  placedIn,
+  type RunningLayout,
+} from '@meridian/core/definitions/layout-definition';
+import { droppedIn } from '@meridian/core/definitions/namespace-changes';
+import {
+  CATALOG_NAMESPACE,
+  DEFAULT_DEFINITION,
+  type Definition,
+  type DroppedNamespace,
+  definitionKey,
+  lastGenerationOf,
+  namespaceIdFor,
+  namespaceOf,
+} from '@meridian/core/definitions/namespace-definition';
+import { type NamespaceId, namespaceIdOf, plainKeyOf, type RecordKey } from '@meridian/core/ids';
+import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/placement/namespace';
+import type { RowEntries } from '@meridian/core/wire/message-fields';
+import { decodeStored } from '@meridian/core/wire/stored-record';
+import type { Hashes } from '../../ports/hash.ts';
+import type { Store, StoredRow } from '../../ports/store.ts';
+import { pagesOf } from './pages.ts';
+import { definitionIn } from './stored-definition.ts';
+
+export const CATALOG_PREFIX = `${CATALOG_NAMESPACE}\0`;
+const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
+const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
+
+/** `dropped`: its data is removed. A dropped namespace that can still be restored counts as a normal one. */
+export type Known = Namespace | 'dropped';
+
+/** All namespaces that have had the same name. */
+interface Name {
+  readonly lastGeneration: number;
+  /** `held` with the placements in their definitions. */
+  readonly defined: readonly Namespace[];
+  /** Those whose data the stores hold: the live one, and those that can be restored. */
+  readonly held: readonly Namespace[];
+  readonly dropped: readonly DroppedNamespace[];
+}
+
+/** The namespaces, tokens, roles and layout that this node knows. */
+export class KnownDefinitions {
+  readonly #hashes: Hashes;
+  readonly #byName = new Map<string, Namespace>();
+  readonly #byId = new Map<NamespaceId, Known>();
+  readonly #names = new Map<string, Name>();
+  /** For each name, the version of its definition. */
+  readonly #versions = new Map<string, number>();
+  /** 32 bits. Nodes with the same definitions, those of dropped namespaces included, have the same fingerprint. */
+  fingerprint = 0;
+  #onPlacementChange: (namespace: Namespace) => void = () => {};
+  #onDrop: (id: NamespaceId) => void = () => {};
+  /** The layout that the nodes agreed on, and the retired stores. */
+  readonly layout = new KnownLayout();
+  /** The tokens and roles that were created while the cluster ran. */
+  access = NO_ACCESS_DEFINITION;
+  #onAccessChange: (access: AccessDefinition) => void = () => {};
+  /** The running layout has another phase than before. Called before anything else learns the definition. */
+  onLayoutChange: (layout: RunningLayout) => void = () => {};
+
+  constructor(hashes: Hashes) {
+    this.#hashes = hashes;
+    this.#set(DEFAULT_NAMESPACE, DEFAULT_DEFINITION);
+  }
+
+  /** `onPlacementChange`: a known namespace has another placement than before. */
+  listen(
+    onPlacementChange: (namespace: Namespace) => void,
+    onDrop: (id: NamespaceId) => void,
+    onAccessChange: (access: AccessDefinition) => void = () => {},
+  ): void {
+    this.#onPlacementChange = onPlacementChange;
+    this.#onDrop = onDrop;
+    this.#onAccessChange = onAccessChange;
+  }
+
+  /** The running layout has changed. */
+  protected placeAgain(): void {
+    for (const [name, entry] of this.#names) this.#hold(name, { ...entry, held: entry.defined.map(this.placed) });
+  }
+
+  /** The running layout may give a namespace another placement than its definition does. */
+  readonly placed = (namespace: Namespace): Namespace => {
+    const running = this.layout.latest?.running;
+    return running?.placements ? { ...namespace, ...placedIn(running, namespace.id, namespace.placement) } : namespace;
+  };
+
+  #hold(name: string, entry: Name): void {
+    this.#names.set(name, entry);
+    for (const namespace of entry.held) this.#byId.set(namespace.id, namespace);
+    const [first] = entry.held;
+    if (first && this.#byName.has(name)) this.#byName.set(name, first);
+  }
+
+  async load(store: Store): Promise<void> {
+    for await (const rows of pagesOf(store, CATALOG_NAMESPACE, PAGE)) this.onRows(rows);
+  }
+
+  /** Learns from rows that are on this node's disk. */
+  onRows(rows: readonly StoredRow[]): void {
+    for (const { key, record } of rows) {
+      const definition = this.#learnRow(key, record);
+      if (definition && key === LAYOUT_KEY) this.layout.saved(definitionIn<LayoutDefinition>(definition));
+    }
+  }
+
+  /** Learns from rows that another node has sent. */
+  learnRows(rows: RowEntries): void {
+    for (const [key, bytes] of rows) this.#learnRow(key, bytes);
+  }
+
+  #learnRow(key: RecordKey, bytes: Uint8Array): VersionedRecord | undefined {
+    if (!key.startsWith(CATALOG_PREFIX)) return undefined;
+    const record = decodeStored(bytes);
+    if (record) this.learn(plainKeyOf(key), record);
+    return record;
+  }
+
+  /** Learns a definition that was chosen, unless a newer one is known. */
+  learn(name: string, record: VersionedRecord): void {
+    const version = record.siblings[0]?.dot.sequence ?? 0;
+    const before = this.#versions.get(name) ?? 0;
+    if (version <= before) return;
+    this.#versions.set(name, version);
+    const added = this.#hashOf(name, version) - (before === 0 ? 0 : this.#hashOf(name, before));
+    this.fingerprint = (this.fingerprint + added) >>> 0;
+    if (name === ACCESS_NAME) {
+      this.access = definitionIn<AccessDefinition>(record) ?? NO_ACCESS_DEFINITION;
+      this.#onAccessChange(this.access);
+      return;
+    }
+    if (name === LAYOUT_NAME) {
+      const { epoch } = this.layout;
+      this.layout.learn(definitionIn<LayoutDefinition>(record));
+      const running = this.layout.latest?.running;
+      if (running && running.epoch > epoch) this.onLayoutChange(running);
+      return;
+    }
+    const definition = definitionIn(record);
+    if (definition) this.#set(name, definition);
+  }
+
+  #hashOf(name: string, version: number): number {
+    return Number(BigInt.asUintN(32, this.#hashes.text(`${name}:${version}`)));
+  }
+
+  #set(name: string, definition: Definition): void {
+    const before = this.#names.get(name);
+    const former = this.#byName.get(name);
+    const live = definition.isDropped ? undefined : namespaceOf(name, definition);
+    const kept = (definition.kept ?? []).map((drop) => namespaceOf(name, drop));
+    const defined = live ? [live, ...kept] : kept;
+    const held = defined.map(this.placed);
+    const lastGeneration = Math.max(lastGenerationOf(definition), before?.lastGeneration ?? 0);
+    if (live) this.#byName.set(name, live);
+    else this.#byName.delete(name);
+    this.#hold(name, { lastGeneration, defined, held, dropped: droppedIn(name, definition) });
+    // This node may have been down while some were created and dropped, so count through all generations.
+    const past = before?.held.map(({ id }) => id) ?? [];
+    for (let next = (before?.lastGeneration ?? 0) + 1; next <= lastGeneration; next++)
+      past.push(namespaceIdFor(name, next));
+    for (const id of past) if (!held.some((namespace) => namespace.id === id)) this.#drop(id);
+    const now = this.#byName.get(name);
+    if (former && now && former.id === now.id && JSON.stringify(former.placement) !== JSON.stringify(now.placement))
+      this.#onPlacementChange(now);
+  }
+
+  #drop(id: NamespaceId): void {
+    const was = this.#byId.get(id);
+    this.#byId.set(id, 'dropped');
+    if (was !== 'dropped') this.#onDrop(id);
+  }
+
+  get(name: string): Namespace | undefined {
+    return this.#byName.get(name);
+  }
+
+  all(): readonly Namespace[] {
+    return [...this.#byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** Those whose data the stores hold: the live ones, and those that can be restored. */
+  held(): readonly Namespace[] {
+    return [...this.#names.values()].flatMap(({ held }) => held);
+  }
+
+  /** Those that can be restored, ordered by name. */
+  restorable(): readonly DroppedNamespace[] {
+    const found = [...this.#names.values()].flatMap(({ dropped }) => dropped);
+    return found.sort((a, b) => (a.name === b.name ? a.droppedAtMs - b.droppedAtMs : a.name < b.name ? -1 : 1));
+  }
+
+  /** Those whose data must be removed. */
+  dropped(): readonly NamespaceId[] {
+    return [...this.#byId].filter(([, known]) => known === 'dropped').map(([id]) => id);
+  }
+
+  byId(id: NamespaceId): Known | undefined {
+    return this.#byId.get(id);
+  }
+
+  /** Whether the key's namespace is known here. */
+  knows(key: RecordKey): boolean {
+    return key.startsWith(CATALOG_PREFIX) || this.#byId.has(namespaceIdOf(key));
+  }
+}
