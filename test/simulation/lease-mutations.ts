@@ -14,7 +14,7 @@ function of(rule: string, knownSeed: number, ...replacements: readonly Replaceme
 
 /** A scripted scene finds it. */
 function ofScene(...mutation: Parameters<typeof of>): Mutation {
-  return { ...of(...mutation), module: 'test/simulation/lease-scenes.ts', seedsMax: 55 };
+  return { ...of(...mutation), module: 'test/simulation/lease-scenes.ts', seedsMax: 120 };
 }
 
 export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -115,20 +115,35 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     [`${NODE}/registers/durable-acceptor.ts`, 'this.#readersOf(keys[at] as RecordKey)', 'early[at]'],
   ),
-  'replaced-at-once': ofScene('a new disk is filled only when the leases from before are over', 21, [
-    `${NODE}/connect/registers.ts`,
-    'grants.areOver ? write()',
-    'true ? write()',
+  'replaced-at-once': ofScene('a new disk is filled only when the leases from before are over', 22, [
+    `${LEASES}/grants.ts`,
+    'for (const grant of this.#all()) await this.#untilOver(grant);',
+    '',
   ]),
-  'new-disk-at-once': ofScene('a new disk gets nothing from a store that has not noted its id', 21, [
+  'new-disk-at-once': ofScene('a new disk gets nothing from a store that has not noted its id', 22, [
     `${NODE}/replication/sender.ts`,
     'this.#parts.learn(follower.storeId).then(',
     'Promise.race([this.#parts.learn(follower.storeId), undefined]).then(',
   ]),
+  'shared-lease-over-at-once': ofScene('a lease of a shared store is over only when it has run out', 63, [
+    `${LEASES}/shared-grants.ts`,
+    'if (lease) await this.#sleep(',
+    'if (lease) void this.#sleep(',
+  ]),
+  'shared-ended-lease-renewed': ofScene('a shared store renews no lease that a proposer waits for', 72, [
+    `${LEASES}/shared-grants.ts`,
+    '{ ...one, isEnding: true }',
+    'one',
+  ]),
+  'shared-replaced-at-once': ofScene('a shared store fills a new disk only when the leases from before are over', 71, [
+    `${LEASES}/shared-grants.ts`,
+    'await this.#sleep(this.#leftAfterMs(id));',
+    '',
+  ]),
   'lost-grants-count': ofScene(
     'what a lost disk has granted counts no more',
     9,
-    [`${NODE}/connect/registers.ts`, 'heldLeases.drop();', ''],
+    [`${NODE}/connect/registers.ts`, 'if (write) heldLeases.drop();', ''],
     [`${LEASES}/held-leases.ts`, 'if (view !== this.#term?.view) this.drop();', ''],
   ),
 };

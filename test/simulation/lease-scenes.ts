@@ -112,6 +112,11 @@ const SCENES: readonly ((cluster: LeaseCluster, letNewsPass: () => void) => Prom
     await cluster.write(WRITER);
     await cluster.read(READER, former);
   },
+  // It gets no values, but goes on asking for leases.
+  async (cluster) => {
+    cluster.trouble(...NO_VALUES);
+    await cluster.write(WRITER);
+  },
 ];
 
 /** Among five regions, the grantor loses its disk, and is filled again without the reader, which has a second lease. */
@@ -125,7 +130,7 @@ function unnoticedLoss(cluster: LeaseCluster): Promise<void> {
 async function duringSlowWrite(cluster: LeaseCluster, slow: string): Promise<void> {
   const renew = await withoutLease(cluster);
   cluster.trouble(...NO_VALUES);
-  cluster.disk(slow).slowness = 300;
+  cluster.member(slow).disk.slowness = 300;
   const writing = cluster.write(WRITER);
   await cluster.time.sleep(10);
   renew();
@@ -135,17 +140,20 @@ async function duringSlowWrite(cluster: LeaseCluster, slow: string): Promise<voi
   await cluster.time.sleep(300);
 }
 
-export const SCENE_SEEDS = SCENES.length * VARIANTS;
+/** In the second half, all stores are databases. */
+export const SCENE_SEEDS = 2 * SCENES.length * VARIANTS;
 
 export function runSeed(seed: number): Promise<LeaseRun> {
   const scene = SCENES[(seed - 1) % SCENES.length];
   const regions = scene === unnoticedLoss ? { ...THREE_REGIONS, sa: 1, af: 1 } : THREE_REGIONS;
   const cluster = new LeaseCluster(regions, (node) => 1 + (node === READER ? -DRIFT : DRIFT));
+  if (seed > SCENE_SEEDS / 2)
+    for (const member of cluster.simulated.members) member.disk = cluster.simulated.newServer();
   return cluster.play(['ap'], async () => {
     cluster.trouble(fromReader(WRITER, 'leases'), fromReader('af-1', 'leases'));
     await cluster.write(WRITER);
     await cluster.settle();
-    await cluster.time.sleep(110 * Math.floor((seed - 1) / SCENES.length));
+    await cluster.time.sleep(110 * (Math.floor((seed - 1) / SCENES.length) % VARIANTS));
     await cluster.read(READER);
     await cluster.time.sleep(300);
     await cluster.read(READER);

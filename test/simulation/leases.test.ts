@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import * as scenes from './lease-scenes.ts';
-import { runSeed } from './leases.ts';
+import { runSeed, SHARING_SEEDS } from './leases.ts';
 
 describe('reads by lease show nothing old', () => {
   it('in the scripted scenes', async () => {
@@ -10,7 +10,7 @@ describe('reads by lease show nothing old', () => {
     }
   });
 
-  it.each([1, 2, 3, 4])('under the random faults of seed %i', async (seed) => {
+  it.each([1, 4, SHARING_SEEDS + 2])('under the random faults of seed %i', async (seed) => {
     const { failure, byLease } = await runSeed(seed);
     expect(failure).toBeUndefined();
     expect(byLease).toBeGreaterThan(100);

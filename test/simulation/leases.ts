@@ -2,15 +2,18 @@ import { THREE_REGIONS } from '../../packages/server/src/node/cluster.testing.ts
 import { DRIFT, type Kind, LeaseCluster, type LeaseRun, type Trouble, WRITE_MS } from './lease-cluster.ts';
 import { SeededRandom } from './seeded-random.ts';
 
+export const SHARING_SEEDS = 1_000;
+const SHARING = { sharing: 2 };
 const FAULTS_MS = 40_000;
 const KINDS: readonly Kind[] = ['accepts', 'accepts', 'questions', 'replies', 'leases', 'grants', 'news', 'all'];
 
 type Fault = (cluster: LeaseCluster, random: SeededRandom) => unknown;
 
-/** All regions read by lease all the time, under random faults. Every fourth seed has five regions. */
+/** All regions read by lease all the time, under random faults. Every fourth seed has five regions. Above `SHARING_SEEDS`, two nodes share most stores. */
 export function runSeed(seed: number): Promise<LeaseRun> {
   const random = new SeededRandom(seed);
-  const regions = seed % 4 === 0 ? { ...THREE_REGIONS, sa: 1, af: 1 } : THREE_REGIONS;
+  const three = seed > SHARING_SEEDS ? { us: SHARING, eu: seed % 2 ? 1 : SHARING, ap: SHARING } : THREE_REGIONS;
+  const regions = seed % 4 === 0 ? { ...three, sa: 1, af: 1 } : three;
   const cluster = new LeaseCluster(regions, () => 1 + random.pick([-DRIFT, 0, DRIFT]));
   const { time, nodes, result } = cluster;
   // Few kinds at a time, so that each is frequent in some runs.
@@ -33,7 +36,7 @@ export function runSeed(seed: number): Promise<LeaseRun> {
       void repeat(restMs, () => cluster.write(random.pick(nodes)));
     await repeat(random.pick([300, 1_000, 2_500]), () => random.pick(faults)(cluster, random));
     if (result.failure !== undefined) return;
-    for (const node of nodes) cluster.disk(node).slowness = 1;
+    for (const node of nodes) cluster.member(node).disk.slowness = 1;
     await time.sleep(2 * WRITE_MS);
     cluster.trouble({ from: 'us-1', to: 'ap-1', kind: 'accepts' });
     if (!(await cluster.write('us-1'))) result.failure ??= 'a write waits for ever for a reader that renews its lease';
@@ -68,7 +71,7 @@ const isolate: Fault = (cluster, random) => {
 };
 
 const slowDisk: Fault = (cluster, random) => {
-  cluster.disk(random.pick(cluster.nodes)).slowness = random.pick([1, 1, 100, 300]);
+  cluster.member(random.pick(cluster.nodes)).disk.slowness = random.pick([1, 1, 100, 300]);
 };
 
 const pause: Fault = async ({ simulated, time }, random) => {
@@ -88,6 +91,7 @@ const restart: Fault = async (cluster, random) => {
 const loseDisk: Fault = async (cluster, random) => {
   if (!cluster.nodes.every((node) => cluster.node(node).figures().isFilled)) return;
   const node = random.pick(cluster.nodes);
+  if (cluster.member(node).process?.store.shared) return;
   cluster.wipe(node);
   await cluster.start(node);
 };

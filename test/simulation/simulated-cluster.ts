@@ -120,7 +120,7 @@ export class SimulatedCluster {
     );
     const servers = new Map<StoreName, SimulatedServer>();
     for (const { name } of placement.allStores()) {
-      if (placement.nodesOf(name).length > 1) servers.set(name, this.#newServer());
+      if (placement.nodesOf(name).length > 1) servers.set(name, this.newServer());
     }
     this.members = layout.regions.flatMap((region) =>
       region.nodes.map(
@@ -170,7 +170,7 @@ export class SimulatedCluster {
     this.#placements = [new PlacementTable(layout, xxh3Hashes.text)];
   }
 
-  #newServer(): SimulatedServer {
+  newServer(): SimulatedServer {
     const { time } = this;
     const clock = {
       monotonicMs: () => time.nowMs,

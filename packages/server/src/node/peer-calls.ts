@@ -15,7 +15,7 @@ import { SUSPECT_MS } from './limits.ts';
 import type { Namespaces } from './namespaces/namespaces.ts';
 import type { LayoutNews } from './rebalance/layout-news.ts';
 import type { DurableAcceptor } from './registers/durable-acceptor.ts';
-import type { Grants } from './registers/leases/grants.ts';
+import type { Grantor } from './registers/leases/grantor.ts';
 import type { RegisterRequests } from './registers/register-requests.ts';
 import type { RemovedElsewhere } from './removal/removed-elsewhere.ts';
 import type { TombstoneQuestions } from './removal/tombstone-questions.ts';
@@ -39,7 +39,7 @@ export interface CallTargets {
   readonly tombstoneQuestions: TombstoneQuestions;
   readonly removedElsewhere: RemovedElsewhere;
   readonly backups: Backups;
-  readonly grants: Grants;
+  readonly grants: Grantor;
 }
 
 const NO_KEYS: readonly RecordKey[] = [];

@@ -152,6 +152,8 @@ export interface Shared {
    * nodes of the store report how far the store is.
    */
   readonly caughtUpAsOfMs: number;
+  /** `note` shows all that was noted before this monotonic time. Half a second ago at most, while the store is used. */
+  readonly notesAsOfMs: number;
   /** At the monotonic time `atMs`, no other node had seen a higher sequence of the store than this. */
   othersReached(sequence: Sequence, atMs: number): void;
   /** A commit that another node reports. It only saves a query: the report may come late, twice, or never. */

@@ -22,6 +22,7 @@ export class HeldStore extends SimulatedStore {
   #onRegressed: (seen: Sequence) => void = () => {};
   readonly shared: Shared & { caughtUpAsOfMs: number } = {
     isAnswering: true,
+    notesAsOfMs: 0,
     caughtUpAsOfMs: Number.POSITIVE_INFINITY,
     othersReached: () => undefined,
     refresh: () => Promise.resolve(),

@@ -97,6 +97,7 @@ export class SharedStore implements Store {
   #isAwaited = false;
   #silentPolls = 0;
   #usedAtMs: number;
+  #notesAsOfMs = Number.NEGATIVE_INFINITY;
   /** What the other nodes of the store have reported last. */
   #others = { sequence: NO_SEQUENCE, atMs: Number.NEGATIVE_INFINITY };
   /** Whether rows wait to be removed. */
@@ -145,7 +146,11 @@ export class SharedStore implements Store {
     const known = this.#known;
     const isAnswering = (): boolean => this.#silentPolls < SILENT_POLLS;
     const caughtUpAsOfMs = (): number => this.#caughtUp.asOfMs(this.#commits.deliveredTo);
+    const notesAsOfMs = (): number => this.#notesAsOfMs;
     this.shared = {
+      get notesAsOfMs() {
+        return notesAsOfMs();
+      },
       get latest() {
         return known.latest;
       },
@@ -430,6 +435,7 @@ export class SharedStore implements Store {
     this.#isAwaited = false;
     this.#silentPolls = 0;
     this.#known.check(found, epoch);
+    this.#notesAsOfMs = askedAtMs;
     this.#caughtUp.reached(found.sequence, askedAtMs, this.#commits.deliveredTo);
     if (this.#commits.deliveredTo < found.sequence) await this.#readCommits();
   }

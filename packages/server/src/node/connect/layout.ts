@@ -54,7 +54,9 @@ export function connectLayout(
     works: {
       // Leases are for the majorities of the old layout.
       announced: (running) =>
-        grants.areOver ? cancelIfStranding(context, layoutAgreement, definitions, running) : Promise.resolve(false),
+        grants.isOverIn(running.epoch)
+          ? cancelIfStranding(context, layoutAgreement, definitions, running)
+          : Promise.resolve(false),
       copying: async (running) => filling.isFilled() && (await arrivals.copy(running)),
       rewriting: async ({ epoch }) => {
         if (!caughtUp.isSince(epoch)) return false;

@@ -8,11 +8,13 @@ import { ChosenNotices } from '../registers/chosen/chosen-notices.ts';
 import { UnfinishedProposals } from '../registers/chosen/unfinished-proposals.ts';
 import { VisibleRegister } from '../registers/chosen/visible-register.ts';
 import { DurableAcceptor } from '../registers/durable-acceptor.ts';
+import { type Grantor, readersOf } from '../registers/leases/grantor.ts';
 import { Grants } from '../registers/leases/grants.ts';
 import { HeldLeases } from '../registers/leases/held-leases.ts';
 import { LeaseEnds } from '../registers/leases/lease-ends.ts';
 import { LeaseView } from '../registers/leases/lease-view.ts';
 import { LeasedReads } from '../registers/leases/leased-reads.ts';
+import { SharedGrants } from '../registers/leases/shared-grants.ts';
 import { RegisterRequests } from '../registers/register-requests.ts';
 import { Registers } from '../registers/registers.ts';
 import { RelaxedReads } from '../registers/relaxed-reads.ts';
@@ -25,12 +27,11 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
   const absentRecords = new AbsentRecords(context);
   const reads = new Reads(context, absentRecords, (key, bytes) => view.ofBytes(key, bytes));
   const leaseView = new LeaseView(context, knownStores);
-  const grants = new Grants(context, leaseView, random);
+  const grants: Grantor = new (store.shared ? SharedGrants : Grants)(context, leaseView, random);
   const heldLeases = new HeldLeases(context, leaseView, random, () => acceptor.commits.isSlow);
-  // A store that replaces a lost one does not know what that one has granted. So it is filled only from stores without leases from before.
-  knownStores.changing = (write) => {
-    heldLeases.drop();
-    return leaseView.suspendedFor(() => (grants.areOver ? write() : grants.untilAllOver().then(write)));
+  knownStores.meeting = (id, write) => {
+    if (write) heldLeases.drop();
+    return grants.meet(id, write);
   };
   const acceptor = new DurableAcceptor(
     context,
@@ -40,7 +41,7 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
       const { isChanging, latest } = catalog.layout;
       return !isChanging || !latest?.running || !definesStranded(key, value, latest.running);
     },
-    (key) => grants.readersOf(key),
+    (key) => readersOf(grants, catalog, key),
   );
   const marks = new ChosenMarks(
     acceptor,

@@ -20,9 +20,10 @@ import { encodeReplies } from '@meridian/core/wire/register-reply-codec';
 import type { RecordWrite, UpdateView } from '../../ports/store.ts';
 import type { NodeContext } from '../context.ts';
 import { notReady } from '../errors.ts';
-import { RECORD_BYTES_MAX } from '../limits.ts';
+import { LEASE_HELD_MS, RECORD_BYTES_MAX } from '../limits.ts';
 import { untilReady } from '../store/readiness.ts';
 import { floorOf } from '../store/register-floors.ts';
+import { asMeridianError } from '../store/store-errors.ts';
 import { CommitWatch } from './commit-watch.ts';
 import type { KnownStores } from './known-stores.ts';
 
@@ -124,6 +125,10 @@ export class DurableAcceptor {
       await Promise.all(answering);
       this.commits.onEnd();
     }
+    const { shared } = this.#context.store;
+    // Other processes of the store grant leases too.
+    if (shared && this.#context.clock.monotonicMs() - shared.notesAsOfMs > LEASE_HELD_MS)
+      await shared.refresh().catch(asMeridianError);
     // Only now: a store may have got a lease during the commit, and read the row before it.
     return replies.map((reply, at) => withReaders(reply, this.#readersOf(keys[at] as RecordKey)));
   }

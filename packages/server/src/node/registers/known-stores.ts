@@ -25,8 +25,8 @@ export class KnownStores {
   /** The id of this store, and the name in it. */
   #own: { readonly id: StoreId; readonly name: StoreName };
 
-  /** Wraps the write of another id. Leases that count on the former one must be over before it. */
-  changing: (write: () => Promise<void>) => Promise<void> = (write) => write();
+  /** See `Grantor.meet`. */
+  meeting = async (_id: StoreId, write: (() => Promise<void>) | undefined): Promise<void> => write?.();
 
   constructor(store: Store, peers: Peers) {
     this.#store = store;
@@ -62,6 +62,13 @@ export class KnownStores {
   /** Durable when it resolves. */
   async learn(id: StoreId): Promise<void> {
     const note = NOTE_PREFIX + storeNameOf(id);
-    if (this.#store.note(note) !== id) await this.changing(() => this.#store.setNote(note, id));
+    await this.meeting(id, this.#store.note(note) === id ? undefined : () => this.#store.setNote(note, id));
+  }
+
+  /** Whether the disk has no other id for any store than `idOf` says. */
+  get areAsNoted(): boolean {
+    return [...this.#peers.otherStores()].every(([name]) =>
+      [undefined, this.idOf(name)].includes(this.#store.note(NOTE_PREFIX + name) as StoreId | undefined),
+    );
   }
 }

@@ -1,20 +1,11 @@
-import {
-  type NamespaceId,
-  type NodeName,
-  namespaceIdOf,
-  type RecordKey,
-  type StoreId,
-  storeNameOf,
-} from '@meridian/core/ids';
+import type { NamespaceId, NodeName, StoreId } from '@meridian/core/ids';
 import type { EndLeaseCall, LeaseCall, LeaseResult } from '@meridian/core/wire/calls';
 import type { Random } from '../../../ports/random.ts';
 import type { NodeContext } from '../../context.ts';
 import { LEASE_KEPT_MS } from '../../limits.ts';
 import { GrantNote } from './grant-note.ts';
+import { type Grantor, PAUSE_MS } from './grantor.ts';
 import type { LeaseView } from './lease-view.ts';
-
-/** A reader that asks for leases but accepts nothing gets none for so long. Otherwise each write would wait for it. */
-const PAUSE_MS = 10_000;
 
 interface Grant {
   /** Never used again, also after a restart. While it stays the same, the lease has not lapsed. */
@@ -29,8 +20,8 @@ interface Grant {
   pausedUntilMs: number;
 }
 
-/** This store as a grantor: the leases that it has given to readers, for each namespace. Its acceptor names them to proposers. */
-export class Grants {
+/** The leases of an embedded store, in the memory of its only process. */
+export class Grants implements Grantor {
   readonly #context: NodeContext;
   readonly #view: LeaseView;
   readonly #random: Random;
@@ -74,16 +65,8 @@ export class Grants {
 
   onLease(from: NodeName, [, reader, run, view, namespaces]: LeaseCall): LeaseResult {
     if (namespaces.length === 0) this.#release(reader, run);
-    const mayGrant = view === this.#view.fingerprint() && this.#isReachedByAll(from);
+    const mayGrant = this.#view.mayGrant(from, view);
     return namespaces.map((namespace) => (mayGrant ? this.#grant(namespace, reader, run) : null));
-  }
-
-  /** If one link is broken, each write over it would have to wait until the lease has run out. */
-  #isReachedByAll(node: NodeName): boolean {
-    const { peers } = this.#context;
-    const reader = peers.get(node);
-    if (!reader || peers.isRetired(reader)) return false;
-    return ![...peers.all()].some((peer) => peers.isLive(peer) && peer.layout?.unreachable.includes(reader.storeName));
   }
 
   #grant(namespace: NamespaceId, reader: StoreId, run: string): string | null {
@@ -108,21 +91,15 @@ export class Grants {
     }
   }
 
-  /** The stores that may read in the namespace because of this one. */
+  get hasReaders(): boolean {
+    return this.#grants.size > 0;
+  }
+
   readersIn(namespace: NamespaceId): readonly StoreId[] {
     const grants = [...(this.#grants.get(namespace) ?? [])];
     return grants.filter(([, { untilMs }]) => untilMs > this.#nowMs).map(([reader]) => reader);
   }
 
-  /** Those of them that hold the key; `undefined` for none. Ask only once the row that is reported can be read by others. */
-  readersOf(key: RecordKey): readonly StoreId[] | undefined {
-    if (this.#grants.size === 0) return undefined;
-    const { catalog } = this.#context;
-    const readers = this.readersIn(namespaceIdOf(key)).filter((id) => catalog.isHeldBy(storeNameOf(id), key));
-    return readers.length > 0 ? readers : undefined;
-  }
-
-  /** A proposer cannot reach the reader. Resolves once the lease that runs now is over. */
   async onEnd([, reader, namespace]: EndLeaseCall): Promise<StoreId> {
     const grant = this.#grants.get(namespace)?.get(reader);
     if (grant) {
@@ -132,14 +109,16 @@ export class Grants {
     return this.#context.store.id;
   }
 
-  /** Whether no reader can count on this store. */
-  get areOver(): boolean {
+  isOverIn(): boolean {
     return this.#all().every(({ untilMs }) => untilMs <= this.#nowMs);
   }
 
-  /** For a caller that has made `LeaseView` prevent new ones. */
-  async untilAllOver(): Promise<void> {
-    for (const grant of this.#all()) await this.#untilOver(grant);
+  async meet(_id: StoreId, write: (() => Promise<void>) | undefined): Promise<void> {
+    if (!write) return;
+    await this.#view.suspendedFor(async () => {
+      for (const grant of this.#all()) await this.#untilOver(grant);
+      await write();
+    });
   }
 
   #all(): readonly Grant[] {

@@ -6,7 +6,8 @@ import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../context.ts';
 import { LEASE_HELD_MS } from '../../limits.ts';
 import { replicasPerRegion } from '../../store/catalog.ts';
-import type { LeaseView } from './lease-view.ts';
+import { inBackground } from '../../timing.ts';
+import { type LeaseView, SHARED_LEASES_NOTE } from './lease-view.ts';
 
 /** What another store has granted in one namespace. The same object for as long as it has the same number. */
 export interface Lease {
@@ -39,7 +40,7 @@ export class HeldLeases {
   }
 
   onTick(): void {
-    const { catalog, self, peers, localStore } = this.#context;
+    const { catalog, self, peers, localStore, store, log } = this.#context;
     const wanted = catalog
       .all()
       .filter((namespace) => readsLocallyIn(namespace, self.region) && replicasPerRegion(namespace, self.region) > 0);
@@ -50,18 +51,23 @@ export class HeldLeases {
         : this.#view.fingerprint();
     if (view !== this.#term?.view) this.drop();
     if (view === undefined) return;
+    if (store.shared && store.note(SHARED_LEASES_NOTE) === undefined) {
+      inBackground(log, 'noting leases', store.replaceNote(SHARED_LEASES_NOTE, undefined, '[]'));
+      return;
+    }
     this.#term ??= { view, leases: new Map() };
     for (const id of this.#term.leases.keys()) if (!wanted.some((one) => one.id === id)) this.#term.leases.delete(id);
     for (const peer of peers.all()) {
       const there = wanted.filter((namespace) => replicasPerRegion(namespace, peer.region) > 0);
-      if (there.length > 0) void this.#ask(peer, there, this.#term);
+      if (there.length > 0 && !peers.sharesStore(peer)) void this.#ask(peer, there, this.#term);
     }
   }
 
   async #ask({ node, storeName: grantor }: Peer, namespaces: readonly Namespace[], term: Term): Promise<void> {
-    const { calls, clock } = this.#context;
+    const { calls, clock, store } = this.#context;
     const ids = namespaces.map(({ id }) => id);
-    const askedAtMs = clock.monotonicMs();
+    // Another process of a shared store may have met a new disk since this one has read the notes.
+    const askedAtMs = store.shared?.notesAsOfMs ?? clock.monotonicMs();
     const numbers = await calls
       .call(node, 'lease', LEASE_HELD_MS, this.#callFor(term.view, ids), leaseResult)
       .catch(() => []);

@@ -3,7 +3,7 @@ import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
 import { END_LEASE, type EndLeaseCall, endLeaseResult } from '@meridian/core/wire/calls';
 import type { NodeContext } from '../../context.ts';
 import { LEASE_KEPT_MS } from '../../limits.ts';
-import type { Grants } from './grants.ts';
+import type { Grantor } from './grantor.ts';
 
 /** How many calls about one lease may wait. Thousands of writes would otherwise use up the calls to a healthy peer. */
 const CALLS_MAX = 64;
@@ -17,10 +17,10 @@ interface Calls {
 /** This node as a proposer: asks grantors to let leases run out. */
 export class LeaseEnds {
   readonly #context: NodeContext;
-  readonly #grants: Grants;
+  readonly #grants: Grantor;
   readonly #calls = new Map<string, Calls>();
 
-  constructor(context: NodeContext, grants: Grants) {
+  constructor(context: NodeContext, grants: Grantor) {
     this.#context = context;
     this.#grants = grants;
   }

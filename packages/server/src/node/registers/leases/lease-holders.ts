@@ -1,13 +1,13 @@
 import { storeNameOf } from '@meridian/core/ids';
 import type { NodeContext } from '../../context.ts';
 import type { LeaseHolders } from '../../service/status.ts';
-import type { Grants } from './grants.ts';
+import type { Grantor } from './grantor.ts';
 import type { HeldLeases } from './held-leases.ts';
 
 /** For each namespace with `localReads`, the regions to which this store has granted a lease, and its own if it holds one. */
 export function leaseHolders(
   { catalog, peers, self }: NodeContext,
-  grants: Grants,
+  grants: Grantor,
   held: HeldLeases,
 ): readonly LeaseHolders[] {
   return catalog.all().flatMap(({ id, name, localReads }) => {

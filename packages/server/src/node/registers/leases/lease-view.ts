@@ -1,6 +1,11 @@
+import type { NodeName } from '@meridian/core/ids';
 import { LEASES_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../../context.ts';
+import { notedEpoch } from '../../store/layout-notes.ts';
 import type { KnownStores } from '../known-stores.ts';
+
+/** What a shared store has granted (`SharedGrants`). It is there from when the store first grants or asks for a lease. */
+export const SHARED_LEASES_NOTE = 'shared-leases';
 
 /**
  * Leases exist only between stores that know the same layout, and the same disks under all names. A majority of grantors then has a store in
@@ -16,16 +21,26 @@ export class LeaseView {
     this.#stores = stores;
   }
 
-  /** `undefined` while this store neither grants nor holds leases. Nodes of a shared store would not know what the others have granted. */
+  /** `undefined` while this store neither grants nor holds leases. */
   fingerprint(): string | undefined {
     const { store, catalog, localStore, peers, upgrade, hashes } = this.#context;
-    if (this.#suspensions > 0 || store.shared || catalog.layout.isChanging || !localStore.isSurelyFilled())
-      return undefined;
+    if (this.#suspensions > 0 || catalog.layout.isChanging || !localStore.isSurelyFilled()) return undefined;
+    // Another process of the store may be ahead of this one.
+    if (store.shared && (notedEpoch(store) > catalog.layout.epoch || !this.#stores.areAsNoted)) return undefined;
     // Proposers of earlier releases would not wait for readers. A restored namespace can have the setting before.
     if (!upgrade.isOn(LEASES_SINCE)) return undefined;
     const others = [...peers.otherStores()].map(([name]) => this.#stores.idOf(name) ?? name);
     const ids = [store.id, ...others].sort((one, other) => (one < other ? -1 : 1));
     return hashes.text(`${catalog.layout.epoch} ${ids.join(' ')}`).toString(36);
+  }
+
+  /** Whether a node may get leases that has asked with this fingerprint. */
+  mayGrant(node: NodeName, fingerprint: string): boolean {
+    const { peers } = this.#context;
+    const reader = peers.get(node);
+    if (fingerprint !== this.fingerprint() || !reader || peers.isRetired(reader)) return false;
+    // If one link is broken, each write over it would have to wait until the lease has run out.
+    return ![...peers.all()].some((peer) => peers.isLive(peer) && peer.layout?.unreachable.includes(reader.storeName));
   }
 
   /** There is no fingerprint until `work` has ended. */

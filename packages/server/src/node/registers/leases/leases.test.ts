@@ -1,11 +1,14 @@
 import { LEASE } from '@meridian/core/wire/calls';
 import { REQUEST } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
+import type { Process } from '../../../../../../test/simulation/member.ts';
+import type { SimulatedServer } from '../../../../../../test/simulation/simulated-database.ts';
 import { codeOf, layoutOf, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
-import { LEASE_HELD_MS, LEASE_KEPT_MS } from '../../limits.ts';
+import { LEASE_HELD_MS, LEASE_KEPT_MS, PING_MS } from '../../limits.ts';
 import { beginChange, untilPhase, untilStable } from '../../rebalance/changing-cluster.testing.ts';
 import type { NamespaceChange } from '../../service/namespaces.ts';
 import { EXACT, NODES, onStrongCluster, type StrongClients } from '../strong-cluster.testing.ts';
+import { SHARED_LEASES_NOTE } from './lease-view.ts';
 
 const ALL = { localReads: 'all' } as const;
 /** The longest round trip between the simulated regions, twice. */
@@ -148,9 +151,37 @@ describe('a strong namespace with local reads', () => {
       expect([values, head.receipt.isByLease]).toEqual([[], undefined]);
     }));
 
-  it('is read by a majority at the nodes of a shared store', () =>
-    onStrongCluster({ ...THREE_REGIONS, eu: { sharing: 2 } }, ALL, async (clients) => {
-      expect(await readsByLease(clients, 'eu-1')).toBe(false);
-      expect(await readsByLease(clients, 'us-1')).toBe(true);
+  it('is read without a round at all nodes of shared stores, and a region that is cut off delays one write', () =>
+    onStrongCluster({ us: { sharing: 2 }, eu: { sharing: 2 }, ap: { sharing: 2 } }, ALL, async (clients, cluster) => {
+      const nodes = cluster.simulated.members.map(({ name }): string => name);
+      for (const node of nodes) expect(await readsByLease(clients, node)).toBe(true);
+      for (const node of nodes.slice(0, 4)) for (const away of nodes.slice(4)) cluster.split(node, away);
+      expect(await writeMs(clients, 'one')).toBeLessThan(LEASE_KEPT_MS + PING_MS + ROUNDS_MS);
+      await cluster.time.sleep(PING_MS);
+      expect(await writeMs(clients, 'two')).toBeLessThan(ROUNDS_MS);
+      cluster.heal();
+      await cluster.settle();
+      for (const node of nodes)
+        expect([await clients.get(node, 'key'), await readsByLease(clients, node)]).toEqual(['two', true]);
+    }));
+
+  it('is granted by a shared store only when all its nodes must have read the lease', () =>
+    onStrongCluster({ us: { sharing: 2 }, ap: 1 }, {}, async (_clients, cluster) => {
+      await change(cluster, { localReads: ['ap'] });
+      const disk = cluster.member('us-1').disk as SimulatedServer;
+      while (!disk.durableNote(SHARED_LEASES_NOTE)?.includes('ap-1')) await cluster.time.sleep(10);
+      const notedAtMs = cluster.time.nowMs;
+      while (!cluster.node('ap-1').figures().leases[0]?.held) await cluster.time.sleep(10);
+      expect(cluster.time.nowMs - notedAtMs).toBeGreaterThan(LEASE_HELD_MS);
+    }));
+
+  it('has a node of a shared store read its leases again before it answers after a rest', () =>
+    onStrongCluster({ us: { sharing: 2 }, ap: 1 }, {}, async (clients, cluster) => {
+      await cluster.time.sleep(90_000);
+      const { store } = cluster.member('us-2').process as Process;
+      const restedMs = (): number => cluster.time.nowMs - (store.shared?.notesAsOfMs ?? 0);
+      expect(restedMs()).toBeGreaterThan(LEASE_HELD_MS);
+      await clients.read('us-2', 'key');
+      expect(restedMs()).toBeLessThan(ROUNDS_MS);
     }));
 });
