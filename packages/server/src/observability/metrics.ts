@@ -29,16 +29,14 @@ export class Metrics {
     adapterFigures: readonly AdapterFigure[],
     figuresOfEach: readonly FigureOfEach[] = [],
   ): void {
-    const total = (name: string, help: string, read: (now: NodeFigures) => number): void =>
-      this.#readCounter(name, help, () => read(figures()));
-    const gauge = (name: string, help: string, read: (now: NodeFigures) => number): void =>
-      this.#readGauge(name, help, () => read(figures()));
-    total('reads_local_total', 'Reads answered from this store alone', (now) => now.readsLocal);
-    total('reads_quorum_total', 'Reads of a majority', (now) => now.readsQuorum);
-    total('read_repairs_total', 'Replicas repaired after a quorum read found them outdated', (now) => now.readRepairs);
-    total('writes_passed_on_total', 'Writes forwarded to another node that holds the key', (now) => now.writesPassedOn);
-    total('outcomes_unknown_total', 'Writes with an unknown outcome', (now) => now.outcomesUnknown);
-    total('reads_by_lease_total', 'Strong reads that this store has answered alone', (now) => now.readsByLease);
+    const add = (name: string, help: string, read: (now: NodeFigures) => number): void =>
+      this.#readOne(name, help, () => read(figures()));
+    add('reads_local_total', 'Reads answered from this store alone', (now) => now.readsLocal);
+    add('reads_quorum_total', 'Reads of a majority', (now) => now.readsQuorum);
+    add('read_repairs_total', 'Replicas repaired after a quorum read found them outdated', (now) => now.readRepairs);
+    add('writes_passed_on_total', 'Writes forwarded to another node that holds the key', (now) => now.writesPassedOn);
+    add('outcomes_unknown_total', 'Writes with an unknown outcome', (now) => now.outcomesUnknown);
+    add('reads_by_lease_total', 'Strong reads that this store has answered alone', (now) => now.readsByLease);
     this.#readEach({
       name: 'leases_held',
       help: 'How many other stores have granted this one a lease, in a namespace with local reads',
@@ -51,34 +49,34 @@ export class Metrics {
       labels: ['form'],
       read: () => Object.entries(figures().packedBytes).map(([form, value]) => ({ labels: { form }, value })),
     });
-    total('stores_replaced_total', 'Peers that came back with another store', (now) => now.storesReplaced);
-    total('comparisons_total', 'Comparisons with other stores that have ended', (now) => now.comparisons);
-    total(
+    add('stores_replaced_total', 'Peers that came back with another store', (now) => now.storesReplaced);
+    add('comparisons_total', 'Comparisons with other stores that have ended', (now) => now.comparisons);
+    add(
       'records_repaired_total',
       'Records that comparisons have changed, on either side',
       (now) => now.recordsRepaired,
     );
-    total('records_damaged_total', 'Records found damaged on the disk', (now) => now.recordsDamaged);
-    total('records_replaced_total', 'Damaged records replaced from other replicas', (now) => now.recordsReplaced);
-    total('replication_rows_sent_total', 'Records sent to other stores', (now) => now.sender.rowsSent);
-    total('replication_rows_merged_total', 'Records merged from other stores', (now) => now.receiver.rowsMerged);
-    total(
+    add('records_damaged_total', 'Records found damaged on the disk', (now) => now.recordsDamaged);
+    add('records_replaced_total', 'Damaged records replaced from other replicas', (now) => now.recordsReplaced);
+    add('replication_rows_sent_total', 'Records sent to other stores', (now) => now.sender.rowsSent);
+    add('replication_rows_merged_total', 'Records merged from other stores', (now) => now.receiver.rowsMerged);
+    add(
       'replication_gaps_total',
       'Batches that did not follow the last one, and were requested again',
       (now) => now.receiver.gaps,
     );
-    gauge(
+    add(
       'replication_in_flight_bytes',
       'Bytes sent to other stores and not acknowledged yet',
       (now) => now.sender.inFlightBytes,
     );
-    total('records_removed_total', 'Deleted and expired records removed from this store', (now) => now.removal.removed);
-    gauge(
+    add('records_removed_total', 'Deleted and expired records removed from this store', (now) => now.removal.removed);
+    add(
       'removal_waiting_keys',
       'Deleted and expired keys that stay until other stores have seen that they are gone',
       (now) => now.removal.waitingKeys,
     );
-    gauge('removal_waiting_bytes', 'Bytes of these keys and their records', (now) => now.removal.waitingBytes);
+    add('removal_waiting_bytes', 'Bytes of these keys and their records', (now) => now.removal.waitingBytes);
     this.#readEach({
       name: 'removal_waiting_for_keys',
       help: 'Of these keys, those that wait for this store',
@@ -105,11 +103,11 @@ export class Metrics {
           return { labels: { target }, value: Math.floor(coveredUntilMs / 1_000) };
         }),
     });
-    gauge('replication_inbox_bytes', 'Bytes received and not merged yet', (now) => now.receiver.inboxBytes);
-    gauge('calls_pending', 'Calls to peers that wait for an answer', (now) => now.callsPending);
-    gauge('store_sequence', 'The highest durable sequence of this store', (now) => now.sequence);
-    gauge('store_filled', '1 once this store has all data that belongs to it', (now) => (now.isFilled ? 1 : 0));
-    gauge(
+    add('replication_inbox_bytes', 'Bytes received and not merged yet', (now) => now.receiver.inboxBytes);
+    add('calls_pending', 'Calls to peers that wait for an answer', (now) => now.callsPending);
+    add('store_sequence', 'The highest durable sequence of this store', (now) => now.sequence);
+    add('store_filled', '1 once this store has all data that belongs to it', (now) => (now.isFilled ? 1 : 0));
+    add(
       'clock_ahead_ms',
       "By how much the node's clock is ahead of the median of all nodes' clocks; 0 within a second",
       (now) => now.clockAheadMs,
@@ -122,7 +120,7 @@ export class Metrics {
     });
     this.#storeGauge('store_used_bytes', 'What this store takes on its disk', figures, 'bytesUsed');
     this.#storeGauge('store_free_bytes', 'What is free on the disk of this store', figures, 'bytesFree');
-    gauge('store_writable', '0 while the disk is full or failing', (now) => (now.isWritable ? 1 : 0));
+    add('store_writable', '0 while the disk is full or failing', (now) => (now.isWritable ? 1 : 0));
     this.#peerGauge('peer_reachable', '1 while the peer answers', figures, (peer) => (peer.reachable ? 1 : 0));
     this.#peerGauge('peer_round_trip_ms', 'Round trip to the peer', figures, (peer) => peer.rttMs);
     this.#peerGauge(
@@ -131,70 +129,47 @@ export class Metrics {
       figures,
       (peer) => peer.lagMs,
     );
-    this.#namespaceGauge('namespace_keys', 'Keys with a value in this store', figures, ({ keys }) => keys);
-    this.#namespaceGauge('namespace_bytes', 'Bytes of these keys and their values', figures, ({ bytes }) => bytes);
-    this.#quotaGauge('namespace_quota_bytes', 'The quota of the namespace', figures, ({ quotaBytes }) => quotaBytes);
-    this.#quotaGauge(
+    const sizes = () => figures().namespaces;
+    const quotas = () => figures().quotas;
+    this.#namespaceGauge('namespace_keys', 'Keys with a value in this store', sizes, ({ keys }) => keys);
+    this.#namespaceGauge('namespace_bytes', 'Bytes of these keys and their values', sizes, ({ bytes }) => bytes);
+    this.#namespaceGauge('namespace_quota_bytes', 'The quota of the namespace', quotas, ({ quotaBytes }) => quotaBytes);
+    this.#namespaceGauge(
       'namespace_quota_used_bytes',
       'What the namespace uses of its quota',
-      figures,
+      quotas,
       ({ bytes }) => bytes,
     );
     for (const { gauge: name, counter, help, read } of adapterFigures)
-      this.#readGauge(name, counter === undefined ? help : `Use meridian_${counter}`, read);
+      this.#readOne(name, counter === undefined ? help : `Use meridian_${counter}`, read);
     const counted = adapterFigures.filter(({ counter }) => counter !== undefined);
     for (const [name = '', sources] of Map.groupBy(counted, ({ counter }) => counter))
       this.#readCounters(name, sources);
-    for (const figure of figuresOfEach) this.#readEach(figure);
+    for (const ofEach of figuresOfEach) this.#readEach(ofEach);
   }
 
   /** Adds the number of requests that were refused, by the name of the limit. */
   watchRefusals(read: () => Readonly<Record<string, number>>): void {
-    const counter: Counter = new Counter({
-      name: 'meridian_requests_refused_total',
+    this.#readEach({
+      name: 'requests_refused_total',
       help: 'Requests refused because a client has sent too many, or because the node had too many (nodeLoad)',
-      labelNames: ['limit'],
-      registers: [this.#registry],
-      collect: () => {
-        counter.reset();
-        for (const [limit, count] of Object.entries(read())) counter.inc({ limit }, count);
-      },
+      labels: ['limit'],
+      read: () => Object.entries(read()).map(([limit, value]) => ({ labels: { limit }, value })),
     });
   }
 
-  #readCounter(name: string, help: string, read: () => number): void {
-    const counter: Counter = new Counter({
-      name: `meridian_${name}`,
-      help,
-      registers: [this.#registry],
-      collect: () => {
-        counter.reset();
-        counter.inc(read());
-      },
-    });
+  #readOne(name: string, help: string, read: () => number): void {
+    this.#readEach({ name, help, labels: [], read: () => [{ labels: {}, value: read() }] });
   }
 
   /** Adds several counters of one name, with different labels. */
   #readCounters(name: string, sources: readonly AdapterFigure[]): void {
     const [first] = sources;
-    const counter: Counter = new Counter({
-      name: `meridian_${name}`,
+    this.#readEach({
+      name,
       help: first?.help ?? '',
-      labelNames: Object.keys(first?.labels ?? {}),
-      registers: [this.#registry],
-      collect: () => {
-        counter.reset();
-        for (const source of sources) counter.inc(source.labels ?? {}, source.read());
-      },
-    });
-  }
-
-  #readGauge(name: string, help: string, read: () => number): void {
-    const gauge: Gauge = new Gauge({
-      name: `meridian_${name}`,
-      help,
-      registers: [this.#registry],
-      collect: () => gauge.set(read()),
+      labels: Object.keys(first?.labels ?? {}),
+      read: () => sources.map(({ labels = {}, read }) => ({ labels, value: read() })),
     });
   }
 
@@ -226,30 +201,21 @@ export class Metrics {
     this.#readEach({ name, help, labels: ['peer', 'peer_region'], read: readPeers });
   }
 
-  #namespaceGauge(
+  #namespaceGauge<Usage extends { readonly name: string }>(
     name: string,
     help: string,
-    figures: () => NodeFigures,
-    read: (usage: NodeFigures['namespaces'][number]) => number | null,
+    usages: () => readonly Usage[],
+    read: (usage: Usage) => number | null,
   ): void {
     const readAll = () =>
-      figures().namespaces.flatMap((usage) => {
+      usages().flatMap((usage) => {
         const value = read(usage);
         return value === null ? [] : [{ labels: { namespace: usage.name }, value }];
       });
     this.#readEach({ name, help, labels: ['namespace'], read: readAll });
   }
 
-  #quotaGauge(
-    name: string,
-    help: string,
-    figures: () => NodeFigures,
-    read: (usage: NodeFigures['quotas'][number]) => number,
-  ): void {
-    const readAll = () => figures().quotas.map((usage) => ({ labels: { namespace: usage.name }, value: read(usage) }));
-    this.#readEach({ name, help, labels: ['namespace'], read: readAll });
-  }
-
+  /** Adds a counter if the name ends in `_total`, and a gauge otherwise. */
   #readEach({ name, help, labels: labelNames, read }: FigureOfEach): void {
     const Kind = name.endsWith('_total') ? Counter : Gauge;
     const metric: Counter | Gauge = new Kind({
