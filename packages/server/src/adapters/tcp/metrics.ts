@@ -2,21 +2,24 @@ import type { NodeName } from '@meridian/core/ids';
 import type { AdapterFigure, FigureOfEach } from '../../ports/adapter-figure.ts';
 
 /** Why a connection was refused or closed, if the peer is at fault. */
-export type Rejection =
-  | 'garbage'
-  | 'oversized'
-  | 'version'
-  | 'cluster'
-  | 'secret'
-  | 'unknown-node'
-  | 'wrong-node'
-  | 'wrong-direction'
-  | 'second-node'
-  | 'tls'
-  | 'timeout'
-  | 'crowded'
-  | 'stalled'
-  | 'silent';
+const REJECTIONS = [
+  'garbage',
+  'oversized',
+  'version',
+  'cluster',
+  'secret',
+  'unknown-node',
+  'wrong-node',
+  'wrong-direction',
+  'second-node',
+  'tls',
+  'timeout',
+  'crowded',
+  'stalled',
+  'silent',
+] as const;
+
+export type Rejection = (typeof REJECTIONS)[number];
 
 /** What has gone to one node, without handshakes. */
 export interface LinkFigures {
@@ -54,22 +57,7 @@ export function noFigures(): TcpFigures {
     connects: 0,
     reconnects: 0,
     sendsRefused: 0,
-    rejected: {
-      garbage: 0,
-      oversized: 0,
-      version: 0,
-      cluster: 0,
-      secret: 0,
-      'unknown-node': 0,
-      'wrong-node': 0,
-      'wrong-direction': 0,
-      'second-node': 0,
-      tls: 0,
-      timeout: 0,
-      crowded: 0,
-      stalled: 0,
-      silent: 0,
-    },
+    rejected: Object.fromEntries(REJECTIONS.map((reason) => [reason, 0])) as Record<Rejection, number>,
   };
 }
 
@@ -100,12 +88,12 @@ export function peerMetrics(figures: () => TcpFigures): readonly AdapterFigure[]
     help,
     read: () => figures()[figure as Counted],
   }));
-  const rejections = Object.keys(noFigures().rejected).map((reason) => ({
+  const rejections = REJECTIONS.map((reason) => ({
     gauge: `peer_rejected_${reason.replaceAll('-', '_')}`,
     counter: 'peer_rejections_total',
     labels: { reason },
     help: 'Connections refused or closed because of an error of the other side',
-    read: () => figures().rejected[reason as Rejection],
+    read: () => figures().rejected[reason],
   }));
   const saved = {
     gauge: 'peer_bytes_saved',
