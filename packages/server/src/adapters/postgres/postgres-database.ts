@@ -22,16 +22,15 @@ import type {
   TransactionDecision,
 } from '../shared-store/shared-database.ts';
 import { DeadRows } from './dead-rows.ts';
-import type { DeadStatements } from './dead-statements.ts';
 import { storeError } from './failures.ts';
 import { findOrCreateStore, type Opening } from './find-or-create-store.ts';
-import { newCounters, type PostgresCounters, type PostgresFigures } from './metrics.ts';
+import { newCounters, type PostgresFigures } from './metrics.ts';
 import { migrate } from './migrations.ts';
 import { Reads } from './reads.ts';
 import { Retries } from './retries.ts';
 import { POSTGRES_KEY_BYTES_MAX } from './rows.ts';
 import { OPEN_MS, type PostgresSettings, RETRY_MS, TRANSACTIONS_KEPT } from './settings.ts';
-import { statementsFor } from './statements.ts';
+import { type Statements, statementsFor } from './statements.ts';
 import { measureStore } from './store-size.ts';
 import { Transactions } from './transactions.ts';
 
@@ -62,30 +61,11 @@ const SCHEMA = /^[a-z_][a-z0-9_]{0,62}$/;
  * @throws StoreOpenError with one line that says what is wrong, and names host, port and database
  */
 export async function openPostgresDatabase(options: PostgresDatabaseOptions): Promise<PostgresDatabase> {
-  const {
-    settings,
-    clock,
-    random,
-    log,
-    retryMs = RETRY_MS,
-    openMs = OPEN_MS,
-    transactionsKept = TRANSACTIONS_KEPT,
-  } = options;
+  const { settings, clock, random, openMs = OPEN_MS } = options;
   if (!SCHEMA.test(settings.schema)) throw new RangeError('the schema is not a plain lower-case name');
   const statements = statementsFor(settings.schema);
   const opening = await findOrCreateStore(options, statements, new Retries({ clock, random, withinMs: openMs }));
-  const retries = new Retries({ clock, random, withinMs: retryMs });
-  const counters = newCounters();
-  const parts = { settings, statements, random, clock, retries, counters, transactionsKept, log };
-  return new OpenDatabase(
-    opening,
-    retries,
-    counters,
-    new Transactions(parts),
-    new Reads(parts),
-    settings,
-    statements.dead,
-  );
+  return new OpenDatabase(options, statements, opening);
 }
 
 class OpenDatabase implements PostgresDatabase {
@@ -100,22 +80,18 @@ class OpenDatabase implements PostgresDatabase {
   readonly #settings: PostgresSettings;
   #closing: Promise<void> | undefined;
 
-  constructor(
-    opening: Opening,
-    retries: Retries,
-    counters: PostgresCounters,
-    transactions: Transactions,
-    reads: Reads,
-    settings: PostgresSettings,
-    dead: DeadStatements,
-  ) {
+  constructor(options: PostgresDatabaseOptions, statements: Statements, opening: Opening) {
+    const { settings, clock, random, log, retryMs = RETRY_MS, transactionsKept = TRANSACTIONS_KEPT } = options;
+    const retries = new Retries({ clock, random, withinMs: retryMs });
+    const counters = newCounters();
+    const parts = { settings, statements, random, clock, retries, counters, transactionsKept, log };
     this.isNew = opening.isNew;
     this.state = opening.state;
     this.counters = counters;
     this.#retries = retries;
-    this.#transactions = transactions;
-    this.#reads = reads;
-    this.#deadRows = new DeadRows(reads, dead);
+    this.#transactions = new Transactions(parts);
+    this.#reads = new Reads(parts);
+    this.#deadRows = new DeadRows(this.#reads, statements.dead);
     this.#settings = settings;
   }
 
