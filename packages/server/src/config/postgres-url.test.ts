@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { describeDatabase, parsePostgresUrl } from './postgres-url.ts';
+import { placeOf } from '../adapters/postgres/settings.ts';
+import { parsePostgresUrl } from './postgres-url.ts';
 
 describe('the URL of a PostgreSQL database', () => {
   it('needs only user, host and database', () => {
@@ -30,8 +31,8 @@ describe('the URL of a PostgreSQL database', () => {
       poolSize: 20,
       statementTimeoutMs: 2_500,
     });
-    expect(describeDatabase(url)).toBe('db.example:6432/my kv');
-    expect(describeDatabase('postgres://m:secret@[::1]:5433/kv')).toBe('[::1]:5433/kv');
+    expect(placeOf(parsePostgresUrl(url))).toBe('db.example:6432/my kv');
+    expect(placeOf(parsePostgresUrl('postgres://m:secret@[::1]:5433/kv'))).toBe('[::1]:5433/kv');
   });
 
   it.each([

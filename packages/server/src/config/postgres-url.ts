@@ -56,12 +56,6 @@ export function parsePostgresUrl(
   };
 }
 
-/** The database for messages, without user, password and parameters. @throws like `parsePostgresUrl` */
-export function describeDatabase(text: string): string {
-  const { host, port, database } = parsePostgresUrl(text);
-  return `${host.includes(':') ? `[${host}]` : host}:${port}/${database}`;
-}
-
 function addressOf(url: URL): { host: string; port: number; database: string } {
   const host = decodedPart(url.hostname, 'the host').replace(/^\[(.*)\]$/, '$1');
   if (host === '') throw new Error('the URL has no host: postgres://USER@HOST/DATABASE');
