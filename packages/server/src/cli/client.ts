@@ -95,6 +95,11 @@ export function clientAt(
   return new MeridianClient({ ...place, token, session: false, timeoutMs, ...certificatesFor(flags, dependencies) });
 }
 
+/** A client of the node that flags and settings name, without a session. */
+export function clientOf(flags: ClientFlags, dependencies: Dependencies, namespace?: string): MeridianClient {
+  return clientAt(endpointOf(flags, dependencies), flags, dependencies, namespace);
+}
+
 export function endpointOf(flags: ClientFlags, dependencies: Dependencies): string {
   return settingsFor(['endpoint'], flags, dependencies).endpoint;
 }

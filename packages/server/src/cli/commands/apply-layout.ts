@@ -5,7 +5,7 @@ import type { MeridianClient } from '@meridian/client/client';
 import type { LayoutChange, LayoutInfo, LayoutPlan, WantedLayout } from '@meridian/client/types';
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { layoutOf } from '../../config/cluster-layout.ts';
-import { type ClientFlags, clientAt, endpointOf } from '../client.ts';
+import { type ClientFlags, clientOf } from '../client.ts';
 import { confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -32,7 +32,7 @@ const SILENCE_MS_MAX = 60_000;
  */
 export async function apply(file: string | undefined, flags: ApplyFlags, dependencies: Dependencies): Promise<void> {
   const regions = file === undefined ? undefined : regionsIn(file, dependencies);
-  const client = clientAt(endpointOf(flags, dependencies), flags, dependencies);
+  const client = clientOf(flags, dependencies);
   const present = await client.layout();
   if (regions && present.phase === 'stable' && isSame(regions, present))
     return printOutcome(

@@ -7,7 +7,7 @@ import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { copiesIn, isWhole, recordsIn, type Segment, segmentsIn } from '../../backup/restore-point.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { asFailure, openForReading, type ReadingFlags, secondText, targetText } from '../backup-target.ts';
-import { type ClientFlags, clientAt, endpointOf } from '../client.ts';
+import { type ClientFlags, clientOf } from '../client.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -57,7 +57,7 @@ async function backUp(
   { publicKey, ...flags }: CreateFlags,
   dependencies: Dependencies,
 ): Promise<Pick<BackupStatus, 'stores' | 'missing'>> {
-  const client = clientAt(endpointOf(flags, dependencies), flags, dependencies);
+  const client = clientOf(flags, dependencies);
   const start = () => client.startBackup(target, publicKey === undefined ? {} : { publicKey });
   let status = await start();
   const told = new Set<string>();

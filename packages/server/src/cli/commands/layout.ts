@@ -1,5 +1,5 @@
 import type { LayoutInfo } from '@meridian/client/types';
-import { type ClientFlags, clientAt, endpointOf } from '../client.ts';
+import { type ClientFlags, clientOf } from '../client.ts';
 import { confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printOutcome } from '../output/answers.ts';
@@ -23,7 +23,7 @@ const COLUMNS: readonly Column[] = [
 ];
 
 export async function show(flags: ClientFlags, dependencies: Dependencies): Promise<void> {
-  const client = clientAt(endpointOf(flags, dependencies), flags, dependencies);
+  const client = clientOf(flags, dependencies);
   const layout = await client.layout();
   const { stdout } = dependencies;
   if (flags.json) return printLine(stdout, JSON.stringify(layout));
@@ -53,7 +53,7 @@ function storeRows({ regions, retired }: LayoutInfo): string[][] {
 /** The new layout is the one of a changed cluster file. Without one, it evens out the stores of each region. */
 export async function plan(file: string | undefined, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const wanted = file === undefined ? undefined : storesOf(regionsIn(file, dependencies));
-  const answer = await clientAt(endpointOf(flags, dependencies), flags, dependencies).planLayout(wanted);
+  const answer = await clientOf(flags, dependencies).planLayout(wanted);
   const { stdout } = dependencies;
   if (flags.json) return printLine(stdout, JSON.stringify(answer));
   const { out } = styles(dependencies);
@@ -69,7 +69,7 @@ const STEERED: Readonly<Record<LayoutAction, string>> = {
 export type LayoutAction = 'pause' | 'resume' | 'cancel';
 
 export async function steer(action: LayoutAction, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
-  const change = await clientAt(endpointOf(flags, dependencies), flags, dependencies).steerLayoutChange(action);
+  const change = await clientOf(flags, dependencies).steerLayoutChange(action);
   const line = change.phase === 'stable' ? 'The layout is not changing.' : STEERED[action];
   await printOutcome(line, change, flags, dependencies);
 }
@@ -77,7 +77,7 @@ export async function steer(action: LayoutAction, flags: ClientFlags, dependenci
 export async function retire(store: string, flags: RetireFlags, dependencies: Dependencies): Promise<void> {
   const question = `Retire the store ${store}? Writes that only it has are missing until it comes back.`;
   await confirm(question, flags, dependencies);
-  const layout = await clientAt(endpointOf(flags, dependencies), flags, dependencies).retireStore(store);
+  const layout = await clientOf(flags, dependencies).retireStore(store);
   const line = `Retired the store ${store}. The others remove deleted data without waiting for it.`;
   await printOutcome(line, layout, flags, dependencies);
 }

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import type { DroppedNamespace, NamespaceInfo, NamespaceSettings } from '@meridian/client/types';
-import { type ClientFlags, clientAt, endpointOf } from '../client.ts';
+import { type ClientFlags, clientOf, endpointOf } from '../client.ts';
 import { confirmOnTerminal } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -121,10 +121,6 @@ export async function restore(
     replace: flags.replace ?? false,
   });
   await printOutcome(`Restored ${name}.`, restored, flags, dependencies);
-}
-
-function clientOf(flags: ClientFlags, dependencies: Dependencies): MeridianClient {
-  return clientAt(endpointOf(flags, dependencies), flags, dependencies);
 }
 
 function rowOf({

@@ -4,7 +4,7 @@ import type { StorePoint } from '../../backup/restore-point.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import { pointOf } from '../backup-rows.ts';
 import { asFailure, openForReading, type ReadingFlags, secondText } from '../backup-target.ts';
-import { type ClientFlags, clientAt, endpointOf } from '../client.ts';
+import { type ClientFlags, clientOf } from '../client.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
@@ -49,7 +49,7 @@ export async function restoreIn(
 ): Promise<void> {
   const wanted = wantedOf(flags);
   const target = await openForReading(given, flags, dependencies);
-  const client = clientAt(endpointOf(flags, dependencies), flags, dependencies);
+  const client = clientOf(flags, dependencies);
   await ensurePlace(client, wanted, flags, dependencies);
   const point = await pointOf(given, target, flags, dependencies);
   const merged = await readRows(folder, target, point, wanted, flags, dependencies);
@@ -100,7 +100,7 @@ async function ensurePlace(
     );
   if (namespace !== undefined) return;
   for (const { name } of await client.namespaces()) {
-    const itsClient = clientAt(endpointOf(flags, dependencies), flags, dependencies, name);
+    const itsClient = clientOf(flags, dependencies, name);
     for await (const _key of itsClient.list({ pageSize: 1 }))
       throw new CommandFailure(
         EXIT.conflict,

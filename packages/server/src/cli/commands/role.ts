@@ -1,6 +1,5 @@
-import type { MeridianClient } from '@meridian/client/client';
 import type { Grant } from '@meridian/client/types';
-import { type ClientFlags, clientAt, endpointOf } from '../client.ts';
+import { type ClientFlags, clientOf } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { grantText } from '../grants.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
@@ -26,8 +25,4 @@ export async function list(flags: ClientFlags, dependencies: Dependencies): Prom
 export async function remove(name: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   await clientOf(flags, dependencies).deleteRole(name);
   await printOutcome(`Deleted the role ${name}.`, { name }, flags, dependencies);
-}
-
-function clientOf(flags: ClientFlags, dependencies: Dependencies): MeridianClient {
-  return clientAt(endpointOf(flags, dependencies), flags, dependencies);
 }

@@ -1,9 +1,8 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { MeridianClient } from '@meridian/client/client';
 import type { NewToken } from '@meridian/client/types';
 import { writeTokenFile } from '../../config/token-file.ts';
-import { type ClientFlags, clientAt, endpointOf } from '../client.ts';
+import { type ClientFlags, clientOf } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
 import { momentText } from '../output/figures.ts';
@@ -72,8 +71,4 @@ export async function revoke(id: string, flags: ClientFlags, dependencies: Depen
   await clientOf(flags, dependencies).revokeToken(id);
   const line = `Revoked the token ${id}. Every region that can be reached refuses it within 5 seconds.`;
   await printOutcome(line, { id }, flags, dependencies);
-}
-
-function clientOf(flags: ClientFlags, dependencies: Dependencies): MeridianClient {
-  return clientAt(endpointOf(flags, dependencies), flags, dependencies);
 }

@@ -4,7 +4,7 @@ import type { WanChange, WanStatus } from '@meridian/client/types';
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { hint } from '../../config/nearest.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { type ClientFlags, clientAt, endpointOf } from '../client.ts';
+import { type ClientFlags, clientAt, clientOf, endpointOf } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
@@ -163,7 +163,7 @@ function reasonOf(failed: readonly NodeReply[]): string {
 async function nodesOf(flags: WanFlags, dependencies: Dependencies): Promise<readonly KnownNode[]> {
   const regions =
     flags.cluster === undefined
-      ? await clientAt(endpointOf(flags, dependencies), flags, dependencies).regions()
+      ? await clientOf(flags, dependencies).regions()
       : readClusterFile(resolve(dependencies.folder, flags.cluster)).regions;
   return regions.flatMap((region) => region.nodes.map(({ name, http }) => ({ name, region: region.name, http })));
 }
