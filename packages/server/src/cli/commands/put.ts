@@ -1,6 +1,7 @@
+import { isUtf8 } from 'node:buffer';
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import type { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import type { MeridianClient } from '@meridian/client/client';
 import type { Written } from '@meridian/client/types';
 import { SettingError } from '../../config/setting-error.ts';
@@ -86,19 +87,13 @@ async function bytesOf(
     throw new CommandFailure(EXIT.usage, 'Give exactly one value to write: VALUE, - for stdin, or --file FILE.');
   }
   if (flags.file !== undefined) return readBytes(resolve(folder, flags.file), flags.file);
-  return value === '-' ? readAll(stdin) : new TextEncoder().encode(value);
+  return value === '-' ? buffer(stdin) : new TextEncoder().encode(value);
 }
 
 async function readBytes(path: string, shown: string): Promise<Uint8Array> {
   return readFile(path).catch((error: NodeJS.ErrnoException) => {
     throw new SettingError(shown, error.code === 'ENOENT' ? 'there is no such file' : `cannot be read (${error.code})`);
   });
-}
-
-async function readAll(stream: Readable): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of stream) chunks.push(typeof chunk === 'string' ? Buffer.from(chunk) : (chunk as Uint8Array));
-  return Buffer.concat(chunks);
 }
 
 /** The JSON text exactly as it was written, or `undefined` if the bytes are not JSON. */
@@ -113,11 +108,7 @@ function jsonText(bytes: Uint8Array): string | undefined {
 }
 
 function isText(bytes: Uint8Array): boolean {
-  try {
-    return !new TextDecoder('utf-8', { fatal: true }).decode(bytes).includes('\0');
-  } catch {
-    return false;
-  }
+  return isUtf8(bytes) && !bytes.includes(0);
 }
 
 /** Warns if a value that is stored as text was probably meant to be JSON, such as `{"a":1,}`. */

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { type ClientFlags, withClient } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
@@ -61,7 +62,7 @@ async function watch(client: MeridianClient, flags: StatusFlags, dependencies: D
   const { out } = styles(dependencies);
   const everyMs = (flags.watch === true ? 1 : (flags.watch ?? 1)) * 1_000;
   const stopping = new AbortController();
-  const stopped = stopSignal(signals).then(() => stopping.abort());
+  void stopSignal(signals).then(() => stopping.abort());
   const isScreen = stdout.isTTY === true && !flags.json;
   if (isScreen) await print(stdout, '\u001b[2J');
   while (!stopping.signal.aborted && isOpen(stdout)) {
@@ -74,13 +75,6 @@ async function watch(client: MeridianClient, flags: StatusFlags, dependencies: D
         : `${statusLines(seen, client.endpoint, flags, out).join('\n')}\n`;
     if (stopping.signal.aborted) break;
     await printLine(stdout, isScreen ? `${CLEAR}${text}${out('dim', 'Press Ctrl-C to stop.')}` : text);
-    await Promise.race([pause(everyMs, stopping.signal), stopped]);
+    await sleep(everyMs, undefined, { signal: stopping.signal }).catch(() => undefined);
   }
-}
-
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, ms);
-    signal.addEventListener('abort', () => clearTimeout(timer), { once: true });
-  });
 }
