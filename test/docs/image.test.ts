@@ -2,8 +2,9 @@ import { once } from 'node:events';
 import { existsSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { dirname } from 'node:path';
+import { writePrivateFile } from '@meridian/server/config/private-file';
 import { makeSecret } from '@meridian/server/config/secret-file';
-import { newToken, writeTokenFile } from '@meridian/server/config/token-file';
+import { newToken } from '@meridian/server/config/token-file';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Authority } from '../support/certificates.ts';
 import { eventually } from '../support/eventually.ts';
@@ -38,7 +39,7 @@ describe('the image, its steps played as plain processes', () => {
     const store = played.path('/var/lib/meridian/one');
     const nodes = [{ name: 'one', http: address, peer: `127.0.0.1:${port + 1_000}`, store }];
     const regions = [{ name: 'here', latitude: 0, longitude: 0, nodes }];
-    writeTokenFile(tokenFile, newToken());
+    writePrivateFile(tokenFile, newToken());
     const access = { tokens: [{ name: 'admin', tokenFile, roles: ['admin'] }] };
     const document = { cluster: 'played', secretFile: './cluster.secret', regions, access };
     // JSON is YAML.

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
+import { sharedFileWarnings, writePrivateFile } from './private-file.ts';
 import { SettingError } from './setting-error.ts';
-import { sharedFileWarnings } from './shared-file.ts';
 
 /** Shorter secrets can be guessed. */
 export const SECRET_BYTES_MIN = 16;
@@ -49,16 +49,7 @@ function bytesOf(path: string, secret: string): Uint8Array {
  * @throws SettingError if the file exists: nodes may be using it.
  */
 export function makeSecret(path: string): void {
-  const secret = `${randomBytes(SECRET_BYTES_NEW).toString('base64url')}\n`;
-  try {
-    writeFileSync(path, secret, { mode: 0o600, flag: 'wx' });
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    throw new SettingError(
-      path,
-      code === 'EEXIST' ? 'exists already and was not changed' : `cannot be written (${code})`,
-    );
-  }
+  writePrivateFile(path, randomBytes(SECRET_BYTES_NEW).toString('base64url'));
 }
 
 function read(path: string): string {

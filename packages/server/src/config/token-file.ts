@@ -1,8 +1,8 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { isBearerToken } from '@meridian/core/wire/bearer-token';
+import { sharedFileWarnings } from './private-file.ts';
 import { SettingError } from './setting-error.ts';
-import { sharedFileWarnings } from './shared-file.ts';
 
 const TOKEN_BYTES = 32;
 /** Container platforms mount secrets here, and choose the modes of the files. */
@@ -32,22 +32,6 @@ function textOf(path: string): string {
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     throw new SettingError(path, code === 'ENOENT' ? 'there is no such token file' : `cannot be read (${code})`);
-  }
-}
-
-/**
- * Writes a token to a new file that only this user can read.
- * @throws SettingError if the file exists
- */
-export function writeTokenFile(path: string, token: string): void {
-  try {
-    writeFileSync(path, `${token}\n`, { mode: 0o600, flag: 'wx' });
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    throw new SettingError(
-      path,
-      code === 'EEXIST' ? 'exists already and was not changed' : `cannot be written (${code})`,
-    );
   }
 }
 

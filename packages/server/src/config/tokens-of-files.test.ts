@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parseClusterFile } from './cluster-file.ts';
-import { hashOfToken, newToken, writeTokenFile } from './token-file.ts';
+import { writePrivateFile } from './private-file.ts';
+import { hashOfToken, newToken } from './token-file.ts';
 import { withTokensOfFiles } from './tokens-of-files.ts';
 
 let folder: string;
@@ -34,7 +35,7 @@ access:
 describe('the token files of a cluster file', () => {
   it('add their tokens to the access rules', () => {
     const token = newToken();
-    writeTokenFile(join(folder, 'filed.token'), token);
+    writePrivateFile(join(folder, 'filed.token'), token);
     const { clusterFile, warnings } = withTokensOfFiles(parse());
     expect(clusterFile.access?.tokens).toEqual([
       { name: 'known', sha256: hashOfToken(KNOWN), roles: ['reader'] },

@@ -1,9 +1,10 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { NAME_PATTERN } from '../../config/cluster-schema.ts';
+import { writePrivateFile } from '../../config/private-file.ts';
 import { makeSecret } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { hashOfToken, newToken, writeTokenFile } from '../../config/token-file.ts';
+import { hashOfToken, newToken } from '../../config/token-file.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { makeFolder } from '../folders.ts';
 import { printLine } from '../output/print.ts';
@@ -30,7 +31,7 @@ export async function init(
   if (existing !== undefined) throw new SettingError(existing, 'exists already, so nothing was written');
   const token = newToken();
   makeSecret(secretFile);
-  writeTokenFile(tokenFile, token);
+  writePrivateFile(tokenFile, token);
   writeFileSync(clusterFile, clusterText(nameFor(folder), hashOfToken(token)), { flag: 'wx' });
   if (json) {
     const written = { clusterFile, secretFile, tokenFile, node: NODE, endpoint: `http://${HTTP}`, token };

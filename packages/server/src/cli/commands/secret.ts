@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
+import { writePrivateFile } from '../../config/private-file.ts';
 import { makeSecret } from '../../config/secret-file.ts';
-import { hashOfToken, newToken, writeTokenFile } from '../../config/token-file.ts';
+import { hashOfToken, newToken } from '../../config/token-file.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printLine } from '../output/print.ts';
 
@@ -17,7 +18,7 @@ export async function secret(
     return printLine(stdout, `Wrote ${path}. Copy it to every node of the cluster, and nowhere else.`);
   }
   const token = newToken();
-  writeTokenFile(path, token);
+  writePrivateFile(path, token);
   await printLine(
     stdout,
     `Wrote ${path}. To let it in, add this to the cluster file of every node:

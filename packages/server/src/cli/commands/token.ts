@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { NewToken } from '@meridian/client/types';
-import { writeTokenFile } from '../../config/token-file.ts';
+import { writePrivateFile } from '../../config/private-file.ts';
 import { type ClientFlags, clientOf } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
@@ -30,7 +30,7 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
 
 /** Creates the file first, because a token that cannot be saved would be lost. */
 async function createInFile(file: string, createToken: () => Promise<NewToken>): Promise<NewToken> {
-  writeTokenFile(file, '');
+  writePrivateFile(file, '');
   try {
     const created = await createToken();
     writeFileSync(file, `${created.token}\n`);

@@ -1,7 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MeridianClient } from '@meridian/client/client';
-import { newToken, readTokenFile, writeTokenFile } from '../../config/token-file.ts';
+import { writePrivateFile } from '../../config/private-file.ts';
+import { newToken, readTokenFile } from '../../config/token-file.ts';
 
 export const TLS_FOLDER = 'tls';
 /** The tokens of a demo with access control: one for each of these roles, in files of the demo's folder. */
@@ -67,5 +68,5 @@ function readToken(file: string): TokenInFile {
 /** Makes the tokens of a demo, unless an earlier start made them. */
 export function makeTokens(folder: string): void {
   for (const file of Object.values(TOKEN_FILES))
-    if (!existsSync(join(folder, file))) writeTokenFile(join(folder, file), newToken());
+    if (!existsSync(join(folder, file))) writePrivateFile(join(folder, file), newToken());
 }

@@ -1,0 +1,24 @@
+import { statSync, writeFileSync } from 'node:fs';
+import { SettingError } from './setting-error.ts';
+
+/** A warning if others on this machine can read the file. Windows has no such modes. */
+export function sharedFileWarnings(path: string): readonly string[] {
+  const isShared = process.platform !== 'win32' && (statSync(path).mode & 0o077) !== 0;
+  return isShared ? [`${path} can be read by others on this machine: chmod 600 it`] : [];
+}
+
+/**
+ * Writes a line to a new file that only this user can read.
+ * @throws SettingError if the file exists
+ */
+export function writePrivateFile(path: string, line: string): void {
+  try {
+    writeFileSync(path, `${line}\n`, { mode: 0o600, flag: 'wx' });
+  } catch (error) {
+    const code = (error as NodeJS.ErrnoException).code;
+    throw new SettingError(
+      path,
+      code === 'EEXIST' ? 'exists already and was not changed' : `cannot be written (${code})`,
+    );
+  }
+}
