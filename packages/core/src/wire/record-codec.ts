@@ -44,8 +44,8 @@ export function encodeRecord(record: VersionedRecord): Uint8Array {
   writer.varint(record.ledger.length);
   for (const entry of record.ledger) {
     writeSibling(entry.sibling, stores);
-    writeTime(entry.hiddenAtMs);
-    writeTime(entry.keepUntilMs);
+    writeTime(writer, entry.hiddenAtMs);
+    writeTime(writer, entry.keepUntilMs);
   }
   return writer.take();
 }
@@ -60,16 +60,16 @@ function writeSibling(sibling: Sibling, stores: readonly StoreId[]): void {
   );
   writer.varint(stores.indexOf(sibling.dot.store));
   writer.varint(sibling.dot.sequence);
-  writeTime(sibling.timeMs);
+  writeTime(writer, sibling.timeMs);
   if (type === 0) writer.shortText(sibling.contentType);
-  if (sibling.expiresAtMs !== null) writeTime(sibling.expiresAtMs);
+  if (sibling.expiresAtMs !== null) writeTime(writer, sibling.expiresAtMs);
   if (sibling.session.size > 0) writeVector(writer, sibling.session);
   if (sibling.body !== null) writer.blob(sibling.body);
 }
 
-function writeTime(timeMs: number): void {
-  if (timeMs > TIME_MS_MAX) writer.refuse('a time is out of range');
-  writer.varint(timeMs);
+export function writeTime(target: ByteWriter, timeMs: number): void {
+  if (timeMs > TIME_MS_MAX) target.refuse('a time is out of range');
+  target.varint(timeMs);
 }
 
 /** Writes the entries sorted by store id, and returns the sorted ids. @throws RangeError for an empty id or a sequence of 0 */
@@ -163,7 +163,7 @@ function readSibling(reader: ByteReader, stores: readonly StoreId[], vector: Ver
   return sibling;
 }
 
-function readTime(reader: ByteReader): number {
+export function readTime(reader: ByteReader): number {
   const timeMs = reader.varint();
   if (timeMs > TIME_MS_MAX) throw new MalformedBytes('a time is out of range');
   return timeMs;

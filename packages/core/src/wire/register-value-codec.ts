@@ -1,11 +1,10 @@
-import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
 import { OWN_REQUEST_VERSIONS, REQUEST_ID_LENGTH_MAX, REQUESTS_MAX } from '../coordination/paxos/applied-requests.ts';
 import type { AppliedRequest, RegisterValue } from '../coordination/paxos/register.ts';
 import type { Sequence, StoreId } from '../ids.ts';
 import { ByteReader, type ByteWriter, MalformedBytes } from './bytes.ts';
 import { checkPacked, PACKED } from './packed-value.ts';
-import { addVector, readVector, writeVector } from './record-codec.ts';
+import { addVector, readTime, readVector, writeTime, writeVector } from './record-codec.ts';
 
 /**
  * Encodes the value of a register, alone or as part of a state (register-codec.ts, whose format number also covers values). Older
@@ -160,11 +159,6 @@ function writeRequests(writer: ByteWriter, value: RegisterValue): void {
     writer.shortText(requestsWriter === writerBefore ? '' : requestsWriter);
     writerBefore = requestsWriter;
   }
-}
-
-function writeTime(writer: ByteWriter, timeMs: number): void {
-  if (timeMs > TIME_MS_MAX) writer.refuse('a time is out of range');
-  writer.varint(timeMs);
 }
 
 /** Why the requests of a value are not valid, or `undefined` if they are. */
@@ -381,10 +375,4 @@ function readWriter(reader: ByteReader, before: StoreId): StoreId {
   const text = reader.shortText();
   if (text === before) throw new MalformedBytes('a request repeats the writer before');
   return text === '' ? before : (text as StoreId);
-}
-
-function readTime(reader: ByteReader): number {
-  const timeMs = reader.varint();
-  if (timeMs > TIME_MS_MAX) throw new MalformedBytes('a time is out of range');
-  return timeMs;
 }
