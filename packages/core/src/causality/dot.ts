@@ -19,10 +19,3 @@ export function sameDot(left: Dot, right: Dot): boolean {
 export function dotText(dot: Dot): string {
   return `${dot.store}:${dot.sequence}`;
 }
-
-/** Reads what `dotText` wrote. `undefined` for any other text. */
-export function parseDot(text: string): Dot | undefined {
-  const match = /^([a-z0-9._-]{3,200}):([1-9][0-9]{0,15})$/i.exec(text);
-  if (!match || Number(match[2]) > Number.MAX_SAFE_INTEGER) return undefined;
-  return { store: match[1] as StoreId, sequence: Number(match[2]) as Sequence };
-}

@@ -1,4 +1,4 @@
-import { type Dot, dotText, parseDot } from '../causality/dot.ts';
+import { type Dot, dotText } from '../causality/dot.ts';
 import type { Sibling } from '../causality/record.ts';
 import { lastWriterSibling, liveSiblings } from '../causality/shown.ts';
 import { covers, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
@@ -170,7 +170,9 @@ class Run {
       this.#writes.filter((write) => write.key === key && covers(seen, write.dot)).map(({ name }) => name),
     );
     const name = store.write(key, isDelete, given);
-    this.#writes.push({ key, store: store.id, name, dot: parseDot(name) as Dot, isDelete, past });
+    const [id, sequence] = name.split(':');
+    const dot = { store: id, sequence: Number(sequence) } as Dot;
+    this.#writes.push({ key, store: store.id, name, dot, isDelete, past });
     this.#tell(`${isDelete ? 'delete' : 'put'} ${name} over ${[...past].join(' ') || 'nothing'}`);
   }
 
