@@ -58,7 +58,7 @@ function registerIn(shown: Shown, quorum: Quorum): Proven | undefined {
   return { record: registerRecord(chosen) };
 }
 
-/** A record is proven if a majority holds all that any replica showed. Then nothing has to be written back (see `QuorumReads`). */
+/** A record is proven if a majority holds all that any replica showed. Then nothing has to be written back (see `readQuorum`). */
 function recordIn(shown: Shown, quorum: Quorum): Proven | undefined {
   const rows = [...shown.values()];
   const first = rows[0] as Uint8Array;

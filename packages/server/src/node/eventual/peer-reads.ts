@@ -8,37 +8,36 @@ import type { NodeContext } from '../context.ts';
 import type { Hop } from '../service/key-values.ts';
 import { roundMs } from '../timing.ts';
 
-/** Asks other nodes what their stores hold of a key. */
-export class PeerReads {
-  readonly #context: NodeContext;
+/** One node for each other live replica, nearest first. Stores that are being filled come last, as they may lack the key. */
+export function liveReplicas(context: NodeContext, key: RecordKey): Peer[] {
+  const { catalog, peers, self } = context;
+  return preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region))
+    .filter(({ store }) => store !== self.store && peers.isStoreLive(store))
+    .map(({ store }) => peers.ofStore(store) as Peer)
+    .sort((a, b) => Number(b.isFilled) - Number(a.isFilled));
+}
 
-  constructor(context: NodeContext) {
-    this.#context = context;
-  }
+export function hopTo(context: NodeContext, peer: Peer, startedAtMs: number): Hop {
+  const ms = roundMs(context.clock.monotonicMs() - startedAtMs);
+  return { node: peer.node, region: peer.region, round: 1, atMs: 0, ms };
+}
 
-  /** One node for each other live replica, nearest first. Stores that are being filled come last, as they may lack the key. */
-  live(key: RecordKey): Peer[] {
-    const { catalog, peers, self } = this.#context;
-    return preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region))
-      .filter(({ store }) => store !== self.store && peers.isStoreLive(store))
-      .map(({ store }) => peers.ofStore(store) as Peer)
-      .sort((a, b) => Number(b.isFilled) - Number(a.isFilled));
-  }
-
-  hop(peer: Peer, startedAtMs: number): Hop {
-    const ms = roundMs(this.#context.clock.monotonicMs() - startedAtMs);
-    return { node: peer.node, region: peer.region, round: 1, atMs: 0, ms };
-  }
-
-  async ask(peer: Peer, key: RecordKey, token: SessionToken | null, requestId: string, timeoutMs: number) {
-    const call: ReadCall = [READ, key, token && vectorEntries(token)];
-    const [bytes, store, isFilled, stalenessMs] = await this.#context.calls.call(
-      peer.node,
-      requestId,
-      timeoutMs,
-      call,
-      readResult,
-    );
-    return { bytes, store, isFilled, stalenessMs };
-  }
+/** Asks another node what its store holds of a key. */
+export async function readFromPeer(
+  context: NodeContext,
+  peer: Peer,
+  key: RecordKey,
+  token: SessionToken | null,
+  requestId: string,
+  timeoutMs: number,
+) {
+  const call: ReadCall = [READ, key, token && vectorEntries(token)];
+  const [bytes, store, isFilled, stalenessMs] = await context.calls.call(
+    peer.node,
+    requestId,
+    timeoutMs,
+    call,
+    readResult,
+  );
+  return { bytes, store, isFilled, stalenessMs };
 }

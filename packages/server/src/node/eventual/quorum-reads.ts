@@ -22,7 +22,7 @@ import type { RequestOptions } from '../service/request.ts';
 import { isCounted, isReachable, storeWithin, untilReady } from '../store/readiness.ts';
 import { roundMs } from '../timing.ts';
 import type { ReadOutcome } from './outcomes.ts';
-import type { PeerReads } from './peer-reads.ts';
+import { hopTo, liveReplicas, readFromPeer } from './peer-reads.ts';
 import { repairReplicas } from './read-repair.ts';
 import { replicateWrite } from './replicate-write.ts';
 
@@ -35,184 +35,178 @@ interface MajorityRead {
 /** True of reads, and of writes that read first. */
 const NOTHING_DONE = 'Nothing was done.';
 
-/** Reads a key from a majority of its replicas, and repairs those that answered with less. */
-export class QuorumReads {
-  readonly #context: NodeContext;
-  readonly #peers: PeerReads;
+/**
+ * Reads a key from a majority of its replicas, and repairs those that answered with less.
+ *
+ * At level strong this is the read of Attiya, Bar-Noy and Dolev, *Sharing memory robustly in message-passing systems*, 1995:
+ * unless all replicas agree, the result is written back to a majority before it is returned, so that no later read finds less.
+ */
+export function readQuorum(context: NodeContext, key: RecordKey, options: RequestOptions): Promise<ReadOutcome> {
+  return context.catalog.layout.epoch === 0 ? readOnce(context, key, options) : readLatest(context, key, options);
+}
 
-  constructor(context: NodeContext, peers: PeerReads) {
-    this.#context = context;
-    this.#peers = peers;
-  }
+async function readLatest(context: NodeContext, key: RecordKey, options: RequestOptions): Promise<ReadOutcome> {
+  const { clock, catalog } = context;
+  const startedAtMs = clock.monotonicMs();
+  const replicas = catalog.replicas(key);
+  const quorum = catalog.quorum(replicas);
+  const outcome = await readOnce(context, key, options);
+  if (catalog.isInForce(key, replicas, quorum)) return outcome;
+  // The layout has changed meanwhile, and only the new replicas may have the latest write.
+  return readLatest(context, key, { ...options, timeoutMs: options.timeoutMs - (clock.monotonicMs() - startedAtMs) });
+}
 
-  /**
-   * At level strong this is the read of Attiya, Bar-Noy and Dolev, *Sharing memory robustly in message-passing systems*, 1995:
-   * unless all replicas agree, the result is written back to a majority before it is returned, so that no later read finds less.
-   */
-  read(key: RecordKey, options: RequestOptions): Promise<ReadOutcome> {
-    return this.#context.catalog.layout.epoch === 0 ? this.#read(key, options) : this.#readLatest(key, options);
-  }
+async function readOnce(context: NodeContext, key: RecordKey, options: RequestOptions): Promise<ReadOutcome> {
+  const { self, clock, metrics } = context;
+  const startedAtMs = clock.monotonicMs();
+  const { read, asked, hops } = await readMajority(context, key, options);
+  const outcome = {
+    record: read.merged,
+    ...self.whoAmI(),
+    asked,
+    answered: read.replies.size,
+    hops,
+    rounds: 1,
+    stalenessMs: 0,
+  };
+  if (options.level !== 'strong' || staleReplicas(read).length === 0) return outcome;
+  metrics.writeBacks += 1;
+  const atMs = roundMs(clock.monotonicMs() - startedAtMs);
+  const written = await writeBack(context, key, read, atMs, options);
+  return { ...outcome, hops: [...hops, ...written], rounds: 2 };
+}
 
-  async #readLatest(key: RecordKey, options: RequestOptions): Promise<ReadOutcome> {
-    const { clock, catalog } = this.#context;
-    const startedAtMs = clock.monotonicMs();
-    const replicas = catalog.replicas(key);
-    const quorum = catalog.quorum(replicas);
-    const outcome = await this.#read(key, options);
-    if (catalog.isInForce(key, replicas, quorum)) return outcome;
-    // The layout has changed meanwhile, and only the new replicas may have the latest write.
-    return this.#readLatest(key, { ...options, timeoutMs: options.timeoutMs - (clock.monotonicMs() - startedAtMs) });
-  }
+async function writeBack(
+  context: NodeContext,
+  key: RecordKey,
+  read: QuorumRead,
+  atMs: number,
+  { requestId, timeoutMs: wholeMs }: RequestOptions,
+): Promise<readonly Hop[]> {
+  const timeoutMs = wholeMs - atMs;
+  const replicas = context.catalog.replicas(key);
+  const stale = staleReplicas(read);
+  const durable = [...read.replies.keys()].filter((store) => !stale.includes(store));
+  const bytes = encodeRecord(read.merged as VersionedRecord);
+  const { quorum } = read;
+  const { write, hops } = await replicateWrite(context, {
+    key,
+    bytes,
+    replicas,
+    durable,
+    quorum,
+    timeoutMs,
+    requestId,
+    round: 2,
+    atMs,
+  });
+  if (isWriteDecided(write)) return hops;
+  const missing = replicas.filter(({ store }) => !write.durable.has(store));
+  throw quorumUnavailable(quorum, write.durable.size, missing, NOTHING_DONE);
+}
 
-  async #read(key: RecordKey, options: RequestOptions): Promise<ReadOutcome> {
-    const { self, clock, metrics } = this.#context;
-    const startedAtMs = clock.monotonicMs();
-    const { read, asked, hops } = await this.#readMajority(key, options);
-    const outcome = {
-      record: read.merged,
-      ...self.whoAmI(),
-      asked,
-      answered: read.replies.size,
-      hops,
-      rounds: 1,
-      stalenessMs: 0,
-    };
-    if (options.level !== 'strong' || staleReplicas(read).length === 0) return outcome;
-    metrics.writeBacks += 1;
-    const atMs = roundMs(clock.monotonicMs() - startedAtMs);
-    const written = await this.#writeBack(key, read, atMs, options);
-    return { ...outcome, hops: [...hops, ...written], rounds: 2 };
-  }
-
-  async #writeBack(
-    key: RecordKey,
-    read: QuorumRead,
-    atMs: number,
-    { requestId, timeoutMs: wholeMs }: RequestOptions,
-  ): Promise<readonly Hop[]> {
-    const timeoutMs = wholeMs - atMs;
-    const replicas = this.#context.catalog.replicas(key);
-    const stale = staleReplicas(read);
-    const durable = [...read.replies.keys()].filter((store) => !stale.includes(store));
-    const bytes = encodeRecord(read.merged as VersionedRecord);
-    const { quorum } = read;
-    const { write, hops } = await replicateWrite(this.#context, {
-      key,
-      bytes,
-      replicas,
-      durable,
-      quorum,
-      timeoutMs,
-      requestId,
-      round: 2,
-      atMs,
-    });
-    if (isWriteDecided(write)) return hops;
-    const missing = replicas.filter(({ store }) => !write.durable.has(store));
-    throw quorumUnavailable(quorum, write.durable.size, missing, NOTHING_DONE);
-  }
-
-  #readMajority(key: RecordKey, options: RequestOptions): Promise<MajorityRead> {
-    const { catalog, self, metrics } = this.#context;
-    const replicas = catalog.replicas(key);
-    const quorum = catalog.quorum(replicas);
-    const isOnly = quorum.required === 1;
-    const isReplica = replicas.some(({ store }) => store === self.store);
-    // A peer whose database does not answer would only cost time.
-    const peers = this.#peers.live(key).filter(({ isServing }) => isServing || isOnly);
-    const others = new Set(peers.map(({ storeName }) => storeName));
-    if (isReplica && isOneShort(others, self.store, quorum) && this.#context.readyToWrite())
-      return this.#readOnceReady(key, options);
-    // An only replica always counts: no other could hold more.
-    const counts = isOnly || isCounted(this.#context);
-    const isHere = isReplica && counts && isReachable(this.#context, self.store, quorum.required);
-    metrics.readsQuorum += 1;
-    const reached = isHere ? new Set([...others, self.store]) : others;
-    if (!isEnough(quorum, reached)) {
-      const missing = replicas.filter(({ store }) =>
-        store === self.store ? !isHere : !isReachable(this.#context, store, quorum.required),
-      );
-      throw quorumUnavailable(quorum, reached.size, missing, whyMissing(this.#context, NOTHING_DONE));
-    }
-    return this.#gather(key, replicas, quorum, isHere, peers, options);
-  }
-
-  /** Waits until this store knows whether it counts, because the others are one too few without it. */
-  async #readOnceReady(key: RecordKey, options: RequestOptions): Promise<MajorityRead> {
-    const { clock, self, catalog } = this.#context;
-    const startedAtMs = clock.monotonicMs();
-    const replicas = catalog.replicas(key);
-    const quorum = catalog.quorum(replicas);
-    const here = replicas.filter(({ store }) => store === self.store);
-    const late = () => quorumUnavailable(quorum, quorum.required - 1, here, `${NOT_READY} ${NOTHING_DONE}`);
-    await untilReady(this.#context, options.timeoutMs, late);
-    return this.#readMajority(key, {
-      ...options,
-      timeoutMs: options.timeoutMs - (clock.monotonicMs() - startedAtMs),
-    });
-  }
-
-  #gather(
-    key: RecordKey,
-    replicas: readonly Replica[],
-    quorum: Quorum,
-    isHere: boolean,
-    peers: readonly Peer[],
-    options: RequestOptions,
-  ): Promise<MajorityRead> {
-    const { self, clock, localStore } = this.#context;
-    const asked = peers.length + (isHere ? 1 : 0);
-    const hops: Hop[] = [];
-    let read = startRead(
-      replicas.map(({ store }) => store),
-      quorum,
+function readMajority(context: NodeContext, key: RecordKey, options: RequestOptions): Promise<MajorityRead> {
+  const { catalog, self, metrics } = context;
+  const replicas = catalog.replicas(key);
+  const quorum = catalog.quorum(replicas);
+  const isOnly = quorum.required === 1;
+  const isReplica = replicas.some(({ store }) => store === self.store);
+  // A peer whose database does not answer would only cost time.
+  const peers = liveReplicas(context, key).filter(({ isServing }) => isServing || isOnly);
+  const others = new Set(peers.map(({ storeName }) => storeName));
+  if (isReplica && isOneShort(others, self.store, quorum) && context.readyToWrite())
+    return readOnceReady(context, key, options);
+  // An only replica always counts: no other could hold more.
+  const counts = isOnly || isCounted(context);
+  const isHere = isReplica && counts && isReachable(context, self.store, quorum.required);
+  metrics.readsQuorum += 1;
+  const reached = isHere ? new Set([...others, self.store]) : others;
+  if (!isEnough(quorum, reached)) {
+    const missing = replicas.filter(({ store }) =>
+      store === self.store ? !isHere : !isReachable(context, store, quorum.required),
     );
-    let settled = 0;
-    let isOver = false;
-    let cancelRepair = (): void => {};
-    return new Promise((resolve, reject) => {
-      const onReply = (next: QuorumRead): void => {
-        read = next;
-        settled += 1;
-        if (!isOver && isReadDecided(read)) {
-          isOver = true;
-          resolve({ read, asked, hops: [...hops] });
-          const repair = (): void => repairReplicas(this.#context, key, read, options.requestId);
-          if (settled < asked) cancelRepair = clock.timer(REPAIR_WAIT_MS, repair);
-        }
-        if (!isOver && (settled === asked || isReadImpossible(read))) {
-          isOver = true;
-          const missing = replicas.filter(({ store }) => !read.replies.has(store));
-          reject(quorumUnavailable(quorum, read.replies.size, missing, NOTHING_DONE));
-        }
-        if (isOver && settled === asked) {
-          cancelRepair();
-          repairReplicas(this.#context, key, read, options.requestId);
-        }
-      };
-      const ask = (store: StoreName, reply: Promise<VersionedRecord | undefined>): void => {
-        reply.then(
-          (record) => onReply(addReply(read, store, record)),
-          () => onReply(addReadFailure(read, store)),
-        );
-      };
-      if (isHere) ask(self.store, storeWithin(this.#context, options.timeoutMs, localStore.read(key)));
-      for (const peer of peers) ask(peer.storeName, this.#quorumReply(peer, key, hops, options));
-    });
+    throw quorumUnavailable(quorum, reached.size, missing, whyMissing(context, NOTHING_DONE));
   }
+  return gather(context, key, replicas, quorum, isHere, peers, options);
+}
 
-  async #quorumReply(
-    peer: Peer,
-    key: RecordKey,
-    hops: Hop[],
-    options: RequestOptions,
-  ): Promise<VersionedRecord | undefined> {
-    const startedAtMs = this.#context.clock.monotonicMs();
-    const { bytes, isFilled } = await this.#peers.ask(peer, key, null, options.requestId, options.timeoutMs);
-    if (!isFilled) throw new Error('A store that is being filled does not count in a quorum.');
-    hops.push(this.#peers.hop(peer, startedAtMs));
-    return bytes ? decodeRecord(bytes) : undefined;
-  }
+/** Waits until this store knows whether it counts, because the others are one too few without it. */
+async function readOnceReady(context: NodeContext, key: RecordKey, options: RequestOptions): Promise<MajorityRead> {
+  const { clock, self, catalog } = context;
+  const startedAtMs = clock.monotonicMs();
+  const replicas = catalog.replicas(key);
+  const quorum = catalog.quorum(replicas);
+  const here = replicas.filter(({ store }) => store === self.store);
+  const late = () => quorumUnavailable(quorum, quorum.required - 1, here, `${NOT_READY} ${NOTHING_DONE}`);
+  await untilReady(context, options.timeoutMs, late);
+  return readMajority(context, key, {
+    ...options,
+    timeoutMs: options.timeoutMs - (clock.monotonicMs() - startedAtMs),
+  });
+}
+
+function gather(
+  context: NodeContext,
+  key: RecordKey,
+  replicas: readonly Replica[],
+  quorum: Quorum,
+  isHere: boolean,
+  peers: readonly Peer[],
+  options: RequestOptions,
+): Promise<MajorityRead> {
+  const { self, clock, localStore } = context;
+  const asked = peers.length + (isHere ? 1 : 0);
+  const hops: Hop[] = [];
+  let read = startRead(
+    replicas.map(({ store }) => store),
+    quorum,
+  );
+  let settled = 0;
+  let isOver = false;
+  let cancelRepair = (): void => {};
+  return new Promise((resolve, reject) => {
+    const onReply = (next: QuorumRead): void => {
+      read = next;
+      settled += 1;
+      if (!isOver && isReadDecided(read)) {
+        isOver = true;
+        resolve({ read, asked, hops: [...hops] });
+        const repair = (): void => repairReplicas(context, key, read, options.requestId);
+        if (settled < asked) cancelRepair = clock.timer(REPAIR_WAIT_MS, repair);
+      }
+      if (!isOver && (settled === asked || isReadImpossible(read))) {
+        isOver = true;
+        const missing = replicas.filter(({ store }) => !read.replies.has(store));
+        reject(quorumUnavailable(quorum, read.replies.size, missing, NOTHING_DONE));
+      }
+      if (isOver && settled === asked) {
+        cancelRepair();
+        repairReplicas(context, key, read, options.requestId);
+      }
+    };
+    const ask = (store: StoreName, reply: Promise<VersionedRecord | undefined>): void => {
+      reply.then(
+        (record) => onReply(addReply(read, store, record)),
+        () => onReply(addReadFailure(read, store)),
+      );
+    };
+    if (isHere) ask(self.store, storeWithin(context, options.timeoutMs, localStore.read(key)));
+    for (const peer of peers) ask(peer.storeName, quorumReply(context, peer, key, hops, options));
+  });
+}
+
+async function quorumReply(
+  context: NodeContext,
+  peer: Peer,
+  key: RecordKey,
+  hops: Hop[],
+  options: RequestOptions,
+): Promise<VersionedRecord | undefined> {
+  const startedAtMs = context.clock.monotonicMs();
+  const { bytes, isFilled } = await readFromPeer(context, peer, key, null, options.requestId, options.timeoutMs);
+  if (!isFilled) throw new Error('A store that is being filled does not count in a quorum.');
+  hops.push(hopTo(context, peer, startedAtMs));
+  return bytes ? decodeRecord(bytes) : undefined;
 }
 
 /** Whether the others are too few, and enough with this store. */

@@ -20,16 +20,14 @@ import { type Attempt, firstSuccess, within } from '../timing.ts';
 import type { AbsentRecords } from './absent-records.ts';
 import { isFreshEnough, refuseBoundOnMajority, tooStale } from './freshness.ts';
 import type { ReadOutcome } from './outcomes.ts';
-import { PeerReads } from './peer-reads.ts';
-import { QuorumReads } from './quorum-reads.ts';
+import { hopTo, liveReplicas, readFromPeer } from './peer-reads.ts';
+import { readQuorum } from './quorum-reads.ts';
 
-/** Reads a key in an eventual namespace, at any level. Reads from a majority are in `QuorumReads`. */
+/** Reads a key in an eventual namespace, at any level. Reads from a majority are in quorum-reads.ts. */
 export class Reads {
   readonly #context: NodeContext;
   readonly #absentRecords: AbsentRecords;
   readonly #visible: (key: RecordKey, bytes: Uint8Array) => Uint8Array;
-  readonly #peers: PeerReads;
-  readonly #quorum: QuorumReads;
 
   /** `visible` adds to the row of a register what this node knows to be chosen. */
   constructor(
@@ -40,8 +38,6 @@ export class Reads {
     this.#context = context;
     this.#absentRecords = absentRecords;
     this.#visible = visible;
-    this.#peers = new PeerReads(context);
-    this.#quorum = new QuorumReads(context, this.#peers);
   }
 
   /** Answers without a promise where the store can: most local reads are quicker than one. */
@@ -63,7 +59,7 @@ export class Reads {
     const nearest = await this.read(key, token, options);
     if (isFreshEnough(nearest.stalenessMs, options)) return nearest;
     const cover = options.level === 'session' ? token : null;
-    const others = this.#peers.live(key).filter(({ node }) => node !== nearest.node);
+    const others = liveReplicas(this.#context, key).filter(({ node }) => node !== nearest.node);
     const refusal = () => tooStale(nearest.stalenessMs, options);
     const attempts = others.map((peer) => {
       const attempt = this.#attempt(peer, key, cover, options);
@@ -116,7 +112,7 @@ export class Reads {
     token: SessionToken | null,
     options: RequestOptions,
   ): Promise<ReadOutcome | undefined> {
-    const filled = this.#peers.live(key).filter(({ isFilled }) => isFilled);
+    const filled = liveReplicas(this.#context, key).filter(({ isFilled }) => isFilled);
     if (filled.length === 0) return undefined;
     const attempts = filled.map((peer) => this.#attempt(peer, key, token, options));
     return this.#hedged(attempts, options.timeoutMs / 2, noneInTime).catch(() => undefined);
@@ -147,7 +143,7 @@ export class Reads {
   ): Promise<ReadOutcome> {
     if (!(error instanceof MalformedBytes)) throw error;
     this.#context.storeChunks.onDamaged(key);
-    const attempts = this.#peers.live(key).map((peer) => this.#attempt(peer, key, token, options));
+    const attempts = liveReplicas(this.#context, key).map((peer) => this.#attempt(peer, key, token, options));
     if (attempts.length === 0) throw damagedHere();
     return this.#hedged(attempts, options.timeoutMs, noneInTime);
   }
@@ -170,7 +166,7 @@ export class Reads {
       return await within(clock, Math.min(STORE_PATIENCE_MS, options.timeoutMs / 2), here, storeTooSlow);
     } catch {
       const leftMs = options.timeoutMs - (clock.monotonicMs() - startedAtMs);
-      const others = this.#peers.live(key).map((peer) => {
+      const others = liveReplicas(this.#context, key).map((peer) => {
         const attempt = this.#attempt(peer, key, token, options);
         return { ...attempt, run: () => attempt.run().then(toAnswer) };
       });
@@ -179,7 +175,7 @@ export class Reads {
   }
 
   #readNearest(key: RecordKey, options: RequestOptions): Promise<ReadOutcome> {
-    const targets = this.#peers.live(key);
+    const targets = liveReplicas(this.#context, key);
     if (targets.length === 0) throw noReplicaReached(this.#context.catalog.replicas(key));
     const attempts = targets.map((peer) => this.#attempt(peer, key, null, options));
     return this.#hedged(attempts, options.timeoutMs, noneInTime);
@@ -198,14 +194,15 @@ export class Reads {
       run: async () => {
         const startedAtMs = this.#context.clock.monotonicMs();
         const before = this.#context.filling.isFilled() ? undefined : claimsOf(peer);
-        const { bytes, store, isFilled, stalenessMs } = await this.#peers.ask(
+        const { bytes, store, isFilled, stalenessMs } = await readFromPeer(
+          this.#context,
           peer,
           key,
           token,
           options.requestId,
           options.timeoutMs,
         );
-        const hop = this.#peers.hop(peer, startedAtMs);
+        const hop = hopTo(this.#context, peer, startedAtMs);
         return {
           record: bytes ? decodeStored(bytes) : undefined,
           mergedBefore: !bytes && isFilled && before?.id === store ? before.claims : undefined,
@@ -250,8 +247,8 @@ export class Reads {
       const here = this.#readHereFirst(key, token, options);
       return filling.isFilled() ? here : this.#mergeWithFilled(key, token, options, here);
     }
-    const attempts = this.#peers.live(key).map((peer) => this.#attempt(peer, key, token, options));
-    const covered = this.#peers.live(key).map((peer) => knownToCover(peer, token));
+    const attempts = liveReplicas(this.#context, key).map((peer) => this.#attempt(peer, key, token, options));
+    const covered = liveReplicas(this.#context, key).map((peer) => knownToCover(peer, token));
     const ordered = [...attempts.filter((_a, at) => covered[at]), ...attempts.filter((_a, at) => !covered[at])];
     if (isHeldHere) ordered.unshift(this.#waitHere(key, token, options));
     if (ordered.length === 0) throw noReplicaReached(this.#context.catalog.replicas(key));
@@ -277,7 +274,7 @@ export class Reads {
   }
 
   readQuorum(key: RecordKey, options: RequestOptions): Promise<ReadOutcome> {
-    return this.#quorum.read(key, options);
+    return readQuorum(this.#context, key, options);
   }
 }
 
