@@ -4,6 +4,7 @@ import type { Namespace } from '@meridian/core/placement/namespace';
 import type { CancelTimer, WallClock } from '../ports/clock.ts';
 import type { Commit } from '../ports/store.ts';
 import { type BackgroundTask, backgroundTasks } from './background-tasks.ts';
+import { shareCommits } from './cluster/shared-store-nodes.ts';
 import { connectParts, type NodeParts } from './connect-parts.ts';
 import { PING_MS } from './limits.ts';
 import type { NodeOptions } from './node-options.ts';
@@ -52,7 +53,7 @@ export class MeridianNode {
     store.onCommit((commit) => this.#onCommit(commit));
     await catalog.load(store);
     store.shared?.onRegressed((seen) => identity.takeNewIdIfBehind(seen, true));
-    this.#parts.sharedStoreNodes.start();
+    shareCommits(context, transport);
     context.upgrade.start();
     identity.start();
     await filling.start();

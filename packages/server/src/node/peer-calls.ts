@@ -7,7 +7,7 @@ import type { RowEntries } from '@meridian/core/wire/message-fields';
 import type * as wire from '@meridian/core/wire/messages';
 import { isReadable } from '@meridian/core/wire/stored-record';
 import type { Backups } from './backup/backups.ts';
-import type { SharedStoreNodes } from './cluster/shared-store-nodes.ts';
+import { answerLatest } from './cluster/shared-store-nodes.ts';
 import type { NodeContext } from './context.ts';
 import type { AbsentRecords } from './eventual/absent-records.ts';
 import type { Reads } from './eventual/reads.ts';
@@ -32,7 +32,6 @@ export interface CallTargets {
   readonly acceptor: DurableAcceptor;
   readonly registerRequests: RegisterRequests;
   readonly namespaces: Namespaces;
-  readonly sharedStoreNodes: SharedStoreNodes;
   readonly absentRecords: AbsentRecords;
   readonly digestComparison: DigestComparison;
   readonly layoutNews: LayoutNews;
@@ -175,8 +174,7 @@ export class PeerCalls {
 
   #answer(from: NodeName, request: wire.Request, timeoutMs: number): Promise<unknown> {
     const [, , requestId, , call] = request;
-    const { reads, writes, listing, status, acceptor, registerRequests, sharedStoreNodes, absentRecords } =
-      this.#targets;
+    const { reads, writes, listing, status, acceptor, registerRequests, absentRecords } = this.#targets;
     switch (call[0]) {
       case asked.READ:
         return reads.onCall(call, timeoutMs);
@@ -199,7 +197,7 @@ export class PeerCalls {
       case asked.CONSULT:
         return registerRequests.onConsult(call, requestId, timeoutMs);
       case asked.LATEST:
-        return sharedStoreNodes.onLatest();
+        return answerLatest(this.#context);
       case asked.ABSENT:
         return absentRecords.onCall(call);
       case asked.DIGESTS:

@@ -4,7 +4,7 @@ import { EXTRA, extraOf, requestEpoch } from '@meridian/core/wire/extra-fields';
 import * as wire from '@meridian/core/wire/messages';
 import type { Refusal, TransportHandler } from '../ports/transport.ts';
 import type { Peer } from './cluster/peer.ts';
-import type { SharedStoreNodes } from './cluster/shared-store-nodes.ts';
+import { onCommitted } from './cluster/shared-store-nodes.ts';
 import type { NodeContext } from './context.ts';
 import type { Heartbeat } from './heartbeat.ts';
 import type { LayoutNews } from './rebalance/layout-news.ts';
@@ -21,7 +21,6 @@ export interface MessageTargets {
   readonly sender: StreamSender;
   readonly receiver: StreamReceiver;
   readonly notices: ChosenNotices;
-  readonly sharedStoreNodes: SharedStoreNodes;
   readonly catalogWatch: CatalogWatch;
   readonly layoutNews: LayoutNews;
 }
@@ -100,7 +99,7 @@ export class PeerMessages implements TransportHandler {
 
   #dispatch(from: NodeName, message: wire.Message): void {
     const { peers, calls, store } = this.#context;
-    const { heartbeat, sender, receiver, notices, sharedStoreNodes, catalogWatch } = this.#targets;
+    const { heartbeat, sender, receiver, notices, catalogWatch } = this.#targets;
     const peer = peers.onMessage(from);
     if (!peer) {
       // A node that has left confirms that it knows.
@@ -143,7 +142,7 @@ export class PeerMessages implements TransportHandler {
         notices.onChosen(peer, message);
         break;
       case wire.COMMITTED:
-        if (peers.sharesStore(peer)) sharedStoreNodes.onCommitted(message);
+        if (peers.sharesStore(peer)) onCommitted(this.#context, message);
         break;
     }
   }

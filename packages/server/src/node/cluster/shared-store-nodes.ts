@@ -15,69 +15,66 @@ const ASKS_MAX = 3;
  * Nodes that share a store send each other their commits. So each knows at once what the store holds, and can send it to other
  * stores and serve sessions that wait for it. If a message is lost, the node finds the commit in the database a moment later.
  */
-export class SharedStoreNodes {
-  readonly #context: NodeContext;
-  readonly #transport: Transport;
+export function shareCommits(context: NodeContext, transport: Transport): void {
+  const { shared } = context.store;
+  shared?.onChange((notice) => sendCommit(context, transport, notice));
+  shared?.onReconnected(() => askForLatest(context));
+}
 
-  constructor(context: NodeContext, transport: Transport) {
-    this.#context = context;
-    this.#transport = transport;
-  }
+/** Asks those that can be reached. */
+async function askForLatest(context: NodeContext): Promise<readonly TransactionMark[]> {
+  const up = context.peers.sharingStore().filter(({ isUp }) => isUp);
+  const marks = await Promise.all(up.map((peer) => latestOf(context, peer)));
+  return marks.filter((mark) => mark !== undefined);
+}
 
-  start(): void {
-    const { shared } = this.#context.store;
-    shared?.onChange((notice) => this.#sendCommit(notice));
-    shared?.onReconnected(() => this.#askForLatest());
-  }
-
-  /** Asks those that can be reached. */
-  async #askForLatest(): Promise<readonly TransactionMark[]> {
-    const up = this.#context.peers.sharingStore().filter(({ isUp }) => isUp);
-    const marks = await Promise.all(up.map((peer) => this.#latestOf(peer)));
-    return marks.filter((mark) => mark !== undefined);
-  }
-
-  async #latestOf({ node }: Peer): Promise<TransactionMark | undefined> {
-    const { calls } = this.#context;
-    for (let asked = 0; asked < ASKS_MAX; asked++) {
-      try {
-        const [id, version, transaction] = await calls.call(node, 'latest', ASK_MS, [LATEST], latestResult);
-        return { id, version, transaction };
-      } catch {
-        // Try again a few times, then go on without it: a missing node must not keep the others from writing.
-      }
+async function latestOf(context: NodeContext, { node }: Peer): Promise<TransactionMark | undefined> {
+  const { calls } = context;
+  for (let asked = 0; asked < ASKS_MAX; asked++) {
+    try {
+      const [id, version, transaction] = await calls.call(node, 'latest', ASK_MS, [LATEST], latestResult);
+      return { id, version, transaction };
+    } catch {
+      // Try again a few times, then go on without it: a missing node must not keep the others from writing.
     }
-    return undefined;
   }
+  return undefined;
+}
 
-  /** @throws REPLICA_UNAVAILABLE if this node shares its store with no other */
-  async onLatest(): Promise<LatestResult> {
-    const latest = this.#context.store.shared?.latest;
-    if (!latest) throw new MeridianError('REPLICA_UNAVAILABLE', 'This node shares its store with no other node.');
-    return [latest.id, latest.version, latest.transaction];
-  }
+/** @throws REPLICA_UNAVAILABLE if this node shares its store with no other */
+export async function answerLatest(context: NodeContext): Promise<LatestResult> {
+  const latest = context.store.shared?.latest;
+  if (!latest) throw new MeridianError('REPLICA_UNAVAILABLE', 'This node shares its store with no other node.');
+  return [latest.id, latest.version, latest.transaction];
+}
 
-  #sendCommit({ store, from, upTo, rows, changesState, transaction }: CommitNotice): void {
-    const others = this.#context.peers.sharingStore();
-    if (others.length === 0) return;
-    const entries = rows?.map(({ key, sequence, record }) => [key, sequence, record] as const) ?? null;
-    const { version, name, before } = transaction;
-    const message: Committed = [COMMITTED, store, from, upTo, entries, changesState, version, name, before];
-    for (const { node, isUp } of others) if (isUp) this.#transport.send(node, message);
-  }
+function sendCommit(
+  context: NodeContext,
+  transport: Transport,
+  { store, from, upTo, rows, changesState, transaction }: CommitNotice,
+): void {
+  const others = context.peers.sharingStore();
+  if (others.length === 0) return;
+  const entries = rows?.map(({ key, sequence, record }) => [key, sequence, record] as const) ?? null;
+  const { version, name, before } = transaction;
+  const message: Committed = [COMMITTED, store, from, upTo, entries, changesState, version, name, before];
+  for (const { node, isUp } of others) if (isUp) transport.send(node, message);
+}
 
-  onCommitted([, store, from, upTo, entries, changesState, version, name, before]: Committed): void {
-    const { shared } = this.#context.store;
-    if (!shared) return;
-    const rows = entries?.map(([key, sequence, record]): StoredRow => ({ key, sequence, record }));
-    shared.notice({ store, from, upTo, rows, changesState, transaction: { version, name, before } });
-    if (!changesState) return;
-    // Sessions may wait for claims, which change without rows.
-    shared.refresh().then(
-      () => this.#context.coverage.onProgress(),
-      () => undefined,
-    );
-  }
+export function onCommitted(
+  context: NodeContext,
+  [, store, from, upTo, entries, changesState, version, name, before]: Committed,
+): void {
+  const { shared } = context.store;
+  if (!shared) return;
+  const rows = entries?.map(([key, sequence, record]): StoredRow => ({ key, sequence, record }));
+  shared.notice({ store, from, upTo, rows, changesState, transaction: { version, name, before } });
+  if (!changesState) return;
+  // Sessions may wait for claims, which change without rows.
+  shared.refresh().then(
+    () => context.coverage.onProgress(),
+    () => undefined,
+  );
 }
 
 /**

@@ -1,6 +1,5 @@
 import type { StoreId } from '@meridian/core/ids';
 import type { Peer } from '../cluster/peer.ts';
-import { SharedStoreNodes } from '../cluster/shared-store-nodes.ts';
 import type { NodeContext } from '../context.ts';
 import { notReadyToWrite } from '../errors.ts';
 import { Heartbeat } from '../heartbeat.ts';
@@ -31,7 +30,6 @@ export function connectStreams(
     learn: (id) => knownStores.learn(id),
   });
   const linkOwner = new LinkOwner(context);
-  const sharedStoreNodes = new SharedStoreNodes(context, transport);
   const receiver = new StreamReceiver(context, random.uint32() * 2 ** 16, {
     transport,
     limits,
@@ -57,7 +55,7 @@ export function connectStreams(
   // Merged records would move the sequence of a shared store past lost writes, as with `mayFollow`.
   localStore.readyToMerge = () =>
     store.shared && gate.isHeld ? untilReady(context, GREETINGS_OF_COPY_MS, notReadyToWrite) : undefined;
-  return { knownStores, sender, linkOwner, sharedStoreNodes, receiver, identity, heartbeat };
+  return { knownStores, sender, linkOwner, receiver, identity, heartbeat };
 }
 
 export type Streams = ReturnType<typeof connectStreams>;
