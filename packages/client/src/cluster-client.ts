@@ -16,10 +16,7 @@ export class ClusterClient {
   }
 
   async namespaces(): Promise<readonly Api.NamespaceInfo[]> {
-    return this.#requests.withList<{ readonly namespaces: readonly Api.NamespaceInfo[] }>(
-      await this.#requests.ask('GET', '/namespaces'),
-      'namespaces',
-    ).namespaces;
+    return this.#list('/namespaces', 'namespaces');
   }
 
   async namespace(name: string): Promise<Api.NamespaceInfo> {
@@ -66,8 +63,7 @@ export class ClusterClient {
 
   /** Lists the dropped namespaces that can be restored. */
   async droppedNamespaces(): Promise<readonly Api.DroppedNamespace[]> {
-    const answer = await this.#requests.ask('GET', '/namespaces?dropped=true');
-    return this.#requests.withList<{ readonly dropped: readonly Api.DroppedNamespace[] }>(answer, 'dropped').dropped;
+    return this.#list('/namespaces?dropped=true', 'dropped');
   }
 
   /**
@@ -94,33 +90,21 @@ export class ClusterClient {
   }
 
   async regions(): Promise<readonly Api.RegionStatus[]> {
-    return this.#requests.withList<{ readonly regions: readonly Api.RegionStatus[] }>(
-      await this.#requests.ask('GET', '/admin/regions'),
-      'regions',
-    ).regions;
+    return this.#list('/admin/regions', 'regions');
   }
 
   /** The slowest operations on keys of the last quarter of an hour at this node, the slowest first. */
   async slowRequests(): Promise<readonly Api.SlowRequest[]> {
-    return this.#requests.withList<{ readonly requests: readonly Api.SlowRequest[] }>(
-      await this.#requests.ask('GET', '/admin/requests'),
-      'requests',
-    ).requests;
+    return this.#list('/admin/requests', 'requests');
   }
 
   /** What this client may do. */
   async grants(): Promise<readonly Api.Grant[]> {
-    return this.#requests.withList<{ readonly grants: readonly Api.Grant[] }>(
-      await this.#requests.ask('GET', '/admin/grants'),
-      'grants',
-    ).grants;
+    return this.#list('/admin/grants', 'grants');
   }
 
   async tokens(): Promise<readonly Api.TokenInfo[]> {
-    return this.#requests.withList<{ readonly tokens: readonly Api.TokenInfo[] }>(
-      await this.#requests.ask('GET', '/admin/tokens'),
-      'tokens',
-    ).tokens;
+    return this.#list('/admin/tokens', 'tokens');
   }
 
   /** Creates an API token with these roles. Without `ttlSeconds`, it never expires. */
@@ -140,10 +124,7 @@ export class ClusterClient {
   }
 
   async roles(): Promise<readonly Api.RoleInfo[]> {
-    return this.#requests.withList<{ readonly roles: readonly Api.RoleInfo[] }>(
-      await this.#requests.ask('GET', '/admin/roles'),
-      'roles',
-    ).roles;
+    return this.#list('/admin/roles', 'roles');
   }
 
   /** Creates a role, or replaces all its grants. */
@@ -292,6 +273,12 @@ export class ClusterClient {
   async sync(what: { region?: string; namespace?: string } = {}): Promise<Api.SyncAnswer> {
     const answer = await this.#requests.ask('POST', '/replicate/sync', what, { waitMs: SYNC_WAIT_MS });
     return this.#requests.withField<Api.SyncAnswer>(answer, 'partitionsCompared');
+  }
+
+  /** The list in this field of the answer. */
+  async #list<Field extends string, Item>(path: string, field: Field): Promise<readonly Item[]> {
+    const answer = await this.#requests.ask('GET', path);
+    return this.#requests.withList<Record<Field, readonly Item[]>>(answer, field)[field];
   }
 }
 
