@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import type { AccessRules } from '@meridian/core/access/access-rules';
 import type { RateLimits } from '@meridian/core/access/rate-limits';
@@ -8,6 +7,7 @@ import { backupTargetsOf, type ClusterBackupTarget } from './backup-section.ts';
 import { checkClusterRules } from './cluster-rules.ts';
 import { ClusterDocument } from './cluster-schema.ts';
 import { rateLimitsOf } from './limits-section.ts';
+import { readNamedFile } from './read-file.ts';
 import { schemaProblem } from './schema-problem.ts';
 import { SettingError } from './setting-error.ts';
 import { checkStoreHistory } from './store-history.ts';
@@ -79,7 +79,7 @@ export interface ClusterFile {
 
 /** @throws SettingError, one line, if the file is missing, unreadable or wrong. */
 export function readClusterFile(path: string): ClusterFile {
-  return parseClusterFile(path, textOf(path));
+  return parseClusterFile(path, readNamedFile(path, 'there is no such cluster file').toString());
 }
 
 /** Like `readClusterFile`, for a text that was already read. Relative paths in it start from the folder of `path`. */
@@ -173,15 +173,6 @@ export function linkRttMs(file: ClusterFile, one: string, other: string): number
   if (known !== undefined) return known;
   const [from, to] = [one, other].map((name) => file.regions.find((region) => region.name === name));
   return from && to ? estimatedRttMs(from, to) : 0;
-}
-
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    throw new SettingError(path, code === 'ENOENT' ? 'there is no such cluster file' : `cannot be read (${code})`);
-  }
 }
 
 function where(path: string, at: string): string {

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { sharedFileWarnings, writePrivateFile } from './private-file.ts';
+import { readNamedFile } from './read-file.ts';
 import { SettingError } from './setting-error.ts';
 
 /** Shorter secrets can be guessed. */
@@ -25,7 +25,7 @@ const ACCEPT = /^accept:/m;
 
 /** @throws SettingError if the file is missing or unreadable, or a secret is too short. */
 export function readSecret(path: string): Secret {
-  const text = read(path).trim();
+  const text = readNamedFile(path, "there is no such secret file; 'meridian secret FILE' makes one").toString().trim();
   const [first = '', ...others] = SIGN_WITH.test(text) ? text.replace(SIGN_WITH, '').split(ACCEPT) : [text];
   return {
     bytes: bytesOf(path, first),
@@ -50,15 +50,4 @@ function bytesOf(path: string, secret: string): Uint8Array {
  */
 export function makeSecret(path: string): void {
   writePrivateFile(path, randomBytes(SECRET_BYTES_NEW).toString('base64url'));
-}
-
-function read(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    const problem =
-      code === 'ENOENT' ? "there is no such secret file; 'meridian secret FILE' makes one" : `cannot be read (${code})`;
-    throw new SettingError(path, problem);
-  }
 }

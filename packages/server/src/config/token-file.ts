@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { isBearerToken } from '@meridian/core/wire/bearer-token';
 import { sharedFileWarnings } from './private-file.ts';
+import { readNamedFile } from './read-file.ts';
 import { SettingError } from './setting-error.ts';
 
 const TOKEN_BYTES = 32;
@@ -26,13 +26,8 @@ export function readTokenFile(path: string): TokenFile {
  * ASCII, so nothing else changes.
  */
 function textOf(path: string): string {
-  try {
-    const text = readFileSync(path).toString('latin1').replaceAll('\0', '');
-    return text.replace(/^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)/, '').trim();
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    throw new SettingError(path, code === 'ENOENT' ? 'there is no such token file' : `cannot be read (${code})`);
-  }
+  const text = readNamedFile(path, 'there is no such token file').toString('latin1').replaceAll('\0', '');
+  return text.replace(/^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)/, '').trim();
 }
 
 export function newToken(): string {
