@@ -68,6 +68,7 @@ const nodeFigures = {
     { name: 'new', keys: null, bytes: null },
   ],
   readsByLease: 0,
+  packedBytes: { before: 0, after: 0 },
   leases: [],
   quotas: [{ name: 'carts', bytes: 410, quotaBytes: 500 }],
 } as unknown as ReturnType<MeridianNode['figures']>;
