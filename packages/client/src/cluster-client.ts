@@ -250,14 +250,19 @@ export class ClusterClient {
 
   /**
    * Writes values of a backup. `into`: the name of a namespace, or the id of one that was prepared. Keys that have a value
-   * keep it, unless `replace` is true.
+   * keep it, unless `replace` is true. Pass `repeated` if an earlier try has failed: it may have written only some values of a key.
    */
   async restoreRecords(
     into: string,
     records: readonly Api.RestoredRecord[],
-    { replace = false }: { readonly replace?: boolean } = {},
+    { replace = false, repeated }: { readonly replace?: boolean; readonly repeated?: boolean } = {},
   ): Promise<Api.RestoreCounts> {
-    const answer = await this.#requests.ask('POST', '/admin/restore', { into, replace, records }, { repeated: 'same' });
+    const answer = await this.#requests.ask(
+      'POST',
+      '/admin/restore',
+      { into, replace, repeated, records },
+      { repeated: 'same' },
+    );
     return this.#requests.withField<Api.RestoreCounts>(answer, 'written');
   }
 

@@ -20,8 +20,6 @@ const SIZES = [
 type Size = (typeof SIZES)[number];
 const WRITTEN_BYTES = 96 * 1024 * 1024;
 const LARGEST_BYTES = 8_000_000;
-/** A node counts its rows in the background. */
-const COUNTED_MS = 20_000;
 const CONNECTIONS = 16;
 const [FIRST, SECOND] = REGIONS;
 
@@ -65,19 +63,20 @@ async function sizeFigures(demo: Demo, { name, bytes, size: target }: Size): Pro
     written += values.reduce((sum, { length }) => sum + length, 0);
   }
   type Health = {
-    readonly namespaces: readonly { bytes: number | null }[];
     readonly peers: readonly { lagMs: number }[];
   };
   const health = () => http.json<Health>('GET', `${url}/health`);
   await eventually(async () => (await health()).peers.every(({ lagMs }) => lagMs === 0), {
     what: 'the end of the lag',
   });
-  await sleep(COUNTED_MS);
-  const stored = (await health()).namespaces[0]?.bytes ?? Number.NaN;
   const { text } = await http.send('GET', `${url}/metrics`);
   http.close();
   const links = text.split('\n').filter((line) => line.startsWith('meridian_compression_bytes_total{'));
   const sent = Number(links.find((line) => line.includes('"after"') && line.includes(`"${SECOND}"`))?.split(' ')[1]);
+  const [before = 0, after = 0] = [...text.matchAll(/^meridian_packed_bytes_total.* (\d+)$/gm)].map(([, bytes]) =>
+    Number(bytes),
+  );
+  const stored = written - before + after;
   const row = (what: string, measured: number, value: number): Figure =>
     figure({
       part,

@@ -1,7 +1,7 @@
 import { namespaceIdOf, type RecordKey } from '../ids.ts';
 import type { Replica } from '../placement/by-distance.ts';
 import { MalformedBytes } from '../wire/bytes.ts';
-import { unseenFromMs } from '../wire/stored-record.ts';
+import { plainLengthOf, unseenFromMs } from '../wire/stored-record.ts';
 import type { Chunk } from './chunk-list.ts';
 import { agreedBytes, type Hashes64, rowDigest } from './row-digest.ts';
 
@@ -19,9 +19,9 @@ export function endsChunk(keyHash: bigint, keys: number): boolean {
   return keyHash % BigInt(keys) === 0n;
 }
 
-/** What a row with a value counts. The id of the namespace is part of every key in the store, but not of what clients have written. */
+/** What a row with a value counts: what clients have written, however well it is packed, and without the id of the namespace in its key. */
 export function bytesOfRow(key: RecordKey, stored: Uint8Array): number {
-  return key.length - namespaceIdOf(key).length - 1 + stored.length;
+  return key.length - namespaceIdOf(key).length - 1 + plainLengthOf(stored);
 }
 
 export interface CountRules {

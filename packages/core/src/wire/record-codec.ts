@@ -202,6 +202,19 @@ export function recordDeadFromMs(bytes: Uint8Array): number | undefined {
   return deadFromMs;
 }
 
+/** `false` if the record has only tombstones and values as clients sent them. As quick as `recordDeadFromMs`. @throws MalformedBytes */
+export function mayHaveKinds(bytes: Uint8Array): boolean {
+  const reader = new ByteReader(bytes);
+  reader.uint8();
+  skipVector(reader);
+  for (let left = reader.count(); left > 0; left--) {
+    if ((bytes[reader.at] as number) >> TYPE_SHIFT >= FIRST_KIND) return true;
+    skipSibling(reader);
+  }
+  // The ledger is seldom there, so it is not looked at.
+  return reader.count() > 0;
+}
+
 function composedDeadFromMs(record: VersionedRecord): number | undefined {
   const fromMs = siblingsDeadFromMs(record);
   return fromMs === undefined ? undefined : Math.max(fromMs, ...record.ledger.map(({ keepUntilMs }) => keepUntilMs));

@@ -1,7 +1,9 @@
-import type { VersionedRecord } from '../causality/record.ts';
+import type { Sibling, VersionedRecord } from '../causality/record.ts';
+import { plainOf } from '../causality/shown.ts';
 import { registerRecord } from '../coordination/paxos/register.ts';
 import { MalformedBytes } from './bytes.ts';
-import { decodeRecord, recordDeadFromMs } from './record-codec.ts';
+import { plainBytesOf } from './packed-value.ts';
+import { decodeRecord, mayHaveKinds, recordDeadFromMs } from './record-codec.ts';
 import { decodeRegister, isRegisterBytes, registerDeadFromMs, registerRemembersUntilMs } from './register-codec.ts';
 
 /**
@@ -37,6 +39,25 @@ export function deadFromMs(bytes: Uint8Array): number | undefined {
   const fromMs = unseenFromMs(bytes);
   if (fromMs !== 0 || !isRegisterBytes(bytes)) return fromMs;
   return ofReadable(() => registerRemembersUntilMs(bytes));
+}
+
+/** The length that a stored row would have if none of its values were packed. */
+export function plainLengthOf(bytes: Uint8Array): number {
+  const saved = ofReadable(() =>
+    valuesIn(bytes).reduce((sum, value) => sum + plainBytesOf(value) - (value.body?.length ?? 0), 0),
+  );
+  return bytes.length + (saved ?? 0);
+}
+
+/** May leave out values that are not packed. */
+function valuesIn(bytes: Uint8Array): readonly Pick<Sibling, 'body' | 'contentType'>[] {
+  if (isRegisterBytes(bytes)) {
+    const { accepted, committed } = decodeRegister(bytes);
+    return [...new Set([accepted, committed])].flatMap((proposal) => proposal?.value ?? []);
+  }
+  if (!mayHaveKinds(bytes)) return [];
+  const { siblings, ledger } = decodeRecord(bytes);
+  return [...siblings.map(plainOf), ...ledger.map(({ sibling }) => sibling)];
 }
 
 function ofReadable(fromMs: () => number | undefined): number | undefined {

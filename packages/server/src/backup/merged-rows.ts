@@ -25,6 +25,7 @@ import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
 import { unpacked } from '@meridian/core/wire/packed-value';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
+import { isReadable } from '@meridian/core/wire/stored-record';
 import { ClassicLevel, type Iterator } from 'classic-level';
 import { unpack } from '../adapters/compression/codings.ts';
 import { type BackupRow, segmentRows } from '../node/backup/segment.ts';
@@ -66,6 +67,8 @@ export class MergedRows {
   readonly #rows: Rows;
   /** When the last of the stores was copied. What had expired by then is left out. */
   readonly atMs: number;
+  /** Rows that a disk had damaged before they were copied. They are left out. */
+  damaged = 0;
 
   private constructor(folder: string, rows: Rows, atMs: number) {
     this.#folder = folder;
@@ -94,7 +97,8 @@ export class MergedRows {
         for (const row of segmentRows(await target.read(object.name))) {
           const id = namespaceIdOf(row.key);
           if (id !== CATALOG_NAMESPACE && !wants(namespaceNameOf(id), plainKeyOf(row.key))) continue;
-          wanted.push(row);
+          if (isReadable(row.record)) wanted.push(row);
+          else merged.damaged += 1;
           if (wanted.length >= ROWS_AT_ONCE) await merged.#add(wanted.splice(0));
         }
         await merged.#add(wanted);

@@ -1,5 +1,6 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/ids';
 import { parseSegmentName, type SegmentName } from '@meridian/core/wire/backup-names';
+import { isReadable } from '@meridian/core/wire/stored-record';
 import { segmentRows } from '../node/backup/segment.ts';
 import type { BackupObject, BackupTarget } from '../ports/backup-target.ts';
 
@@ -8,8 +9,12 @@ export interface Segment extends SegmentName {
 }
 
 /** Reads an object, and counts its records. @throws BackupTargetError, MalformedBytes, UnknownSegmentFormat */
-export async function recordsIn({ object }: Segment, target: BackupTarget): Promise<number> {
-  return [...segmentRows(await target.read(object.name))].length;
+export async function recordsIn(
+  { object }: Segment,
+  target: BackupTarget,
+): Promise<{ readonly all: number; readonly damaged: number }> {
+  const rows = [...segmentRows(await target.read(object.name))];
+  return { all: rows.length, damaged: rows.filter(({ record }) => !isReadable(record)).length };
 }
 
 /** A store as it was at one time, and the segments that have this state. */

@@ -4,7 +4,7 @@ import type { BackupTarget } from '../ports/backup-target.ts';
 import { asFailure, momentOf, openForReading, type ReadingFlags, secondText } from './backup-target.ts';
 import type { Dependencies } from './dependencies.ts';
 import { CommandFailure, EXIT } from './exit-codes.ts';
-import { durationText } from './output/figures.ts';
+import { durationText, plural } from './output/figures.ts';
 import { printNote } from './output/print.ts';
 
 /** Stores that change all the time differ by less. */
@@ -20,7 +20,19 @@ export async function readBackup(
 ): Promise<MergedRows> {
   const target = await openForReading(given, flags, dependencies);
   const point = await pointOf(given, target, flags, dependencies);
-  return MergedRows.read(target, point, wants, folder).catch(asFailure);
+  const merged = await MergedRows.read(target, point, wants, folder).catch(asFailure);
+  await noteDamaged(merged.damaged, flags, dependencies);
+  return merged;
+}
+
+export async function noteDamaged(
+  rows: number,
+  flags: ReadingFlags,
+  { stderr }: Pick<Dependencies, 'stderr'>,
+): Promise<void> {
+  if (rows === 0) return;
+  const note = `A disk had damaged ${plural(rows, 'record')} before the backup was made. Such a key is restored from another copy of it, which may be older. Without one, it is missing.`;
+  await printNote(stderr, note, flags);
 }
 
 /** The state that is to be restored. @throws CommandFailure if there is none, or a part of it is missing */

@@ -26,7 +26,10 @@ export async function sendKeys(
   const sending = new Set<Promise<void>>();
   let failure: { readonly error: unknown } | undefined;
   const send = (records: readonly RestoredRecord[]): void => {
-    const sent: Promise<void> = outlasting(() => client.restoreRecords(into, records, { replace }))
+    let tries = 0;
+    const sent: Promise<void> = outlasting(() =>
+      client.restoreRecords(into, records, { replace, repeated: tries++ > 0 }),
+    )
       .then(({ written, kept, expired }) => {
         sum.written += written;
         sum.kept += kept;

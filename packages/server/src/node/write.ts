@@ -52,7 +52,7 @@ export interface WriteParts {
  * Every write of a key, in stages:
  *
  * 1. **Find** the namespace. A strong one has its own way from here: `requests/strong-key-values.ts`.
- * 2. **Check** what the client has sent. A large value is packed first, because quotas count what is stored.
+ * 2. **Check** what the client has sent. A large value is packed.
  * 3. **Place** the write: this store, if it is a replica of the key and takes writes. Otherwise the nearest node with such a store does
  *    the next three stages.
  * 4. **Read before** from other replicas, if the write must follow something that this store may lack.
@@ -80,14 +80,14 @@ export class Writes {
     if (change.edit)
       options = await this.#context.upgrade.ensureOn(EDITS_SINCE, 'Values can be changed in place', options);
     const namespace = catalog.get(name) ?? (await namespaces.find(name, options));
-    const packing = change.value && packer.pack(change.value);
-    const stored = packing instanceof Promise ? await packing : packing;
     let { refusal } = change;
     if (namespace.quotaBytes !== undefined) {
       const askedAtMs = clock.monotonicMs();
-      refusal = await this.#checkQuota(namespace, plainKey, { ...change, value: stored }, options);
+      refusal = await this.#checkQuota(namespace, plainKey, change, options);
       options = { ...options, timeoutMs: Math.max(1, options.timeoutMs - (clock.monotonicMs() - askedAtMs)) };
     }
+    const packing = change.value && packer.pack(change.value);
+    const stored = packing instanceof Promise ? await packing : packing;
     if (namespace.mode === 'strong') return strong.change(namespace, plainKey, { ...change, refusal }, stored, options);
     if (refusal) throw refusal;
     const key = recordKey(namespace.id, plainKey);

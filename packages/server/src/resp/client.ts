@@ -6,6 +6,9 @@ import type { Door } from './door.ts';
 import { Keyspace } from './keyspace.ts';
 import { type Protocol, RedisError, redisErrorOf } from './replies.ts';
 
+/** What an answer is expected to have, until one has shown it. */
+const FIRST_ANSWER_BYTES = 1024 * 1024;
+
 /** The commands since `MULTI`. */
 export interface Transaction {
   readonly commands: (readonly string[])[];
@@ -24,6 +27,8 @@ export class Client {
   name = '';
   transaction: Transaction | undefined;
   watched: { readonly namespace: string; readonly key: string; readonly version: number | undefined } | undefined;
+  /** What an answer is expected to have that is not ready yet. */
+  expectedBytes = FIRST_ANSWER_BYTES;
   /** It has sent `QUIT`. */
   isLeaving = false;
   /** Its connection is closed, so nobody waits for its answers. */
@@ -43,7 +48,16 @@ export class Client {
   ) {
     this.door = door;
     this.id = id;
-    this.options = { ...caller, level: 'eventual', isDefaultLevel: true, timeoutMs: door.limits.operationTimeoutMs };
+    const onUnpacking = (bytes: number): void => {
+      this.expectedBytes = Math.max(this.expectedBytes, bytes);
+    };
+    this.options = {
+      ...caller,
+      level: 'eventual',
+      isDefaultLevel: true,
+      timeoutMs: door.limits.operationTimeoutMs,
+      onUnpacking,
+    };
     this.#certificate = certificate;
   }
 

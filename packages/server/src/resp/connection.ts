@@ -14,6 +14,8 @@ const COMMANDS_AT_ONCE = 128;
 const READ_AHEAD_BYTES = 256 * 1024;
 /** Answers are written in such parts, so that it shows whether a slow reader still gets some. */
 const WRITTEN_BYTES = 256 * 1024;
+/** Answers can be far larger than was expected when their commands began. They wait as one string, which V8 limits to 512 MiB. */
+const UNSENT_BYTES_MAX = 384 * 1024 * 1024;
 /** How long a closed connection still takes input. Otherwise the client's system might drop the last answers. */
 const LINGER_MS = 1_000;
 const HTTP_ANSWER =
@@ -58,6 +60,7 @@ export class Connection implements LimitedConnection {
     this.#turns = turns;
     this.#parser = new CommandParser(client.door.limits);
     this.#pipeline = new Pipeline(client, () => {
+      if (this.#pipeline.heldBytes + this.#unsent.length > UNSENT_BYTES_MAX) this.destroy();
       this.#flushSoon();
       this.#wake();
     });

@@ -4,8 +4,6 @@ import { ALONE, attempt, KeyOrder, type Work } from './work.ts';
 
 /** Answers that a connection makes before its client has read them, and what its running commands may have and return. */
 const AHEAD_BYTES = 16 * 1024 * 1024;
-/** What an answer is expected to have, until one has shown it. */
-const FIRST_ANSWER_BYTES = 1024 * 1024;
 
 /** The place of a command among the answers. */
 interface Place {
@@ -22,7 +20,6 @@ export class Pipeline {
   #ready = '';
   /** Of running commands, and of answers that wait for earlier ones. */
   #bytes = 0;
-  #expectedBytes = FIRST_ANSWER_BYTES;
   #isAlone = false;
   /** Begins work that has waited to be alone. */
   #onIdle: (() => void) | undefined;
@@ -45,7 +42,7 @@ export class Pipeline {
   get hasRoom(): boolean {
     const { length } = this.#places;
     if (this.#isAlone || length >= this.#client.door.limits.pipelinedMax) return false;
-    return this.heldBytes + length * this.#expectedBytes < AHEAD_BYTES;
+    return this.heldBytes + length * this.#client.expectedBytes < AHEAD_BYTES;
   }
 
   /** `bytes`: of its arguments. */
@@ -71,9 +68,10 @@ export class Pipeline {
     }
     this.#bytes += bytes;
     void answer.then((reply) => {
+      if (this.#client.isGone) return;
       fill(reply);
       this.#bytes -= bytes;
-      this.#expectedBytes = Math.max(place.text?.length ?? 0, this.#expectedBytes >>> 1);
+      this.#client.expectedBytes = Math.max(place.text?.length ?? 0, this.#client.expectedBytes >>> 1);
       this.#advance();
     });
   }

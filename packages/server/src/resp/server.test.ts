@@ -8,6 +8,23 @@ import { holdWrites, openResp } from './resp.testing.ts';
 const MIB = 1024 * 1024;
 
 describe('a pipeline', () => {
+  it('begins few reads of values that are being unpacked, however small earlier answers were', async () => {
+    const { connect, service } = await openResp();
+    const get = service.keyValues.get.bind(service.keyValues);
+    let [running, most] = [0, 0];
+    service.keyValues.get = async (namespace, key, options) => {
+      options.onUnpacking?.(8 * MIB);
+      most = Math.max(most, ++running);
+      await new Promise(setImmediate);
+      running -= 1;
+      return get(namespace, key, options);
+    };
+    const client = connect();
+    await client.pipeline(...Array.from({ length: 30 }, () => 'SET a 1'));
+    await client.pipeline(...Array.from({ length: 100 }, (_none, at) => `GET key-${at}`));
+    expect(most).toBe(2);
+  });
+
   it('runs commands on other keys side by side, those on one key in order, and answers in order', async () => {
     const { connect, service } = await openResp();
     const { begun, release } = holdWrites(service);

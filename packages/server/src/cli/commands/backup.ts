@@ -6,6 +6,7 @@ import { needlessSince } from '@meridian/core/wire/backup-names';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { copiesIn, isWhole, recordsIn, type Segment, segmentsIn } from '../../backup/restore-point.ts';
 import { SettingError } from '../../config/setting-error.ts';
+import { noteDamaged } from '../backup-rows.ts';
 import { asFailure, openForReading, type ReadingFlags, secondText, targetText } from '../backup-target.ts';
 import { type ClientFlags, clientOf } from '../client.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
@@ -120,10 +121,12 @@ export async function verify(given: string, flags: ReadingFlags, dependencies: D
   const gap = copies.find((store) => !isWhole(store));
   if (gap) throw new CommandFailure(EXIT.failed, `The backup is damaged: a part of the store ${gap.store} is missing.`);
   const progress = startProgress(dependencies, 'read', sizeOf(segments), flags);
-  let [bytes, records] = [0, 0];
+  let [bytes, records, damaged] = [0, 0, 0];
   try {
     for (const segment of segments) {
-      records += await recordsIn(segment, target);
+      const found = await recordsIn(segment, target);
+      records += found.all;
+      damaged += found.damaged;
       bytes += segment.object.bytes;
       progress.update(bytes, records);
     }
@@ -132,6 +135,7 @@ export async function verify(given: string, flags: ReadingFlags, dependencies: D
   } finally {
     progress.stop();
   }
+  await noteDamaged(damaged, flags, dependencies);
   const text = `The backup is whole: ${plural(segments.length, 'object')} with ${plural(records, 'record')}, ${bytesText(bytes)}.`;
   await printOutcome(text, { objects: segments.length, records, bytes }, flags, dependencies);
 }

@@ -2,7 +2,7 @@ import type { MeridianClient } from '@meridian/client/client';
 import { type BackupNamespace, MergedRows } from '../../backup/merged-rows.ts';
 import type { StorePoint } from '../../backup/restore-point.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
-import { pointOf } from '../backup-rows.ts';
+import { noteDamaged, pointOf } from '../backup-rows.ts';
 import { asFailure, openForReading, type ReadingFlags, secondText } from '../backup-target.ts';
 import { type ClientFlags, clientOf } from '../client.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
@@ -54,6 +54,7 @@ export async function restoreIn(
   const point = await pointOf(given, target, flags, dependencies);
   const merged = await readRows(folder, target, point, wanted, flags, dependencies);
   try {
+    await noteDamaged(merged.damaged, flags, dependencies);
     const parts = await partsOf(merged, wanted, flags);
     const atMs = Math.min(...point.map((store) => store.atMs));
     await showPlan(parts, atMs, flags, dependencies);

@@ -47,7 +47,7 @@ const RESTORED = new Map<string, Shape>([...plain('key'), ['values', RESTORED_VA
 /** The body of `POST /admin/restore`. */
 export const RESTORE: Parts = {
   members: new Map<string, Shape>([
-    ...plain('into', 'replace'),
+    ...plain('into', 'replace', 'repeated'),
     ['records', { items: { members: RESTORED }, max: RECORDS_MAX }],
   ]),
 };

@@ -31,6 +31,12 @@ const RestoreBody = strictObject({
   replace: Type.Optional(
     Type.Boolean({ default: false, description: 'Also writes keys that have a value. Otherwise they keep it.' }),
   ),
+  repeated: Type.Optional(
+    Type.Boolean({
+      description:
+        'An earlier try got no answer. Keys that have only the first of their concurrent values get the others.',
+    }),
+  ),
   records: Type.Array(
     strictObject({
       key: Type.String(),
@@ -104,9 +110,9 @@ export function restoreRoutes(app: App, http: HttpContext): void {
       ]),
     },
     handler: jsonHandler(http, async (service, options, request) => {
-      const { into, records, replace = false } = request.body as Static<typeof RestoreBody>;
+      const { into, records, replace = false, repeated } = request.body as Static<typeof RestoreBody>;
       const decoded = await inTurns(decode(records, http.limits.valueBytesMax));
-      return { body: await service.backupRestore.write(into, decoded, replace, options) };
+      return { body: await service.backupRestore.write(into, decoded, { replace, repeated }, options) };
     }),
   });
 }

@@ -42,6 +42,7 @@ export function connectUpkeep(
   coverage.hasAllOfLostStores = () => filling.isFilled() && !pendingComparisons.hasAny;
   const damaged = new DamagedRecords(context);
   storeChunks.onDamaged = (key) => damaged.onDamaged(key);
+  context.localStore.onDamaged = storeChunks.onDamaged;
   const backgroundCount = new BackgroundCount(context, damaged);
   const claimReports = new ClaimReports(context, lostClaims.comparedAt);
   const removedKeys = new RemovedKeys(clock);

@@ -16,6 +16,7 @@ import type { Hop } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { isCounted } from '../store/readiness.ts';
 import { stalenessMs } from '../store/staleness.ts';
+import { damagedRecord } from '../store/store-errors.ts';
 import { type Attempt, firstSuccess, within } from '../timing.ts';
 import type { AbsentRecords } from './absent-records.ts';
 import { isFreshEnough, refuseBoundOnMajority, tooStale } from './freshness.ts';
@@ -142,9 +143,9 @@ export class Reads {
     error: unknown,
   ): Promise<ReadOutcome> {
     if (!(error instanceof MalformedBytes)) throw error;
-    this.#context.storeChunks.onDamaged(key);
+    this.#context.localStore.onDamaged(key);
     const attempts = liveReplicas(this.#context, key).map((peer) => this.#attempt(peer, key, token, options));
-    if (attempts.length === 0) throw damagedHere();
+    if (attempts.length === 0) throw damagedRecord(key);
     return this.#hedged(attempts, options.timeoutMs, noneInTime);
   }
 
@@ -276,13 +277,6 @@ export class Reads {
   readQuorum(key: RecordKey, options: RequestOptions): Promise<ReadOutcome> {
     return readQuorum(this.#context, key, options);
   }
-}
-
-function damagedHere(): MeridianError {
-  return new MeridianError(
-    'REPLICA_UNAVAILABLE',
-    'The disk has damaged the record of this key, and no other replica can be reached.',
-  );
 }
 
 const NO_HOPS: readonly Hop[] = [];

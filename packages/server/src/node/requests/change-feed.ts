@@ -1,14 +1,13 @@
-import type { VersionedRecord } from '@meridian/core/causality/record';
 import { plainBytesIn } from '@meridian/core/causality/shown';
 import { type NamespaceId, NO_SEQUENCE, namespaceIdOf, plainKeyOf, type Sequence } from '@meridian/core/ids';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { decodeStored } from '@meridian/core/wire/stored-record';
+import { decodeStored, isReadable } from '@meridian/core/wire/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { NodeContext } from '../context.ts';
 import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import type { RemovedKeys } from '../removal/removed-keys.ts';
 import type { ChangeService, ChangesAnswer } from '../service/replication.ts';
-import { asMeridianError } from '../store/store-errors.ts';
+import { asMeridianError, damagedRecord } from '../store/store-errors.ts';
 import { toPortable } from './portable-record.ts';
 
 const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
@@ -51,12 +50,12 @@ export class ChangeFeed implements ChangeService {
       removed.filter(({ sequence }) => sequence <= page.upTo),
       limit,
     );
-    const shown = fitting(rows.slice(0, limit));
-    const isCut = shown.length < rows.length;
-    const upTo = isCut ? (shown.at(-1) as DecodedRow).sequence : page.upTo;
+    const { changes, read } = this.#changesOf(rows.slice(0, limit), namespaceName);
+    const isCut = read < rows.length;
+    const upTo = isCut ? (rows[read - 1] as StoredRow).sequence : page.upTo;
     const isComplete = page.isComplete && !isCut;
     this.#remember(upTo, isComplete ? now : readSince);
-    return { store: store.id, changes: this.#changesOf(shown, namespaceName), upTo, isComplete };
+    return { store: store.id, changes, upTo, isComplete };
   }
 
   /** Other nodes of the store remove records too, and so did this one before it was restarted. */
@@ -77,13 +76,28 @@ export class ChangeFeed implements ChangeService {
     }
   }
 
-  #changesOf(rows: readonly DecodedRow[], namespaceName: string | undefined): ChangesAnswer['changes'] {
-    return rows.flatMap(({ key, sequence, record }) => {
+  /** Of the first rows, until their values fill a page: packed ones have many times the size of their rows. `read`: how many rows that were. */
+  #changesOf(
+    rows: readonly StoredRow[],
+    namespaceName: string | undefined,
+  ): { readonly changes: Change[]; readonly read: number } {
+    const { packer, localStore } = this.#context;
+    const changes: Change[] = [];
+    let bytes = 0;
+    for (const [read, { key, sequence, record }] of rows.entries()) {
+      if (bytes >= CHANGES_BYTES_MAX) return { changes, read };
       const name = this.#nameOf(namespaceIdOf(key));
-      if (name === undefined || (namespaceName !== undefined && name !== namespaceName)) return [];
-      const { unpack } = this.#context.packer.atOnce;
-      return record ? [{ sequence, record: toPortable(name, plainKeyOf(key), record, unpack) }] : [];
-    });
+      if (name === undefined || (namespaceName !== undefined && name !== namespaceName)) continue;
+      if (!isReadable(record)) {
+        localStore.onDamaged(key);
+        throw damagedRecord(key);
+      }
+      const shown = decodeStored(record);
+      if (!shown) continue;
+      bytes += plainBytesIn(shown);
+      changes.push({ sequence, record: toPortable(name, plainKeyOf(key), shown, packer.atOnce.unpack) });
+    }
+    return { changes, read: rows.length };
   }
 
   /** `undefined` for the catalog, and for namespaces that were dropped. */
@@ -95,20 +109,7 @@ export class ChangeFeed implements ChangeService {
   }
 }
 
-type DecodedRow = Omit<StoredRow, 'record'> & { readonly record: VersionedRecord | undefined };
-
-/** The first rows, until their values fill a page. Packed ones have many times the size of their rows. */
-function fitting(rows: readonly StoredRow[]): readonly DecodedRow[] {
-  const page: DecodedRow[] = [];
-  let bytes = 0;
-  for (const row of rows) {
-    if (bytes >= CHANGES_BYTES_MAX) break;
-    const record = decodeStored(row.record);
-    bytes += record ? plainBytesIn(record) : 0;
-    page.push({ ...row, record });
-  }
-  return page;
-}
+type Change = ChangesAnswer['changes'][number];
 
 /** Both in order. A key that was removed after the page was read is in both. */
 function withRemoved(rows: readonly StoredRow[], removed: readonly StoredRow[], limit: number): readonly StoredRow[] {

@@ -110,12 +110,14 @@ export class KeyValues implements KeyValueService {
     return this.#unpacked({ head: this.#heads.of(seen, outcome, options.level, startedAtMs), values }, options);
   }
 
-  #unpacked(answer: ReadAnswer, { takesPacked }: RequestOptions): ReadAnswer | Promise<ReadAnswer> {
+  #unpacked(answer: ReadAnswer, { takesPacked, onUnpacking }: RequestOptions): ReadAnswer | Promise<ReadAnswer> {
     const { head, values } = answer;
     const packed = values.find(({ plainBytes }) => plainBytes !== undefined);
     if (!packed || (values.length === 1 && takesPacked?.(packed.contentType))) return answer;
     const plain = this.#context.packer.unpack(values);
-    return plain instanceof Promise ? plain.then((later) => ({ head, values: later })) : { head, values: plain };
+    if (!(plain instanceof Promise)) return { head, values: plain };
+    onUnpacking?.(values.reduce((sum, { plainBytes = 0 }) => sum + plainBytes, 0));
+    return plain.then((later) => ({ head, values: later }));
   }
 
   async #measured<Answer extends { readonly head: AnswerHead }>(

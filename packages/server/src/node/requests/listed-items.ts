@@ -6,11 +6,13 @@ import { type Proven, provenBy, type Shown } from '@meridian/core/coordination/l
 import { type SessionToken, tokenAfterRead } from '@meridian/core/coordination/session';
 import { plainKeyOf, type RecordKey, type StoreName } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
+import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
-import { decodeStored } from '@meridian/core/wire/stored-record';
+import { decodeStored, isReadable } from '@meridian/core/wire/stored-record';
 import type { NodeContext } from '../context.ts';
 import type { ListItem, SeenValue } from '../service/key-values.ts';
+import { damagedRecord } from '../store/store-errors.ts';
 import type { KeyValues } from './key-values.ts';
 import type { MergedPages } from './listing-pages.ts';
 import type { ListingProgress } from './listing-progress.ts';
@@ -44,7 +46,21 @@ export class ListedItems {
   }
 
   *merged(namespace: Namespace, rows: MergedPages['rows']): Generator<readonly [RecordKey, ListedItem]> {
-    for (const [key, shown] of rows) yield [key, this.#itemOf(namespace, key, combined(shown))];
+    for (const [key, shown] of rows) yield [key, this.#itemOf(namespace, key, this.#combined(key, shown))];
+  }
+
+  /** Leaves out damaged rows. @throws REPLICA_UNAVAILABLE if no other is left */
+  #combined(key: RecordKey, shown: Shown): VersionedRecord {
+    try {
+      return combined(shown.values());
+    } catch (error) {
+      if (!(error instanceof MalformedBytes)) throw error;
+      const readable = [...shown].filter(([, bytes]) => isReadable(bytes));
+      const { self, localStore } = this.#context;
+      if (shown.has(self.store) && readable.every(([store]) => store !== self.store)) localStore.onDamaged(key);
+      if (readable.length === 0) throw damagedRecord(key);
+      return combined(readable.map(([, bytes]) => bytes));
+    }
   }
 
   /** What the pages of a majority prove of each row. */
@@ -114,7 +130,13 @@ export class ListedItems {
     keys: readonly RecordKey[],
   ): Promise<readonly PromiseSettledResult<ListedItem>[]> {
     const { namespace, options } = progress;
-    const strong = { ...options, level: 'strong', session: undefined, timeoutMs: progress.leftMs() } as const;
+    const strong = {
+      ...options,
+      level: 'strong',
+      session: undefined,
+      timeoutMs: progress.leftMs(),
+      takesPacked: () => true,
+    } as const;
     let rounds = 0;
     const items = await Promise.allSettled(
       keys.map(async (key): Promise<ListedItem> => {
@@ -132,9 +154,9 @@ export class ListedItems {
  * Merges records, and takes the latest version of a register. A version that is not known to be chosen is listed as a key without
  * values.
  */
-function combined(shown: Shown): VersionedRecord {
+function combined(rows: Iterable<Uint8Array>): VersionedRecord {
   let record: VersionedRecord | undefined;
-  for (const bytes of shown.values()) {
+  for (const bytes of rows) {
     if (!isRegisterBytes(bytes)) {
       record = mergeRecords(record, decodeRecord(bytes)).record;
       continue;

@@ -1,11 +1,12 @@
 import { type Context, hasSeen } from '@meridian/core/causality/context';
 import type { Sibling } from '@meridian/core/causality/record';
-import { liveSiblings } from '@meridian/core/causality/shown';
+import { liveSiblings, plainOf } from '@meridian/core/causality/shown';
 import type { Edit } from '@meridian/core/edits/edit';
 import { editValue, type PlainValue } from '@meridian/core/edits/edit-value';
 import { plainKeyOf, type RecordKey } from '@meridian/core/ids';
 import type { Namespace, NamespaceMode } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
+import { plainBytesOf, type TypedBytes } from '@meridian/core/wire/packed-value';
 import type { NodeContext } from '../context.ts';
 import { NO_TOKEN, type Reads } from '../eventual/reads.ts';
 import type { RelaxedReads } from '../registers/relaxed-reads.ts';
@@ -14,7 +15,7 @@ import type { RequestOptions } from '../service/request.ts';
 /** A value that a client wants to write. */
 export interface PlannedWrite {
   readonly key: RecordKey;
-  /** Of the value as it is stored, or of all values in an imported record. For a change in place, the most that it can add. */
+  /** Of the value, or of all values in an imported record. For a change in place, the most that it can add. */
   readonly valueBytes: number;
   readonly edit?: Edit | undefined;
   /** What the writer has seen of the key, and therefore replaces. `undefined`: all that the replica holds. */
@@ -61,10 +62,12 @@ export class QuotaCheck {
     const wallMs = this.#context.clusterClock.wallMs();
     const live = replaced.filter(({ body, expiresAtMs }) => body && (expiresAtMs === null || expiresAtMs > wallMs));
     if (live.length === 0) return bytesOf(write);
-    const replacedBytes = live.reduce((sum, { body }) => sum + (body?.length ?? 0), 0);
-    const edited = write.edit && editValue(live[0] as PlainValue, write.edit, wallMs, this.#context.packer.atOnce);
+    const replacedBytes = live.reduce((sum, value) => sum + plainBytesOf(value), 0);
+    if (!write.edit) return Math.max(0, write.valueBytes - replacedBytes);
+    const unpacking = { ...this.#context.packer.atOnce, pack: (value: TypedBytes) => value };
+    const { value } = editValue(live[0] as PlainValue, write.edit, wallMs, unpacking);
     // A change that will be refused needs no room.
-    return Math.max(0, (edited ? (edited.value?.body.length ?? 0) : write.valueBytes) - replacedBytes);
+    return value ? Math.max(0, plainBytesOf(value) - replacedBytes) : 0;
   }
 
   async #chosen({ key }: PlannedWrite, options: RequestOptions): Promise<readonly HeldValue[]> {
@@ -76,7 +79,7 @@ export class QuotaCheck {
   async #replaced({ key, context, edit }: PlannedWrite, options: RequestOptions): Promise<readonly HeldValue[]> {
     const { record } = await this.#reads.read(key, NO_TOKEN, { ...options, level: 'eventual' });
     if (edit) return liveSiblings(record, this.#context.clusterClock.wallMs()).slice(0, 1);
-    const siblings = record?.siblings ?? [];
+    const siblings = record?.siblings.map(plainOf) ?? [];
     return context ? siblings.filter(({ dot }) => hasSeen(context, dot)) : siblings;
   }
 }

@@ -1,13 +1,14 @@
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import type { RestoreWay } from '../service/backups.ts';
 
 const recordOf = (key: string, ...texts: string[]) => ({
   key,
   values: texts.map((text) => ({ body: new TextEncoder().encode(text), contentType: 'text/plain' })),
 });
-const restore = (cluster: TestCluster, records: ReturnType<typeof recordOf>[], replaces = false) =>
-  cluster.node('us-1').service.backupRestore.write('default', records, replaces, optionsOf());
+const restore = (cluster: TestCluster, records: ReturnType<typeof recordOf>[], how: RestoreWay = { replace: false }) =>
+  cluster.node('us-1').service.backupRestore.write('default', records, how, optionsOf());
 const valuesAt = async (cluster: TestCluster, key: string) => (await cluster.get('eu-1', key)).toSorted();
 
 const SHAPES: readonly Regions[] = [THREE_REGIONS, { us: 3, eu: 1 }, { us: { sharing: 2 }, eu: 1 }];
@@ -22,7 +23,7 @@ describe.each(SHAPES)('a restore into %o', (regions) => {
       await cluster.settle();
       const found = await Promise.all(['a', 'b', 'c', 'd'].map((key) => valuesAt(cluster, key)));
       expect(found).toEqual([['one'], ['present'], ['x', 'y'], []]);
-      expect(await restore(cluster, records, true)).toMatchObject({ written: 3 });
+      expect(await restore(cluster, records, { replace: true })).toMatchObject({ written: 3 });
       await cluster.settle();
       expect(await valuesAt(cluster, 'b')).toEqual(['old', 'older']);
     }));
@@ -32,9 +33,12 @@ describe.each(SHAPES)('a restore into %o', (regions) => {
       const whole = recordOf('key', 'x', 'y', 'z');
       await restore(cluster, [recordOf('key', 'x', 'y')]);
       await cluster.settle();
-      expect(await restore(cluster, [whole])).toMatchObject({ written: 1 });
-      await cluster.settle();
+      // Its owner may have chosen these two.
       expect(await restore(cluster, [whole])).toMatchObject({ kept: 1 });
+      const again = { replace: false, repeated: true };
+      expect(await restore(cluster, [whole], again)).toMatchObject({ written: 1 });
+      await cluster.settle();
+      expect(await restore(cluster, [whole], again)).toMatchObject({ kept: 1 });
       expect(await valuesAt(cluster, 'key')).toEqual(['x', 'y', 'z']);
     }));
 });

@@ -12,7 +12,7 @@ import type { NodeContext } from '../context.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import { ensureLasting, ensurePlacement } from '../namespaces/placement-checks.ts';
-import type { RestoreCounts, RestoredRecord, RestoredValue, RestoreService } from '../service/backups.ts';
+import type { RestoreCounts, RestoredRecord, RestoredValue, RestoreService, RestoreWay } from '../service/backups.ts';
 import type { KeyValueService } from '../service/key-values.ts';
 import type { NamespaceChange } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -74,7 +74,7 @@ export class Restore implements RestoreService {
   async write(
     into: string,
     records: readonly RestoredRecord[],
-    replaces: boolean,
+    how: RestoreWay,
     options: RequestOptions,
   ): Promise<RestoreCounts> {
     const { catalog } = this.#context;
@@ -89,8 +89,8 @@ export class Restore implements RestoreService {
     });
     const outcomes =
       known.mode === 'strong'
-        ? await Promise.all(live.map(({ key, first }) => this.#change(known, key, first, replaces, options)))
-        : await this.#writeAll(known, live, replaces, options);
+        ? await Promise.all(live.map(({ key, first }) => this.#change(known, key, first, how.replace, options)))
+        : await this.#writeAll(known, live, how, options);
     const written = outcomes.filter(Boolean).length;
     return { written, kept: live.length - written, expired: records.length - live.length };
   }
@@ -99,7 +99,7 @@ export class Restore implements RestoreService {
   async #writeAll(
     namespace: Namespace,
     records: readonly LiveRecord[],
-    replaces: boolean,
+    { replace, repeated }: RestoreWay,
     options: RequestOptions,
   ): Promise<readonly boolean[]> {
     const { writes } = this.#parts;
@@ -107,10 +107,12 @@ export class Restore implements RestoreService {
     for (const { key, first } of records) {
       const packing = this.#context.packer.pack(first);
       const stored = packing instanceof Promise ? await packing : packing;
-      firsts.push(this.#writeOf(recordKey(namespace.id, key), first, stored, undefined, !replaces));
+      firsts.push(this.#writeOf(recordKey(namespace.id, key), first, stored, undefined, !replace));
     }
     const written = [...(await writes.writeRestored(firsts, options))];
+    const mayBeCutOff = repeated && this.#context.catalog.get(namespace.name)?.id === namespace.id;
     const addOthers = async (record: LiveRecord, at: number): Promise<void> => {
+      if (!written[at] && !mayBeCutOff) return;
       for (const value of written[at] ? record.others : await this.#leftOver(namespace, record, options)) {
         const stored = await this.#context.packer.pack(value);
         const write = this.#writeOf(recordKey(namespace.id, record.key), value, stored, NOTHING_SEEN, false);

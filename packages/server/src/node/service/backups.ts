@@ -25,11 +25,11 @@ export interface RestoreService {
     formerGeneration: number,
     options: RequestOptions,
   ): Promise<NamespaceId>;
-  /** `into`: the id of a prepared namespace, or the name of a live one. There, only keys without a value are written, unless `replaces`. */
+  /** `into`: the id of a prepared namespace, or the name of a live one. There, only keys without a value are written, unless `how.replace`. */
   write(
     into: string,
     records: readonly RestoredRecord[],
-    replaces: boolean,
+    how: RestoreWay,
     options: RequestOptions,
   ): Promise<RestoreCounts>;
 }
@@ -38,6 +38,12 @@ export const RESTORE_RIGHTS: Rights<RestoreService> = {
   prepare: onCluster('admin', { act: 'restore namespace', target: 0 }),
   write: onCluster('admin'),
 };
+
+export interface RestoreWay {
+  readonly replace: boolean;
+  /** An earlier try of this request may have been cut off. A key that has only the first of its concurrent values gets the others. */
+  readonly repeated?: boolean | undefined;
+}
 
 export interface RestoredRecord {
   readonly key: string;

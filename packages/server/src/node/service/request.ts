@@ -21,6 +21,8 @@ export interface RequestOptions extends Caller {
   readonly isMerging?: boolean | undefined;
   /** A read may return a packed value as it is, if the key has no other, and this is true of its type. */
   readonly takesPacked?: ((contentType: string) => boolean) | undefined;
+  /** Called with the size of the values that a read begins to unpack in the background. */
+  readonly onUnpacking?: ((bytes: number) => void) | undefined;
   /** The session token as the client sent it. */
   readonly session?: string | undefined;
   readonly conditions?: WriteConditions | undefined;

@@ -7,6 +7,7 @@ import type { Edit } from '@meridian/core/edits/edit';
 import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/ids';
 import { bytesOfRow } from '@meridian/core/repair/chunk-count';
 import { recordBefore } from '@meridian/core/replication/removal';
+import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { Packing } from '@meridian/core/wire/packed-value';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
@@ -27,7 +28,7 @@ import { type Counted, countedIn, editedRecord } from './edited-record.ts';
 import { notedEpoch } from './layout-notes.ts';
 import { type MergeResult, mergeRows, type RowToMerge, stateOfRow } from './merge-rows.ts';
 import { type Removed, RemovedNotes } from './removed-notes.ts';
-import { asMeridianError, otherLayout, reasonOf } from './store-errors.ts';
+import { asMeridianError, damagedRecord, otherLayout, reasonOf } from './store-errors.ts';
 
 export interface LocalWrite {
   /** `null` deletes. */
@@ -86,6 +87,8 @@ export class LocalStore {
   readyToMerge: () => Promise<void> | undefined = () => undefined;
   /** Makes merges keep register values that are known to be chosen, although their rows do not say so yet. */
   addChosen = stateOfRow;
+  /** The record of this key cannot be decoded. */
+  onDamaged: (key: RecordKey) => void = () => {};
   /** Called after writes in namespaces with a quota. */
   onGrowth: (growth: Growth) => void = () => {};
   /** Why the last write failed, for the log. `undefined` if it succeeded. */
@@ -247,7 +250,7 @@ export class LocalStore {
     // The layout may have changed since the request came. Nobody would look for the value here.
     if (this.#catalog.layout.epoch > 0 && !this.#catalog.isReplicaHere(key)) throw otherLayout();
     const before = view.record(at);
-    const held = before && decodeRecord(before);
+    const held = before && this.#decoded(key, before, input);
     const current = held ?? recordBefore(this.removedNotes.of(view, namespaceIdOf(key))?.seen);
     const wallMs = this.#clock.wallMs();
     const ledgerPolicy = this.#ledgerPolicy(namespaceIdOf(key));
@@ -262,7 +265,7 @@ export class LocalStore {
       ? existed || input.edit.kind === 'increment'
       : input.onlyIfAbsent
         ? !existed
-        : input.body !== null || deletesUnseen || holdsValue(current);
+        : input.body !== null || deletesUnseen || holdsValue(current) || (before !== undefined && !held);
     if (!isNeeded)
       return {
         writes: [],
@@ -314,6 +317,18 @@ export class LocalStore {
         counted: input.edit?.kind === 'increment' ? countedIn(record, wallMs, ledgerPolicy) : undefined,
       },
     };
+  }
+
+  /** `undefined` if the record is damaged, no other replica can mend it, and the write replaces it. @throws REPLICA_UNAVAILABLE */
+  #decoded(key: RecordKey, bytes: Uint8Array, { edit, onlyIfAbsent }: LocalWrite): VersionedRecord | undefined {
+    try {
+      return decodeRecord(bytes);
+    } catch (error) {
+      if (!(error instanceof MalformedBytes)) throw error;
+      this.onDamaged(key);
+      if (edit || onlyIfAbsent || this.#catalog.holders(key).length > 1) throw damagedRecord(key);
+      return undefined;
+    }
   }
 
   #ledgerPolicy(id: NamespaceId): LedgerPolicy | undefined {

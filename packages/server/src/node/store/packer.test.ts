@@ -1,8 +1,12 @@
+import { tmpdir } from 'node:os';
 import { plainKeyOf } from '@meridian/core/ids';
 import { CHANGES } from '@meridian/core/wire/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
+import { type BackupNamespace, MergedRows } from '../../backup/merged-rows.ts';
+import { pointAt, segmentsIn } from '../../backup/restore-point.ts';
+import type { BackupTarget } from '../../ports/backup-target.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
 import { EXACT, NODES, onStrongCluster } from '../registers/strong-cluster.testing.ts';
 
@@ -151,11 +155,16 @@ describe('a large value', () => {
       for (const key of ['key', 'counted']) expectPacked(cluster, key, SMALL);
     }));
 
-  it('counts packed for quotas', () =>
-    onCluster(THREE_REGIONS, async (cluster) => {
-      await cluster.node('us-1').service.namespaces.put('tight', { quotaBytes: LARGE.length >> 1 }, optionsOf());
-      await cluster.settle();
-      expect(await codeOf(cluster.put('us-1', 'key', LARGE, { in: 'tight' }))).toBe('no error');
+  it('is not unpacked for a strong listing without values', () =>
+    onStrongCluster({ eu: 1 }, {}, async (clients, cluster) => {
+      await clients.put('eu-1', 'key', LARGE, undefined, { ttlSeconds: 99 });
+      const onUnpacking = vi.fn();
+      expect(
+        await listed(cluster, EXACT, { withBodies: false }, optionsOf({ level: 'strong', onUnpacking })),
+      ).toHaveLength(1);
+      expect(onUnpacking).not.toHaveBeenCalled();
+      await clients.get('eu-1', 'key', { onUnpacking });
+      expect(onUnpacking).toHaveBeenCalledWith(LARGE.length);
     }));
 
   it('counts plain for the size of pages and records, however small it becomes', () =>
@@ -174,6 +183,8 @@ describe('a large value', () => {
 });
 
 describe('a packed value that is damaged', () => {
+  let backup: BackupTarget;
+
   it('in a row is read from another replica, and replaced', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('us-1', 'key', SMALL);
@@ -184,6 +195,44 @@ describe('a packed value that is damaged', () => {
       await cluster.time.sleep(30_000);
       expectPacked(cluster, 'key', SMALL);
       expect(cluster.node('eu-1').figures()).toMatchObject({ recordsDamaged: 1, recordsReplaced: 1 });
+    }));
+
+  it('in the only replica is named by each call that needs it, and can be replaced or deleted', () =>
+    onCluster({ eu: 1 }, async (cluster) => {
+      const { namespaces, changeFeed, keyValues } = cluster.node('eu-1').service;
+      await namespaces.put('other', {}, optionsOf());
+      for (const key of ['key', 'gone']) {
+        await cluster.put('eu-1', key, SMALL);
+        await damage(cluster, 'eu-1', key);
+      }
+      for (const call of [cluster.get('eu-1', 'gone'), listed(cluster, 'default'), changeFeed.after(0, 99, 'default')])
+        await expect(call).rejects.toMatchObject({ code: 'REPLICA_UNAVAILABLE', message: /damaged/ });
+      expect(await codeOf(changeFeed.after(0, 99, 'other'))).toBe('no error');
+      await cluster.put('eu-1', 'key', 'again');
+      await keyValues.delete('default', 'gone', undefined, optionsOf());
+      expect((await listed(cluster, 'default')).map((item) => valuesOf(item as never))).toEqual([['again']]);
+    }));
+
+  it('in a backup is restored from another store', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await cluster.put('us-1', 'key', SMALL);
+      await cluster.settle();
+      await damage(cluster, 'ap-1', 'key');
+      await cluster.node('us-1').service.backups.start({ target: 'file:///backups' }, optionsOf());
+      await cluster.settle();
+      backup = cluster.simulated.backups;
+    }).then(async () => {
+      const merged = await MergedRows.read(
+        backup,
+        pointAt(await segmentsIn(backup), Number.MAX_SAFE_INTEGER),
+        () => true,
+        tmpdir(),
+      );
+      const [namespace] = await merged.namespaces();
+      const keys = [];
+      for await (const key of merged.keys(namespace as BackupNamespace)) keys.push(key);
+      await merged.close();
+      expect([merged.damaged, keys.map((key) => valuesOf(key as never))]).toEqual([1, [[SMALL]]]);
     }));
 
   it('in a row that was not sent yet holds up no other key', () =>

@@ -1,3 +1,4 @@
+import { plainKeyOf, type RecordKey } from '@meridian/core/ids';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { StoreFailedError, StoreFullError } from '../../ports/store.ts';
 
@@ -28,5 +29,13 @@ export function otherLayout(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
     'The layout has changed, and this store does not take writes of this key any more. Nothing was written. Try again.',
+  );
+}
+
+export function damagedRecord(key: RecordKey): MeridianError {
+  return new MeridianError(
+    'REPLICA_UNAVAILABLE',
+    'A disk has damaged the record of a key. Nothing was done. It is replaced once all other replicas can be reached. If there are none, write the key again or delete it.',
+    { key: plainKeyOf(key) },
   );
 }

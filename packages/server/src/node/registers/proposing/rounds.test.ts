@@ -93,6 +93,7 @@ class Bench {
       clusterClock: { wallMs: () => 0 },
       filling: { isFilled: () => true },
       upgrade: { isOn: () => true },
+      packer: {},
       store: {},
       peers: {
         isStoreServing: isLive,
