@@ -9,7 +9,7 @@ run: .stamp-install
 	@exec npm run --silent demo -- $(if $(ENGINE),--engine $(ENGINE))
 test: .stamp-install
 	@npm run --silent test
-# Hundreds of simulated clusters, the bugs that they must find, packages, and the Docker image.
+# Hundreds of simulated clusters, the bugs that they must find, upgrades and faults of real processes, packages, and the Docker image.
 test-long: .stamp-install
 	@npm run --silent test:long
 lint: .stamp-install

@@ -6,13 +6,28 @@ const PURE = ['packages/core/src/**/*.test.ts', 'test/{histories,simulation}/**/
 /** Take minutes, and seldom fail for a change that passes the others. `make test-long` runs them. */
 const LONG = [
   'test/{integration,simulation}/long-runs/*.test.ts',
-  'test/integration/old-backup.test.ts',
-  'test/integration/package.test.ts',
-  'test/integration/s3-target.test.ts',
+  ...[
+    ...['old-backup', 'package', 's3-target', 'upgrade', 'mixed-cluster', 'secret-change', 'released-dead-rows'],
+    ...[
+      'postgres-faults',
+      'postgres-dead-rows',
+      'shared-store-faults',
+      'redis-faults',
+      'layout-changes',
+      'retired-store',
+    ],
+    ...['chaos', 'clocks', 'alerts', 'lifecycle', 'starts-and-stops'],
+  ].map((name) => `test/integration/${name}.test.ts`),
   'test/docs/image.test.ts',
+  'test/simulation/backups.test.ts',
+  'packages/core/src/coordination/paxos/{register-model.property,agreed-read}.test.ts',
+  'packages/server/src/adapters/leveldb/erase-removed.test.ts',
+  'packages/server/src/node/rebalance/moved-namespaces.test.ts',
 ];
 /** Tests that mock modules, which would affect other tests in the same process. */
 const MOCKING = [
+  'packages/server/src/adapters/backup/object-coding.test.ts',
+  'packages/server/src/adapters/compression/threaded-compressor.test.ts',
   'packages/server/src/adapters/leveldb/embedded-store.test.ts',
   'packages/server/src/cli/restore-namespace.test.ts',
 ];
@@ -53,7 +68,7 @@ export default defineConfig({
       },
       {
         extends: true,
-        test: { name: 'long', globalSetup: SYSTEM_PACKAGES, include: LONG, isolate: false },
+        test: { name: 'long', globalSetup: SYSTEM_PACKAGES, include: LONG, setupFiles: PROPERTY_SEED, isolate: false },
       },
       // These tests start many processes, and often wait for them.
       {
