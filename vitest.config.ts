@@ -16,13 +16,25 @@ const LONG = [
       'layout-changes',
       'retired-store',
     ],
-    ...['chaos', 'clocks', 'alerts', 'lifecycle', 'starts-and-stops'],
+    ...['chaos', 'clocks', 'alerts', 'lifecycle', 'starts-and-stops', 'power-loss', 'console', 'tls'],
+    ...[
+      'backups',
+      'backup-drill',
+      'postgres-settings',
+      'postgres-migrations',
+      'taken-over-stores',
+      'real-data',
+      'redis-cache',
+    ],
   ].map((name) => `test/integration/${name}.test.ts`),
   'test/docs/image.test.ts',
   'test/simulation/backups.test.ts',
   'packages/core/src/coordination/paxos/{register-model.property,agreed-read}.test.ts',
   'packages/server/src/adapters/leveldb/erase-removed.test.ts',
-  'packages/server/src/node/rebalance/moved-namespaces.test.ts',
+  'packages/core/src/replication/change-stream.property.test.ts',
+  'test/histories/linearizability.property.test.ts',
+  'packages/server/src/cli/demo/demo.test.ts',
+  'packages/server/src/node/rebalance/{moved-namespaces,rebalance}.test.ts',
 ];
 /** Tests that mock modules, which would affect other tests in the same process. */
 const MOCKING = [

@@ -78,7 +78,7 @@ describe('meridian backup', () => {
       /us\.abc +2026-01-02 03:04:05 UTC +2026-01-02 03:04:05 UTC +1 /,
     );
     expect((await backup('verify', './backups')).out).toMatch(/^The backup is whole: 2 objects with 3 records/);
-    expect(await backup('get', './backups', 'b')).toMatchObject({ code: 0, out: 'value b\n' });
+    expect(await backup('get', './backups', 'b')).toMatchObject({ code: 0, out: 'value b' });
     expect(await backup('get', './backups', 'b', '--at', '2026-01-02T03:04:05Z')).toMatchObject({ code: 0 });
     expect(await backup('get', './backups', 'd')).toMatchObject({ code: 3 });
   });
@@ -149,7 +149,7 @@ describe('meridian backup', () => {
     await writeEmptyStore('eu.abc', AT_MS - 25 * 3_600_000);
     await writeEmptyStore('ap.abc', AT_MS - 10 * 60_000);
     const { out, err } = await backup('get', './backups', 'b');
-    expect(out).toBe('value b\n');
+    expect(out).toBe('value b');
     expect(err.split('\n')).toEqual([
       expect.stringMatching(/^The backup has no copy of the store eu from the day before 2026-01-02 03:04:05 UTC/),
       expect.stringMatching(/^The store ap was last copied 10 min 00 s before the others/),
@@ -240,7 +240,7 @@ describe('a restore changes nothing and says what is wrong', () => {
     await refused(restore('--all', '--key-file', 'other.key'), 1, /another key/);
     await refused(restore('--all', '--key-file', 'no.key'), 2, /no secret key/);
     await refused(restore('--all', '--key-file', 'none'), 2, /cannot be read/);
-    expect(await backup('get', './backups', 'a', '--key-file', 'right.key')).toMatchObject({ out: 'value a\n' });
+    expect(await backup('get', './backups', 'a', '--key-file', 'right.key')).toMatchObject({ out: 'value a' });
   });
 
   it('if the time, the namespace or the combination is wrong', async () => {

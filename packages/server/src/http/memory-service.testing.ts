@@ -521,7 +521,7 @@ export class MemoryService implements Service {
 
   readonly backupRestore: Service['backupRestore'] = {
     prepare: async (name) => `${name}.2` as NamespaceId,
-    write: async (into, records, replaces) => {
+    write: async (into, records, { replace: replaces }) => {
       this.restored.push({ into, records, replaces });
       return { written: records.length, kept: 0, expired: 0 };
     },

@@ -20,7 +20,7 @@ describe('the compressor', () => {
     const frames = [frameOf(large), frameOf(small)];
     const jobs = [compressor.unpack(frames), compressor.expand(gzipSync(large), 'gzip', MIB)] as const;
     expect(jobs.every((job) => job instanceof Promise)).toBe(true);
-    const [[one, two], expanded] = await Promise.all(jobs);
+    const [[one, two], expanded] = [await jobs[0], await jobs[1]];
     expect([one, expanded].every((bytes) => large.equals(bytes as Uint8Array))).toBe(true);
     expect(small.equals(two as Uint8Array)).toBe(true);
     expect(large.equals(gunzipSync((await compressor.compress(large, 'gzip')) as Uint8Array))).toBe(true);
@@ -31,7 +31,7 @@ describe('the compressor', () => {
     const results = Array.from({ length: 200 }, () => compressor.compress(LARGE, 'zstd'));
     expect(results[0]).toBeInstanceOf(Promise);
     expect(results.at(-1)).toBeUndefined();
-    await Promise.all(results);
+    for (const result of results) await result;
     expect(await compressor.compress(LARGE, 'zstd')).toBeInstanceOf(Uint8Array);
   });
 

@@ -9,9 +9,9 @@ import type {
   ScanLimits,
   StoredRow,
 } from '../../ports/store.ts';
+import type { Row } from '../commit-batch.ts';
 import { compareDeadOrder, type DeadEntry, type DeadOrder, deadPlaceOf, parseDeadPlace } from '../dead-place.ts';
 import type { Database } from './database.ts';
-import type { LoggedDatabase } from './logged-database.ts';
 import { overlaid } from './overlaid.ts';
 import type { PendingRow, PendingRows } from './pending-rows.ts';
 import { RowPageBuilder } from './row-page.ts';
@@ -20,20 +20,21 @@ const ROWS_AT_ONCE = 512;
 /** Entries of dead rows that a page looks at: some 3 ms of the event loop, also if all of them are stale. */
 const DEAD_ENTRIES_PER_PAGE_MAX = 2_048;
 
+/** See `LoggedDatabase`. */
+interface Logged {
+  read(key: RecordKey): Row | undefined;
+  drain(): Promise<void>;
+}
+
 /** Pages of rows as they are at one moment: those of LevelDB, with those of the log over them. Ask for a page at once, and only once. */
 export class LayeredPages {
   /** @throws while LevelDB is closed. The latest changes can be read without it. */
   readonly #below: () => Database;
   readonly #leaving: PendingRows | undefined;
   readonly #active: PendingRows;
-  readonly #logged: Pick<LoggedDatabase, 'read' | 'drain'>;
+  readonly #logged: Logged;
 
-  constructor(
-    below: () => Database,
-    leaving: PendingRows | undefined,
-    active: PendingRows,
-    logged: Pick<LoggedDatabase, 'read' | 'drain'>,
-  ) {
+  constructor(below: () => Database, leaving: PendingRows | undefined, active: PendingRows, logged: Logged) {
     this.#below = below;
     this.#leaving = leaving;
     this.#active = active;

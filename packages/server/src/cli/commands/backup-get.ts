@@ -32,7 +32,8 @@ async function getIn(
         return;
       }
       await print(dependencies.stdout, values[0]?.body ?? '');
-      await printLine(dependencies.stdout);
+      // A file gets exactly the bytes of the value, as with `meridian get`.
+      if (dependencies.stdout.isTTY) await printLine(dependencies.stdout);
       return;
     }
     throw new CommandFailure(EXIT.notFound, `The backup has no value of ${wantedKey} in ${namespace} at that time.`);

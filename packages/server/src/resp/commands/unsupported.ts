@@ -54,6 +54,8 @@ export function withSubcommands(name: string, subcommands: Readonly<Record<strin
     ...withoutKey(-2, ([sent = '', ...args], client) => {
       const word = sent.toLowerCase();
       if (names.includes(word)) return answering((subcommands[word] as Subcommand)(args, client));
+      // node-redis and redis-py try this with each connection, and do without it. So it is not counted.
+      if (word === 'maint_notifications') throw new RedisError('ERR unknown subcommand MAINT_NOTIFICATIONS');
       throw refuse(
         client,
         name,
