@@ -154,6 +154,8 @@ export interface Shared {
   readonly caughtUpAsOfMs: number;
   /** `note` shows all that was noted before this monotonic time. Half a second ago at most, while the store is used. */
   readonly notesAsOfMs: number;
+  /** Makes sure that `notesAsOfMs` is at most `ageMs` before this call. Unlike `refresh`, it reads no rows. @throws StoreFailedError */
+  refreshNotes(ageMs: number): Promise<void> | undefined;
   /** At the monotonic time `atMs`, no other node had seen a higher sequence of the store than this. */
   othersReached(sequence: Sequence, atMs: number): void;
   /** A commit that another node reports. It only saves a query: the report may come late, twice, or never. */

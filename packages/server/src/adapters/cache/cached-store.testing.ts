@@ -23,6 +23,7 @@ export class HeldStore extends SimulatedStore {
   readonly shared: Shared & { caughtUpAsOfMs: number } = {
     isAnswering: true,
     notesAsOfMs: 0,
+    refreshNotes: () => undefined,
     caughtUpAsOfMs: Number.POSITIVE_INFINITY,
     othersReached: () => undefined,
     refresh: () => Promise.resolve(),

@@ -102,6 +102,7 @@ export class SharedStore implements Store {
   #others = { sequence: NO_SEQUENCE, atMs: Number.NEGATIVE_INFINITY };
   /** Whether rows wait to be removed. */
   #hasDeadRows = false;
+  #readingNotes: { readonly askedAtMs: number; readonly done: Promise<void> } | undefined;
   #refreshing: Promise<void> | undefined;
   #refreshNext: Promise<void> | undefined;
   #cancelPoll: CancelTimer = () => {};
@@ -168,6 +169,7 @@ export class SharedStore implements Store {
         this.#marksOfOthers = ask;
       },
       refresh: () => this.#refresh(),
+      refreshNotes: (ageMs) => this.#refreshNotes(ageMs),
       notice: (notice) => this.#onNotice(notice),
       onChange: (listener) => this.#changeListeners.push(listener),
       onRegressed: (listener) => this.#known.onRegressed(listener),
@@ -427,6 +429,24 @@ export class SharedStore implements Store {
     return this.#refreshNext;
   }
 
+  /** Does not wait for `#refresh`, which may have much of the index to read. */
+  #refreshNotes(ageMs: number): Promise<void> | undefined {
+    const askedAtMs = this.#clock.monotonicMs();
+    if (askedAtMs - this.#notesAsOfMs <= ageMs) return undefined;
+    if (this.#readingNotes && askedAtMs - this.#readingNotes.askedAtMs <= ageMs) return this.#readingNotes.done;
+    const { epoch, seen } = this.#known;
+    const done = this.#ask(() => this.#database.readState(seen))
+      .then((found) => {
+        this.#known.check(found, epoch);
+        this.#notesAsOfMs = Math.max(this.#notesAsOfMs, askedAtMs);
+      })
+      .finally(() => {
+        if (this.#readingNotes?.done === done) this.#readingNotes = undefined;
+      });
+    this.#readingNotes = { askedAtMs, done };
+    return done;
+  }
+
   async #readState(): Promise<void> {
     const { epoch, seen } = this.#known;
     const askedAtMs = this.#clock.monotonicMs();
@@ -435,7 +455,7 @@ export class SharedStore implements Store {
     this.#isAwaited = false;
     this.#silentPolls = 0;
     this.#known.check(found, epoch);
-    this.#notesAsOfMs = askedAtMs;
+    this.#notesAsOfMs = Math.max(this.#notesAsOfMs, askedAtMs);
     this.#caughtUp.reached(found.sequence, askedAtMs, this.#commits.deliveredTo);
     if (this.#commits.deliveredTo < found.sequence) await this.#readCommits();
   }

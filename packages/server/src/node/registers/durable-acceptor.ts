@@ -125,10 +125,9 @@ export class DurableAcceptor {
       await Promise.all(answering);
       this.commits.onEnd();
     }
-    const { shared } = this.#context.store;
-    // Other processes of the store grant leases too.
-    if (shared && this.#context.clock.monotonicMs() - shared.notesAsOfMs > LEASE_HELD_MS)
-      await shared.refresh().catch(asMeridianError);
+    // Other processes of a shared store grant leases too.
+    const reading = this.#context.store.shared?.refreshNotes(LEASE_HELD_MS);
+    if (reading) await reading.catch(asMeridianError);
     // Only now: a store may have got a lease during the commit, and read the row before it.
     return replies.map((reply, at) => withReaders(reply, this.#readersOf(keys[at] as RecordKey)));
   }

@@ -65,10 +65,11 @@ export class KnownStores {
     await this.meeting(id, this.#store.note(note) === id ? undefined : () => this.#store.setNote(note, id));
   }
 
-  /** Whether the disk has no other id for any store than `idOf` says. */
+  /** Whether the disk has no later id of any store than `idOf` says. A store that has taken a new id has claims for its former one. */
   get areAsNoted(): boolean {
-    return [...this.#peers.otherStores()].every(([name]) =>
-      [undefined, this.idOf(name)].includes(this.#store.note(NOTE_PREFIX + name) as StoreId | undefined),
-    );
+    return [...this.#peers.otherStores()].every(([name]) => {
+      const noted = this.#store.note(NOTE_PREFIX + name) as StoreId | undefined;
+      return noted === undefined || noted === this.idOf(name) || this.#peers.ofStore(name)?.applied.has(noted) === true;
+    });
   }
 }

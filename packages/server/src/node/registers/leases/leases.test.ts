@@ -165,6 +165,19 @@ describe('a strong namespace with local reads', () => {
         expect([await clients.get(node, 'key'), await readsByLease(clients, node)]).toEqual(['two', true]);
     }));
 
+  it('goes on at a shared store after another store has taken a new id without being filled', () =>
+    onStrongCluster({ us: { sharing: 2 }, eu: 1, ap: 1 }, ALL, async (clients, cluster) => {
+      const former = cluster.storeId('eu-1');
+      cluster.crash('eu-1');
+      for (const other of ['us-1', 'us-2', 'ap-1']) cluster.split('eu-1', other);
+      await cluster.start('eu-1');
+      await cluster.put('eu-1', 'alone', 'value', { timeoutMs: 9_000 });
+      cluster.heal();
+      await cluster.time.sleep(20_000);
+      expect(cluster.storeId('eu-1')).not.toBe(former);
+      expect(await readsByLease(clients, 'us-1')).toBe(true);
+    }));
+
   it('is granted by a shared store only when all its nodes must have read the lease', () =>
     onStrongCluster({ us: { sharing: 2 }, ap: 1 }, {}, async (_clients, cluster) => {
       await change(cluster, { localReads: ['ap'] });
