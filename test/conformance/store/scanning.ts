@@ -42,7 +42,9 @@ export function describeScanning(subject: StoreUnderTest): void {
       const range = async (from: string, to: string) => {
         const { rows } = await subject.store.scan(key(from), key(to), ALL);
         const back = await subject.store.scan(key(from), key(to), { ...ALL, isReverse: true });
-        expect(back.rows).toEqual([...rows].reverse());
+        // A record may be a Buffer in one scan only, because it has left the log meanwhile.
+        const plain = (row: (typeof rows)[number]) => ({ ...row, record: [...row.record] });
+        expect(back.rows.map(plain)).toEqual(rows.map(plain).reverse());
         return rows.map((row) => row.key);
       };
       expect(await range('a', 'c')).toEqual(['a', 'b', 'ba']);
