@@ -1,4 +1,5 @@
 import { compareKeys, NO_SEQUENCE } from '@meridian/core/ids';
+import type { StoredRow } from '@meridian/server/ports/store';
 import { describe, expect, it } from 'vitest';
 import { ALL, FIRST, key, LAST, MEBIBYTE, put, text } from './moves.ts';
 import type { StoreUnderTest } from './subject.ts';
@@ -31,7 +32,7 @@ export function describeScanning(subject: StoreUnderTest): void {
       expect(page.rows.map((row) => row.key)).toEqual(expected);
       expect(page.rows.map((row) => text(row.record))).toEqual(expected);
       const back = await subject.store.scan(FIRST, LAST, { ...ALL, isReverse: true });
-      expect([back.isComplete, back.rows]).toEqual([true, [...page.rows].reverse()]);
+      expect([back.isComplete, back.rows.map(plain)]).toEqual([true, page.rows.map(plain).reverse()]);
       expect(expected).toEqual([...expected].sort(compareKeys));
       for (const name of odd) expect(text(await subject.store.get(key(name)))).toBe(name);
       expect((await subject.store.changes(NO_SEQUENCE, ALL)).rows.map((row) => row.key)).toEqual([...odd].reverse());
@@ -42,8 +43,6 @@ export function describeScanning(subject: StoreUnderTest): void {
       const range = async (from: string, to: string) => {
         const { rows } = await subject.store.scan(key(from), key(to), ALL);
         const back = await subject.store.scan(key(from), key(to), { ...ALL, isReverse: true });
-        // A record may be a Buffer in one scan only, because it has left the log meanwhile.
-        const plain = (row: (typeof rows)[number]) => ({ ...row, record: [...row.record] });
         expect(back.rows.map(plain)).toEqual(rows.map(plain).reverse());
         return rows.map((row) => row.key);
       };
@@ -103,4 +102,9 @@ export function describeScanning(subject: StoreUnderTest): void {
       expect(await scan(3, MEBIBYTE)).toEqual([names, true]);
     });
   });
+}
+
+/** A record may be a Buffer in one of two scans only, because it has left the log meanwhile. */
+function plain(row: StoredRow) {
+  return { ...row, record: [...row.record] };
 }
