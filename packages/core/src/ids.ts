@@ -65,7 +65,7 @@ export function storeIdFor(name: StoreName, random: string): StoreId {
   return `${name}.${random}` as StoreId;
 }
 
-/** The last result, as `lastNamespace`. */
+/** The last result, kept for the same reason as `lastNamespace`. */
 let lastStore = { id: '', name: '' };
 
 /** The name of the store with this id. Works for ids of lost disks, too. */
@@ -83,7 +83,7 @@ const HIGH_UNIT = /[\ud800-\uffff]/;
 export function compareKeys(left: string, right: string): number {
   // V8 compares whole words for this. Merged ranges often have the same key twice.
   if (left === right) return 0;
-  // V8 knows at once that a text of one-byte characters has no such unit.
+  // The two orders differ only if both texts have a high unit. For one-byte texts, V8 answers this test at once.
   if (!HIGH_UNIT.test(left)) return left < right ? -1 : 1;
   const shared = Math.min(left.length, right.length);
   for (let at = 0; at < shared; at++) {

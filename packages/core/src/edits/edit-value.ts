@@ -59,7 +59,8 @@ function withBody({ contentType, expiresAtMs }: PlainValue, body: Uint8Array): P
   return { body, contentType, expiresAtMs };
 }
 
-function endOf(ttlMs: number | null, wallMs: number): number | null {
+/** When a lifetime ends that begins at `wallMs`. `null`: never. */
+export function endOf(ttlMs: number | null, wallMs: number): number | null {
   return ttlMs === null ? null : Math.min(Math.floor(wallMs) + ttlMs, TIME_MS_MAX);
 }
 

@@ -25,8 +25,8 @@ export interface SegmentName {
   /** Whether the copy was complete with this segment. Then the state of the store at that time can be restored. */
   readonly isEnd: boolean;
   /**
-   * The segment has a range of keys instead. A copy can begin with such segments, whose `after` and `upTo` only count them. Together with the next
-   * segment, they have all rows up to its `upTo`.
+   * The segment has a range of keys, not of sequences, and `upTo` is only its number. A copy can begin with such segments. They and the first
+   * segment after them have all rows up to the `upTo` of that one.
    */
   readonly isByKey?: true;
 }

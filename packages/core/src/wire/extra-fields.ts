@@ -16,8 +16,6 @@ export const EXTRA = {
   principal: 2,
   /** PING: what the sender knows of the layout, as `announcedLayout`. */
   layout: 3,
-  /** CHANGES, REQUEST, ANSWER: how the values are compressed. Reserved. */
-  compression: 4,
   /** PING: digests of the data in the sender's store. Reserved. */
   digests: 5,
   /** PING, within a region: what clients have used of their limits, as `reportedUsage`. */

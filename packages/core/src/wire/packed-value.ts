@@ -80,7 +80,7 @@ function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
   return new DataView(buffer, byteOffset, length);
 }
 
-/** Of all bytes after the checksum. Each step can be undone, so a change within one word always changes the result. */
+/** Covers all bytes after the checksum. Each step is reversible, so damage within four aligned bytes is always found. */
 function checksumOf(view: DataView): number {
   const end = view.byteLength;
   let sum = end;

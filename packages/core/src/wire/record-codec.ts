@@ -211,7 +211,7 @@ export function mayHaveKinds(bytes: Uint8Array): boolean {
     if ((bytes[reader.at] as number) >> TYPE_SHIFT >= FIRST_KIND) return true;
     skipSibling(reader);
   }
-  // The ledger is seldom there, so it is not looked at.
+  // Few records have a ledger, so any ledger counts without being read.
   return reader.count() > 0;
 }
 

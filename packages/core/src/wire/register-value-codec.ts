@@ -17,7 +17,7 @@ const FLAG_TOMBSTONE = 2;
 const FLAG_EXPIRES = 4;
 const FLAG_SESSION = 8;
 const FLAG_REQUESTS = 16;
-/** The text of the type is empty then. Versions before `PACKING_SINCE` do not know this. */
+/** The value is packed, and its type is written as an empty text. Versions before `PACKING_SINCE` do not know this. */
 const FLAG_PACKED = 32;
 const VALUE_FLAGS = VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES | FLAG_SESSION | FLAG_REQUESTS | FLAG_PACKED;
 

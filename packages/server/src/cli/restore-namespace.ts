@@ -5,7 +5,7 @@ import type { BackupKey, BackupNamespace } from '../backup/merged-rows.ts';
 import { patiently } from './transfer/patience.ts';
 
 const RECORDS_AT_ONCE = 500;
-/** Of values. The last key of a request can add more. */
+/** A request is sent once its values have this size. */
 const BYTES_AT_ONCE = 1024 * 1024;
 const REQUESTS_AT_ONCE = 8;
 /** They take a minute. */

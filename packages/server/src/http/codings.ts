@@ -6,7 +6,7 @@ import type { Coding, Compressor } from '../ports/compressor.ts';
 const BYTES_MIN: Readonly<Record<Coding, number>> = { zstd: 2 * 1024, gzip: 16 * 1024 };
 const TYPE = /^Content-Type: (.*)/im;
 
-/** The one of `codings` for an answer with these headers and a body of this size, or `undefined`. */
+/** Chooses from `codings` how to compress an answer with these headers and this size. `undefined`: not at all. */
 export function codingFor(
   codings: readonly Coding[],
   accept: string | undefined,

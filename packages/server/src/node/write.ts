@@ -98,8 +98,8 @@ export class Writes {
   }
 
   /**
-   * Writes of a restore, to different keys. Says of each whether it was written. Those that need no stage but "store" take it together, which
-   * halves their cost.
+   * Writes of a restore, to different keys. Says of each whether it was written. If none needs another replica, all are stored in one
+   * step, which is much cheaper.
    */
   async writeRestored(all: readonly KeyWrite[], options: RequestOptions): Promise<readonly boolean[]> {
     const { clock, localStore } = this.#context;

@@ -3,7 +3,7 @@ import type { Frame, Unpack } from '@meridian/core/wire/packed-value';
 /** As HTTP names them (RFC 9110, 8.4.1). */
 export type Coding = 'zstd' | 'gzip';
 
-/** Compresses and expands. Little is done at once, and returned without a promise. More is done where it holds up no other request. */
+/** Compresses and expands bytes. Small inputs are done at once, without a promise. Large ones are done in the background. */
 export interface Compressor {
   /** What it can write, the best first. Node 20 has no zstd, but can `unpack`. */
   readonly codings: readonly Coding[];
@@ -13,7 +13,7 @@ export interface Compressor {
   expand(bytes: Uint8Array, coding: Coding, bytesMax: number): Expanded | Promise<Expanded>;
   /** Expands frames that a node has made. */
   unpack(frames: readonly Frame[]): readonly Uint8Array[] | Promise<readonly Uint8Array[]>;
-  /** Whatever the size. */
+  /** For callers that cannot wait. These block the event loop, however large the input is. */
   readonly atOnce: { readonly zstd: (bytes: Uint8Array) => Uint8Array; readonly unpack: Unpack };
 }
 

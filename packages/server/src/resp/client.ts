@@ -6,7 +6,7 @@ import type { Door } from './door.ts';
 import { Keyspace } from './keyspace.ts';
 import { type Protocol, RedisError, redisErrorOf } from './replies.ts';
 
-/** What an answer is expected to have, until one has shown it. */
+/** The expected size of an answer, until the connection has had one. */
 const FIRST_ANSWER_BYTES = 1024 * 1024;
 
 /** The commands since `MULTI`. */
@@ -27,7 +27,7 @@ export class Client {
   name = '';
   transaction: Transaction | undefined;
   watched: { readonly namespace: string; readonly key: string; readonly version: number | undefined } | undefined;
-  /** What an answer is expected to have that is not ready yet. */
+  /** The expected size of each answer that is not ready yet. */
   expectedBytes = FIRST_ANSWER_BYTES;
   /** It has sent `QUIT`. */
   isLeaving = false;

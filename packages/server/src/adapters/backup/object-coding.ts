@@ -11,8 +11,8 @@ const chunkSize = 2 * 1024 * 1024;
 const GZIP_FIRST_BYTE = 0x1f;
 
 /**
- * With zstd, or with gzip on Node 20, which takes ten times as long. It uses one of the four threads that also sync the disk: in the threads of the
- * compressor, reads of large values would wait for it.
+ * Uses zstd. Node 20 has only gzip, which is slower. This runs in one of Node's four threads, which also sync the disk. In a thread of
+ * `ThreadedCompressor` it would hold up reads of large values.
  */
 export function compressObject(bytes: Uint8Array): Promise<Buffer> {
   const { Z_BEST_SPEED, ZSTD_c_compressionLevel, ZSTD_c_checksumFlag } = zlib.constants;

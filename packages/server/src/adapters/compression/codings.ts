@@ -3,7 +3,7 @@ import type { Frame } from '@meridian/core/wire/packed-value';
 import { decompress as unpackInJavaScript } from 'fzstd';
 import type { Coding, Expanded } from '../../ports/compressor.ts';
 
-/** The work itself. All of it is synchronous: the other functions of `node:zlib` share four threads with the syncs of the disk. */
+/** Calls of zstd and gzip. All are synchronous, because the asynchronous functions of `node:zlib` share four threads with the syncs of the disk. */
 
 /** zstd came with Node 22.15. */
 export const hasZstd = 'zstdCompressSync' in zlib;
@@ -20,7 +20,7 @@ interface WithInfo {
   readonly engine: { readonly bytesWritten: number };
 }
 
-/** The fastest level of each coding. A frame of zstd looks back 512 KiB at most then. `isChecked`: it ends with a checksum. */
+/** Uses the fastest level, at which zstd has a window of at most 512 KiB. With `isChecked`, a frame of zstd ends with a checksum. */
 export function compress(bytes: Uint8Array, coding: Coding, isChecked = false): Uint8Array {
   const { Z_BEST_SPEED, ZSTD_c_compressionLevel, ZSTD_c_checksumFlag } = zlib.constants;
   if (coding === 'gzip') return zlib.gzipSync(bytes, { level: Z_BEST_SPEED });

@@ -7,9 +7,9 @@ import type { Job, Results } from './compression-thread.ts';
 
 /** Up to this many plain bytes, the work takes less time than to pass it to a thread. gzip compresses ten times slower. */
 const AT_ONCE_BYTES_MAX = 32 * 1024;
-/** A thread takes no more to compress while it has this many plain bytes to work on, which take it about 20 ms. */
+/** About 20 ms of work. While more than this waits for a thread, new values stay uncompressed. */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024;
-/** The bundle has it beside its other files. */
+/** The file that threads run. `bin/bundle.mjs` builds it beside the other files of the bundle. */
 const PROGRAM = new URL(`./compression-thread.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url);
 
 /** Gives large work to threads of its own, at most one for every four cores. They start when they are first needed. */

@@ -1,5 +1,5 @@
 import type { Clock } from '../../ports/clock.ts';
-import { compress, expand, hasZstd } from '../compression/codings.ts';
+import { compress, expand } from '../compression/codings.ts';
 import type { LinkFigures } from './metrics.ts';
 
 /**
@@ -20,9 +20,6 @@ const COMPRESSED_FROM_BYTES = 256;
 const TIME_SHARE_MAX = 0.05;
 /** So much of this time can be saved up while little is sent. It is also the longest that requests have to wait for it. */
 const TIME_SAVED_MS_MAX = 20;
-
-/** Whether this version of Node can compress and read blocks. */
-export const hasBlocks = hasZstd;
 
 export const EMPTY_BLOCK = headerOf(0, false);
 

@@ -4,7 +4,8 @@ import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { type Message, messageFor } from '@meridian/core/wire/messages';
 import { BLOCKS_SINCE } from '@meridian/core/wire/protocol';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
-import { type Block, BlockWriter, EMPTY_BLOCK, hasBlocks, openBlock } from './blocks.ts';
+import { hasZstd } from '../compression/codings.ts';
+import { type Block, BlockWriter, EMPTY_BLOCK, openBlock } from './blocks.ts';
 import { FrameReader } from './frame-reader.ts';
 import type { Handshake, HandshakeStep } from './handshake.ts';
 import type { TcpLimits } from './limits.ts';
@@ -212,7 +213,7 @@ export class PeerConnection {
     this.#reader.bytesMax = this.#parts.limits.frameBytesMax;
     if (step.version >= BLOCKS_SINCE) {
       this.#reader.takeBlock = (bytes, block) => this.#takeBlock(bytes, block);
-      if (hasBlocks && this.#parts.isFar(step.peer)) this.#socket.write(EMPTY_BLOCK);
+      if (hasZstd && this.#parts.isFar(step.peer)) this.#socket.write(EMPTY_BLOCK);
     }
     this.#cancelTimer();
     this.#stall.watch();
@@ -230,7 +231,7 @@ export class PeerConnection {
   #takeBlock(bytes: Uint8Array, block: Block): boolean {
     const { limits, clock } = this.#parts;
     if (block.length === 0) {
-      if (hasBlocks) this.#outbox.blocks = new BlockWriter(clock, this.#outbox.link);
+      if (hasZstd) this.#outbox.blocks = new BlockWriter(clock, this.#outbox.link);
       return true;
     }
     this.#inBlocks ??= new FrameReader(limits.frameBytesMax, (...frame) => this.#takeFrame(...frame));

@@ -91,7 +91,7 @@ export async function copyStore(
       if (page.isEnd || segment.bytes >= limits.segmentBytes) break;
     }
     const { upTo, atMs, isEnd, share } = page;
-    // Each segment by key has a row, so there are no more of them than sequences.
+    // Segments by key are numbered. Each has a row, so their numbers stay at or below the sequence with which the next segment ends.
     const range =
       upTo === undefined ? ({ after, upTo: (after + 1) as Sequence, isByKey: true } as const) : { after, upTo };
     const name: SegmentName = { store: id, copy, epoch, ...range, atMs, isEnd };

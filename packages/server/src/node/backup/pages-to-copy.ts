@@ -21,7 +21,7 @@ const [FIRST_KEY, BEYOND_ALL_KEYS] = ['\0', '\u{10ffff}'] as [RecordKey, RecordK
 const IDLE_AFTER_MS = 1_000;
 /** While clients are served, pages are this much smaller, so that a request waits for a fraction of a millisecond. */
 const BUSY_DIVISOR = 16;
-/** If a page has taken longer, the copy has mostly waited, for the disk or the target. */
+/** The longest rest. A page that took longer has mostly waited for the disk or the target, and held up no client. */
 const REST_MS_MAX = 20;
 
 /**

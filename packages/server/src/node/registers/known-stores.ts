@@ -65,7 +65,7 @@ export class KnownStores {
     await this.meeting(id, this.#store.note(note) === id ? undefined : () => this.#store.setNote(note, id));
   }
 
-  /** Whether the disk has no later id of any store than `idOf` says. A store that has taken a new id has claims for its former one. */
+  /** `false` if the disk may name a newer id of a store than this process knows. A noted id is older if the store has claims for it. */
   get areAsNoted(): boolean {
     return [...this.#peers.otherStores()].every(([name]) => {
       const noted = this.#store.note(NOTE_PREFIX + name) as StoreId | undefined;

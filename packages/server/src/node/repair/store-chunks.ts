@@ -6,7 +6,7 @@ import type { Clock, WallClock } from '../../ports/clock.ts';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Store } from '../../ports/store.ts';
 import type { Catalog } from '../store/catalog.ts';
-import type { Growth } from '../store/local-store.ts';
+import type { Growth } from '../store/growth.ts';
 import { type CountParts, NamespaceChunks } from './namespace-chunks.ts';
 
 /** What a namespace takes in this node's store. */

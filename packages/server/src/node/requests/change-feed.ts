@@ -76,7 +76,7 @@ export class ChangeFeed implements ChangeService {
     }
   }
 
-  /** Of the first rows, until their values fill a page: packed ones have many times the size of their rows. `read`: how many rows that were. */
+  /** Converts rows until their unpacked values fill a page. `read` is the number of rows that were used. */
   #changesOf(
     rows: readonly StoredRow[],
     namespaceName: string | undefined,

@@ -120,7 +120,7 @@ function siblingFrom(portable: PortableSibling, vector: VersionVector): Sibling 
 function isOfKind(sibling: Sibling): boolean {
   try {
     checkKind(sibling);
-    // Nodes trust the frames of packed values.
+    // Packed values are unpacked without a limit, so clients may not send any.
     return !isPacked(sibling);
   } catch (error) {
     if (error instanceof MalformedBytes) return false;

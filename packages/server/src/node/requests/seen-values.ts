@@ -52,7 +52,7 @@ export function valuesToMerge(
   }));
 }
 
-/** A value of a record or of a register as clients see it, once `Packer.unpack` has had it. */
+/** A value of a record or of a register as clients see it. A packed one must still go through `Packer.unpack`. */
 export function seenValue(
   { placement }: Pick<NodeContext, 'placement'>,
   { body, contentType, timeMs, expiresAtMs }: Pick<Sibling, 'body' | 'contentType' | 'timeMs' | 'expiresAtMs'>,

@@ -137,7 +137,7 @@ export interface AnswerHead extends WithSession {
 
 export interface SeenValue {
   readonly body: Uint8Array;
-  /** If this is there, `body` is a frame of zstd that contains as many bytes. Callers get that only with `takesPacked`. */
+  /** Set if `body` is still a frame of zstd: the size of the value in it. This happens only with the option `takesPacked`. */
   readonly plainBytes?: number | undefined;
   readonly contentType: string;
   readonly timeMs: number;

@@ -19,7 +19,7 @@ export interface RequestOptions extends Caller {
   readonly maxStalenessMs?: number | undefined;
   /** For a reader that merges values: it gets those that the last writer hides too, each with its `history`. */
   readonly isMerging?: boolean | undefined;
-  /** A read may return a packed value as it is, if the key has no other, and this is true of its type. */
+  /** Says for which types the caller takes a value still packed. Values in a conflict are always unpacked. */
   readonly takesPacked?: ((contentType: string) => boolean) | undefined;
   /** Called with the size of the values that a read begins to unpack in the background. */
   readonly onUnpacking?: ((bytes: number) => void) | undefined;

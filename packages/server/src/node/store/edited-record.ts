@@ -1,12 +1,11 @@
 import { contextOfOne } from '@meridian/core/causality/context';
 import { incrementRecord, touchRecord, type Writing } from '@meridian/core/causality/counter';
-import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
 import type { Sibling, VersionedRecord } from '@meridian/core/causality/record';
 import { lastWriterSibling, liveSiblings } from '@meridian/core/causality/shown';
 import { type LedgerPolicy, updateRecord } from '@meridian/core/causality/update';
 import type { Edit } from '@meridian/core/edits/edit';
 import { refusedEdit } from '@meridian/core/edits/edit-refusals';
-import { editValue } from '@meridian/core/edits/edit-value';
+import { editValue, endOf } from '@meridian/core/edits/edit-value';
 import { wholeNumberIn } from '@meridian/core/edits/whole-number';
 import { plainKeyOf, type RecordKey } from '@meridian/core/ids';
 import type { Packing } from '@meridian/core/wire/packed-value';
@@ -24,10 +23,10 @@ export function editedRecord(
   if (edit.kind === 'increment') {
     const number = shown.find(({ body }) => numberIn(body) !== undefined);
     if (!number && shown.length > 0) throw refusedEdit('no-number', plainKeyOf(key));
-    const expiresAtMs = number ? number.expiresAtMs : expiryAfter(edit.ttlMs ?? null, writing);
+    const expiresAtMs = number ? number.expiresAtMs : endOf(edit.ttlMs ?? null, writing.wallMs);
     return incrementRecord(current, BigInt(edit.by), expiresAtMs, writing);
   }
-  if (edit.kind === 'touch') return touchRecord(current as VersionedRecord, expiryAfter(edit.ttlMs, writing), writing);
+  if (edit.kind === 'touch') return touchRecord(current as VersionedRecord, endOf(edit.ttlMs, writing.wallMs), writing);
   const winner = shown[0] as Sibling & { readonly body: Uint8Array };
   const { value, refusal } = editValue(winner, edit, writing.wallMs, packing);
   if (!value) throw refusedEdit(refusal, plainKeyOf(key));
@@ -64,8 +63,4 @@ function shownIn(
 
 function numberIn(body: Uint8Array | null): bigint | undefined {
   return body ? wholeNumberIn(body) : undefined;
-}
-
-function expiryAfter(ttlMs: number | null, { wallMs }: Writing): number | null {
-  return ttlMs === null ? null : Math.min(Math.floor(wallMs) + ttlMs, TIME_MS_MAX);
 }

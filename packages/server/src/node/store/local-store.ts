@@ -5,13 +5,12 @@ import { addsTooManySiblings, type LedgerPolicy, SIBLINGS_MAX, updateRecord } fr
 import { descends, EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import type { Edit } from '@meridian/core/edits/edit';
 import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/ids';
-import { bytesOfRow } from '@meridian/core/repair/chunk-count';
 import { recordBefore } from '@meridian/core/replication/removal';
 import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { Packing } from '@meridian/core/wire/packed-value';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
-import { decodeStored, unseenFromMs } from '@meridian/core/wire/stored-record';
+import { decodeStored } from '@meridian/core/wire/stored-record';
 import type { WallClock } from '../../ports/clock.ts';
 import type { RecordWrite, UpdateView } from '../../ports/store.ts';
 import {
@@ -25,6 +24,7 @@ import {
 import { RECORD_BYTES_MAX, SMALL_BYTES, WRITE_BYTES_PENDING_MAX, WRITES_PENDING_MAX } from '../limits.ts';
 import type { Catalog } from './catalog.ts';
 import { type Counted, countedIn, editedRecord } from './edited-record.ts';
+import { type Growth, growthOf } from './growth.ts';
 import { notedEpoch } from './layout-notes.ts';
 import { type MergeResult, mergeRows, type RowToMerge, stateOfRow } from './merge-rows.ts';
 import { type Removed, RemovedNotes } from './removed-notes.ts';
@@ -368,38 +368,4 @@ function mayLackCount(): MeridianError {
     'REPLICA_UNAVAILABLE',
     'This store does not have all of its data yet, so it cannot change values in place. Nothing was written. Try again later.',
   );
-}
-
-/** By how many bytes the row of a key grows; negative if it shrinks. */
-export interface Growth {
-  readonly key: RecordKey;
-  readonly bytes: number;
-}
-
-const NONE: readonly Growth[] = [];
-
-/** What these writes add to namespaces with a quota. `keys`: those of the update. */
-export function growthOf(
-  writes: readonly RecordWrite[],
-  keys: readonly RecordKey[],
-  view: UpdateView,
-  catalog: Catalog,
-  wallMs: number,
-): readonly Growth[] {
-  const hasQuota = ({ key }: RecordWrite): boolean => {
-    const namespace = catalog.byId(namespaceIdOf(key));
-    return namespace !== undefined && namespace !== 'dropped' && namespace.quotaBytes !== undefined;
-  };
-  if (!writes.some(hasQuota)) return NONE;
-  const places = new Map(keys.map((key, at) => [key, at]));
-  return writes.filter(hasQuota).map(({ key, record }) => {
-    const before = view.record(places.get(key) as number);
-    return { key, bytes: liveBytes(key, record, wallMs) - liveBytes(key, before, wallMs) };
-  });
-}
-
-/** As the background count has it: deleted and expired values take nothing. */
-function liveBytes(key: RecordKey, stored: Uint8Array | null | undefined, wallMs: number): number {
-  if (!stored || (unseenFromMs(stored) ?? Number.POSITIVE_INFINITY) <= wallMs) return 0;
-  return bytesOfRow(key, stored);
 }

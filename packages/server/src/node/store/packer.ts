@@ -5,7 +5,7 @@ import type { Compressor } from '../../ports/compressor.ts';
 import type { Upgrade } from '../cluster/upgrade.ts';
 import type { SeenValue } from '../service/key-values.ts';
 
-/** Of shorter values, too little is saved. */
+/** Packing shorter values saves too little. */
 export const PACKED_FROM_BYTES = 1024;
 /** A value stays plain unless its packed form has at most this share of its size. */
 const PACKED_SHARE_MAX = 0.8;

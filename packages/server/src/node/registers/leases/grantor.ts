@@ -14,7 +14,7 @@ export const PAUSE_MS = 10_000;
 
 /** The leases that this store has given to readers, for each namespace. Its acceptor names them to proposers. */
 export interface Grantor {
-  /** Whether it has any. */
+  /** Whether any lease is granted, in any namespace. */
   readonly hasReaders: boolean;
   /** The stores that may read in the namespace because of this one. */
   readersIn(namespace: NamespaceId): readonly StoreId[];
@@ -22,11 +22,11 @@ export interface Grantor {
   /** A proposer cannot reach the reader. Resolves once the lease that runs now is over. */
   onEnd(call: EndLeaseCall): Promise<StoreId>;
   onTick(): void;
-  /** Whether no reader can count on this store any more, now that its disk has this epoch of a layout that changes. */
+  /** Whether all leases from before this epoch of the layout have run out. The store must have noted the epoch. */
   isOverIn(epoch: number): boolean;
   /**
-   * Has `write` note the id of another store, unless that is done. Resolves once no lease runs that counts on a former disk of that store. The
-   * new disk does not know what the former one has granted, so it must not be filled from here before.
+   * Call this before another store is filled from here. `write` notes its id, and is `undefined` if the id is noted already. Resolves once the
+   * leases from before have run out, because a new disk does not know what the disk before it has granted.
    */
   meet(id: StoreId, write: (() => Promise<void>) | undefined): Promise<void>;
 }

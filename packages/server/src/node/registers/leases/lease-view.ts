@@ -34,7 +34,7 @@ export class LeaseView {
     return hashes.text(`${catalog.layout.epoch} ${ids.join(' ')}`).toString(36);
   }
 
-  /** Whether a node may get leases that has asked with this fingerprint. */
+  /** Whether this store may grant leases to a node that has sent this fingerprint. */
   mayGrant(node: NodeName, fingerprint: string): boolean {
     const { peers } = this.#context;
     const reader = peers.get(node);

@@ -34,7 +34,7 @@ export class SharedGrants implements Grantor {
   #note: { readonly text: string | undefined; readonly leases: Leases } = { text: undefined, leases: [] };
   /** When this process has first seen a lease, and a renewal of it. */
   readonly #leasesSeenAtMs = new Map<string, number>();
-  /** Likewise, the id of a store, and an epoch of the layout. */
+  /** When it has first seen the id of another store, or an epoch of the layout. */
   readonly #changesSeenAtMs = new Map<string, number>();
   readonly #pausedUntilMs = new Map<StoreId, number>();
   #isRemoving = false;
@@ -82,6 +82,7 @@ export class SharedGrants implements Grantor {
     if (!this.#view.mayGrant(from, view)) return [];
     return fresh.map((wanted) => {
       const lease = leases.find((one) => isSame(one, wanted)) as NotedLease;
+      // Starts the time of this renewal now. The next tick would start it later, and writes would wait longer.
       this.#leftMs(this.#leasesSeenAtMs, renewalOf(lease));
       return !lease.isEnding && this.#leftMs(this.#leasesSeenAtMs, lease.number) <= 0 ? lease.number : null;
     });
@@ -131,13 +132,13 @@ export class SharedGrants implements Grantor {
     await this.#sleep(this.#leftAfterMs(id));
   }
 
-  /** For how long leases from before a change may still run, which the database has by now. A store without the note has never had any. */
+  /** How long leases from before a change may still run. The change must be in the database. A store without the note never had a lease. */
   #leftAfterMs(change: string): number {
     const leftMs = this.#leftMs(this.#changesSeenAtMs, change);
     return this.#context.store.note(SHARED_LEASES_NOTE) === undefined ? 0 : leftMs;
   }
 
-  /** What is left of `LEASE_KEPT_MS` since this was first seen, which may be now. */
+  /** `LEASE_KEPT_MS` minus the time since `name` was first seen. The first call for a name starts that time. */
   #leftMs(seenAtMs: Map<string, number>, name: string): number {
     const nowMs = this.#context.clock.monotonicMs();
     if (!seenAtMs.has(name)) seenAtMs.set(name, nowMs);

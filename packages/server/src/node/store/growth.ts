@@ -1,0 +1,39 @@
+import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
+import { bytesOfRow } from '@meridian/core/repair/chunk-count';
+import { unseenFromMs } from '@meridian/core/wire/stored-record';
+import type { RecordWrite, UpdateView } from '../../ports/store.ts';
+import type { Catalog } from './catalog.ts';
+
+/** By how many bytes the row of a key grows; negative if it shrinks. */
+export interface Growth {
+  readonly key: RecordKey;
+  readonly bytes: number;
+}
+
+const NONE: readonly Growth[] = [];
+
+/** What these writes add to namespaces with a quota. `keys`: those of the update. */
+export function growthOf(
+  writes: readonly RecordWrite[],
+  keys: readonly RecordKey[],
+  view: UpdateView,
+  catalog: Catalog,
+  wallMs: number,
+): readonly Growth[] {
+  const hasQuota = ({ key }: RecordWrite): boolean => {
+    const namespace = catalog.byId(namespaceIdOf(key));
+    return namespace !== undefined && namespace !== 'dropped' && namespace.quotaBytes !== undefined;
+  };
+  if (!writes.some(hasQuota)) return NONE;
+  const places = new Map(keys.map((key, at) => [key, at]));
+  return writes.filter(hasQuota).map(({ key, record }) => {
+    const before = view.record(places.get(key) as number);
+    return { key, bytes: liveBytes(key, record, wallMs) - liveBytes(key, before, wallMs) };
+  });
+}
+
+/** As the background count has it: deleted and expired values take nothing. */
+function liveBytes(key: RecordKey, stored: Uint8Array | null | undefined, wallMs: number): number {
+  if (!stored || (unseenFromMs(stored) ?? Number.POSITIVE_INFINITY) <= wallMs) return 0;
+  return bytesOfRow(key, stored);
+}
