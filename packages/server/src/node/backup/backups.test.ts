@@ -46,6 +46,7 @@ it('begins again if a copy by key was cut off, and then gets further with each a
     expect(kinds.join()).toMatch(/^keys,keys,(part,){2,}end$/);
     const [point] = pointAt(await segmentsIn(target), Number.MAX_SAFE_INTEGER);
     expect(point && isWhole(point)).toBe(true);
+    expect(point?.segments.filter(({ isByKey }) => isByKey)).toEqual([]);
     const rows = point?.segments.flatMap(({ object }) => [
       ...segmentRows(target.objects.get(object.name) as Uint8Array),
     ]);

@@ -43,6 +43,18 @@ describe.each(SHAPES)('a restore into %o', (regions) => {
     }));
 });
 
+it('a restore gives each value the sequence of its own row, also after a key that is kept', () =>
+  onCluster({ us: 1 }, async (cluster) => {
+    await cluster.put('us-1', 'b', 'present');
+    await restore(
+      cluster,
+      ['a', 'b', 'c', 'd'].map((key) => recordOf(key, 'value')),
+    );
+    const { changes } = await cluster.node('us-1').service.changeFeed.after(0, 99, 'default');
+    expect(changes).toHaveLength(4);
+    for (const { sequence, record } of changes) expect(record.siblings).toMatchObject([{ sequence }]);
+  }));
+
 it('a restore refuses a key that is named twice', () =>
   onCluster({ us: 1 }, async (cluster) => {
     expect(await codeOf(restore(cluster, [recordOf('key', 'x'), recordOf('key', 'y')]))).toBe('INVALID_BODY');

@@ -1,6 +1,8 @@
 import { tmpdir } from 'node:os';
-import { plainKeyOf } from '@meridian/core/ids';
-import { CHANGES } from '@meridian/core/wire/messages';
+import { plainKeyOf, type RecordKey } from '@meridian/core/ids';
+import { WRITE, type WriteCall } from '@meridian/core/wire/calls';
+import { CHANGES, REQUEST } from '@meridian/core/wire/messages';
+import { packedValue } from '@meridian/core/wire/packed-value';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { describe, expect, it, vi } from 'vitest';
@@ -9,6 +11,7 @@ import { type BackupNamespace, MergedRows } from '../../backup/merged-rows.ts';
 import { pointAt, segmentsIn } from '../../backup/restore-point.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
+import { forwardedWrite } from '../eventual/forward-write.ts';
 import { EXACT, NODES, onStrongCluster } from '../registers/strong-cluster.testing.ts';
 import type { PortableRecord } from '../service/replication.ts';
 
@@ -144,14 +147,19 @@ describe('a large value', () => {
 
   it('is exported plain, and replicas agree again after one has imported that', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      const { keyValues, changeFeed } = cluster.node('us-1').service;
+      const { changeFeed } = cluster.node('us-1').service;
+      // A value that replaces the count of another store is kept in a form of its own.
+      await cluster
+        .node('ap-1')
+        .service.keyValues.edit('default', 'counted', { kind: 'increment', by: 1 }, optionsOf());
+      await cluster.settle();
       cluster.passes = (from, _to, [kind]) => from !== 'us-1' || kind !== CHANGES;
-      await keyValues.edit('default', 'counted', { kind: 'increment', by: 1 }, optionsOf());
       for (const key of ['key', 'counted']) await cluster.put('us-1', key, SMALL);
       const records = (await changeFeed.after(0, 99, 'default')).changes.map(({ record }) => record);
       for (const { siblings } of records) expect(atob(siblings[0]?.body ?? '')).toContain(SMALL);
       const { recordImport } = cluster.node('eu-1').service;
       const counted = records.find(({ key }) => key === 'counted') as PortableRecord;
+      expect(counted.siblings).toMatchObject([{ kind: 'overwrite' }]);
       const body = decodeRecord(rowOf(cluster, 'us-1', 'counted').bytes).siblings[0]?.body?.toBase64() ?? null;
       const packed = { ...counted, siblings: counted.siblings.map((sibling) => ({ ...sibling, body })) };
       expect(await codeOf(recordImport.importRecords([packed], optionsOf()))).toBe('INVALID_BODY');
@@ -252,6 +260,20 @@ describe('a packed value that is damaged', () => {
       await cluster.time.sleep(60_000);
       expect(await cluster.get('eu-1', 'other')).toEqual(['value']);
     }));
+
+  it('in a forwarded write is refused before it reaches the store', () => {
+    const { body, contentType } = packedValue({
+      contentType: 'text/plain',
+      plainBytes: 9,
+      frame: encoder.encode('frame'),
+    });
+    const receive = (sent: Uint8Array) => {
+      const call: WriteCall = [WRITE, 'key' as RecordKey, sent, contentType, null, null, [], 'eventual', 0];
+      return forwardedWrite([REQUEST, 1, 'test', 1_000, call], call).input;
+    };
+    expect(receive(body)).toMatchObject({ body, contentType });
+    expect(() => receive(body.subarray(0, -1))).toThrow('a packed value is damaged');
+  });
 
   it('in a register leaves the other replicas to answer', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
