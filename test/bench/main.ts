@@ -20,6 +20,7 @@ import { putPart } from './parts/put.ts';
 import { quorumPart } from './parts/quorum.ts';
 import { redisPart } from './parts/redis.ts';
 import { regionsPart } from './parts/regions.ts';
+import { releasePart } from './parts/release.ts';
 import { roundsPart } from './parts/rounds.ts';
 import { strongPart } from './parts/strong.ts';
 import { tlsPart } from './parts/tls.ts';
@@ -31,6 +32,7 @@ const EXIT = { done: 0, failed: 1, usage: 2, interrupted: 130 } as const;
 const PART: Readonly<Record<PartName, Part>> = {
   get: getPart,
   put: putPart,
+  release: releasePart,
   redis: redisPart,
   access: accessPart,
   tls: tlsPart,

@@ -4,10 +4,12 @@ import { once } from 'node:events';
 import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { releasedProgram } from '../released/program.ts';
+import { FIRST, type Release } from '../released/releases.ts';
 import { layoutIn } from '../support/layout-in-file.ts';
 import { HttpClient } from './http-client.ts';
 import { freeBasePort } from './ports.ts';
-import { ROOT, type Session } from './session.ts';
+import { environment, ROOT, type Session } from './session.ts';
 import { keyOf, VALUE } from './workload.ts';
 
 export const MERIDIAN = join(ROOT, 'bin', 'meridian');
@@ -32,15 +34,15 @@ export interface Demo {
 
 /**
  * Starts a cluster of one node with an embedded store. `access` is the section of the cluster file, and `args` are further
- * arguments of `serve`. `program`: that of a release, instead of this version.
+ * arguments of `serve`. `release`: runs instead of this version.
  */
 export async function startNode(
   session: Session,
   access?: object,
   args?: readonly string[],
-  program?: string,
+  release?: Release,
 ): Promise<Server> {
-  const [node] = await startRegion(session, [{ store: './us-1' }], access, args, program);
+  const [node] = await startRegion(session, [{ store: './us-1' }], access, args, release);
   return node as Server;
 }
 
@@ -56,12 +58,12 @@ export async function startRegion(
   storages: readonly NodeStorage[],
   access?: object,
   args: readonly string[] = [],
-  program?: string,
+  release?: Release,
 ): Promise<readonly Server[]> {
   const { port, folder } = await regionFolder(session, storages.length);
   const nodes = storages.map((storage, at) => ({ ...placeOf(port, at), ...storage }));
   writeClusterFile(folder, 'cluster.yaml', nodes, access);
-  return Promise.all(nodes.map((node) => startIn(session, folder, 'cluster.yaml', node, args, program)));
+  return Promise.all(nodes.map((node) => startIn(session, folder, 'cluster.yaml', node, args, release)));
 }
 
 /** A region that has room for one more store. */
@@ -123,10 +125,15 @@ async function startIn(
   file: string,
   { name, http }: PlacedNode,
   args: readonly string[],
-  program = MERIDIAN,
+  release?: Release,
 ): Promise<Server> {
-  const serve = ['serve', '--cluster', file, '--node', name, '--stop-delay-ms', '0', ...args];
-  const child = startLogged(session, folder, serve, program);
+  const serve = ['serve', '--cluster', file, '--node', name, ...args];
+  const program = release === undefined ? MERIDIAN : await releasedProgram(release);
+  // The first release refuses these settings. It stops at once, and refuses no requests for load.
+  const child =
+    release === FIRST
+      ? startLogged(session, folder, serve, program, { ...environment(), MERIDIAN_QUEUE_MS_MAX: undefined })
+      : startLogged(session, folder, [...serve, '--stop-delay-ms', '0'], program);
   const url = `http://${http}`;
   const client = new HttpClient(1);
   await until(child, folder, () => isReady(client, url));
@@ -165,10 +172,16 @@ export async function startBareRoute(session: Session, node: Server): Promise<Se
   return { url: message.url, pid: child.pid ?? 0, stop: () => session.stop(child) };
 }
 
-function startLogged(session: Session, folder: string, args: readonly string[], program = MERIDIAN): ChildProcess {
+function startLogged(
+  session: Session,
+  folder: string,
+  args: readonly string[],
+  program = MERIDIAN,
+  env = environment(),
+): ChildProcess {
   const log = openSync(join(folder, 'bench.log'), 'a');
   // The IPC channel closes if this process is killed, and the node then stops.
-  return session.start(program, args, { cwd: folder, stdio: ['ignore', log, log, 'ipc'] });
+  return session.start(program, args, { cwd: folder, env, stdio: ['ignore', log, log, 'ipc'] });
 }
 
 async function until(child: ChildProcess, folder: string, isReady: () => Promise<boolean>): Promise<void> {

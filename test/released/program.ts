@@ -7,16 +7,16 @@ import { fileURLToPath } from 'node:url';
 
 /** Below `node_modules`, so that the program finds the libraries that are installed here. */
 const CACHE = fileURLToPath(new URL('../../node_modules/.cache/released/', import.meta.url));
-/** Runs the program as `bin/meridian` does. */
+/** Runs the program as `bin/meridian` of the first release did. Later ones set the second flag themselves. */
 const LAUNCHER = `#!/bin/sh
 here=\${0%/*}
-exec "$here/../../../node/bin/node" --max-semi-space-size=32 "$here/dist/main.js" "$@"
+exec "$here/../../../node/bin/node" --max-semi-space-size=32 --no-allocation-site-pretenuring "$here/dist/main.js" "$@"
 `;
 
 /** Returns the path of the command line of a release, ready to run. It is unpacked once, and kept for later runs. */
 export async function releasedProgram(release: string): Promise<string> {
   const archive = await readFile(new URL(`./${release}/program.tar.gz`, import.meta.url));
-  const hash = createHash('sha256').update(archive).digest('hex').slice(0, 12);
+  const hash = createHash('sha256').update(archive).update(LAUNCHER).digest('hex').slice(0, 12);
   const folder = join(CACHE, `${release}-${hash}`);
   if (!existsSync(folder)) {
     await mkdir(CACHE, { recursive: true });

@@ -3,6 +3,10 @@ import { readFileSync } from 'node:fs';
 /** Commits that users come from, oldest first. Each has a folder here. */
 export const RELEASES = ['a84666b', '0399b2c'] as const;
 
+export type Release = (typeof RELEASES)[number];
+
+export const FIRST = 'a84666b';
+
 /** It offered all that earlier releases did, so only its folder says what was offered. */
 export const NEWEST = '0399b2c';
 

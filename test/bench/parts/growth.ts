@@ -1,5 +1,4 @@
-import { releasedProgram } from '../../released/program.ts';
-import { NEWEST } from '../../released/releases.ts';
+import { NEWEST, type Release } from '../../released/releases.ts';
 import { bulkLoad, LOAD_CONNECTIONS, valueAt } from '../bulk-load.ts';
 import { type Figure, figure } from '../figure.ts';
 import { HttpClient } from '../http-client.ts';
@@ -27,11 +26,10 @@ interface Grown {
 /** Loads many keys into a node of this version, and into one of the previous release. */
 export const growthPart: Part = async (context) => {
   const figures: Figure[] = [];
-  const program = await releasedProgram(NEWEST);
   const releases = new Map<number, Grown>();
   for (const count of context.options.growthKeys) {
     const releaseCount = Math.min(count, RELEASE_KEYS_MAX);
-    const release = releases.get(releaseCount) ?? (await grow(context, releaseCount, program));
+    const release = releases.get(releaseCount) ?? (await grow(context, releaseCount, NEWEST));
     releases.set(releaseCount, release);
     figures.push(...figuresOf(await grow(context, count), release));
   }
@@ -84,10 +82,10 @@ function figuresOf(now: Grown, release: Grown): readonly Figure[] {
   }
 }
 
-async function grow({ session, say }: PartContext, count: number, program?: string): Promise<Grown> {
-  const node = await startNode(session, undefined, [], program);
+async function grow({ session, say }: PartContext, count: number, release?: Release): Promise<Grown> {
+  const node = await startNode(session, undefined, [], release);
   const http = new HttpClient(LOAD_CONNECTIONS);
-  const which = program === undefined ? 'this version' : NEWEST;
+  const which = release ?? 'this version';
   try {
     const before = await putMs(http, node.url, 'before');
     const tookMs: number[] = [];
