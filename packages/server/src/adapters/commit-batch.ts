@@ -137,8 +137,9 @@ export class CommitBatch implements UpdateView {
         this.#readKeys(request.keys);
         const decision = request.decide(this);
         this.#check(decision.writes);
+        const { sequence } = this.#draft;
         this.#apply(decision);
-        request.onlyRemoves = decision.writes.length > 0 && decision.writes.every(({ record }) => record === null);
+        request.onlyRemoves = decision.writes.length > 0 && this.#draft.sequence === sequence;
         request.result = decision.result;
       } else {
         request.result = request.amend?.(this.#draft);
@@ -218,17 +219,13 @@ export class CommitBatch implements UpdateView {
     const isSame = sequence === before.sequence && positions === before.positions && id === before.id;
     if (isSame && notes === before.notes && removed.length === 0) return undefined;
     const after: StoreState = { id, sequence: sequence as Sequence, positions, notes };
-    return { before, after, rows: this.#rows(), removed };
-  }
-
-  #rows(): CommittedRow[] {
     const rows: CommittedRow[] = [];
     for (let at = 0; at < this.#written.length; at++) {
-      const { key, sequence, record, durable } = this.#written[at] as Entry;
-      if (record === undefined || sequence !== this.#writtenSequences[at]) continue;
-      rows.push({ key, sequence: sequence as Sequence, record, replaced: durable });
+      const { key, sequence: latest, record, durable } = this.#written[at] as Entry;
+      if (record !== undefined && latest === this.#writtenSequences[at])
+        rows.push({ key, sequence: latest as Sequence, record, replaced: durable });
     }
-    return rows;
+    return { before, after, rows, removed };
   }
 }
 

@@ -14,3 +14,26 @@ export function placeOfKey(key: RecordKey, bits: number): number {
   }
   return (hash ^ (hash >>> 15)) & (2 ** bits - 1);
 }
+
+/** With the 65,536 keys that a turn of the commit log has at most, one in 64 of all other keys seems to be there. */
+const FILTER_BITS = 22;
+
+/**
+ * Says quickly of most keys that are not in a set that they are not: a Bloom filter with one hash function (Bloom, *Space/time trade-offs
+ * in hash coding with allowable errors*, 1970). Looking up a text in a `Map` takes much longer if the text was just put together, because V8
+ * first looks for its copy among all texts.
+ */
+export class KeyFilter {
+  readonly #bits = new Uint8Array(2 ** (FILTER_BITS - 3));
+
+  add(key: RecordKey): void {
+    const bit = placeOfKey(key, FILTER_BITS);
+    this.#bits[bit >>> 3] = (this.#bits[bit >>> 3] as number) | (1 << (bit & 7));
+  }
+
+  /** `false` if the key was never added. */
+  mayHold(key: RecordKey): boolean {
+    const bit = placeOfKey(key, FILTER_BITS);
+    return ((this.#bits[bit >>> 3] as number) & (1 << (bit & 7))) !== 0;
+  }
+}

@@ -69,7 +69,10 @@ export class Database {
   #mayHaveOlder = true;
   /** One at a time, so that none is on its way behind one that fails. */
   readonly #writes = new InTurn();
-  #failure: { readonly error: unknown } | undefined;
+  /** Set once a write has failed. Then it takes no other until it is opened anew, but can still be read. */
+  failure: { readonly error: unknown } | undefined;
+  /** What LevelDB may write at any time: what it has in memory, and files that it sorts, before it removes the old ones. */
+  bytesToSort = 0;
 
   private constructor(level: ClassicLevel<string, Buffer>, limits: DatabaseLimits) {
     this.#level = level;
@@ -208,22 +211,17 @@ export class Database {
     await this.settle();
   }
 
-  /** Whether a write has failed. Then it takes no other until it is opened anew, but can still be read. */
-  get hasFailed(): boolean {
-    return this.#failure !== undefined;
-  }
-
   /**
    * After a write that the disk took in part, LevelDB may take others and sync them, but finds none of them when it is opened again.
    * @throws what the first write failed with
    */
   #write(write: () => Promise<void>): Promise<void> {
     return this.#writes.run(async () => {
-      if (this.#failure) throw this.#failure.error;
+      if (this.failure) throw this.failure.error;
       try {
         await write();
       } catch (error) {
-        this.#failure = { error };
+        this.failure = { error };
         throw error;
       }
     });
@@ -252,12 +250,8 @@ export class Database {
 
   async #measure(): Promise<void> {
     this.#bytes = await this.#level.approximateSize(FIRST_KEY, LAST_KEY);
-  }
-
-  /** What LevelDB may write at any time: what it has in memory, and files that it sorts, before it removes the old ones. */
-  get bytesToSort(): number {
     const { bufferBytes, fileBytes } = this.#limits;
-    return 2 * bufferBytes + Math.min(this.#bytes, SORTED_FILES_MAX * fileBytes);
+    this.bytesToSort = 2 * bufferBytes + Math.min(this.#bytes, SORTED_FILES_MAX * fileBytes);
   }
 
   /** What `eraseRemoved` may write before LevelDB removes any old file: all rows that were not removed. */

@@ -14,6 +14,14 @@ export const OPEN_BYTES_MIN = 1024 * 1024;
 export const FIGURE_MS = 100;
 const AMPLE_BYTES = 1024 * 1024 * 1024;
 
+/** What a row takes beside its record until LevelDB has sorted it into its files: its keys, its index row, and copies of all. */
+const BYTES_PER_ROW = 512;
+
+/** What LevelDB may write for these rows. Their bytes go to its own log and to a first file. */
+export function bytesToWrite(rows: number, bytes: number): number {
+  return 2 * bytes + rows * BYTES_PER_ROW;
+}
+
 /** How much is free on a disk. */
 export class DiskSpace {
   readonly #path: string;

@@ -109,7 +109,7 @@ export class EmbeddedStore implements Store {
       target: {
         // Most of these rows are replaced at once, so they need not stay in memory.
         read: (key) => this.#logged.read(key, false),
-        commit: (changes) => this.#commit(changes),
+        commit: this.#commit,
       },
       state: parts.state,
       soon: setImmediate,
@@ -245,9 +245,9 @@ export class EmbeddedStore implements Store {
     return this.#logged.reading(read);
   }
 
-  async #commit(changes: CommitChanges): Promise<void> {
+  readonly #commit = async (changes: CommitChanges): Promise<void> => {
     // If the disk has less than twice the room, LevelDB takes what is pending early. Later commits would have to wait for that.
-    const isRoomy = this.#space.hasRoomFor(2 * this.#bytesToWrite(changes) + OPEN_BYTES_MIN);
+    const isRoomy = this.#space.hasRoomFor(2 * this.#logged.bytesToWrite(changes) + OPEN_BYTES_MIN);
     if (!isRoomy && !this.#hasRoomFor(changes)) await this.#makeRoomFor(changes);
     try {
       await this.#logged.commit(changes, isRoomy);
@@ -255,17 +255,13 @@ export class EmbeddedStore implements Store {
       this.#onError(error);
       throw this.#failureOf(error);
     }
-  }
+  };
 
   /** A commit that makes room may use the reserve. */
   #hasRoomFor(changes: CommitChanges): boolean {
-    return makesRoom(changes) ? this.#space.hasRoomToOpenAfter(0) : this.#space.hasRoomFor(this.#bytesToWrite(changes));
-  }
-
-  #bytesToWrite({ rows, removed }: CommitChanges): number {
-    let bytes = 0;
-    for (const { record } of rows) bytes += record.length;
-    return this.#logged.bytesToWrite(rows.length + removed.length, bytes);
+    return makesRoom(changes)
+      ? this.#space.hasRoomToOpenAfter(0)
+      : this.#space.hasRoomFor(this.#logged.bytesToWrite(changes));
   }
 
   /**

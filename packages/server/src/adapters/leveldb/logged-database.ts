@@ -3,13 +3,14 @@ import { StoreFailedError } from '../../ports/store.ts';
 import type { CommitChanges, Row, StoreState } from '../commit-batch.ts';
 import { type CommitLog, SEGMENT_BYTES } from './commit-log.ts';
 import type { Database } from './database.ts';
+import { bytesToWrite } from './disk-space.ts';
 import { InTurn } from './in-turn.ts';
 import { LayeredPages } from './layered-pages.ts';
 import { LogEntryWriter } from './log-entry.ts';
 import { messageOf } from './message-of.ts';
-import { type PendingRow, PendingRows } from './pending-rows.ts';
+import { PendingRows } from './pending-rows.ts';
 import { RowCache } from './row-cache.ts';
-import { bytesToWrite, NoRoomForRows, type RoomCheck, writeRows } from './write-rows.ts';
+import { NoRoomForRows, type RoomCheck, writeRows } from './write-rows.ts';
 
 /** When a segment's turn ends. */
 export interface TurnLimits {
@@ -106,10 +107,12 @@ export class LoggedDatabase {
     return this.#log.hasDoubtfulTail;
   }
 
-  /** What the disk must have room for, besides a commit with such rows. Earlier ones were acknowledged, so LevelDB must be able to take them. */
-  bytesToWrite(rows: number, bytes: number): number {
+  /** What the disk must have room for with this commit. Earlier ones were acknowledged, so LevelDB must be able to take them. */
+  bytesToWrite({ rows, removed }: CommitChanges): number {
     const { pending } = this;
-    return bytesToWrite(pending.rows + rows, pending.bytes + bytes) + this.#database.bytesToSort;
+    let { bytes } = pending;
+    for (const { record } of rows) bytes += record.length;
+    return bytesToWrite(pending.rows + rows.length + removed.length, bytes) + this.#database.bytesToSort;
   }
 
   /** What LevelDB has still to take. */
@@ -120,7 +123,7 @@ export class LoggedDatabase {
 
   /** `isKept`: the row stays in memory, for the next reads. @throws StoreFailedError */
   read(key: RecordKey, isKept = true): Row | undefined {
-    const pending = this.#pendingRow(key);
+    const pending = this.#active.get(key) ?? this.#leaving?.rows.get(key);
     if (pending) return pending.record && { sequence: pending.sequence, record: pending.record };
     const cached = this.#cache.get(key);
     if (cached !== undefined) return cached ?? undefined;
@@ -163,10 +166,6 @@ export class LoggedDatabase {
     return this.#database;
   }
 
-  #pendingRow(key: RecordKey): PendingRow | undefined {
-    return this.#active.get(key) ?? this.#leaving?.rows.get(key);
-  }
-
   /** Call it within `reading`. */
   pages(): LayeredPages {
     return new LayeredPages(() => this.#below, this.#leaving?.rows, this.#active, this);
@@ -182,14 +181,12 @@ export class LoggedDatabase {
    */
   async commit(changes: CommitChanges, isRoomy: boolean): Promise<void> {
     // Here nobody reads to decide on another commit.
-    await this.#reopenIfDue();
+    if (this.#isReopenDue || this.#database.failure) await this.#reopenIfRoom();
     if (this.#isOver(OVERDUE_MAX)) await this.#catchUp();
     await this.#logSteps.run(async () => {
       await this.#log.append(this.#writer.encode(this.#log.number + 1, changes));
       this.#active.take(changes);
     });
-    for (const { key } of changes.rows) this.#cache.delete(key);
-    for (const { key } of changes.removed) this.#cache.delete(key);
     if (!this.#flushing && (!isRoomy || this.#isOver(1))) this.#startFlush();
   }
 
@@ -222,7 +219,7 @@ export class LoggedDatabase {
   }
 
   async #makeRoom(): Promise<void> {
-    await this.#reopenIfDue();
+    if (this.#isReopenDue || this.#database.failure) await this.#reopenIfRoom();
     await this.drain();
     if (this.#database.staleShare >= STALE_SHARE_MIN && this.#hasRoomToMerge) await this.#database.eraseRemoved();
   }
@@ -256,7 +253,11 @@ export class LoggedDatabase {
     const log = { logNumber, logSalt, logBytes };
     const hasRoomFor: RoomCheck = (bytes, makesRoom) =>
       this.#parts.hasRoomFor(bytes + (makesRoom ? 0 : this.#database.bytesToSort));
-    await writeRows(this.#database, rows, log, hasRoomFor, this.#mayHaveSome, () => this.#active.count);
+    await writeRows(this.#database, rows, log, hasRoomFor, this.#mayHaveSome, {
+      rowsWaiting: () => this.#active.count,
+      // Until all are written, the pending row hides that of the cache, so no read can put the old one back.
+      onRow: (key) => this.#cache.delete(key),
+    });
     await (this.#isLogCleared ? this.#log.clear() : this.#log.trim(this.#parts.limits.segmentBytes));
   }
 
@@ -282,8 +283,7 @@ export class LoggedDatabase {
     this.#flushing = undefined;
   }
 
-  async #reopenIfDue(): Promise<void> {
-    if (!this.#isReopenDue && !this.#database.hasFailed) return;
+  async #reopenIfRoom(): Promise<void> {
     // LevelDB first writes a sorted file of what its own log has. Without room for it, it could not even be read any more.
     const { rows, bytes } = this.pending;
     if (this.#parts.hasRoomFor(bytesToWrite(rows, bytes))) await this.#reopen();
@@ -311,7 +311,7 @@ export class LoggedDatabase {
    * that it begins anew when it is opened. That happens with the next commit, which `commit` makes.
    */
   async eraseRemoved(commit: () => Promise<void>): Promise<void> {
-    if (this.#database.hasFailed) await commit();
+    if (this.#database.failure) await commit();
     this.#isLogCleared = true;
     try {
       await this.reading(async () => {

@@ -2,7 +2,7 @@ import { NO_SEQUENCE, type RecordKey, type Sequence } from '@meridian/core/ids';
 import { deadFromMs } from '@meridian/core/wire/stored-record';
 import type { CommitChanges, Row, StoreState } from '../commit-batch.ts';
 import { compareDeadOrder, type DeadEntry, type DeadOrder } from '../dead-place.ts';
-import { KeyFilter } from './key-filter.ts';
+import { KeyFilter } from '../key-hash.ts';
 import { SortedKeys } from './sorted-keys.ts';
 
 /** How many rows a search for dead ones looks at: some 1 ms of the event loop. */

@@ -1,6 +1,8 @@
+import type { RecordKey } from '@meridian/core/ids';
 import { deadFromMs } from '@meridian/core/wire/stored-record';
 import type { Batch } from './batch.ts';
 import type { Database } from './database.ts';
+import { bytesToWrite } from './disk-space.ts';
 import type { PendingRow, PendingRows } from './pending-rows.ts';
 import type { Head } from './stored-form.ts';
 
@@ -14,15 +16,14 @@ const ROWS_AT_ONCE = 128;
  */
 export type RoomCheck = (bytes: number, makesRoom?: boolean) => boolean;
 
-/** What a row takes beside its record until LevelDB has sorted it into its files: its keys, its index row, and copies of all. */
-const BYTES_PER_ROW = 512;
-
-/** What LevelDB may write for these rows. Their bytes go to its own log and to a first file. */
-export function bytesToWrite(rows: number, bytes: number): number {
-  return 2 * bytes + rows * BYTES_PER_ROW;
-}
-
 export type LogMark = Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>;
+
+/** A store that serves requests while its rows are written. */
+interface RunningStore {
+  /** See `RowWriter`. */
+  readonly rowsWaiting: () => number;
+  readonly onRow: (key: RecordKey) => void;
+}
 
 /** Writes rows in batches, and lets requests be served in between. */
 export class RowWriter {
@@ -82,11 +83,14 @@ export async function writeRows(
   log: LogMark,
   hasRoomFor: RoomCheck,
   mayHaveSome: boolean,
-  rowsWaiting?: () => number,
+  running?: RunningStore,
 ): Promise<void> {
-  const writer = new RowWriter(database, hasRoomFor, rowsWaiting);
+  const writer = new RowWriter(database, hasRoomFor, running?.rowsWaiting);
   try {
-    for (const row of rows.all()) await writer.add(mayHaveSome ? asItIsNow(database, row) : row);
+    for (const row of rows.all()) {
+      running?.onRow(row.key);
+      await writer.add(mayHaveSome ? asItIsNow(database, row) : row);
+    }
     writer.batch.changeState(rows.before, rows.after, log);
     await writer.write();
     await database.settle();

@@ -22,16 +22,13 @@ export function keyedSeal(key: Uint8Array): Seal {
   const mac = (purpose: string, payloadText: string): string =>
     hash('sha256', `${keyText}${purpose.length}:${purpose}${payloadText}`, 'base64url');
 
-  /** A read seals the same payload twice, for two purposes. */
+  /** An answer seals the same payload twice, for two purposes. */
   let last: { readonly payload: Uint8Array; readonly text: string } = { payload: new Uint8Array(), text: '' };
-  const textOf = (payload: Uint8Array): string => {
-    if (last.payload !== payload) last = { payload, text: base64url(payload) };
-    return last.text;
-  };
 
   return {
     seal: (purpose, payload) => {
-      const text = textOf(payload);
+      if (last.payload !== payload) last = { payload, text: base64url(payload) };
+      const { text } = last;
       return text + mac(purpose, text).slice(0, MAC_CHARS);
     },
     open: (purpose, text) => {

@@ -1,6 +1,6 @@
 import { type NamespaceId, recordKey } from '@meridian/core/ids';
 import { describe, expect, it } from 'vitest';
-import { KeyFilter } from './key-filter.ts';
+import { KeyFilter } from './key-hash.ts';
 
 const NAMES: Readonly<Record<string, (at: number) => string>> = {
   'numbered keys': (at) => `key-${at}`,
