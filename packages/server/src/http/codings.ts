@@ -33,9 +33,9 @@ export function accepts(header: string, coding: Coding): boolean {
 }
 
 /** The one of `codings` that a `Content-Encoding` names; `undefined` for a body as it is. @throws UNSUPPORTED_MEDIA_TYPE */
-export function codingOf(codings: readonly Coding[], header: string | undefined): Coding | undefined {
-  const name = header?.trim().toLowerCase();
-  if (name === undefined || name === '' || name === 'identity') return undefined;
+export function codingOf(codings: readonly Coding[], header: string): Coding | undefined {
+  const name = header.trim().toLowerCase();
+  if (name === '' || name === 'identity') return undefined;
   const coding = name === 'x-gzip' ? 'gzip' : codings.find((known) => known === name);
   if (coding) return coding;
   throw new MeridianError(

@@ -7,7 +7,7 @@ import { answerClientError, answerConnect, answerWithoutTls } from './client-err
 import { closeUnlessAnswered, closeWhenSent } from './connection/closing.ts';
 import { allowHalfOpen } from './connection/node-internals.ts';
 import { beginInTurn } from './connection/pipelining.ts';
-import type { PlainHandling } from './connection/plain/plain-connection.ts';
+import { type PlainHandling, plainAt } from './connection/plain/plain-connection.ts';
 import { PlainFirstServer } from './connection/plain/plain-first-server.ts';
 import { HOST } from './connection/plain/plain-request.ts';
 import { markAwaitingContinue } from './connection/read-body.ts';
@@ -20,12 +20,6 @@ import { refuse } from './response/send.ts';
 const CHECK_INTERVAL_MS = 500;
 /** How long a connection may be silent before the system checks whether the client still exists. */
 const PROBE_MS = 60_000;
-
-/**
- * Paths whose answers are sent as a whole: all except the documentation pages, which Fastify streams from files. Unusual
- * spellings do not match, because the router decodes a path and may find a documentation page.
- */
-const ANSWERED_WHOLE = /^\/(?!docs\b)[a-z.]+(?:[/?]|$)/;
 
 /**
  * Creates the server that listens for requests, checks limits, refuses requests while the node stops, and passes all others to
@@ -75,8 +69,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   server.answerPlain({
     handle: handle as unknown as PlainHandling['handle'],
     admit: new ConnectionLimits(limits.connectionsMax, limits.connectionsPerAddressMax).admit,
-    isPlain: ({ url, headers }) =>
-      !http.isStopping && ANSWERED_WHOLE.test(url) && (headers.origin === undefined || http.corsOrigins.length === 0),
+    isPlain: plainAt(http),
     headersTimeoutMs: limits.headersTimeoutMs,
     idleTimeoutMs: limits.idleTimeoutMs,
     stallTimeoutMs: limits.stallTimeoutMs,

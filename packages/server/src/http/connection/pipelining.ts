@@ -2,6 +2,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import type { Socket } from 'node:net';
 import { PIPELINED_MAX, READ_AHEAD_MAX } from '../limits.ts';
 import { currentResponse, onTurn } from './node-internals.ts';
+import { isRead } from './plain/plain-request.ts';
 import { PlainResponse } from './plain/plain-response.ts';
 
 const lines = new WeakMap<Socket, Line>();
@@ -110,9 +111,4 @@ class Line {
     this.#isPaused = false;
     this.#socket.resume();
   }
-}
-
-/** Whether a request changes nothing. */
-export function isRead(request: IncomingMessage | undefined): boolean {
-  return request?.method === 'GET' || request?.method === 'HEAD';
 }

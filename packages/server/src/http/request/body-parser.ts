@@ -3,6 +3,7 @@ import { MeridianError } from '@meridian/core/wire/errors';
 import { essenceOf, isInUtf8, JSON_MEDIA } from '@meridian/core/wire/media-types';
 import type { FastifyContextConfig, FastifyReply, FastifyRequest } from 'fastify';
 import { codingOf, expandBody } from '../codings.ts';
+import { PlainRequest } from '../connection/plain/plain-request.ts';
 import { readBody } from '../connection/read-body.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { ALL, PartError, readJson, readLoneValue, type Shape, withoutByteOrderMark } from '../json/reader.ts';
@@ -54,9 +55,16 @@ export function installBodyParsers(app: App, http: HttpContext): void {
       done(null, undefined);
       return;
     }
-    const coding = codingOf(http.compressor.codings, request.headers['content-encoding']);
+    const { raw, headers } = request;
+    const encoding = headers['content-encoding'];
+    const coding = encoding === undefined ? undefined : codingOf(http.compressor.codings, encoding);
     const { shape, bytesMax } = checkType(request, kind) ? json[kind] : kind === 'edit' ? merge : rawValue;
-    readBody(request.raw, bytesMax, http.arriving, (error, bytes) => {
+    // Most bodies have arrived with their head.
+    if (raw instanceof PlainRequest && raw.body.length <= bytesMax && coding === undefined) {
+      decode(http, request, raw.body, shape, done);
+      return;
+    }
+    readBody(raw, bytesMax, http.arriving, (error, bytes) => {
       if (error) done(error);
       else if (coding === undefined) decode(http, request, bytes as Buffer, shape, done);
       else

@@ -4,7 +4,7 @@ import { RefusedError } from '../../node/service/key-values.ts';
 import type { RequestOptions } from '../../node/service/request.ts';
 import type { Service } from '../../node/service/service.ts';
 import { hasLeft } from '../connection/closing.ts';
-import { isRead } from '../connection/pipelining.ts';
+import { isRead } from '../connection/plain/plain-request.ts';
 import type { HttpContext } from '../http-context.ts';
 import { optionsOf, serviceOf } from '../request/call.ts';
 import { keyHeaders } from './envelope.ts';

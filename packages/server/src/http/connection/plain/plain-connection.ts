@@ -43,6 +43,21 @@ export interface PlainHandling {
 }
 
 /**
+ * Paths whose answers are sent as a whole: all except the documentation pages, which Fastify streams from files. Unusual
+ * spellings do not match, because the router decodes a path and may find a documentation page.
+ */
+const ANSWERED_WHOLE = /^\/(?!docs\b)[a-z.]+(?:[/?]|$)/;
+
+/** Which requests this reader answers. Node's server also has those of a node that stops, and those whose answers need CORS headers. */
+export function plainAt(server: {
+  readonly isStopping: boolean;
+  readonly corsOrigins: readonly unknown[];
+}): PlainHandling['isPlain'] {
+  return ({ url, headers }) =>
+    !server.isStopping && ANSWERED_WHOLE.test(url) && (headers.origin === undefined || server.corsOrigins.length === 0);
+}
+
+/**
  * Reads plain requests from a connection, one after the other. At the first input that is not a plain request, the
  * connection goes to Node's server for good, with all input that is not answered yet. So this class needs no error handling
  * for bad requests.

@@ -41,6 +41,11 @@ export class PlainRequest {
   }
 }
 
+/** Whether a request changes nothing. */
+export function isRead(request: { readonly method?: string | undefined } | undefined): boolean {
+  return request?.method === 'GET' || request?.method === 'HEAD';
+}
+
 interface ReadHeaders {
   readonly text: string;
   readonly headers: Headers;
@@ -99,9 +104,9 @@ export class PlainRequests {
 
 /** The length of the body, or `undefined` if the request is not plain. */
 function bodyBytesOf(method: string, { 'content-length': length }: Headers): number | undefined {
-  const isRead = method === 'GET' || method === 'DELETE';
-  if (length === undefined) return isRead ? 0 : undefined;
-  if (isRead) return length === '0' ? 0 : undefined;
+  const isBodiless = method === 'GET' || method === 'DELETE';
+  if (length === undefined) return isBodiless ? 0 : undefined;
+  if (isBodiless) return length === '0' ? 0 : undefined;
   return LENGTH.test(length) && Number(length) <= BODY_BYTES_MAX ? Number(length) : undefined;
 }
 
