@@ -13,13 +13,21 @@ const VARINT_BYTES_MAX = 8;
 /** The length takes one byte. */
 const SHORT_TEXT_LENGTH_MAX = 255;
 
+/** Small encodings share a buffer of this size, because creating one for each takes longer than writing the bytes. */
+const SHARED_BYTES = 16 * 1024;
+const SMALL_BYTES_MAX = 1024;
+/** A larger buffer is released after use, because a writer lives as long as the process. */
+const WRITER_BYTES_KEPT = 64 * 1024;
+
 /**
- * Writes to a buffer that grows as needed. `take` returns a copy and starts again, so one writer serves many encodings. Anything
- * that `ByteReader` could not read is refused with a `RangeError`, so that no unreadable bytes get to a disk.
+ * Writes to a buffer that grows as needed. `take` returns what was written and starts again, so one writer serves many encodings.
+ * Anything that `ByteReader` could not read is refused with a `RangeError`, so that no unreadable bytes get to a disk.
  */
 export class ByteWriter {
   #bytes: Uint8Array;
-  #length = 0;
+  /** Where this encoding begins. The bytes before it belong to earlier ones, and never change. */
+  #start = 0;
+  #end = 0;
 
   constructor(expectedBytes = 1024) {
     this.#bytes = new Uint8Array(expectedBytes);
@@ -27,48 +35,52 @@ export class ByteWriter {
 
   /** Drops what was written since the last `take`, and throws. @throws RangeError */
   refuse(reason: string): never {
-    this.#length = 0;
+    this.#end = this.#start;
     throw new RangeError(reason);
   }
 
-  #reserve(more: number): void {
-    const needed = this.#length + more;
-    if (needed <= this.#bytes.length) return;
-    const length = this.#length;
+  /** Goes on in a new buffer, which has room for so many more bytes. */
+  #grow(more: number): void {
+    const written = this.view();
     // If there is not enough memory, the next line throws, and nothing of this encoding must stay.
-    this.#length = 0;
-    const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
-    grown.set(this.#bytes.subarray(0, length));
-    this.#bytes = grown;
-    this.#length = length;
+    this.#end = this.#start;
+    this.#bytes = new Uint8Array(Math.max(SHARED_BYTES, 2 * written.length + more));
+    this.#bytes.set(written);
+    this.#start = 0;
+    this.#end = written.length;
   }
 
   uint8(value: number): void {
-    this.#reserve(1);
-    this.#bytes[this.#length++] = value;
+    if (this.#end === this.#bytes.length) this.#grow(1);
+    this.#bytes[this.#end++] = value;
   }
 
   /** Writes a whole number from 0 to 2^53 - 1 with seven bits in each byte, the lowest first. @throws RangeError for others */
   varint(value: number): void {
     if (!Number.isSafeInteger(value) || value < 0) this.refuse('a number is not whole or out of range');
-    this.#reserve(VARINT_BYTES_MAX);
+    if (this.#end + VARINT_BYTES_MAX > this.#bytes.length) this.#grow(VARINT_BYTES_MAX);
     while (value >= 0x80) {
-      this.#bytes[this.#length++] = (value % 0x80) | 0x80;
+      // `&` takes the lowest 32 bits of any safe integer. `%` would be a slow division of floating-point numbers.
+      this.#bytes[this.#end++] = (value & 0x7f) | 0x80;
       value = Math.floor(value / 0x80);
     }
-    this.#bytes[this.#length++] = value;
+    this.#bytes[this.#end++] = value;
   }
 
   /** Writes up to 255 characters of printable ASCII. @throws RangeError for other text */
   shortText(text: string): void {
-    if (text.length > SHORT_TEXT_LENGTH_MAX) this.refuse('a text is too long');
-    this.#reserve(text.length + 1);
-    this.#bytes[this.#length++] = text.length;
-    for (let at = 0; at < text.length; at++) {
+    const { length } = text;
+    if (length > SHORT_TEXT_LENGTH_MAX) this.refuse('a text is too long');
+    this.uint8(length);
+    if (this.#end + length > this.#bytes.length) this.#grow(length);
+    const bytes = this.#bytes;
+    const from = this.#end;
+    for (let at = 0; at < length; at++) {
       const code = text.charCodeAt(at);
       if (!isPrintable(code)) this.refuse('a text has characters other than printable ASCII');
-      this.#bytes[this.#length++] = code;
+      bytes[from + at] = code;
     }
+    this.#end = from + length;
   }
 
   blob(bytes: Uint8Array): void {
@@ -78,44 +90,35 @@ export class ByteWriter {
 
   /** Writes bytes without their length. */
   raw(bytes: Uint8Array): void {
-    this.#reserve(bytes.length);
-    this.#bytes.set(bytes, this.#length);
-    this.#length += bytes.length;
+    // A few bytes follow most values, and must not make a large one move again.
+    if (this.#end + bytes.length > this.#bytes.length) this.#grow(bytes.length + SMALL_BYTES_MAX);
+    this.#bytes.set(bytes, this.#end);
+    this.#end += bytes.length;
   }
 
   /** What was written, without a copy. For a writer that is not used again. */
   view(): Uint8Array {
-    return this.#bytes.subarray(0, this.#length);
+    return this.#bytes.subarray(this.#start, this.#end);
   }
 
   take(): Uint8Array {
-    const length = this.#length;
-    this.#length = 0;
-    const taken = length > POOLED_BYTES_MAX ? this.#bytes.slice(0, length) : pooled(this.#bytes, length);
-    if (this.#bytes.length > WRITER_BYTES_KEPT) this.#bytes = new Uint8Array(1024);
-    return taken;
+    const bytes = this.#bytes;
+    const start = this.#start;
+    const end = this.#end;
+    const isKept = bytes.length <= WRITER_BYTES_KEPT;
+    if (isKept && end - start <= SMALL_BYTES_MAX) {
+      this.#start = end;
+      return bytes.subarray(start, end);
+    }
+    this.#end = start;
+    if (!isKept) {
+      this.#bytes = new Uint8Array(SMALL_BYTES_MAX);
+      this.#start = 0;
+      this.#end = 0;
+    }
+    return bytes.slice(start, end);
   }
 }
-
-/** Small encodings share a buffer, because creating one for each takes longer than writing the bytes. */
-const POOL_BYTES = 16 * 1024;
-const POOLED_BYTES_MAX = 1024;
-let pool = new Uint8Array(POOL_BYTES);
-let poolUsed = 0;
-
-function pooled(bytes: Uint8Array, length: number): Uint8Array {
-  if (poolUsed + length > POOL_BYTES) {
-    pool = new Uint8Array(POOL_BYTES);
-    poolUsed = 0;
-  }
-  const taken = pool.subarray(poolUsed, poolUsed + length);
-  for (let at = 0; at < length; at++) taken[at] = bytes[at] as number;
-  poolUsed += length;
-  return taken;
-}
-
-/** A larger buffer is released after use, because a writer lives as long as the process. */
-const WRITER_BYTES_KEPT = 64 * 1024;
 
 /** Reads what `ByteWriter` has written. Throws `MalformedBytes` for anything else. */
 export class ByteReader {

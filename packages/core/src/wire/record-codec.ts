@@ -74,7 +74,8 @@ export function writeTime(target: ByteWriter, timeMs: number): void {
 
 /** Writes the entries sorted by store id, and returns the sorted ids. @throws RangeError for an empty id or a sequence of 0 */
 export function writeVector(target: ByteWriter, vector: VersionVector): readonly StoreId[] {
-  const stores = [...vector.keys()].sort();
+  const stores = [...vector.keys()];
+  if (stores.length > 1) stores.sort();
   target.varint(stores.length);
   for (const store of stores) {
     const sequence = vector.get(store) as Sequence;
