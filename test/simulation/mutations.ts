@@ -167,7 +167,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/node.ts`,
-        find: 'context.storeChunks.onChange(commit.rows.map(({ key }) => key));',
+        find: 'context.storeChunks.onChange(rows.map(({ key }) => key));',
         replacement: '',
       },
     ],

@@ -4,7 +4,6 @@ import { plainBytesOf } from '../wire/packed-value.ts';
 import { type Dot, sameDot } from './dot.ts';
 import { compareSiblings, isLive, type Sibling, type VersionedRecord } from './record.ts';
 import {
-  isPlain,
   LIFETIME,
   type Mark,
   type Marks,
@@ -33,6 +32,11 @@ export function lastWriterSibling(record: VersionedRecord | undefined, wallMs: n
   if (!record) return undefined;
   const [winner] = isPlainRecord(record) ? record.siblings : shownSiblings(record, wallMs, true);
   return winner && isLive(winner, wallMs) ? winner : undefined;
+}
+
+/** Whether the sibling is a value or a tombstone, with nothing to decode. */
+export function isPlain({ contentType }: Pick<Sibling, 'contentType'>): boolean {
+  return contentType.charCodeAt(0) !== 0;
 }
 
 export function isPlainRecord({ siblings }: VersionedRecord): boolean {

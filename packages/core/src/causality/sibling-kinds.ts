@@ -41,11 +41,6 @@ export interface Overwrite {
   readonly contentType: string;
 }
 
-/** Whether the sibling is a value or a tombstone, with nothing to decode. */
-export function isPlain({ contentType }: Pick<Sibling, 'contentType'>): boolean {
-  return contentType.charCodeAt(0) !== 0;
-}
-
 /** Whether the sibling is a value or a tombstone, perhaps with marks. */
 export function isValue({ contentType }: Pick<Sibling, 'contentType'>): boolean {
   return contentType !== PART && contentType !== LIFETIME;

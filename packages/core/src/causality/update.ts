@@ -58,7 +58,7 @@ export function updateRecord(
   return {
     vector: withDot(join(before.vector, seen.vector), dot),
     siblings,
-    ledger: mergeLedgers(before.ledger, hidden, siblings[0]),
+    ledger: ledgerPolicy || before.ledger.length > 0 ? mergeLedgers(before.ledger, hidden, siblings[0]) : before.ledger,
   };
 }
 

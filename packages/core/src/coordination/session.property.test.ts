@@ -8,9 +8,10 @@ import {
   sameVector,
   sequenceIn,
   type VersionVector,
+  withDot,
 } from '../causality/version-vector.ts';
 import type { Sequence, StoreId } from '../ids.ts';
-import { coversSession, type SessionToken, tokenAfterRead, tokenAfterWrite } from './session.ts';
+import { coversSession, type SessionToken, tokenAfterRead } from './session.ts';
 
 const all = () => true;
 const claimsOf = (claims: VersionVector) => (store: StoreId) => sequenceIn(claims, store);
@@ -60,7 +61,9 @@ describe('a session token', () => {
         let token: SessionToken = start;
         for (const each of steps) {
           const before = new Map(token);
-          token = Array.isArray(each) ? tokenAfterWrite(token, ...each) : tokenAfterRead(token, each);
+          token = Array.isArray(each)
+            ? withDot(token, { store: each[0], sequence: each[1] })
+            : tokenAfterRead(token, each);
           expect(descends(token, before)).toBe(true);
         }
       }),
@@ -97,7 +100,7 @@ describe('a session token', () => {
   it('contains, after a write, that write and what it had before', () => {
     fc.assert(
       fc.property(anyVector, anyWrite, (token, [store, sequence]) => {
-        const after = tokenAfterWrite(token, store, sequence);
+        const after = withDot(token, { store, sequence });
         expect(sequenceIn(after, store)).toBe(Math.max(sequenceIn(token, store), sequence));
         const others = (of: VersionVector) => new Map([...of].filter(([name]) => name !== store));
         expect(sameVector(others(after), others(token))).toBe(true);

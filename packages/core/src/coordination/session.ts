@@ -1,6 +1,6 @@
 import type { VersionedRecord } from '../causality/record.ts';
-import { join, sequenceIn, type VersionVector } from '../causality/version-vector.ts';
-import { type Sequence, type StoreId, type StoreName, storeNameOf } from '../ids.ts';
+import { join, type VersionVector } from '../causality/version-vector.ts';
+import { type StoreId, type StoreName, storeNameOf } from '../ids.ts';
 
 /**
  * The token of a session is a vector. For each store in it, the session has seen, or depends on, all dots up to that one. A replica
@@ -21,14 +21,10 @@ export function coversSession(
   return true;
 }
 
-/** The token after a read: adds the record itself and what the writers of its values had seen. */
+/** The token after a read: adds the record itself and what the writers of its values had seen. A write adds its dot. */
 export function tokenAfterRead(token: SessionToken, record: VersionedRecord | undefined): SessionToken {
   if (!record) return token;
   let joined = join(token, record.vector);
   for (const sibling of record.siblings) joined = join(joined, sibling.session);
   return joined;
-}
-
-export function tokenAfterWrite(token: SessionToken, store: StoreId, sequence: Sequence): SessionToken {
-  return sequenceIn(token, store) >= sequence ? token : new Map(token).set(store, sequence);
 }

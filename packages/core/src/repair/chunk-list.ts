@@ -26,6 +26,8 @@ export interface PlacedChunk {
 
 /** The chunks of a namespace in the order of their keys. Together they cover all of it. */
 export class ChunkList {
+  /** The count that is under way. */
+  reading: ChunkReading | undefined;
   readonly #chunks: Chunk[];
   readonly #stale = new Set<Chunk>();
   /** By how many bytes chunks have grown since they were counted, as far as that was reported. */
@@ -91,6 +93,7 @@ export class ChunkList {
   /** The record of this key was written or removed. */
   onChange(key: RecordKey): void {
     this.#stale.add(this.#chunks[this.placeOf(key)] as Chunk);
+    this.reading?.onChange(key);
   }
 
   /** The record of this key takes so many bytes more than before, or fewer if negative. */
@@ -145,5 +148,36 @@ export class ChunkList {
     const grown = (this.#grown.get(chunk) ?? 0) - bytes;
     // A chunk that was never counted adds nothing but its growth, of which no more can be subtracted.
     this.#setGrown(chunk, chunk.countedAtMs === Number.NEGATIVE_INFINITY ? Math.max(0, grown) : grown);
+  }
+}
+
+/** How far a count has read the store, and which changes it may have missed. */
+export class ChunkReading {
+  /** Where the chunk begins that is being counted. */
+  #after: RecordKey;
+  /** The last key that was read. */
+  upTo: RecordKey;
+  /** While a page is read, it may have a record from before or after a change. */
+  isReading = false;
+  #changed: RecordKey[] = [];
+
+  constructor(after: RecordKey) {
+    this.#after = after;
+    this.upTo = after;
+  }
+
+  onChange(key: RecordKey): void {
+    if (compareKeys(key, this.#after) <= 0) return;
+    // What lies ahead will be read as it is then.
+    if (this.isReading || compareKeys(key, this.upTo) <= 0) this.#changed.push(key);
+  }
+
+  /** The chunk ends with this key, and the next one begins. Returns whether it may have changed since it was read. */
+  endChunk(key: RecordKey): boolean {
+    const later = this.#changed.filter((changed) => compareKeys(changed, key) > 0);
+    const hasChanged = later.length < this.#changed.length;
+    this.#changed = later;
+    this.#after = key;
+    return hasChanged;
   }
 }

@@ -8,6 +8,7 @@ import {
   addSessionOfValue,
   EncodedValue,
   isAbsentNext,
+  isLastingNext,
   readEncodedValue,
   readValue,
   skipValue,
@@ -224,6 +225,9 @@ function readProposal(reader: ByteReader, before: Ballot): Proposal {
  * lifetime, or a value may be missing here. A register without any value is dead from 0. @throws MalformedBytes
  */
 export function registerDeadFromMs(bytes: Uint8Array): number | undefined {
+  // Stores ask this of every row that they write.
+  const reader = readerOfAccepted(bytes);
+  if (reader && isLastingNext(reader)) return undefined;
   const { accepted, committed, missed } = decodeRegister(bytes);
   if (missed) return undefined;
   let deadFromMs = 0;

@@ -250,6 +250,11 @@ export function isAbsentNext(reader: ByteReader): boolean {
   return flags === VALUE_NONE || (flags & FLAG_TOMBSTONE) !== 0;
 }
 
+/** Whether the next value is one that never expires. Reads only its first byte. @throws MalformedBytes */
+export function isLastingNext(reader: ByteReader): boolean {
+  return (reader.uint8() & (VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES)) === VALUE;
+}
+
 /** Adds what the session of the next value had seen. @throws MalformedBytes */
 export function addSessionOfValue(seen: Map<StoreId, Sequence>, reader: ByteReader): void {
   const flags = reader.uint8();

@@ -1,6 +1,7 @@
 import type { LayoutDefinition } from '@meridian/core/definitions/layout-definition';
 import type { LayoutRegion } from '@meridian/core/placement/layout';
 import type { Namespace } from '@meridian/core/placement/namespace';
+import { isRegisterBytes } from '@meridian/core/wire/register-codec';
 import type { CancelTimer, WallClock } from '../ports/clock.ts';
 import type { Commit } from '../ports/store.ts';
 import { type BackgroundTask, backgroundTasks } from './background-tasks.ts';
@@ -11,7 +12,7 @@ import type { NodeOptions } from './node-options.ts';
 import type { RequestOptions } from './service/request.ts';
 import type { RequestLimits } from './service/request-limits.ts';
 import type { ServiceAccess } from './service/service.ts';
-import { stalenessMs } from './store/staleness.ts';
+import { stalenessMs } from './store/readiness.ts';
 import { inBackground } from './timing.ts';
 
 /**
@@ -50,7 +51,7 @@ export class MeridianNode {
       (definition) => this.#parts.closedAccess?.learn(definition),
     );
     // Listen before the catalog is read, because another node of this store may commit meanwhile.
-    store.onCommit((commit) => this.#onCommit(commit));
+    store.onCommit(this.#onCommit);
     await catalog.load(store);
     store.shared?.onRegressed((seen) => identity.takeNewIdIfBehind(seen, true));
     shareCommits(context, transport);
@@ -86,14 +87,16 @@ export class MeridianNode {
     await this.#options.store.close();
   }
 
-  #onCommit(commit: Commit): void {
+  readonly #onCommit = (commit: Commit): void => {
     const { context, sender, unfinished, marks } = this.#parts;
-    context.catalog.onRows(commit.rows);
-    context.storeChunks.onChange(commit.rows.map(({ key }) => key));
-    unfinished.onRows(commit.rows);
-    sender.onCommit({ ...commit, rows: marks.newToSome(commit.rows) });
+    const { rows } = commit;
+    context.catalog.onRows(rows);
+    context.storeChunks.onChange(rows.map(({ key }) => key));
+    const hasRegisters = rows.some(({ record }) => isRegisterBytes(record));
+    if (hasRegisters) unfinished.onRows(rows);
+    sender.onCommit(hasRegisters ? { ...commit, rows: marks.newToSome(rows) } : commit);
     context.coverage.onProgress();
-  }
+  };
 
   #onPlacementChange(namespace: Namespace): void {
     const { context, receiver } = this.#parts;

@@ -1,43 +1,35 @@
-import { descends, EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/causality/version-vector';
-import { type SessionToken, tokenAfterRead, tokenAfterWrite } from '@meridian/core/coordination/session';
-import { isWriteDecided, type QuorumWrite } from '@meridian/core/coordination/write';
+import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
+import { descends, EMPTY_VECTOR, join, type VersionVector, withDot } from '@meridian/core/causality/version-vector';
+import { type SessionToken, tokenAfterRead } from '@meridian/core/coordination/session';
+import type { Edit } from '@meridian/core/edits/edit';
 import { addedBytesMax } from '@meridian/core/edits/edit-value';
 import { NO_SEQUENCE, type NodeName, namespaceIdOf, type RecordKey, recordKey } from '@meridian/core/ids';
 import type { Replica } from '@meridian/core/placement/by-distance';
 import type { Namespace } from '@meridian/core/placement/namespace';
-import { isEnough, type Quorum } from '@meridian/core/placement/quorum';
+import { isEnough } from '@meridian/core/placement/quorum';
 import type { EditedWriteResult, WriteCall } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { Request } from '@meridian/core/wire/messages';
 import type { TypedBytes } from '@meridian/core/wire/packed-value';
 import { EDITS_SINCE } from '@meridian/core/wire/protocol';
+import type { WallClock } from '../ports/clock.ts';
 import type { NodeContext } from './context.ts';
-import {
-  noReplicaHere,
-  notReadyToWrite,
-  outcomeUnknown,
-  quorumUnavailable,
-  regionsOf,
-  requiredBeyond,
-  whyMissing,
-} from './errors.ts';
+import { noReplicaHere, notReadyToWrite, outcomeUnknown } from './errors.ts';
 import { forwardedWrite, resultOf, writeElsewhere } from './eventual/forward-write.ts';
 import type { Served, WriteOutcome } from './eventual/outcomes.ts';
 import { NOTHING_READ, type ReadBeforeWrite } from './eventual/read-before-write.ts';
-import { replicateWrite } from './eventual/replicate-write.ts';
+import { ensureReachable, replicateStored } from './eventual/replicate-write.ts';
 import type { Namespaces } from './namespaces/namespaces.ts';
-import { AnswerHeads } from './requests/answer-heads.ts';
 import type { CatalogWatch } from './requests/catalog-watch.ts';
-import { alreadyExpired, hasExpired, lifetimeOf, withDefaultLifetime } from './requests/lifetime.ts';
 import type { QuotaCheck } from './requests/quota-check.ts';
 import type { StrongKeyValues, ValueChange } from './requests/strong-key-values.ts';
 import type { Tokens } from './requests/tokens.ts';
-import type { WriteAnswer } from './service/key-values.ts';
+import type { PutValue, WriteAnswer } from './service/key-values.ts';
 import type { Level, RequestOptions, WriteConditions } from './service/request.ts';
 import type { KeyWrite, LocalWrite, LocalWriteResult } from './store/local-store.ts';
-import { isReachable, untilReady } from './store/readiness.ts';
-import { stalenessMs } from './store/staleness.ts';
-import { roundMs, within } from './timing.ts';
+import { PACKED_FROM_BYTES } from './store/packer.ts';
+import { stalenessMs, untilReady } from './store/readiness.ts';
+import { within } from './timing.ts';
 
 export interface WriteParts {
   readonly catalogWatch: CatalogWatch;
@@ -51,8 +43,9 @@ export interface WriteParts {
 /**
  * Every write of a key, in stages:
  *
- * 1. **Find** the namespace. A strong one has its own way from here: `requests/strong-key-values.ts`.
- * 2. **Check** what the client has sent. A large value is packed.
+ * 1. **Find** the namespace.
+ * 2. **Check** what the client has sent. A large value is packed. A strong namespace has its own way from here:
+ *    `requests/strong-key-values.ts`.
  * 3. **Place** the write: this store, if it is a replica of the key and takes writes. Otherwise the nearest node with such a store does
  *    the next three stages.
  * 4. **Read before** from other replicas, if the write must follow something that this store may lack.
@@ -63,36 +56,36 @@ export interface WriteParts {
 export class Writes {
   readonly #context: NodeContext;
   readonly #parts: WriteParts;
-  readonly #heads: AnswerHeads;
 
   constructor(context: NodeContext, parts: WriteParts) {
     this.#context = context;
     this.#parts = parts;
-    this.#heads = new AnswerHeads(parts.tokens, context.clock);
   }
 
   /** A write of a client. */
   async write(name: string, plainKey: string, change: ValueChange, given: RequestOptions): Promise<WriteAnswer> {
-    const { catalog, clock, packer } = this.#context;
+    const { catalog, clock, clusterClock, packer } = this.#context;
     const { catalogWatch, namespaces, strong, tokens } = this.#parts;
     const startedAtMs = clock.monotonicMs();
     let options = catalogWatch.isFresh(startedAtMs) ? given : await catalogWatch.untilFresh(given);
     if (change.edit)
       options = await this.#context.upgrade.ensureOn(EDITS_SINCE, 'Values can be changed in place', options);
     const namespace = catalog.get(name) ?? (await namespaces.find(name, options));
-    let { refusal } = change;
+    let refusal: MeridianError | undefined;
     if (namespace.quotaBytes !== undefined) {
       const askedAtMs = clock.monotonicMs();
       refusal = await this.#checkQuota(namespace, plainKey, change, options);
       options = { ...options, timeoutMs: Math.max(1, options.timeoutMs - (clock.monotonicMs() - askedAtMs)) };
     }
-    const packing = change.value && packer.pack(change.value);
+    const { value } = change;
+    const packing = value && value.body.length >= PACKED_FROM_BYTES ? packer.pack(value) : value;
     const stored = packing instanceof Promise ? await packing : packing;
-    if (namespace.mode === 'strong') return strong.change(namespace, plainKey, { ...change, refusal }, stored, options);
-    if (refusal) throw refusal;
     const key = recordKey(namespace.id, plainKey);
     const session = tokens.openSession(options.session);
     const input = this.#check(namespace, key, change, stored, session, options);
+    if (input.expiresAtMs !== undefined && input.expiresAtMs <= clusterClock.wallMs()) refusal = alreadyExpired();
+    if (namespace.mode === 'strong') return strong.change(namespace, { key, input }, change, refusal, options);
+    if (refusal) throw refusal;
     const outcome = await this.#place(key, input, options);
     return this.#answer(key, outcome, session, startedAtMs, options);
   }
@@ -151,28 +144,22 @@ export class Writes {
   #check(
     namespace: Namespace,
     key: RecordKey,
-    { value, edit, context, onlyIfAbsent }: ValueChange,
+    change: ValueChange,
     stored: TypedBytes | undefined,
     session: SessionToken,
     { conditions, level }: RequestOptions,
   ): LocalWrite {
-    if (conditions) refuseConditions(conditions);
-    if (edit?.kind === 'increment' && (edit.min ?? edit.max) !== undefined) throw boundsNeedStrong();
-    if (!value && !edit && context === '')
-      throw new MeridianError(
-        'INVALID_CONTEXT',
-        'A delete needs the context of a read that found a value, but this one found none. Nothing was deleted. Read the key again, and decide by what it has now.',
-      );
-    const nowMs = this.#context.clusterClock.wallMs();
-    const lifetime = lifetimeOf(value, namespace, nowMs);
-    if (hasExpired(lifetime, nowMs)) throw alreadyExpired();
+    const { value, edit, context, onlyIfAbsent } = change;
+    const isStrong = namespace.mode === 'strong';
+    if (!isStrong && (conditions || !value)) refuseInEventual(change, conditions);
+    const { ttlMs, expiresAtMs } = lifetimeOf(value, namespace, this.#context.clusterClock);
     return {
       body: stored ? stored.body : null,
       contentType: stored ? stored.contentType : '',
-      ttlMs: lifetime.ttlMs,
-      expiresAtMs: lifetime.expiresAtMs,
+      ttlMs,
+      expiresAtMs,
       context: this.#parts.tokens.openContext(key, context),
-      session: level === 'session' ? session : EMPTY_VECTOR,
+      session: isStrong || level === 'session' ? session : EMPTY_VECTOR,
       onlyIfAbsent,
       edit: edit && withDefaultLifetime(edit, namespace),
     };
@@ -228,8 +215,9 @@ export class Writes {
     const { readBefore } = this.#parts;
     const startedAtMs = clock.monotonicMs();
     const deadlineMs = startedAtMs + options.timeoutMs;
-    const quorum = catalog.quorum(replicas);
-    if (quorum.required > 1) this.#ensureReachable(replicas, quorum, options.level);
+    const isEverywhere = countsAllRegions(options.level);
+    const quorum = replicas.length > 1 || isEverywhere ? catalog.quorum(replicas) : undefined;
+    if (quorum) ensureReachable(this.#context, replicas, quorum, isEverywhere);
     const before = readBefore.isNeeded(key, input, options)
       ? await readBefore.read(key, input, deadlineMs, options)
       : NOTHING_READ;
@@ -239,78 +227,12 @@ export class Writes {
     const writing = localStore.write(key, input);
     const stored = await within(clock, deadlineMs - clock.monotonicMs(), writing, () => storeUnconfirmed(options));
     const { hops, rounds } = before;
-    let served: Served = {
-      node: self.node,
-      region: self.region,
-      store: stored.store,
-      asked: 1,
-      answered: 1,
-      hops,
-      rounds,
-    };
+    const served = { node: self.node, region: self.region, store: stored.store, asked: 1, answered: 1, hops, rounds };
     // Even a refusal is only true if a majority has what it is based on.
-    if (stored.sequence === undefined && !hasNewerThan(before.majority, stored)) return outcomeOf(stored, served);
-    const replicate = (among: readonly Replica[], needed: Quorum) =>
-      this.#replicate(key, stored, served, among, needed, startedAtMs, options);
-    if (quorum.required > 1) served = await replicate(replicas, quorum);
-    // If the layout has changed meanwhile, a later read may ask only the new replicas.
-    for (let [asked, needed] = [replicas, quorum]; countsAllRegions(options.level); ) {
-      if (catalog.isInForce(key, asked, needed)) break;
-      asked = catalog.replicas(key);
-      needed = catalog.quorum(asked);
-      served = await replicate(asked, needed);
-    }
-    return outcomeOf(stored, served);
-  }
-
-  #ensureReachable(replicas: readonly Replica[], quorum: Quorum, level: Level): void {
-    const { self } = this.#context;
-    // Among the replicas of its region, this store counts even while it is being filled.
-    const missing = replicas.filter(
-      ({ store }) =>
-        !(store === self.store && !countsAllRegions(level)) && !isReachable(this.#context, store, quorum.required),
-    );
-    const reached = new Set(replicas.filter((replica) => !missing.includes(replica)).map(({ store }) => store));
-    if (!isEnough(quorum, reached))
-      throw quorumUnavailable(quorum, reached.size, missing, whyMissing(this.#context, 'Nothing was written.'));
-  }
-
-  /** Sends what is on this store's disk to the other replicas. @throws OUTCOME_UNKNOWN, QUORUM_UNAVAILABLE */
-  async #replicate(
-    key: RecordKey,
-    stored: LocalWriteResult,
-    served: Served,
-    replicas: readonly Replica[],
-    quorum: Quorum,
-    startedAtMs: number,
-    { level, requestId, timeoutMs }: RequestOptions,
-  ): Promise<Served> {
-    const { self, filling, clock } = this.#context;
-    const atMs = roundMs(clock.monotonicMs() - startedAtMs);
-    const round = served.rounds + 1;
-    const { write, hops } = await replicateWrite(this.#context, {
-      key,
-      bytes: stored.bytes as Uint8Array,
-      replicas,
-      durable: countsAllRegions(level) && !filling.isFilled() ? [] : [self.store],
-      quorum,
-      timeoutMs: timeoutMs - atMs,
-      requestId,
-      round,
-      atMs,
-    });
-    if (isWriteDecided(write))
-      return {
-        ...served,
-        asked: replicas.length,
-        answered: write.durable.size,
-        hops: [...served.hops, ...hops],
-        rounds: round,
-      };
-    const missing = replicas.filter(({ store }) => !write.durable.has(store));
-    throw stored.sequence === undefined
-      ? quorumUnavailable(quorum, write.durable.size, missing)
-      : notConfirmed(write, missing);
+    const isNews = stored.sequence !== undefined || hasNewerThan(before.majority, stored);
+    if (!quorum || !isNews) return outcomeOf(stored, served);
+    const write = { key, stored, served, isEverywhere, startedAtMs, options };
+    return outcomeOf(stored, await replicateStored(this.#context, write, replicas, quorum));
   }
 
   #answer(
@@ -320,17 +242,18 @@ export class Writes {
     startedAtMs: number,
     { level }: RequestOptions,
   ): WriteAnswer {
-    const hasWritten = outcome.sequence !== NO_SEQUENCE;
+    const { served, sequence } = outcome;
+    const hasWritten = sequence !== NO_SEQUENCE;
     // If nothing was written, the client has read the reason, and the session must include that.
-    const token = hasWritten ? tokenAfterWrite(session, outcome.store, outcome.sequence) : join(session, outcome.seen);
+    const token = hasWritten ? withDot(session, { store: served.store, sequence }) : join(session, outcome.seen);
     // Below level quorum, the answer shows what one replica holds, which may be stale.
-    const behindMs = outcome.rounds === 0 ? stalenessMs(this.#context, namespaceIdOf(key)) : null;
+    const behindMs = served.rounds === 0 ? stalenessMs(this.#context, namespaceIdOf(key)) : null;
     const seen = { key, context: outcome.context, token, stalenessMs: countsAllRegions(level) ? 0 : behindMs };
     return {
-      head: this.#heads.of(seen, outcome, level, startedAtMs),
+      head: this.#parts.tokens.headOf(seen, served, level, startedAtMs),
       existed: outcome.existed,
       timeMs: outcome.timeMs,
-      region: outcome.region,
+      region: served.region,
       expiresAtMs: outcome.expiresAtMs,
       counter: outcome.counter,
     };
@@ -342,21 +265,53 @@ function countsAllRegions(level: Level): boolean {
   return level === 'quorum' || level === 'strong';
 }
 
-/** Eventual namespaces refuse conditions, because they could check them against one replica only. */
-function refuseConditions({ ifMatch, ifNoneMatch }: WriteConditions): never {
-  const isOfKey = ifMatch === undefined && ifNoneMatch === undefined;
-  const what = isOfKey ? '"Idempotency-Key"' : '"If-Match" and "If-None-Match"';
-  const instead = isOfKey ? 'Use' : 'Create with POST, or use';
-  throw new MeridianError(
-    'CONDITION_NEEDS_STRONG_NAMESPACE',
-    `In an eventual namespace ${what} would be checked against one replica only. ${instead} a namespace of mode strong.`,
-  );
+/** Eventual namespaces refuse conditions and bounds, because they could check them against one replica only. */
+function refuseInEventual({ value, edit, context }: ValueChange, conditions: WriteConditions | undefined): void {
+  if (conditions) {
+    const isOfKey = conditions.ifMatch === undefined && conditions.ifNoneMatch === undefined;
+    const what = isOfKey ? '"Idempotency-Key"' : '"If-Match" and "If-None-Match"';
+    const instead = isOfKey ? 'Use' : 'Create with POST, or use';
+    throw new MeridianError(
+      'CONDITION_NEEDS_STRONG_NAMESPACE',
+      `In an eventual namespace ${what} would be checked against one replica only. ${instead} a namespace of mode strong.`,
+    );
+  }
+  if (edit?.kind === 'increment' && (edit.min ?? edit.max) !== undefined)
+    throw new MeridianError(
+      'CONDITION_NEEDS_STRONG_NAMESPACE',
+      'In an eventual namespace each region counts by itself, so "min" and "max" cannot be kept. Nothing was written. Use a namespace of mode strong.',
+    );
+  if (!value && !edit && context === '')
+    throw new MeridianError(
+      'INVALID_CONTEXT',
+      'A delete needs the context of a read that found a value, but this one found none. Nothing was deleted. Read the key again, and decide by what it has now.',
+    );
 }
 
-function boundsNeedStrong(): MeridianError {
+/** How long a value lives from the moment it is written, and its expiry time if the client gave one. */
+function lifetimeOf(
+  value: PutValue | undefined,
+  { defaultTtlSeconds }: Namespace,
+  clock: WallClock,
+): Pick<LocalWrite, 'ttlMs' | 'expiresAtMs'> {
+  if (value?.expiresAtMs !== undefined) {
+    const expiresAtMs = Math.min(value.expiresAtMs, TIME_MS_MAX);
+    return { ttlMs: Math.max(1, Math.ceil(expiresAtMs - clock.wallMs())), expiresAtMs };
+  }
+  const { ttlSeconds = defaultTtlSeconds } = value ?? { ttlSeconds: null };
+  return { ttlMs: ttlSeconds === null ? null : Math.round(ttlSeconds * 1000) };
+}
+
+/** A counter that an increment creates lives as long as other values of the namespace, unless the client says otherwise. */
+function withDefaultLifetime(edit: Edit, { defaultTtlSeconds }: Namespace): Edit {
+  if (edit.kind !== 'increment' || edit.ttlMs !== undefined) return edit;
+  return { ...edit, ttlMs: defaultTtlSeconds === null ? null : defaultTtlSeconds * 1000 };
+}
+
+function alreadyExpired(): MeridianError {
   return new MeridianError(
-    'CONDITION_NEEDS_STRONG_NAMESPACE',
-    'In an eventual namespace each region counts by itself, so "min" and "max" cannot be kept. Nothing was written. Use a namespace of mode strong.',
+    'INVALID_BODY',
+    'The time in "expiresAt" has passed, so the value would expire at once. Nothing was written. Send a "ttl" to give it a new lifetime.',
   );
 }
 
@@ -371,7 +326,7 @@ function hasNewerThan(majority: VersionVector | undefined, { record }: LocalWrit
 function outcomeOf(stored: LocalWriteResult, served: Served): WriteOutcome {
   const { record, sequence, context, existed, counted } = stored;
   return {
-    ...served,
+    served,
     sequence: sequence ?? NO_SEQUENCE,
     context,
     seen: sequence === undefined ? tokenAfterRead(EMPTY_VECTOR, record) : EMPTY_VECTOR,
@@ -384,11 +339,4 @@ function outcomeOf(stored: LocalWriteResult, served: Served): WriteOutcome {
 
 function storeUnconfirmed({ timeoutMs }: RequestOptions): MeridianError {
   return outcomeUnknown(`The store did not confirm the write within ${timeoutMs} ms.`, { timeoutMs });
-}
-
-function notConfirmed({ quorum, durable }: QuorumWrite, missing: readonly Replica[]): MeridianError {
-  const required = requiredBeyond(quorum, durable.size);
-  const missingRegions = regionsOf(missing);
-  const what = `${durable.size} of ${required} required replicas confirmed the write. Not confirmed by: ${missingRegions.join(', ')}.`;
-  return outcomeUnknown(what, { required, reached: durable.size, missingRegions });
 }

@@ -1,4 +1,4 @@
-import type { ProposerId } from './ballot.ts';
+import { type ProposerId, partsOf } from './ballot.ts';
 import type { Floor } from './floor.ts';
 import type { AppliedRequest, RegisterValue } from './register.ts';
 
@@ -55,7 +55,7 @@ export function keptRequests(
 ): readonly AppliedRequest[] {
   if (!current) return [];
   const { version, requests } = current;
-  const lifeText = `${lifeOf(proposer)}/`;
+  const lifeText = `${partsOf(proposer).life}/`;
   return requests.filter((request) =>
     request.hasIdempotencyKey
       ? !isOutdated(request, agreedMs)
@@ -69,12 +69,7 @@ export function keptRequests(
  * operations on a register one after another. So its next proposal can remove the ids of all its earlier ones.
  */
 export function ownRequestId(proposer: ProposerId, round: number): string {
-  return `${lifeOf(proposer)}/${round}`;
-}
-
-/** The random part of the id, which is new with each start. */
-function lifeOf(proposer: ProposerId): string {
-  return proposer.slice(proposer.lastIndexOf('/') + 1);
+  return `${partsOf(proposer).life}/${round}`;
 }
 
 function isOutdated({ timeMs }: AppliedRequest, agreedMs: number | null): boolean {

@@ -23,8 +23,20 @@ export function proposerIdFor(store: StoreId, random: string): ProposerId {
   return `${store}/${random}` as ProposerId;
 }
 
+/** The last result. Each change asks several times, and mostly about the proposer of this process. */
+let lastParts = { proposer: '', store: '' as StoreId, life: '' };
+
+/** The store of a proposer, and the random part of its id. */
+export function partsOf(proposer: ProposerId): { readonly store: StoreId; readonly life: string } {
+  if (proposer !== lastParts.proposer) {
+    const at = proposer.lastIndexOf('/');
+    lastParts = { proposer, store: proposer.slice(0, at) as StoreId, life: proposer.slice(at + 1) };
+  }
+  return lastParts;
+}
+
 export function proposerStoreOf(proposer: ProposerId): StoreId {
-  return proposer.slice(0, proposer.lastIndexOf('/')) as StoreId;
+  return partsOf(proposer).store;
 }
 
 export function compareBallots(left: Ballot, right: Ballot): number {

@@ -109,8 +109,7 @@ export function applyChanges(
   const verdicts: Verdict[] = [];
   let value = current;
   for (const request of requests) {
-    const isExpired = setting.isExpired && value === current;
-    const outcome = applyChange(value, request, { ...setting, isExpired });
+    const outcome = applyChange(value, request, value === current ? setting : { ...setting, isExpired: false });
     verdicts.push(outcome.verdict);
     value = outcome.value;
   }
@@ -210,16 +209,15 @@ function changed(
   const writer = proposerStoreOf(proposer);
   const version = versionBefore(current, floor) + 1;
   const timeMs = timeAfter(current, wallMs);
-  const told = { version, timeMs, expiresAtMs, existed };
-  const counted = edit?.kind === 'increment' ? { counter: numberIn(body) } : undefined;
+  const counter = edit?.kind === 'increment' ? numberIn(body) : undefined;
   const made: AppliedRequest =
     idempotencyId === null
-      ? { id: ownId, hasIdempotencyKey: false, ...told, writer: null }
-      : { id: idempotencyId, hasIdempotencyKey: true, ...told, writer, ...counted };
+      ? { id: ownId, hasIdempotencyKey: false, version, timeMs, expiresAtMs, existed, writer: null }
+      : { id: idempotencyId, hasIdempotencyKey: true, version, timeMs, expiresAtMs, existed, writer, counter };
   // An earlier change of this proposal can have the same id.
   const before = kept.filter(({ id }) => id !== made.id);
   return {
-    verdict: { kind: 'changed', ...told, writer, seen: EMPTY_VECTOR, ...counted },
+    verdict: { kind: 'changed', version, timeMs, expiresAtMs, existed, writer, seen: EMPTY_VECTOR, counter },
     value: { version, writer, timeMs, body, contentType, expiresAtMs, session, requests: [...before, made] },
   };
 }

@@ -126,7 +126,7 @@ function startAccept(
     { ...operation, sent, hasRevived },
     { kind: 'accept', proposal, next, accepts, verdicts },
     members,
-    { kind: 'accept', ...proposal, next, members, chosen },
+    { kind: 'accept', ballot: proposal.ballot, value: proposal.value, next, members, chosen },
     accepts.quorum.required,
   );
 }

@@ -38,7 +38,7 @@ export function connectService(
   { definitions, namespaces, layoutAgreement, layoutRequests }: LayoutParts,
   { backups, storeComparison, removedKeys, removal }: UpkeepParts,
 ) {
-  const tokens = new Tokens(context.seal);
+  const tokens = new Tokens(context.seal, context.clock);
   const strong = new StrongKeyValues(context, registerRequests, relaxedReads, tokens);
   const catalogWatch = new CatalogWatch(context, namespaces);
   const quotaCheck = new QuotaCheck(context, reads, relaxedReads);

@@ -50,9 +50,7 @@ export async function writeElsewhere(
   const [store, sequence, known, timeMs, expiresAtMs, existed, asked, answered, rounds, seen, counted] = result;
   const [counter, totals] = counted ?? [null, null];
   return {
-    store,
-    node: hop.node,
-    region: hop.region,
+    served: { store, node: hop.node, region: hop.region, asked, answered, hops: [hop], rounds: rounds + 1 },
     sequence,
     context: totals ? { ...contextOf(known), totals: totalsOf(totals) } : contextOf(known),
     counter: counter ?? undefined,
@@ -60,10 +58,6 @@ export async function writeElsewhere(
     timeMs,
     expiresAtMs,
     existed,
-    asked,
-    answered,
-    hops: [hop],
-    rounds: rounds + 1,
   };
 }
 
@@ -89,7 +83,8 @@ export function forwardedWrite(
 }
 
 export function resultOf(outcome: WriteOutcome): EditedWriteResult {
-  const { store, sequence, timeMs, expiresAtMs, existed, asked, answered, rounds } = outcome;
+  const { sequence, timeMs, expiresAtMs, existed } = outcome;
+  const { store, asked, answered, rounds } = outcome.served;
   const [known, seen] = [contextEntries(outcome.context), vectorEntries(outcome.seen)];
   const result = [store, sequence, known, timeMs, expiresAtMs, existed, asked, answered, rounds, seen] as const;
   const { totals } = outcome.context;

@@ -26,7 +26,8 @@ export interface ReadOutcome extends Served {
   readonly stalenessMs: number | null;
 }
 
-export interface WriteOutcome extends Served {
+export interface WriteOutcome {
+  readonly served: Served;
   /** 0 where nothing was written. */
   readonly sequence: Sequence;
   /** What the writer has seen of the key after the write. */

@@ -14,8 +14,7 @@ import { noneInTime, noReplicaHere, noReplicaReached, notCovered, storeTooSlow }
 import { HEDGE_MS } from '../limits.ts';
 import type { Hop } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
-import { isCounted } from '../store/readiness.ts';
-import { stalenessMs } from '../store/staleness.ts';
+import { isCounted, stalenessMs } from '../store/readiness.ts';
 import { damagedRecord } from '../store/store-errors.ts';
 import { type Attempt, firstSuccess, within } from '../timing.ts';
 import type { AbsentRecords } from './absent-records.ts';

@@ -8,15 +8,20 @@ import {
 } from '@meridian/core/coordination/write';
 import type { RecordKey, StoreName } from '@meridian/core/ids';
 import type { Replica } from '@meridian/core/placement/by-distance';
-import type { Quorum } from '@meridian/core/placement/quorum';
+import { isEnough, type Quorum } from '@meridian/core/placement/quorum';
 import { MERGE, mergeResult } from '@meridian/core/wire/calls';
+import type { MeridianError } from '@meridian/core/wire/errors';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Peers } from '../cluster/peers.ts';
 import type { NodeContext } from '../context.ts';
+import { outcomeUnknown, quorumUnavailable, regionsOf, requiredBeyond, whyMissing } from '../errors.ts';
 import type { Hop } from '../service/key-values.ts';
-import { storeWithin } from '../store/readiness.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { LocalWriteResult } from '../store/local-store.ts';
+import { isReachable, storeWithin } from '../store/readiness.ts';
 import { roundMs } from '../timing.ts';
+import type { Served } from './outcomes.ts';
 
 export interface WriteToReplicate {
   readonly key: RecordKey;
@@ -35,6 +40,87 @@ export interface WriteToReplicate {
 export interface ReplicatedWrite {
   readonly write: QuorumWrite;
   readonly hops: readonly Hop[];
+}
+
+/** A write that is on this store's disk. */
+export interface StoredWrite {
+  readonly key: RecordKey;
+  readonly stored: LocalWriteResult;
+  readonly served: Served;
+  /** Whether the replicas of all regions decide, and not those of one. */
+  readonly isEverywhere: boolean;
+  readonly startedAtMs: number;
+  readonly options: RequestOptions;
+}
+
+/** Refuses a write before it is stored if too few replicas would confirm it. @throws QUORUM_UNAVAILABLE */
+export function ensureReachable(
+  context: NodeContext,
+  replicas: readonly Replica[],
+  quorum: Quorum,
+  isEverywhere: boolean,
+): void {
+  if (quorum.required <= 1) return;
+  // Among the replicas of its region, this store counts even while it is being filled.
+  const missing = replicas.filter(
+    ({ store }) => !(store === context.self.store && !isEverywhere) && !isReachable(context, store, quorum.required),
+  );
+  const reached = new Set(replicas.filter((replica) => !missing.includes(replica)).map(({ store }) => store));
+  if (!isEnough(quorum, reached))
+    throw quorumUnavailable(quorum, reached.size, missing, whyMissing(context, 'Nothing was written.'));
+}
+
+/** Resolves once the quorum has the write on disk. @throws OUTCOME_UNKNOWN, QUORUM_UNAVAILABLE */
+export async function replicateStored(
+  context: NodeContext,
+  write: StoredWrite,
+  replicas: readonly Replica[],
+  quorum: Quorum,
+): Promise<Served> {
+  const { catalog } = context;
+  let served = quorum.required > 1 ? await replicateOnce(context, write, write.served, replicas, quorum) : write.served;
+  // If the layout has changed meanwhile, a later read may ask only the new replicas.
+  for (let [asked, needed] = [replicas, quorum]; write.isEverywhere && !catalog.isInForce(write.key, asked, needed); ) {
+    asked = catalog.replicas(write.key);
+    needed = catalog.quorum(asked);
+    served = await replicateOnce(context, write, served, asked, needed);
+  }
+  return served;
+}
+
+async function replicateOnce(
+  context: NodeContext,
+  { key, stored, isEverywhere, startedAtMs, options }: StoredWrite,
+  served: Served,
+  replicas: readonly Replica[],
+  quorum: Quorum,
+): Promise<Served> {
+  const { self, filling, clock } = context;
+  const atMs = roundMs(clock.monotonicMs() - startedAtMs);
+  const round = served.rounds + 1;
+  const { write, hops } = await replicateWrite(context, {
+    key,
+    bytes: stored.bytes as Uint8Array,
+    replicas,
+    durable: isEverywhere && !filling.isFilled() ? [] : [self.store],
+    quorum,
+    timeoutMs: options.timeoutMs - atMs,
+    requestId: options.requestId,
+    round,
+    atMs,
+  });
+  const reached = write.durable.size;
+  if (isWriteDecided(write))
+    return { ...served, asked: replicas.length, answered: reached, hops: [...served.hops, ...hops], rounds: round };
+  const missing = replicas.filter(({ store }) => !write.durable.has(store));
+  throw stored.sequence === undefined ? quorumUnavailable(quorum, reached, missing) : notConfirmed(write, missing);
+}
+
+function notConfirmed({ quorum, durable }: QuorumWrite, missing: readonly Replica[]): MeridianError {
+  const required = requiredBeyond(quorum, durable.size);
+  const missingRegions = regionsOf(missing);
+  const what = `${durable.size} of ${required} required replicas confirmed the write. Not confirmed by: ${missingRegions.join(', ')}.`;
+  return outcomeUnknown(what, { required, reached: durable.size, missingRegions });
 }
 
 /**

@@ -111,7 +111,8 @@ export class RegisterRequests {
   }
 
   #servedHere({ asked, answered, hops, rounds, isByLease }: RegisterAnswer): Served {
-    return { ...this.#context.self.whoAmI(), asked, answered, hops, rounds, isByLease };
+    const { self, store } = this.#context;
+    return { node: self.node, region: self.region, store: store.id, asked, answered, hops, rounds, isByLease };
   }
 }
 

@@ -223,18 +223,20 @@ export class Registers {
   change(key: RecordKey, request: ChangeRequest, requestId: string, timeoutMs: number): Promise<ChangeAnswer> {
     const bytes = request.body?.length ?? 0;
     const change = request.edit?.kind === 'increment' ? request : undefined;
-    const work = (leftMs: number) => this.#changeWithOthers(key, request, requestId, leftMs);
+    const work = (leftMs: number) =>
+      change
+        ? this.#incrementWithOthers(key, request, requestId, leftMs)
+        : this.#change(key, [request], requestId, leftMs).then(firstOf);
     return this.#queues.run(key, timeoutMs, work, { bytes, change });
   }
 
-  async #changeWithOthers(
+  #incrementWithOthers(
     key: RecordKey,
     request: ChangeRequest,
     requestId: string,
     timeoutMs: number,
   ): Promise<ChangeAnswer> {
-    const countMax = request.edit?.kind === 'increment' ? CHANGES_TOGETHER_MAX - 1 : 0;
-    const others = this.#queues.companions<ChangeRequest, ChangeAnswer>(key, timeoutMs, countMax);
+    const others = this.#queues.companions<ChangeRequest, ChangeAnswer>(key, timeoutMs, CHANGES_TOGETHER_MAX - 1);
     const requests = [request, ...others.map(({ change }) => change)];
     const answers = this.#change(key, requests, requestId, timeoutMs);
     for (const [at, { leftMs, settle }] of others.entries()) {
@@ -243,7 +245,7 @@ export class Registers {
         outcomeUnknown('It was sent together with other increments of this key, and no answer came in time.', {});
       settle(within(this.#context.clock, leftMs, answer, late));
     }
-    return (await answers)[0] as ChangeAnswer;
+    return answers.then(firstOf);
   }
 
   /** Gives an answer for each request. */
@@ -268,8 +270,8 @@ export class Registers {
     if (cache) this.#cache.put(key, cache);
     if (result.kind !== 'change') throw new Error('a change ended with the result of a read');
     const chosen = outcome.done.chosen ?? outcome.chosenButNotHere ?? null;
-    const answer = this.#answerOf(outcome);
-    return result.verdicts.map((verdict) => ({ ...answer, verdict, chosen }));
+    const { value, store, rounds, asked, answered, hops } = this.#answerOf(outcome);
+    return result.verdicts.map((verdict) => ({ value, store, rounds, asked, answered, hops, verdict, chosen }));
   }
 
   #replicasOf(key: RecordKey): ReplicaSet {
@@ -310,4 +312,8 @@ export class Registers {
       found: done.found,
     };
   }
+}
+
+function firstOf(answers: readonly ChangeAnswer[]): ChangeAnswer {
+  return answers[0] as ChangeAnswer;
 }

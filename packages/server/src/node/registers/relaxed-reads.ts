@@ -7,7 +7,7 @@ import { isFreshEnough } from '../eventual/freshness.ts';
 import type { ReadOutcome, Served } from '../eventual/outcomes.ts';
 import { NO_TOKEN, type Reads } from '../eventual/reads.ts';
 import type { RequestOptions } from '../service/request.ts';
-import { stalenessMs } from '../store/staleness.ts';
+import { stalenessMs } from '../store/readiness.ts';
 import type { ChosenMark, ChosenMarks } from './chosen/chosen-marks.ts';
 import type { UnfinishedProposals } from './chosen/unfinished-proposals.ts';
 import type { VisibleRegister } from './chosen/visible-register.ts';

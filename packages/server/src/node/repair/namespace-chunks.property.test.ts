@@ -52,7 +52,7 @@ async function write(
   await store.update([key], () => ({ writes: [{ key, record: bytes }], result: undefined }));
   // Readers may see a change before it is reported.
   await time.sleep(3);
-  chunks.onChange(key);
+  chunks.list.onChange(key);
 }
 
 describe('the chunks of a namespace', () => {

@@ -1,6 +1,6 @@
-import { compareKeys, endOfNamespace, type NamespaceId, type RecordKey } from '@meridian/core/ids';
+import { endOfNamespace, type NamespaceId, type RecordKey } from '@meridian/core/ids';
 import { ChunkCount, type CountRules } from '@meridian/core/repair/chunk-count';
-import { ChunkList, type PlacedChunk } from '@meridian/core/repair/chunk-list';
+import { ChunkList, ChunkReading, type PlacedChunk } from '@meridian/core/repair/chunk-list';
 import type { Clock } from '../../ports/clock.ts';
 import type { Store } from '../../ports/store.ts';
 import { above } from '../store/pages.ts';
@@ -16,12 +16,11 @@ export interface CountParts {
   readonly rules: CountRules;
 }
 
-/** Counts the chunks of one namespace, and notes which of them have changed since. */
+/** Counts the chunks of one namespace. */
 export class NamespaceChunks {
   readonly list: ChunkList;
   readonly #parts: CountParts;
   readonly #end: RecordKey;
-  #reading: ChunkReading | undefined;
   /** Counts run one after another. */
   #lastCount: Promise<unknown> = Promise.resolve();
 
@@ -29,11 +28,6 @@ export class NamespaceChunks {
     this.#parts = parts;
     this.#end = endOfNamespace(namespace);
     this.list = new ChunkList(namespace);
-  }
-
-  onChange(key: RecordKey): void {
-    this.list.onChange(key);
-    this.#reading?.onChange(key);
   }
 
   /** The chunk that begins after this key, up to date. @throws StoreFailedError */
@@ -60,7 +54,7 @@ export class NamespaceChunks {
     const { store, clock } = this.#parts;
     const untilMs = clock.monotonicMs() + forMs;
     const reading = new ChunkReading(after);
-    this.#reading = reading;
+    this.list.reading = reading;
     try {
       let end = chunk.upTo;
       let counted = this.#newCount();
@@ -86,42 +80,11 @@ export class NamespaceChunks {
         else if (begins !== end) end = this.#chunkAfter(end).chunk.upTo;
       }
     } finally {
-      this.#reading = undefined;
+      this.list.reading = undefined;
     }
   }
 
   #newCount(): ChunkCount {
     return new ChunkCount(this.#parts.rules, this.#parts.wallMs());
-  }
-}
-
-/** How far a count has read the store, and which changes it may have missed. */
-class ChunkReading {
-  /** Where the chunk begins that is being counted. */
-  #after: RecordKey;
-  /** The last key that was read. */
-  upTo: RecordKey;
-  /** While a page is read, it may have a record from before or after a change. */
-  isReading = false;
-  #changed: RecordKey[] = [];
-
-  constructor(after: RecordKey) {
-    this.#after = after;
-    this.upTo = after;
-  }
-
-  onChange(key: RecordKey): void {
-    if (compareKeys(key, this.#after) <= 0) return;
-    // What lies ahead will be read as it is then.
-    if (this.isReading || compareKeys(key, this.upTo) <= 0) this.#changed.push(key);
-  }
-
-  /** The chunk ends with this key, and the next one begins. Returns whether it may have changed since it was read. */
-  endChunk(key: RecordKey): boolean {
-    const later = this.#changed.filter((changed) => compareKeys(changed, key) > 0);
-    const hasChanged = later.length < this.#changed.length;
-    this.#changed = later;
-    this.#after = key;
-    return hasChanged;
   }
 }

@@ -72,7 +72,7 @@ export class StoreChunks {
 
   /** The records of these keys were written or removed. Call it for removals, too: `onCommit` of the store does not report them. */
   onChange(keys: Iterable<RecordKey>): void {
-    for (const key of keys) this.#namespaces.get(namespaceIdOf(key))?.chunks.onChange(key);
+    for (const key of keys) this.#namespaces.get(namespaceIdOf(key))?.chunks.list.onChange(key);
   }
 
   /** By how many bytes the record of this key has grown. Without these reports, `usage` follows writes some seconds later. */

@@ -22,7 +22,6 @@ import type { Level, RequestOptions } from '../service/request.ts';
 import { refuseOutside } from '../store/readiness.ts';
 import { roundMs } from '../timing.ts';
 import type { Writes } from '../write.ts';
-import { AnswerHeads } from './answer-heads.ts';
 import { seenValues, valuesToMerge } from './seen-values.ts';
 import { SLOW_FROM_MS, type SlowRequests } from './slow-requests.ts';
 import { levelIn, type StrongKeyValues, type ValueChange } from './strong-key-values.ts';
@@ -42,12 +41,10 @@ export interface KeyValueParts {
 export class KeyValues implements KeyValueService {
   readonly #context: NodeContext;
   readonly #parts: KeyValueParts;
-  readonly #heads: AnswerHeads;
 
   constructor(context: NodeContext, parts: KeyValueParts) {
     this.#context = context;
     this.#parts = parts;
-    this.#heads = new AnswerHeads(parts.tokens, context.clock);
   }
 
   /** Answers without a promise if it can, because that makes small reads noticeably faster. */
@@ -107,7 +104,10 @@ export class KeyValues implements KeyValueService {
     const etagSuffix = outcome.record && values.length < outcome.record.siblings.length ? `.${values.length}` : '';
     const { stalenessMs } = outcome;
     const seen = { key, context, token: tokenAfterRead(token, outcome.record), stalenessMs, etagSuffix };
-    return this.#unpacked({ head: this.#heads.of(seen, outcome, options.level, startedAtMs), values }, options);
+    return this.#unpacked(
+      { head: this.#parts.tokens.headOf(seen, outcome, options.level, startedAtMs), values },
+      options,
+    );
   }
 
   #unpacked(answer: ReadAnswer, { takesPacked, onUnpacking }: RequestOptions): ReadAnswer | Promise<ReadAnswer> {
@@ -140,7 +140,8 @@ export class KeyValues implements KeyValueService {
     } finally {
       // The namespace may have become known only meanwhile.
       const namespace = this.#context.catalog.get(name);
-      const level = kind !== 'get' && namespace?.mode === 'strong' ? 'strong' : levelIn(namespace, options);
+      const writeLevel = namespace?.mode === 'strong' ? 'strong' : options.level;
+      const level = kind === 'get' ? levelIn(namespace, options) : writeLevel;
       const tookMs = this.#measure(kind, level, outcome, startedAtMs);
       if (tookMs >= SLOW_FROM_MS)
         this.#parts.slowRequests.add({

@@ -13,8 +13,7 @@ import { notReady, storeTooSlow } from '../errors.ts';
 import { LIST_BYTES_MAX } from '../limits.ts';
 import type { VisibleRegister } from '../registers/chosen/visible-register.ts';
 import { replicasPerRegion } from '../store/catalog.ts';
-import { isCounted, untilReady } from '../store/readiness.ts';
-import { stalenessMs } from '../store/staleness.ts';
+import { isCounted, stalenessMs, untilReady } from '../store/readiness.ts';
 import { edgeBeyond, type Span } from './direction.ts';
 import { rowsWithout } from './rows-without-deleted.ts';
 

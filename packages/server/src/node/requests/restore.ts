@@ -157,8 +157,10 @@ export class Restore implements RestoreService {
     options: RequestOptions,
   ): Promise<boolean> {
     const change = { value, context: undefined, onlyIfAbsent: !replaces };
+    const stored = await this.#context.packer.pack(value);
+    const write = this.#writeOf(recordKey(namespace.id, key), value, stored, undefined, !replaces);
     try {
-      await this.#parts.strong.change(namespace, key, change, await this.#context.packer.pack(value), options);
+      await this.#parts.strong.change(namespace, write, change, undefined, options);
       return true;
     } catch (error) {
       if (error instanceof MeridianError && error.code === 'KEY_EXISTS') return false;

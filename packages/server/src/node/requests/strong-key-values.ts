@@ -4,10 +4,9 @@ import { isAbsent, type RegisterValue } from '@meridian/core/coordination/paxos/
 import type { SessionToken } from '@meridian/core/coordination/session';
 import type { Edit } from '@meridian/core/edits/edit';
 import { isEditRefusal, refusedEdit } from '@meridian/core/edits/edit-refusals';
-import { type RecordKey, recordKey, type Sequence, type StoreId, storeNameOf } from '@meridian/core/ids';
+import { plainKeyOf, type RecordKey, recordKey, type Sequence, type StoreId, storeNameOf } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { TypedBytes } from '@meridian/core/wire/packed-value';
 import type { NodeContext } from '../context.ts';
 import type { Served } from '../eventual/outcomes.ts';
 import { ABSENT_ENTRY, conditionOf, NO_VALUE, registerTag, requestIdsOf } from '../registers/conditions.ts';
@@ -21,8 +20,7 @@ import {
   type WriteAnswer,
 } from '../service/key-values.ts';
 import type { Level, RequestOptions } from '../service/request.ts';
-import { AnswerHeads } from './answer-heads.ts';
-import { alreadyExpired, hasExpired, lifetimeOf, withDefaultLifetime } from './lifetime.ts';
+import type { KeyWrite } from '../store/local-store.ts';
 import { seenValue } from './seen-values.ts';
 import type { Tokens } from './tokens.ts';
 
@@ -34,8 +32,6 @@ export interface ValueChange {
   readonly edit?: Edit | undefined;
   readonly context: string | undefined;
   readonly onlyIfAbsent: boolean;
-  /** Why the value must not be written. A repeated request with an idempotency key still gets its first answer. */
-  readonly refusal?: MeridianError | undefined;
 }
 
 const NO_VERSION: Condition = { kind: 'versions', versions: [] };
@@ -49,14 +45,12 @@ export class StrongKeyValues {
   readonly #requests: RegisterRequests;
   readonly #relaxed: RelaxedReads;
   readonly #tokens: Tokens;
-  readonly #heads: AnswerHeads;
 
   constructor(context: NodeContext, requests: RegisterRequests, relaxed: RelaxedReads, tokens: Tokens) {
     this.#context = context;
     this.#requests = requests;
     this.#relaxed = relaxed;
     this.#tokens = tokens;
-    this.#heads = new AnswerHeads(tokens, context.clock);
   }
 
   async get(namespace: Namespace, plainKey: string, options: RequestOptions): Promise<ReadAnswer> {
@@ -84,35 +78,34 @@ export class StrongKeyValues {
   }
 
   /**
-   * `stored` is the value of the change, perhaps packed. A repeated request is known by its plain value.
-   * @throws CONDITION_FAILED, KEY_EXISTS, IDEMPOTENCY_KEY_REUSED, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, RATE_LIMITED, INVALID_CONTEXT, and `change.refusal`
+   * `input` is what to store, and `change` what the client has sent, by which a repeated request is known. `refused` says why the value
+   * must not be written. A repeated request with an idempotency key still gets its first answer.
+   * @throws CONDITION_FAILED, KEY_EXISTS, IDEMPOTENCY_KEY_REUSED, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, RATE_LIMITED, and `refused`
    */
   async change(
     namespace: Namespace,
-    plainKey: string,
+    { key, input }: KeyWrite,
     change: ValueChange,
-    stored: TypedBytes | undefined,
+    refused: MeridianError | undefined,
     options: RequestOptions,
   ): Promise<WriteAnswer> {
     const startedAtMs = this.#context.clock.monotonicMs();
-    const key = recordKey(namespace.id, plainKey);
-    const token = this.#tokens.openSession(options.session);
     const { value, edit, context, onlyIfAbsent } = change;
-    const nowMs = this.#context.clusterClock.wallMs();
-    const lifetime = lifetimeOf(value, namespace, nowMs);
-    const refused = hasExpired(lifetime, nowMs) ? alreadyExpired() : change.refusal;
+    const { body, contentType, ttlMs, expiresAtMs, session } = input;
     const idempotencyKey = options.conditions?.idempotencyKey;
     if (refused && idempotencyKey === undefined) throw refused;
-    const seen = context === '' ? NO_VALUE : this.#tokens.openContext(key, context)?.vector;
+    const seen = context === '' ? NO_VALUE : input.context?.vector;
     const condition = conditionOf(namespace, options.conditions, seen, onlyIfAbsent);
+    const ids = requestIdsOf(this.#context, key, idempotencyKey, { value, edit, onlyIfAbsent, condition });
     const request: ChangeRequest = {
-      ...requestIdsOf(this.#context, key, idempotencyKey, { value, edit, onlyIfAbsent, condition }),
-      body: stored ? stored.body : null,
-      edit: edit && withDefaultLifetime(edit, namespace),
-      contentType: stored ? stored.contentType : '',
-      ttlMs: lifetime.ttlMs,
-      expiresAtMs: lifetime.expiresAtMs,
-      session: token,
+      idempotencyId: ids.idempotencyId,
+      otherIds: ids.otherIds,
+      body,
+      edit: input.edit,
+      contentType,
+      ttlMs,
+      expiresAtMs,
+      session,
       // The value must not be written, but a request that was applied before may be repeated. This condition never holds, and repeats
       // are answered before it is checked.
       condition: refused ? NO_VERSION : condition,
@@ -122,13 +115,13 @@ export class StrongKeyValues {
       throw new MeridianError(
         'IDEMPOTENCY_KEY_REUSED',
         'This idempotency key belongs to an earlier change of this key, which was applied. This one was not. Read the key first: under a new idempotency key, the same change would be made twice.',
-        { key: plainKey },
+        { key: plainKeyOf(key) },
       );
     if (verdict.kind === 'too-many-requests')
       throw new MeridianError(
         'RATE_LIMITED',
         'This key was changed under too many idempotency keys within the last hour. Nothing was written. Try again later.',
-        { key: plainKey },
+        { key: plainKeyOf(key) },
       );
     if (refused && verdict.kind !== 'repeated') throw refused;
     const { writer } = verdict;
@@ -136,12 +129,12 @@ export class StrongKeyValues {
     const vector = seenVersion(writer, verdict.version, isDone ? !value && !edit : !verdict.existed);
     const { version } = verdict;
     const etag = registerTag(namespace, version);
-    const known = { key, context: { vector }, token: join(token, verdict.seen), stalenessMs: 0, etag, version };
-    const head = this.#heads.of(known, served, 'strong', startedAtMs);
+    const known = { key, context: { vector }, token: join(session, verdict.seen), stalenessMs: 0, etag, version };
+    const head = this.#tokens.headOf(known, served, 'strong', startedAtMs);
     if (verdict.kind === 'condition-failed' || verdict.kind === 'exists')
-      throw refusal(condition, verdict.kind, plainKey, onlyIfAbsent, head);
+      throw refusal(condition, verdict.kind, plainKeyOf(key), onlyIfAbsent, head);
     if (isEditRefusal(verdict.kind)) {
-      const { code, message, figures } = refusedEdit(verdict.kind, plainKey, verdict.counter);
+      const { code, message, figures } = refusedEdit(verdict.kind, plainKeyOf(key), verdict.counter);
       throw new RefusedError(code, message, figures, head);
     }
     return {
@@ -169,7 +162,7 @@ export class StrongKeyValues {
     const etag = registerTag(namespace, version);
     const vector = seenVersion(value?.writer ?? null, version, isAbsent(value));
     const seen = { key, context: { vector }, token: afterRead(token, value), stalenessMs, etag, version };
-    return this.#heads.of(seen, served, level, startedAtMs);
+    return this.#tokens.headOf(seen, served, level, startedAtMs);
   }
 }
 

@@ -201,7 +201,7 @@ export class Catalog extends KnownDefinitions {
 
   /** Whether this store serves the key. */
   isReplicaHere(key: RecordKey): boolean {
-    return this.change ? this.replicas(key).some(({ store }) => store === this.#self) : this.isHeldHere(key);
+    return this.change ? this.replicas(key).some(({ store }) => store === this.#self) : this.isHeldBy(this.#self, key);
   }
 
   /**

@@ -10,8 +10,6 @@ export interface Growth {
   readonly bytes: number;
 }
 
-const NONE: readonly Growth[] = [];
-
 /** What these writes add to namespaces with a quota. `keys`: those of the update. */
 export function growthOf(
   writes: readonly RecordWrite[],
@@ -24,7 +22,7 @@ export function growthOf(
     const namespace = catalog.byId(namespaceIdOf(key));
     return namespace !== undefined && namespace !== 'dropped' && namespace.quotaBytes !== undefined;
   };
-  if (!writes.some(hasQuota)) return NONE;
+  if (!writes.some(hasQuota)) return [];
   const places = new Map(keys.map((key, at) => [key, at]));
   return writes.filter(hasQuota).map(({ key, record }) => {
     const before = view.record(places.get(key) as number);

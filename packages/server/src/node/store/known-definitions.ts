@@ -54,6 +54,8 @@ export class KnownDefinitions {
   readonly #versions = new Map<string, number>();
   /** 32 bits. Nodes with the same definitions, those of dropped namespaces included, have the same fingerprint. */
   fingerprint = 0;
+  /** `false` as long as no namespace has had a quota. */
+  mayHaveQuotas = false;
   #onPlacementChange: (namespace: Namespace) => void = () => {};
   #onDrop: (id: NamespaceId) => void = () => {};
   /** The layout that the nodes agreed on, and the retired stores. */
@@ -94,6 +96,7 @@ export class KnownDefinitions {
   #hold(name: string, entry: Name): void {
     this.#names.set(name, entry);
     for (const namespace of entry.held) this.#byId.set(namespace.id, namespace);
+    this.mayHaveQuotas ||= entry.held.some(({ quotaBytes }) => quotaBytes !== undefined);
     const [first] = entry.held;
     if (first && this.#byName.has(name)) this.#byName.set(name, first);
   }
@@ -105,6 +108,7 @@ export class KnownDefinitions {
   /** Learns from rows that are on this node's disk. */
   onRows(rows: readonly StoredRow[]): void {
     for (const { key, record } of rows) {
+      if (!key.startsWith(CATALOG_PREFIX)) continue;
       const definition = this.#learnRow(key, record);
       if (definition && key === LAYOUT_KEY) this.layout.saved(definitionIn<LayoutDefinition>(definition));
     }
@@ -112,11 +116,10 @@ export class KnownDefinitions {
 
   /** Learns from rows that another node has sent. */
   learnRows(rows: RowEntries): void {
-    for (const [key, bytes] of rows) this.#learnRow(key, bytes);
+    for (const [key, bytes] of rows) if (key.startsWith(CATALOG_PREFIX)) this.#learnRow(key, bytes);
   }
 
   #learnRow(key: RecordKey, bytes: Uint8Array): VersionedRecord | undefined {
-    if (!key.startsWith(CATALOG_PREFIX)) return undefined;
     const record = decodeStored(bytes);
     if (record) this.learn(plainKeyOf(key), record);
     return record;

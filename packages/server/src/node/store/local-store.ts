@@ -144,7 +144,8 @@ export class LocalStore {
       if (shared && notedEpoch(view) > epoch) throw otherLayout();
       const decision = decide(view);
       isWrite = decision.writes.length > 0 || decision.positions !== undefined;
-      growth = growthOf(decision.writes, keys, view, this.#catalog, this.#clock.wallMs());
+      if (this.#catalog.mayHaveQuotas)
+        growth = growthOf(decision.writes, keys, view, this.#catalog, this.#clock.wallMs());
       return decision;
     };
     return this.#store.update(keys, noting).then((result) => {
