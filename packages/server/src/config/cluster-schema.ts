@@ -167,22 +167,3 @@ export const ClusterDocument = Type.Object(
 );
 
 export type ClusterDocument = Static<typeof ClusterDocument>;
-
-/** The fields of each object in the document, for suggestions after a typing error. */
-export const FIELDS_BY_PATH: readonly (readonly [RegExp, readonly string[]])[] = [
-  [/^$/, Object.keys(ClusterDocument.properties)],
-  [/^\/regions\/\d+$/, Object.keys(Region.properties)],
-  [/^\/regions\/\d+\/nodes\/\d+$/, Object.keys(Node.properties)],
-  [/^\/regions\/\d+\/formerStores\/\d+$/, Object.keys(FormerStore.properties)],
-  [/^\/wan$/, ['rtt']],
-  [/^\/access$/, Object.keys(Access.properties)],
-  [/^\/access\/tokens\/\d+$/, Object.keys(Token.properties)],
-  [/^\/access\/certificates\/\d+$/, Object.keys(Certificate.properties)],
-  [/^\/access\/issuers\/\d+$/, Object.keys(Issuer.properties)],
-  [/^\/access\/roles\/[^/]+\/\d+$/, Object.keys(Grant.properties)],
-  [/^\/backup$/, ['targets']],
-  [/^\/backup\/targets\/\d+$/, Object.keys(BackupTarget.properties)],
-  [/^\/limits$/, Object.keys(Limits.properties)],
-  [/^\/alerts$/, Object.keys(Alerts.properties)],
-  [/^\/limits\/(?:perToken|perAddress|roles\/[^/]+)$/, Object.keys(Rate.properties)],
-];

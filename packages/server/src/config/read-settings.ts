@@ -92,21 +92,15 @@ function readSettingsFile({ env, folder }: SettingSources): SettingsFile {
 function checkKeys(path: string, values: Readonly<Record<string, unknown>>): void {
   const known = SETTING_NAMES.map(dashed);
   for (const [key, value] of Object.entries(values)) {
-    if (!known.includes(key)) throw new SettingError(`${path}: ${key}`, `there is no such setting${hint(key, known)}`);
+    const where = `${path}: ${key}`;
+    const setting = SETTING_NAMES.find((name) => dashed(name) === key);
+    if (!setting) throw new SettingError(where, `there is no such setting${hint(key, known)}`);
     const isList = Array.isArray(value) && value.every((item) => typeof item === 'string');
     if (value === null || (typeof value === 'object' && !isList)) {
-      throw new SettingError(`${path}: ${key}`, `expected ${settingAt(key).kind.expected}`);
+      throw new SettingError(where, `expected ${SETTINGS[setting].kind.expected}`);
     }
-    parse(nameAt(key), { where: `${path}: ${key}`, given: value });
+    parse(setting, { where, given: value });
   }
-}
-
-function nameAt(key: string): SettingName {
-  return SETTING_NAMES.find((setting) => dashed(setting) === key) as SettingName;
-}
-
-function settingAt(key: string): (typeof SETTINGS)[SettingName] {
-  return SETTINGS[nameAt(key)];
 }
 
 function readText(path: string, shown: string, mustExist: boolean): string | undefined {

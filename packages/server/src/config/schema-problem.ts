@@ -1,9 +1,8 @@
 import { NAMESPACE_PATTERN } from '@meridian/core/access/grants';
-import type { TSchema } from 'typebox';
+import type { TObject, TSchema } from 'typebox';
 import Value from 'typebox/value';
 import {
   DURATION_PATTERN,
-  FIELDS_BY_PATH,
   NAME_PATTERN,
   PUBLIC_KEY_PATTERN,
   SHA256_PATTERN,
@@ -23,39 +22,34 @@ type Failure = ReturnType<typeof Value.Errors>[number];
 export function schemaProblem(schema: TSchema, document: unknown): SchemaProblem | undefined {
   const failures = Value.Errors(schema, document).filter((failure) => failure.keyword !== 'boolean');
   const failure = failures.find(({ keyword }) => keyword === 'additionalProperties') ?? failures[0];
-  return failure && describe(failure, document);
+  if (!failure) return undefined;
+  const at = failure.instancePath;
+  if (failure.keyword === 'additionalProperties') {
+    const field = failure.params.additionalProperties[0] as string;
+    const { properties } = valueAt(schema, failure.schemaPath) as TObject;
+    return { path: readable(`${at}/${field}`), problem: `unknown field${hint(field, Object.keys(properties))}` };
+  }
+  if (failure.keyword === 'required')
+    return { path: readable(`${at}/${failure.params.requiredProperties[0]}`), problem: 'is missing' };
+  return { path: readable(at), problem: wrongValue(failure, shown(valueAt(document, at))) };
 }
 
-function describe(failure: Failure, document: unknown): SchemaProblem {
-  const at = failure.instancePath;
+function wrongValue(failure: Failure, found: string): string {
   switch (failure.keyword) {
-    case 'additionalProperties': {
-      const field = failure.params.additionalProperties[0] as string;
-      const known = FIELDS_BY_PATH.find(([pattern]) => pattern.test(at))?.[1] ?? [];
-      return { path: readable(`${at}/${field}`), problem: `unknown field${hint(field, known)}` };
-    }
-    case 'required':
-      return { path: readable(`${at}/${failure.params.requiredProperties[0]}`), problem: 'is missing' };
     case 'pattern':
       // The field may have the token itself, which must not be shown.
       if (String(failure.params.pattern) === SHA256_PATTERN)
-        return { path: readable(at), problem: 'expected 64 hex digits, as from: printf %s TOKEN | sha256sum' };
-      return { path: readable(at), problem: `${found(document, at)} is not ${patternText(failure.params.pattern)}` };
+        return 'expected 64 hex digits, as from: printf %s TOKEN | sha256sum';
+      return `${found} is not ${patternText(failure.params.pattern)}`;
     case 'type':
-      return {
-        path: readable(at),
-        problem: `expected ${article(String(failure.params.type))}, found ${found(document, at)}`,
-      };
+      return `expected ${article(String(failure.params.type))}, found ${found}`;
     case 'enum':
-      return {
-        path: readable(at),
-        problem: `expected ${failure.params.allowedValues.join(', ')}, found ${found(document, at)}`,
-      };
+      return `expected ${failure.params.allowedValues.join(', ')}, found ${found}`;
     case 'minItems':
     case 'minLength':
-      return { path: readable(at), problem: 'must not be empty' };
+      return 'must not be empty';
     default:
-      return { path: readable(at), problem: `${failure.message}, found ${found(document, at)}` };
+      return `${failure.message}, found ${found}`;
   }
 }
 
@@ -98,9 +92,11 @@ function readable(pointer: string): string {
     .replace(/^\./, '');
 }
 
-function found(document: unknown, pointer: string): string {
-  let value = document;
-  for (const part of segments(pointer)) value = (value as Record<string, unknown> | undefined)?.[part];
+function valueAt(document: unknown, pointer: string): unknown {
+  return segments(pointer).reduce((value, part) => (value as Record<string, unknown> | undefined)?.[part], document);
+}
+
+function shown(value: unknown): string {
   if (value === undefined || value === null) return 'nothing';
   if (Array.isArray(value)) return 'a list';
   if (typeof value === 'object') return 'a mapping';

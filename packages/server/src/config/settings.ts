@@ -16,18 +16,17 @@ import {
 
 type Scope = 'node' | 'client' | 'demo';
 
-export interface Setting<Value, Of extends Scope = Scope> {
+export interface Setting<Value> {
   readonly kind: SettingKind<Value>;
   /** Written like a user's value. `undefined` if the setting has no default. */
   readonly fallback?: string;
   readonly unit?: string;
   readonly description: string;
-  readonly scope: Of;
+  readonly scope: Scope;
   /** The name of the value in the help text. */
   readonly placeholder: string;
 }
 
-const setting = <Value, const Of extends Scope>(definition: Setting<Value, Of>): Setting<Value, Of> => definition;
 const KIB = 1_024;
 const MIB = 1_024 * KIB;
 const name = matching(new RegExp(NAME_PATTERN), 'a name of 1 to 63 characters a-z, 0-9 and -');
@@ -37,44 +36,44 @@ const name = matching(new RegExp(NAME_PATTERN), 'a name of 1 to 63 characters a-
  * and the key `value-bytes-max` in meridian.yaml. A test compares `docs/reference/settings.md` with this table.
  */
 export const SETTINGS = {
-  cluster: setting({
+  cluster: {
     scope: 'node',
     kind: text('the path of a cluster file'),
     placeholder: 'FILE',
     fallback: 'cluster.yaml',
     description: 'The cluster file with its regions, nodes and stores',
-  }),
-  node: setting({
+  },
+  node: {
     scope: 'node',
     kind: name,
     placeholder: 'NAME',
     description: 'The name of this node in the cluster file. Not needed if the file has only one',
-  }),
-  wanLab: setting({
+  },
+  wanLab: {
     scope: 'node',
     kind: flag(),
     placeholder: 'BOOLEAN',
     fallback: 'false',
     description:
       'Simulates the round trips between regions, and enables /admin/wan, which can cut links. Never use it in production',
-  }),
-  valueBytesMax: setting({
+  },
+  valueBytesMax: {
     scope: 'node',
     kind: bytes(KIB, 64 * MIB),
     placeholder: 'BYTES',
     fallback: '8MiB',
     unit: 'bytes',
     description: 'The largest value that a node accepts. Larger request bodies are refused before they are read',
-  }),
-  requestTimeoutMs: setting({
+  },
+  requestTimeoutMs: {
     scope: 'node',
     kind: integer(10, 30_000),
     placeholder: 'MS',
     fallback: '5000',
     unit: 'ms',
     description: 'How long a request may take if it has no Meridian-Timeout header',
-  }),
-  connectionsMax: setting({
+  },
+  connectionsMax: {
     scope: 'node',
     kind: integer(1, 100_000),
     placeholder: 'COUNT',
@@ -82,16 +81,16 @@ export const SETTINGS = {
     unit: 'connections',
     description:
       'How many connections of HTTP clients may be open, and how many of Redis clients. A further one replaces the one that has been idle longest, or is closed if all are in use',
-  }),
-  connectionsPerAddressMax: setting({
+  },
+  connectionsPerAddressMax: {
     scope: 'node',
     kind: integer(1, 100_000),
     placeholder: 'COUNT',
     fallback: '2048',
     unit: 'connections',
     description: 'How many of them may come from one address. Raise it behind a proxy',
-  }),
-  queueMsMax: setting({
+  },
+  queueMsMax: {
     scope: 'node',
     kind: integer(0, 10_000),
     placeholder: 'MS',
@@ -99,8 +98,8 @@ export const SETTINGS = {
     unit: 'ms',
     description:
       'How long requests may wait for the node before it refuses some, so that the others are answered fast. With 0, it refuses none',
-  }),
-  idleTimeoutMs: setting({
+  },
+  idleTimeoutMs: {
     scope: 'node',
     kind: integer(1_000, 86_400_000),
     placeholder: 'MS',
@@ -108,78 +107,78 @@ export const SETTINGS = {
     unit: 'ms',
     description:
       'How long an HTTP connection stays open between two requests. Must be longer than the idle timeout of a load balancer in front',
-  }),
-  trustedProxies: setting({
+  },
+  trustedProxies: {
     scope: 'node',
     kind: subnets(),
     placeholder: 'SUBNETS',
     description:
       'Proxies whose X-Forwarded-For says where a request comes from. By default, the address of the connection counts',
-  }),
-  corsOrigins: setting({
+  },
+  corsOrigins: {
     scope: 'node',
     kind: origins(),
     placeholder: 'ORIGINS',
     description: 'Origins whose web pages may use the API from a browser (CORS), or * for all. By default, none may',
-  }),
-  console: setting({
+  },
+  console: {
     scope: 'node',
     kind: choice('on', 'off'),
     placeholder: 'MODE',
     fallback: 'on',
     description: 'Whether the node serves the console, a page for browsers at /console/',
-  }),
-  redisListen: setting({
+  },
+  redisListen: {
     scope: 'node',
     kind: listenAddress(),
     placeholder: 'HOST:PORT',
     description:
       'Where the node takes clients of Redis, or off. By default it takes none. In the demo, that is the address of the first region, and by default 3000 above its HTTP port',
-  }),
-  tlsCertificateFile: setting({
+  },
+  tlsCertificateFile: {
     scope: 'node',
     kind: text('the path of a PEM file'),
     placeholder: 'FILE',
     description:
       "The node's TLS certificate, followed by those between it and a root. Changed files are loaded without a restart",
-  }),
-  tlsKeyFile: setting({
+  },
+  tlsKeyFile: {
     scope: 'node',
     kind: text('the path of a PEM file'),
     placeholder: 'FILE',
     description: 'The private key of that certificate, without a passphrase',
-  }),
-  tlsCaFile: setting({
+  },
+  tlsCaFile: {
     scope: 'node',
     kind: text('the path of a PEM file'),
     placeholder: 'FILE',
     description:
       'The roots that the certificates of other nodes and of clients come from. During a change, it contains the old and the new one',
-  }),
-  httpTls: setting({
+  },
+  httpTls: {
     scope: 'node',
     kind: choice('off', 'accept', 'require'),
     placeholder: 'MODE',
     description:
       'Whether clients of HTTP and of Redis use TLS: off, accept (with and without), or require. By default, require with a certificate, else off',
-  }),
-  peerTls: setting({
+  },
+  peerTls: {
     scope: 'node',
     kind: choice('off', 'accept', 'require'),
     placeholder: 'MODE',
     fallback: 'off',
     description:
       'Whether nodes use TLS between each other: off, accept (with each node that offers it, for the time of a change), or require',
-  }),
-  diskReserveBytes: setting({
+  },
+  diskReserveBytes: {
     scope: 'node',
     kind: bytes(0, 1_024 * 1_024 * MIB),
     placeholder: 'BYTES',
     fallback: '64MiB',
     unit: 'bytes',
     description: 'If its disk has less free space than this, a store refuses writes (507 STORE_FULL). Reads still work',
-  }),
-  dropRetentionSeconds: setting({
+  },
+  dropRetentionSeconds: {
     scope: 'node',
     kind: integer(0, 366 * 24 * 3_600),
     placeholder: 'SECONDS',
@@ -187,8 +186,8 @@ export const SETTINGS = {
     unit: 'seconds',
     description:
       'How long a namespace that was dropped through this node can be restored. Its data stays on disk until then; 0 removes it at once',
-  }),
-  stopDelayMs: setting({
+  },
+  stopDelayMs: {
     scope: 'node',
     kind: integer(0, 600_000),
     placeholder: 'MS',
@@ -196,130 +195,111 @@ export const SETTINGS = {
     unit: 'ms',
     description:
       'How long a node still serves requests after SIGTERM, while /health/ready answers 503 so that load balancers stop using it. Ctrl-C skips this',
-  }),
-  stopTimeoutMs: setting({
+  },
+  stopTimeoutMs: {
     scope: 'node',
     kind: integer(0, 60_000),
     placeholder: 'MS',
     fallback: '8000',
     unit: 'ms',
     description: 'How long a stopping node waits for requests in progress',
-  }),
-  logLevel: setting({
+  },
+  logLevel: {
     scope: 'node',
     kind: choice('fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent'),
     placeholder: 'LEVEL',
     fallback: 'info',
     description: 'The least severe event that is logged',
-  }),
-  logFormat: setting({
+  },
+  logFormat: {
     scope: 'node',
     kind: choice('json', 'pretty'),
     placeholder: 'FORMAT',
     fallback: 'json',
     description: 'One JSON object per line, or lines that are easy to read',
-  }),
-  endpoint: setting({
+  },
+  endpoint: {
     scope: 'client',
     kind: httpUrl(),
     placeholder: 'URL',
     fallback: 'http://127.0.0.1:8001',
     description: 'The node that client commands connect to',
-  }),
-  tokenFile: setting({
+  },
+  tokenFile: {
     scope: 'client',
     kind: text('the path of a file'),
     placeholder: 'FILE',
     description:
       'The file with your token, for a cluster with access control. The variable MERIDIAN_TOKEN can have the token itself',
-  }),
-  caFile: setting({
+  },
+  caFile: {
     scope: 'client',
     kind: text('the path of a PEM file'),
     placeholder: 'FILE',
     description: 'The roots that the certificates of nodes may come from. By default, those that Node trusts',
-  }),
-  certificateFile: setting({
+  },
+  certificateFile: {
     scope: 'client',
     kind: text('the path of a PEM file'),
     placeholder: 'FILE',
     description: 'Your certificate, for a cluster where clients log in with one',
-  }),
-  certificateKeyFile: setting({
+  },
+  certificateKeyFile: {
     scope: 'client',
     kind: text('the path of a PEM file'),
     placeholder: 'FILE',
     description: 'The private key of your certificate. Not needed if the certificate file contains it',
-  }),
-  namespace: setting({
+  },
+  namespace: {
     scope: 'client',
     kind: text('the name of a namespace'),
     placeholder: 'NAME',
     fallback: 'default',
     description: 'The namespace that client commands use',
-  }),
-  consistency: setting({
+  },
+  consistency: {
     scope: 'client',
     kind: choice('eventual', 'session', 'quorum', 'strong'),
     placeholder: 'LEVEL',
     description: 'The consistency level of client commands. By default, that of the namespace',
-  }),
-  timeoutMs: setting({
+  },
+  timeoutMs: {
     scope: 'client',
     kind: integer(1, 30_000),
     placeholder: 'MS',
     fallback: '10000',
     unit: 'ms',
     description: 'How long a node may work on one request of a client command',
-  }),
-  regions: setting({
+  },
+  regions: {
     scope: 'demo',
     kind: names('different names of regions, separated by commas'),
     placeholder: 'NAMES',
     fallback: 'us-east,eu-central,ap-northeast',
     description: 'The regions of the demo. The first uses the base port, each further one the next port',
-  }),
-  basePort: setting({
+  },
+  basePort: {
     scope: 'demo',
     kind: integer(1, 63_000),
     placeholder: 'PORT',
     fallback: '8001',
     description:
       'HTTP port of the first region of the demo. The ports between nodes are 1000 higher, those of databases 2000 higher',
-  }),
-  dataDir: setting({
+  },
+  dataDir: {
     scope: 'demo',
     kind: text('the path of a folder'),
     placeholder: 'FOLDER',
     fallback: '.meridian/demo',
     description: 'Where the demo keeps its data, its cluster file and its logs',
-  }),
-} as const;
+  },
+} as const satisfies Record<string, Setting<unknown>>;
 
 export type SettingName = keyof typeof SETTINGS;
-type ValueOf<S> = S extends Setting<infer Value> ? Value : never;
-type WithoutFallback =
-  | 'node'
-  | 'consistency'
-  | 'trustedProxies'
-  | 'corsOrigins'
-  | 'redisListen'
-  | 'tlsCertificateFile'
-  | 'tlsKeyFile'
-  | 'tlsCaFile'
-  | 'httpTls'
-  | 'tokenFile'
-  | 'caFile'
-  | 'certificateFile'
-  | 'certificateKeyFile';
-type HasFallback<Name extends SettingName> = Name extends WithoutFallback ? false : true;
+type ValueOf<S> = S extends Setting<infer Value> ? Value | (S extends { fallback: string } ? never : undefined) : never;
 
 /** The values by setting. Only settings without a default can be `undefined`. */
-export type Settings<Name extends SettingName = SettingName> = {
-  readonly [N in Name]: HasFallback<N> extends true
-    ? ValueOf<(typeof SETTINGS)[N]>
-    : ValueOf<(typeof SETTINGS)[N]> | undefined;
-};
+export type Settings<Name extends SettingName = SettingName> = { readonly [N in Name]: ValueOf<(typeof SETTINGS)[N]> };
 
 export const SETTING_NAMES = Object.keys(SETTINGS) as readonly SettingName[];
 
