@@ -3,8 +3,7 @@ import { BUILT_IN_ROLES } from '@meridian/core/access/grants';
 import { type ClusterDocument, NAME_PATTERN } from './cluster-schema.ts';
 import { issuerRuleOf } from './issuer-rules.ts';
 import { hint } from './nearest.ts';
-
-type Complain = (at: string, problem: string) => Error;
+import type { Complain } from './setting-error.ts';
 
 /**
  * Checks what the schema cannot express, and fills in defaults. Relative paths start from `folder`. Throws the error that

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import type { ClusterDocument } from './cluster-schema.ts';
+import type { Complain } from './setting-error.ts';
 
 type Written = NonNullable<ClusterDocument['backup']>['targets'][number];
 
@@ -20,7 +21,7 @@ export function backupTargetsOf(
   targets: readonly Written[],
   regions: readonly string[],
   folder: string,
-  complain: (at: string, problem: string) => Error,
+  complain: Complain,
 ): readonly ClusterBackupTarget[] {
   return targets.map(({ keep = KEEP, every = EVERY, ...target }, at) => {
     const where = `backup.targets[${at}]`;

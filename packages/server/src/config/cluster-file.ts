@@ -11,8 +11,8 @@ import { readNamedFile } from './read-file.ts';
 import { schemaProblem } from './schema-problem.ts';
 import { SettingError } from './setting-error.ts';
 import { checkStoreHistory } from './store-history.ts';
-import { storePlace } from './store-place.ts';
-import { estimatedRttMs, linkName, measuredRttMs } from './wan-places.ts';
+import { databaseOf } from './store-place.ts';
+import { byLinkName, estimatedRttMs, linkName, measuredRttMs } from './wan-places.ts';
 import { parseYaml } from './yaml-text.ts';
 
 export interface ClusterNode {
@@ -98,12 +98,7 @@ export function parseClusterFile(path: string, text: string): ClusterFile {
     cluster: written.cluster,
     secretFile: resolve(folder, written.secretFile),
     regions,
-    wanRttMs: new Map(
-      Object.entries(written.wan?.rtt ?? {}).map(([link, rttMs]) => {
-        const [one = '', other = ''] = link.split('|');
-        return [linkName(one, other), rttMs];
-      }),
-    ),
+    wanRttMs: byLinkName(written.wan?.rtt ?? {}),
     access: written.access && accessRulesOf(written.access, folder, complain),
     tokenFiles: (written.access?.tokens ?? []).flatMap(({ name, tokenFile, roles }) =>
       tokenFile === undefined ? [] : [{ name, path: resolve(folder, tokenFile), roles }],
@@ -131,28 +126,15 @@ function resolveRegion(region: WrittenRegion, folder: string): ClusterRegion {
 }
 
 function resolveNode(node: WrittenNode, nodes: readonly WrittenNode[], folder: string): ClusterNode {
-  const place = storePlace(node.store);
-  if (place?.kind !== 'postgres') {
-    return {
-      ...node,
-      store: resolve(folder, node.store),
-      storeName: node.storeName ?? node.name,
-      capacity: node.capacity ?? 1,
-      joined: node.joined ?? 1,
-    };
-  }
-  const sharing = nodes.filter((other) => databaseOf(other) === place.database);
+  const database = databaseOf(node.store);
+  const sharing = database === undefined ? [node] : nodes.filter(({ store }) => databaseOf(store) === database);
   return {
     ...node,
+    store: database === undefined ? resolve(folder, node.store) : node.store,
     storeName: sharing.find(({ storeName }) => storeName)?.storeName ?? sharing[0]?.name ?? node.name,
     capacity: sharing.find(({ capacity }) => capacity)?.capacity ?? 1,
     joined: sharing.find(({ joined }) => joined)?.joined ?? 1,
   };
-}
-
-function databaseOf(node: WrittenNode): string | undefined {
-  const place = storePlace(node.store);
-  return place?.kind === 'postgres' ? place.database : undefined;
 }
 
 export function findNode(file: ClusterFile, name: string): { region: ClusterRegion; node: ClusterNode } | undefined {

@@ -3,9 +3,8 @@ import type { ClusterDocument } from './cluster-schema.ts';
 import { hint } from './nearest.ts';
 import { parsePostgresUrl } from './postgres-url.ts';
 import { parseRedisUrl } from './redis-url.ts';
-import { storePlace } from './store-place.ts';
-
-type Complain = (at: string, problem: string) => Error;
+import type { Complain } from './setting-error.ts';
+import { databaseOf, storePlace } from './store-place.ts';
 
 /** Checks what the schema cannot express. Throws the error that `complain` returns for the first broken rule. */
 export function checkClusterRules(file: ClusterDocument, complain: Complain): void {
@@ -36,15 +35,7 @@ export function checkClusterRules(file: ClusterDocument, complain: Complain): vo
   checkLinks(file, complain);
 }
 
-interface NodeAt {
-  readonly name: string;
-  readonly store: string;
-  readonly storeName?: string;
-  readonly capacity?: number;
-  readonly joined?: number;
-  readonly cache?: string;
-  readonly at: string;
-}
+type NodeAt = ClusterDocument['regions'][number]['nodes'][number] & { readonly at: string };
 
 function checkEngine(node: NodeAt, complain: Complain): void {
   const place = storePlace(node.store);
@@ -79,12 +70,9 @@ function withoutPassword(store: string): string {
 
 /** A folder belongs to one node. A database belongs to all nodes of one region that name it, as one store. */
 function checkStores(nodes: readonly NodeAt[], complain: Complain): void {
-  const databases = new Map<string, NodeAt[]>();
-  for (const node of nodes) {
-    const place = storePlace(node.store);
-    if (place?.kind === 'postgres') databases.set(place.database, [...(databases.get(place.database) ?? []), node]);
-  }
-  const folders = nodes.filter(({ store }) => storePlace(store)?.kind === 'folder');
+  const folders = nodes.filter(({ store }) => databaseOf(store) === undefined);
+  const others = nodes.filter((node) => !folders.includes(node));
+  const databases = Map.groupBy(others, ({ store }) => databaseOf(store));
   distinct(
     folders.map(({ store, at }) => ({ value: normalize(`${store}/.`), at: `${at}.store` })),
     'embedded store',

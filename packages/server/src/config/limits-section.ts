@@ -1,5 +1,6 @@
 import type { Rate, RateLimits } from '@meridian/core/access/rate-limits';
 import type { ClusterDocument } from './cluster-schema.ts';
+import type { Complain } from './setting-error.ts';
 
 type Written = NonNullable<ClusterDocument['limits']>;
 
@@ -7,7 +8,7 @@ type Written = NonNullable<ClusterDocument['limits']>;
 export function rateLimitsOf(
   { perToken, perAddress, roles = {} }: Written,
   hasAccess: boolean,
-  complain: (at: string, problem: string) => Error,
+  complain: Complain,
 ): RateLimits {
   if (!hasAccess && perToken) throw complain('limits.perToken', 'only a cluster with the section access has tokens');
   if (!hasAccess && Object.keys(roles).length > 0)

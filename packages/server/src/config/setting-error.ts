@@ -7,3 +7,6 @@ export class SettingError extends Error {
     super(`${where}: ${problem}`.replaceAll(/\s*\n\s*/g, ' '));
   }
 }
+
+/** Makes the error for a place in the cluster file, such as `regions[0].name`. */
+export type Complain = (at: string, problem: string) => Error;

@@ -59,41 +59,32 @@ export function choice<const Choice extends string>(...choices: readonly Choice[
   };
 }
 
-/** Names separated by commas. */
-export function names(expected: string): SettingKind<readonly string[]> {
+function list(expected: string, isValid: (parts: readonly string[]) => boolean): SettingKind<readonly string[]> {
   return {
     expected,
     parse: (given) => {
       const parts = given.split(',').map((part) => part.trim());
-      return parts.every((part) => part !== '') && new Set(parts).size === parts.length ? parts : undefined;
+      return isValid(parts) ? parts : undefined;
     },
   };
+}
+
+/** Names separated by commas. */
+export function names(expected: string): SettingKind<readonly string[]> {
+  return list(expected, (parts) => !parts.includes('') && new Set(parts).size === parts.length);
 }
 
 const HOST_AND_PORT = /^(?:[\w.-]+|\[[\da-f:.]+\]):\d{1,5}\/?$/i;
 
 /** Origins as browsers send them, separated by commas, or `*`. */
 export function origins(): SettingKind<readonly string[]> {
-  return {
-    expected: 'origins such as https://app.example, separated by commas, or *',
-    parse: (given) => {
-      const parts = given.split(',').map((part) => part.trim());
-      return parts.every((part) => part === '*' || (URL.canParse(part) && new URL(part).origin === part))
-        ? parts
-        : undefined;
-    },
-  };
+  const isOrigin = (part: string) => part === '*' || (URL.canParse(part) && new URL(part).origin === part);
+  return list('origins such as https://app.example, separated by commas, or *', (parts) => parts.every(isOrigin));
 }
 
 /** IP addresses and subnets, separated by commas. */
 export function subnets(): SettingKind<readonly string[]> {
-  return {
-    expected: 'IP addresses or subnets such as 10.0.0.0/8, separated by commas',
-    parse: (given) => {
-      const parts = given.split(',').map((part) => part.trim());
-      return parts.every(isSubnet) ? parts : undefined;
-    },
-  };
+  return list('IP addresses or subnets such as 10.0.0.0/8, separated by commas', (parts) => parts.every(isSubnet));
 }
 
 function isSubnet(text: string): boolean {

@@ -1,3 +1,5 @@
+import type { Complain } from './setting-error.ts';
+
 interface RegionStores {
   readonly nodes: readonly { readonly storeName: string; readonly joined: number }[];
   readonly formerStores: readonly { readonly name: string; readonly joined: number; readonly left: number }[];
@@ -15,10 +17,7 @@ interface Stay {
  * Checks the present and former stores of each region: each left after it joined, and no layout version has the same
  * store twice. Throws the error that `complain` returns for the first mistake.
  */
-export function checkStoreHistory(
-  regions: readonly RegionStores[],
-  complain: (at: string, problem: string) => Error,
-): void {
+export function checkStoreHistory(regions: readonly RegionStores[], complain: Complain): void {
   for (const [r, { nodes, formerStores }] of regions.entries()) {
     const present = nodes.map(
       ({ storeName, joined }, n): Stay => ({

@@ -18,3 +18,9 @@ export function storePlace(store: string): StorePlace | undefined {
   const place = url ? `${url.hostname}:${url.port || POSTGRES_PORT}${url.pathname}#${schema}` : store;
   return { kind: 'postgres', database: place };
 }
+
+/** `undefined` unless the store is in a database. */
+export function databaseOf(store: string): string | undefined {
+  const place = storePlace(store);
+  return place?.kind === 'postgres' ? place.database : undefined;
+}

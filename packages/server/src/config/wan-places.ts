@@ -25,12 +25,12 @@ export function linkName(one: string, other: string): string {
   return one < other ? `${one}|${other}` : `${other}|${one}`;
 }
 
-const measured = new Map(
-  Object.entries(table.rttMs).map(([link, rttMs]) => {
-    const [one = '', other = ''] = link.split('|');
-    return [linkName(one, other), rttMs];
-  }),
-);
+/** Round trips that are written by `region|region` in any order. */
+export function byLinkName(rttMs: Readonly<Record<string, number>>): ReadonlyMap<string, number> {
+  return new Map(Object.entries(rttMs).map(([link, ms]) => [link.split('|').sort().join('|'), ms]));
+}
+
+const measured = byLinkName(table.rttMs);
 
 export function measuredRttMs(one: string, other: string): number | undefined {
   return measured.get(linkName(one, other));
