@@ -35,19 +35,7 @@ import type * as Api from './types.ts';
 import { update } from './update.ts';
 import { contextOfWinner, withText } from './values.ts';
 
-export type {
-  ClientOptions,
-  ClusterOptions,
-  CreateOptions,
-  DeletePrefixOptions,
-  EditOptions,
-  IncrementOptions,
-  PutOptions,
-  ReadOptions,
-  RequestOptions,
-  UpdateOptions,
-  WriteOptions,
-} from './options.ts';
+export type * from './options.ts';
 
 /** The digits of rounded integers are remembered for this many keys. */
 const KEYS_WITH_DIGITS_MAX = 10_000;
@@ -317,22 +305,14 @@ export class MeridianClient extends ClusterClient {
       },
       options,
     );
-    const { results } = this.#requests.withList<{ readonly results: readonly Api.BatchResult[] }>(
-      this.#requests.json(answer),
-      'results',
-    );
-    return results.map(withText);
+    return this.#requests.listIn<Api.BatchResult>(this.#requests.json(answer), 'results').map(withText);
   }
 
   /** Lists the values of a key that lost a last-writer-wins conflict, latest first. */
   async ledger(key: string, options: RequestOptions = {}): Promise<readonly Api.LedgerItem[]> {
     const path = `${namespacePath(this.#requests.namespace)}/ledger`;
     const answer = await this.#requests.send({ method: 'GET', path, query: { key } }, options);
-    const { items } = this.#requests.withList<{ readonly items: readonly Api.LedgerItem[] }>(
-      this.#requests.json(answer),
-      'items',
-    );
-    return items.map(withText);
+    return this.#requests.listIn<Api.LedgerItem>(this.#requests.json(answer), 'items').map(withText);
   }
 
   /** Writes a value from the ledger again. */

@@ -281,9 +281,8 @@ export class ClusterClient {
   }
 
   /** The list in this field of the answer. */
-  async #list<Field extends string, Item>(path: string, field: Field): Promise<readonly Item[]> {
-    const answer = await this.#requests.ask('GET', path);
-    return this.#requests.withList<Record<Field, readonly Item[]>>(answer, field)[field];
+  async #list<Item>(path: string, field: string): Promise<readonly Item[]> {
+    return this.#requests.listIn(await this.#requests.ask('GET', path), field);
   }
 }
 

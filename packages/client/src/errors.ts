@@ -105,7 +105,6 @@ export function problemOf({
   readonly bytes: Uint8Array;
 }): MeridianRequestError {
   const problem = parseObject(new TextDecoder().decode(bytes));
-  if (!problem) return new MeridianRequestError(status, `HTTP_${status}`, `The server answered with status ${status}.`);
   const code = typeof problem.code === 'string' ? problem.code : `HTTP_${status}`;
   const text = problem.detail ?? problem.title;
   const detail = typeof text === 'string' ? text : `The server answered with status ${status}.`;
@@ -113,13 +112,12 @@ export function problemOf({
   return new MeridianRequestError(status, code, detail, figures as Figures);
 }
 
-function parseObject(text: string): Record<string, unknown> | undefined {
+/** Empty if the text is no JSON object. */
+function parseObject(text: string): Record<string, unknown> {
   try {
     const parsed: unknown = JSON.parse(text);
-    return typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed)
-      ? (parsed as Record<string, unknown>)
-      : undefined;
+    return typeof parsed === 'object' && !Array.isArray(parsed) ? { ...parsed } : {};
   } catch {
-    return undefined;
+    return {};
   }
 }

@@ -71,7 +71,7 @@ function outsideStrings(text: string, change: (part: string) => string): string 
 }
 
 /** The position after the string's closing quote. */
-function endOfString(text: string, start: number): number {
+export function endOfString(text: string, start: number): number {
   for (let quote = text.indexOf('"', start); quote >= 0; quote = text.indexOf('"', quote + 1)) {
     let slashes = 0;
     while (text[quote - 1 - slashes] === '\\') slashes += 1;

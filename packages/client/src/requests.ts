@@ -100,6 +100,11 @@ export class Requests {
     throw foreign(this.connection.endpoint);
   }
 
+  /** The list in this field of an answer. */
+  listIn<Item>(answer: unknown, field: string): readonly Item[] {
+    return this.withList<Record<string, readonly Item[]>>(answer, field)[field] as readonly Item[];
+  }
+
   json(answer: HttpAnswer): unknown {
     const text = new TextDecoder().decode(answer.bytes);
     try {
