@@ -4,12 +4,7 @@ import { parseGrant } from './grants.ts';
 import { lifetimeOf } from './lifetime.ts';
 import { addClientOptions, examples } from './options.ts';
 
-export function addAccessCommands(root: Command, dependencies: Dependencies): void {
-  addTokenCommands(root, dependencies);
-  addRoleCommands(root, dependencies);
-}
-
-function addTokenCommands(root: Command, dependencies: Dependencies): void {
+export function addTokenCommands(root: Command, dependencies: Dependencies): void {
   const group = root
     .command('token')
     .summary('create, list and revoke API tokens')
@@ -53,7 +48,7 @@ function addTokenCommands(root: Command, dependencies: Dependencies): void {
     .action(async (id: string, flags) => (await import('./commands/token.ts')).revoke(id, flags, dependencies));
 }
 
-function addRoleCommands(root: Command, dependencies: Dependencies): void {
+export function addRoleCommands(root: Command, dependencies: Dependencies): void {
   const group = root
     .command('role')
     .summary('set, list and delete roles')

@@ -33,13 +33,7 @@ function addressOf(target: string, flags: ReadingFlags, dependencies: Dependenci
   const { path, backupTargets } = readClusterFile(resolve(dependencies.folder, cluster));
   const found = backupTargets.find(({ name }) => name === target);
   if (!found) throw new SettingError('TARGET', `${path} has no backup '${target}'; for a folder, write ./${target}`);
-  const { url, endpoint, credentialsFile, credentialsCommand } = found;
-  return {
-    url,
-    ...(endpoint === undefined ? {} : { endpoint }),
-    ...(credentialsFile === undefined ? {} : { credentialsFile }),
-    ...(credentialsCommand === undefined ? {} : { credentialsCommand }),
-  };
+  return found;
 }
 
 /** @throws CommandFailure with the reason */
@@ -73,10 +67,10 @@ function secretKeyIn(path: string, given: string): string {
 }
 
 /** The time that `--at` names. Without one, now. */
-export function momentOf({ at }: ReadingFlags, nowMs = Date.now()): number {
+export function momentOf({ at }: ReadingFlags): number {
   if (at === undefined) return Number.MAX_SAFE_INTEGER;
   const secondsAgo = /[smhd]$/.test(at) ? lifetimeOf(at) : undefined;
-  const timeMs = secondsAgo ? nowMs - 1_000 * secondsAgo : Date.parse(at);
+  const timeMs = secondsAgo ? Date.now() - 1_000 * secondsAgo : Date.parse(at);
   if (Number.isNaN(timeMs))
     throw new SettingError('at', 'expected a time such as 2026-12-24T18:30:00Z, or so long ago, such as 15m');
   // Times are printed without milliseconds, and this should find what was printed.

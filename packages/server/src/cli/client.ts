@@ -1,15 +1,17 @@
 import { resolve } from 'node:path';
 import { MeridianClient } from '@meridian/client/client';
+import { MeridianRequestError } from '@meridian/client/errors';
 import type { ReadOptions } from '@meridian/client/options';
-import type { Receipt } from '@meridian/client/types';
+import type { NamespaceInfo, Receipt } from '@meridian/client/types';
+import { isBearerToken } from '@meridian/core/wire/bearer-token';
 import { STALENESS, stalenessOf } from '@meridian/core/wire/staleness';
-import { readSettings } from '../config/read-settings.ts';
+import { readSettings, TOKEN_VARIABLE } from '../config/read-settings.ts';
 import { SettingError } from '../config/setting-error.ts';
 import type { SettingName, Settings } from '../config/settings.ts';
+import { readTokenFile } from '../config/token-file.ts';
 import { certificatesFor } from './certificates.ts';
 import type { Dependencies } from './dependencies.ts';
 import { readSessionToken, writeSessionToken } from './session-file.ts';
-import { tokenFor } from './token.ts';
 
 /** Flags that client commands share, as commander passes them. */
 export interface ClientFlags {
@@ -102,4 +104,35 @@ export function clientOf(flags: ClientFlags, dependencies: Dependencies, namespa
 
 export function endpointOf(flags: ClientFlags, dependencies: Dependencies): string {
   return settingsFor(['endpoint'], flags, dependencies).endpoint;
+}
+
+/** `undefined` if the cluster has no such namespace. */
+export async function findNamespace(client: MeridianClient, name: string): Promise<NamespaceInfo | undefined> {
+  try {
+    return await client.namespace(name);
+  } catch (error) {
+    if (error instanceof MeridianRequestError && error.code === 'NAMESPACE_NOT_FOUND') return undefined;
+    throw error;
+  }
+}
+
+/** The commands that have warned. Some make several clients. */
+const warned = new WeakSet<Dependencies>();
+
+/** The token of a client command: from `--token-file`, else `MERIDIAN_TOKEN`, else the setting `token-file`. */
+function tokenFor(flags: ClientFlags, dependencies: Dependencies): string | undefined {
+  const { env, folder, stderr } = dependencies;
+  const given = flags.tokenFile === undefined ? env[TOKEN_VARIABLE]?.trim() : undefined;
+  if (given) {
+    if (!isBearerToken(given)) throw new SettingError(TOKEN_VARIABLE, 'expected one token, and nothing else');
+    return given;
+  }
+  const { tokenFile } = readSettings(['tokenFile'], { flags, env, folder });
+  if (tokenFile === undefined) return undefined;
+  const { token, warnings } = readTokenFile(resolve(folder, tokenFile));
+  if (!warned.has(dependencies)) {
+    for (const warning of warnings) stderr.write(`${flags.json ? JSON.stringify({ warning }) : warning}\n`);
+  }
+  warned.add(dependencies);
+  return token;
 }

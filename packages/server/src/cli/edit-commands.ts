@@ -1,12 +1,10 @@
 import type { Command } from 'commander';
 import type { Dependencies } from './dependencies.ts';
-import { addConditionOptions, addExplainOption, addKeyOptions, examples } from './options.ts';
-
-const addEditOptions = (command: Command): Command => addConditionOptions(addExplainOption(addKeyOptions(command)));
+import { addWriteOptions, examples } from './options.ts';
 
 /** Commands that change a value in place. */
 export function addEditCommands(root: Command, dependencies: Dependencies): void {
-  addEditOptions(
+  addWriteOptions(
     root
       .command('increment')
       .argument('<KEY>')
@@ -26,7 +24,7 @@ export function addEditCommands(root: Command, dependencies: Dependencies): void
       (await import('./commands/increment.ts')).increment(key, by, flags, dependencies),
     );
 
-  addEditOptions(
+  addWriteOptions(
     root
       .command('touch')
       .argument('<KEY>')
@@ -39,7 +37,7 @@ export function addEditCommands(root: Command, dependencies: Dependencies): void
     .addHelpText('after', examples('meridian touch session:7 --ttl 30m', 'meridian touch session:7 --forever'))
     .action(async (key: string, flags) => (await import('./commands/touch.ts')).touch(key, flags, dependencies));
 
-  addEditOptions(
+  addWriteOptions(
     root
       .command('merge')
       .argument('<KEY>')

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Dependencies } from './dependencies.ts';
-import { addConditionOptions, addExplainOption, addKeyOptions, addReceiptOption, examples } from './options.ts';
+import { addExplainOption, addKeyOptions, addReceiptOption, addWriteOptions, examples } from './options.ts';
 
 const MAX_STALENESS = [
   '--max-staleness <TIME>',
@@ -30,19 +30,15 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     )
     .action(async (key: string, flags) => (await import('./commands/get.ts')).get(key, flags, dependencies));
 
-  addConditionOptions(
-    addExplainOption(
-      addKeyOptions(
-        root
-          .command('put')
-          .argument('<KEY>')
-          .argument('[VALUE]', 'the value, or - to read it from stdin')
-          .summary('write a value')
-          .description(
-            'Writes a value. VALUE is stored as JSON if it is valid JSON, and as text otherwise. A file with other content is stored as bytes.',
-          ),
+  addWriteOptions(
+    root
+      .command('put')
+      .argument('<KEY>')
+      .argument('[VALUE]', 'the value, or - to read it from stdin')
+      .summary('write a value')
+      .description(
+        'Writes a value. VALUE is stored as JSON if it is valid JSON, and as text otherwise. A file with other content is stored as bytes.',
       ),
-    ),
   )
     .option('--file <FILE>', 'read the value from a file')
     .option('--type <TYPE>', 'store the exact bytes, with this media type')
@@ -67,17 +63,13 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
       (await import('./commands/put.ts')).put(key, value, flags, dependencies),
     );
 
-  addConditionOptions(
-    addExplainOption(
-      addKeyOptions(
-        root
-          .command('delete')
-          .alias('del')
-          .argument('[KEY...]')
-          .summary('delete keys')
-          .description('Deletes keys. The exit code is 3 if one of them had no value.'),
-      ),
-    ),
+  addWriteOptions(
+    root
+      .command('delete')
+      .alias('del')
+      .argument('[KEY...]')
+      .summary('delete keys')
+      .description('Deletes keys. The exit code is 3 if one of them had no value.'),
   )
     .option('--context <CONTEXT>', 'delete only the versions that were read with this context (one key only)')
     .option('--prefix <PREFIX>', 'delete all keys that begin with this; asks first, unless there is --yes')

@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import type { Setting } from '../config/settings.ts';
 import { dashed, SETTINGS, type SettingName, variableOf } from '../config/settings.ts';
 
 /**
@@ -6,9 +7,7 @@ import { dashed, SETTINGS, type SettingName, variableOf } from '../config/settin
  * next.
  */
 export function settingOption(setting: SettingName): Option {
-  const { description, fallback, placeholder } = SETTINGS[setting] as (typeof SETTINGS)[SettingName] & {
-    fallback?: string;
-  };
+  const { description, fallback, placeholder }: Setting<unknown> = SETTINGS[setting];
   const isFlag = placeholder === 'BOOLEAN';
   const option = new Option(
     isFlag ? `--${dashed(setting)}` : `--${dashed(setting)} <${placeholder}>`,
@@ -64,8 +63,8 @@ export function addExplainOption(command: Command): Command {
 }
 
 /** For commands that write one key. */
-export function addConditionOptions(command: Command): Command {
-  return command
+export function addWriteOptions(command: Command): Command {
+  return addExplainOption(addKeyOptions(command))
     .option('--if-match <TAG>', 'fail unless the value has this entity tag, or any value for * (exit code 4)')
     .option(
       '--idempotency-key <TEXT>',

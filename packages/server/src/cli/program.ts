@@ -1,5 +1,5 @@
 import { Command, CommanderError } from 'commander';
-import { addAccessCommands } from './access-commands.ts';
+import { addRoleCommands, addTokenCommands } from './access-commands.ts';
 import { addBackupCommands } from './backup-commands.ts';
 import type { Dependencies } from './dependencies.ts';
 import { addEditCommands } from './edit-commands.ts';
@@ -58,7 +58,8 @@ export function program(dependencies: Dependencies, isJson = false): Command {
   addNamespaceCommands(root, dependencies);
   addOperatorCommands(root, dependencies);
   addLayoutCommands(root, dependencies);
-  addAccessCommands(root, dependencies);
+  addTokenCommands(root, dependencies);
+  addRoleCommands(root, dependencies);
   addBackupCommands(root, dependencies);
   return root;
 }

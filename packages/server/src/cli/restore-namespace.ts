@@ -1,7 +1,7 @@
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
 import type { NamespaceSettings, RestoreCounts, RestoredRecord } from '@meridian/client/types';
 import type { BackupKey, BackupNamespace } from '../backup/merged-rows.ts';
+import { findNamespace } from './client.ts';
 import { patiently } from './transfer/patience.ts';
 
 const RECORDS_AT_ONCE = 500;
@@ -90,21 +90,11 @@ export function settingsOf(
   };
 }
 
-export async function exists(client: MeridianClient, namespace: string): Promise<boolean> {
-  try {
-    await client.namespace(namespace);
-    return true;
-  } catch (error) {
-    if (error instanceof MeridianRequestError && error.code === 'NAMESPACE_NOT_FOUND') return false;
-    throw error;
-  }
-}
-
 /** Puts a namespace that was filled in the place of the live one. Returns the id of that one, if there was one. */
 export async function putInPlace(client: MeridianClient, name: string, id: string): Promise<string | undefined> {
-  const isReplaced = await outlasting(() => exists(client, name));
+  const replaced = await outlasting(() => findNamespace(client, name));
   await outlasting(() => client.restoreNamespace(name, id, { replace: true }));
-  if (!isReplaced) return undefined;
+  if (!replaced) return undefined;
   const dropped = (await outlasting(() => client.droppedNamespaces())).filter((one) => one.name === name);
   return dropped.sort((a, b) => a.droppedAt.localeCompare(b.droppedAt)).at(-1)?.id;
 }

@@ -39,13 +39,6 @@ export function onParentGone(signals: SignalSource, stop: () => void): void {
   signals.channel?.unref();
 }
 
-/** Resolves at the first signal. */
-export function stopSignal(signals: SignalSource, force: () => void = () => {}): Promise<void> {
-  return new Promise((resolve) => {
-    onStopSignals(signals, () => resolve(), force);
-  });
-}
-
 /**
  * Runs `work` at the first signal, then sends the signal again, so that the process ends as it would have without this
  * listener. Returns a function that removes the listeners.

@@ -6,6 +6,7 @@ import type { LayoutChange, LayoutInfo, LayoutPlan, WantedLayout } from '@meridi
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { layoutOf } from '../../config/cluster-layout.ts';
 import { type ClientFlags, clientOf } from '../client.ts';
+import type { ConfirmFlags } from '../confirm.ts';
 import { confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -18,9 +19,7 @@ import { beforeSignalEnds } from '../stop-signals.ts';
 /** A region of a cluster file. */
 type LayoutRegion = ReturnType<typeof layoutOf>['regions'][number];
 
-interface ApplyFlags extends ClientFlags {
-  readonly yes?: boolean;
-}
+type ApplyFlags = ClientFlags & ConfirmFlags;
 
 const POLL_MS = 500;
 /** The node may restart meanwhile. */
@@ -64,8 +63,7 @@ async function showPlan(
 ): Promise<LayoutPlan> {
   const plan = await client.planLayout(regions && storesOf(regions));
   const { out } = styles(dependencies);
-  if (!flags.json)
-    for (const line of planLines(plan, (title) => out('dim', title))) await printLine(dependencies.stdout, line);
+  if (!flags.json) for (const line of planLines(plan, out)) await printLine(dependencies.stdout, line);
   return plan;
 }
 

@@ -7,37 +7,29 @@ import { inScratchFolder } from '../scratch-folder.ts';
 
 type GetFlags = ReadingFlags & { readonly namespace: string };
 
-export function get(given: string, key: string, flags: GetFlags, dependencies: Dependencies): Promise<void> {
-  return inScratchFolder(dependencies.signals, (folder) => getIn(folder, given, key, flags, dependencies));
-}
-
-async function getIn(
-  folder: string,
-  given: string,
-  wantedKey: string,
-  flags: GetFlags,
-  dependencies: Dependencies,
-): Promise<void> {
-  const { namespace } = flags;
-  const isWanted = (name: string, key: string): boolean => name === namespace && key === wantedKey;
-  const merged = await readBackup(folder, given, flags, dependencies, isWanted);
-  try {
-    const from = (await merged.namespaces()).find(({ name }) => name === namespace);
-    for await (const { values } of from ? merged.keys(from) : []) {
-      if (flags.json) {
-        const items = values.map(({ body, contentType, timeMs, expiresAtMs }) => ({
-          ...{ body: Buffer.from(body ?? []).toString('base64'), contentType, timeMs, expiresAtMs },
-        }));
-        await printLine(dependencies.stdout, JSON.stringify({ key: wantedKey, values: items }));
+export function get(given: string, wantedKey: string, flags: GetFlags, dependencies: Dependencies): Promise<void> {
+  return inScratchFolder(dependencies.signals, async (folder) => {
+    const { namespace } = flags;
+    const isWanted = (name: string, key: string): boolean => name === namespace && key === wantedKey;
+    const merged = await readBackup(folder, given, flags, dependencies, isWanted);
+    try {
+      const from = (await merged.namespaces()).find(({ name }) => name === namespace);
+      for await (const { values } of from ? merged.keys(from) : []) {
+        if (flags.json) {
+          const items = values.map(({ body, contentType, timeMs, expiresAtMs }) => ({
+            ...{ body: Buffer.from(body ?? []).toString('base64'), contentType, timeMs, expiresAtMs },
+          }));
+          await printLine(dependencies.stdout, JSON.stringify({ key: wantedKey, values: items }));
+          return;
+        }
+        await print(dependencies.stdout, values[0]?.body ?? '');
+        // A file gets exactly the bytes of the value, as with `meridian get`.
+        if (dependencies.stdout.isTTY) await printLine(dependencies.stdout);
         return;
       }
-      await print(dependencies.stdout, values[0]?.body ?? '');
-      // A file gets exactly the bytes of the value, as with `meridian get`.
-      if (dependencies.stdout.isTTY) await printLine(dependencies.stdout);
-      return;
+      throw new CommandFailure(EXIT.notFound, `The backup has no value of ${wantedKey} in ${namespace} at that time.`);
+    } finally {
+      await merged.close();
     }
-    throw new CommandFailure(EXIT.notFound, `The backup has no value of ${wantedKey} in ${namespace} at that time.`);
-  } finally {
-    await merged.close();
-  }
+  });
 }

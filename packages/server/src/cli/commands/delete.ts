@@ -4,6 +4,7 @@ import { type ConditionFlags, conditionsOf } from '../condition-flags.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { printOutcome } from '../output/answers.ts';
 import { countText } from '../output/figures.ts';
 import { printLine } from '../output/print.ts';
 import { shownKey } from '../output/printable.ts';
@@ -11,7 +12,6 @@ import { printReceipt } from '../receipt.ts';
 import { startProgress } from '../transfer/progress.ts';
 
 interface DeleteFlags extends ClientFlags, ConditionFlags, ConfirmFlags {
-  readonly json?: boolean;
   readonly prefix?: string;
 }
 
@@ -52,8 +52,7 @@ async function removeAll(prefix: string, flags: DeleteFlags, dependencies: Depen
       progress.stop();
     }
   });
-  const line = flags.json ? JSON.stringify({ prefix, deleted }) : `deleted ${countText(deleted)} keys`;
-  await printLine(dependencies.stdout, line);
+  await printOutcome(`deleted ${countText(deleted)} keys`, { prefix, deleted }, flags, dependencies);
 }
 
 /** Returns whether the key had a value. */

@@ -11,7 +11,7 @@ import { readBackup } from '../backup-rows.ts';
 import type { ReadingFlags } from '../backup-target.ts';
 import { settingsFor } from '../client.ts';
 import { freePort } from '../demo/free-ports.ts';
-import { PEER_PORT_OFFSET, placesOf, prepareDemo } from '../demo/plan.ts';
+import { PEER_PORT_OFFSET, placeOf, prepareDemo } from '../demo/plan.ts';
 import { TOKEN_FILES } from '../demo/protection.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -49,7 +49,7 @@ async function drillIn(folder: string, target: string, flags: ReadingFlags, depe
 /** It needs a token, because other users of this machine can connect to it. */
 async function startCluster(folder: string, dependencies: Dependencies) {
   const basePort = await freeBasePort();
-  const places = placesOf(['us-east']);
+  const places = [placeOf('us-east')];
   const { clusterFile } = withTokensOfFiles(
     prepareDemo({ places, basePort, dataDir: folder, engine: 'leveldb', isSecure: true }),
   );

@@ -14,7 +14,6 @@ import { parseValueTexts } from '../transfer/value-texts.ts';
 export async function get(key: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   if (!flags.json && dependencies.stdout.isTTY !== true) return getBytes(key, flags, dependencies);
   const { entry, receipt } = await read(key, flags, dependencies, parseExact);
-  if (!entry) return failNotFound(key, receipt, flags, dependencies);
   if (flags.json) {
     const { head, ...shown } = entry;
     await printLine(dependencies.stdout, JSON.stringify({ ...shown, etag: bareTag(head), receipt }));
@@ -27,7 +26,6 @@ export async function get(key: string, flags: ClientFlags, dependencies: Depende
 /** Prints the exact bytes of the winner, and says if there are others. The API's raw answer would not tell. */
 async function getBytes(key: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const { entry, receipt } = await read(key, flags, dependencies, parseValueTexts);
-  if (!entry) return failNotFound(key, receipt, flags, dependencies);
   await print(dependencies.stdout, bytesOf(entry));
   if (entry.siblings && entry.siblings.length > 1)
     await printLine(
@@ -46,27 +44,20 @@ function bytesOf({ value: json, ...type }: ReadEntry): string | Uint8Array {
     : (textOf({ ...type, value }) ?? String(json));
 }
 
+/** Prints the receipt if the key is not found, too: it shows which replicas were asked. @throws CommandFailure */
 async function read(
   key: string,
   flags: ClientFlags,
   dependencies: Dependencies,
   parse: (text: string) => unknown,
-): Promise<{ readonly entry: ReadEntry | undefined; readonly receipt: Receipt | undefined }> {
-  return withClient(
+): Promise<{ readonly entry: ReadEntry; readonly receipt: Receipt | undefined }> {
+  const { entry, receipt } = await withClient(
     flags,
     dependencies,
     async (client, receipts) => ({ entry: await client.get(key, readOptionsOf(flags)), receipt: receipts[0] }),
     parse,
   );
-}
-
-/** Prints the receipt too: it shows which replicas were asked. */
-async function failNotFound(
-  key: string,
-  receipt: Receipt | undefined,
-  flags: ClientFlags,
-  dependencies: Dependencies,
-): Promise<never> {
+  if (entry) return { entry, receipt };
   await printReceipt(receipt, flags, dependencies);
   throw new CommandFailure(EXIT.notFound, `Not found: ${JSON.stringify(key)}.`, { code: 'KEY_NOT_FOUND', receipt });
 }

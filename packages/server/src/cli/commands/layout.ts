@@ -1,5 +1,6 @@
 import type { LayoutInfo } from '@meridian/client/types';
 import { type ClientFlags, clientOf } from '../client.ts';
+import type { ConfirmFlags } from '../confirm.ts';
 import { confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printOutcome } from '../output/answers.ts';
@@ -10,9 +11,7 @@ import { printLine, styles } from '../output/print.ts';
 import { type Column, table } from '../output/table.ts';
 import { regionsIn, storesOf } from './apply-layout.ts';
 
-interface RetireFlags extends ClientFlags {
-  readonly yes?: boolean;
-}
+type RetireFlags = ClientFlags & ConfirmFlags;
 
 const COLUMNS: readonly Column[] = [
   { title: 'REGION' },
@@ -32,7 +31,7 @@ export async function show(flags: ClientFlags, dependencies: Dependencies): Prom
   const change = layout.phase === 'stable' ? '' : healthChangeText(await client.health());
   if (change) await printLine(stdout, out('yellow', change));
   await printLine(stdout);
-  for (const line of table(COLUMNS, storeRows(layout), (title) => out('dim', title))) await printLine(stdout, line);
+  for (const line of table(COLUMNS, storeRows(layout), out)) await printLine(stdout, line);
   if (layout.differingNodes.length > 0)
     await printLine(
       stdout,
@@ -57,7 +56,7 @@ export async function plan(file: string | undefined, flags: ClientFlags, depende
   const { stdout } = dependencies;
   if (flags.json) return printLine(stdout, JSON.stringify(answer));
   const { out } = styles(dependencies);
-  for (const line of planLines(answer, (title) => out('dim', title))) await printLine(stdout, line);
+  for (const line of planLines(answer, out)) await printLine(stdout, line);
 }
 
 const STEERED: Readonly<Record<LayoutAction, string>> = {

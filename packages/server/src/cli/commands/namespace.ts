@@ -1,8 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
 import type { DroppedNamespace, NamespaceInfo, NamespaceSettings } from '@meridian/client/types';
-import { type ClientFlags, clientOf, endpointOf } from '../client.ts';
+import { type ClientFlags, clientOf, endpointOf, findNamespace } from '../client.ts';
 import { confirmOnTerminal } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -11,10 +9,7 @@ import { bytesText, durationText, momentText } from '../output/figures.ts';
 import { printLine, styles } from '../output/print.ts';
 import type { Column } from '../output/table.ts';
 
-interface CreateFlags extends ClientFlags {
-  readonly mode?: 'eventual' | 'strong';
-  readonly conflict?: 'siblings' | 'lww';
-  readonly placement?: 'all' | Readonly<Record<string, number>>;
+interface CreateFlags extends ClientFlags, Pick<NamespaceSettings, 'mode' | 'conflict' | 'placement'> {
   readonly defaultTtl?: number | 'null';
   readonly ledgerKeep?: number;
   readonly quota?: number | 'null';
@@ -51,7 +46,7 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
       ? {}
       : { localReads: localReads === 'all' || localReads === 'none' ? localReads : localReads.split(/\s*,\s*/) }),
   };
-  const before = await existing(client, name);
+  const before = await findNamespace(client, name);
   if (before && !flags.update) {
     // Whoever got no answer to the first command learns from this that it was done.
     const isDone = isDeepStrictEqual({ ...before, ...settings }, before);
@@ -63,15 +58,6 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
   const isMoving = before && !isDeepStrictEqual(before.placement, after.placement);
   const moving = isMoving ? ' Its data moves while requests go on: see "meridian status".' : '';
   await printOutcome(`${before ? 'Changed' : 'Created'} ${name}.${moving}`, after, flags, dependencies);
-}
-
-async function existing(client: MeridianClient, name: string): Promise<NamespaceInfo | undefined> {
-  try {
-    return await client.namespace(name);
-  } catch (error) {
-    if (error instanceof MeridianRequestError && error.code === 'NAMESPACE_NOT_FOUND') return undefined;
-    throw error;
-  }
 }
 
 export async function list(flags: ClientFlags & { dropped?: boolean }, dependencies: Dependencies): Promise<void> {
@@ -93,7 +79,7 @@ export async function show(name: string, flags: ClientFlags, dependencies: Depen
   const titles = [...COLUMNS.map(({ title }) => title.toLowerCase()), 'ledger'];
   const lines = titles.map((title, at) => `${out('dim', title.padEnd(12))}${values[at]}`);
   if (found.localReads) lines.push(`${out('dim', 'local reads ')}${[found.localReads].flat().join(',')}`);
-  await printLine(dependencies.stdout, flags.json ? JSON.stringify(found) : lines.join('\n'));
+  await printOutcome(lines.join('\n'), found, flags, dependencies);
 }
 
 export async function drop(

@@ -1,10 +1,11 @@
 import type { MeridianClient } from '@meridian/client/client';
+import { DEFAULT_NAMESPACE } from '@meridian/client/paths';
 import { type BackupNamespace, MergedRows } from '../../backup/merged-rows.ts';
 import type { StorePoint } from '../../backup/restore-point.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import { noteDamaged, pointOf } from '../backup-rows.ts';
 import { asFailure, openForReading, type ReadingFlags, secondText } from '../backup-target.ts';
-import { type ClientFlags, clientOf } from '../client.ts';
+import { type ClientFlags, clientOf, findNamespace } from '../client.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
@@ -12,7 +13,7 @@ import { errorLine } from '../failure-text.ts';
 import { printOutcome } from '../output/answers.ts';
 import { bytesText, durationText, plural } from '../output/figures.ts';
 import { printLine, printNote } from '../output/print.ts';
-import { exists, outlasting, putInPlace, sendKeys, settingsOf } from '../restore-namespace.ts';
+import { outlasting, putInPlace, sendKeys, settingsOf } from '../restore-namespace.ts';
 import { inScratchFolder } from '../scratch-folder.ts';
 import { startProgress } from '../transfer/progress.ts';
 
@@ -22,7 +23,6 @@ interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
   readonly replace?: boolean;
   readonly all?: boolean;
   readonly plan?: boolean;
-  readonly json?: boolean;
 }
 
 /** What of a namespace is restored, and where to. */
@@ -32,8 +32,6 @@ interface Part {
   readonly keys: number;
   readonly bytes: number;
 }
-
-const DEFAULT_NAMESPACE = 'default';
 
 export function restore(given: string, flags: RestoreFlags, dependencies: Dependencies): Promise<void> {
   return inScratchFolder(dependencies.signals, (folder) => restoreIn(folder, given, flags, dependencies));
@@ -92,9 +90,9 @@ async function ensurePlace(
   dependencies: Dependencies,
 ): Promise<void> {
   const { as } = flags;
-  if (as !== undefined && (await exists(client, as)))
+  if (as !== undefined && (await findNamespace(client, as)))
     throw new CommandFailure(EXIT.conflict, `The namespace "${as}" exists. Choose another name for --as.`);
-  if (prefix !== undefined && as === undefined && !(await exists(client, namespace as string)))
+  if (prefix !== undefined && as === undefined && !(await findNamespace(client, namespace as string)))
     throw new CommandFailure(
       EXIT.notFound,
       `There is no namespace "${namespace}" to restore keys into. Leave out --prefix to restore it whole.`,

@@ -1,4 +1,4 @@
-import type { Health, NodeStatus, RegionStatus, Standing } from '@meridian/client/types';
+import type { Health, NodeStatus, RegionStatus, RingAnswer, Standing } from '@meridian/client/types';
 import { wanPlace } from '../../config/wan-places.ts';
 import { attentionLines, type ClusterStatus, isWell, isWithoutStore, problemsOf } from '../output/attention.ts';
 import { bytesText, coordinatesText, countText, durationText } from '../output/figures.ts';
@@ -30,7 +30,7 @@ export function statusLines(
   return [
     `${style('bold', 'Meridian')} ${style('dim', `seen from ${health.node} in ${health.region} · ${endpoint}`)}`,
     '',
-    ...table(REGION_COLUMNS, rows, (title) => style('dim', title)),
+    ...table(REGION_COLUMNS, rows, style),
     '',
     ...attentionLines({ health, regions }, nowMs, style),
     ...backupLines(health, style),
@@ -120,4 +120,23 @@ function lagText(lagMs: number | null, isHere: boolean, style: Style): string {
   if (isHere && !lagMs) return style('dim', '–');
   const text = durationText(lagMs);
   return lagMs !== null && lagMs >= LAG_WORTH_A_COLOUR_MS ? style('yellow', text) : text;
+}
+
+/** The replicas of a key, nearest first. */
+export function ringLines(answer: RingAnswer, style: Style): string[] {
+  const rows = answer.preferenceList.flatMap((replica, at) => {
+    // The whole reason is wider than many terminals.
+    const [first = '', ...more] = replica.why.split(/[;,] /);
+    const mark = replica.reachable ? style('green', '●') : style('red', '○');
+    return [
+      [String(at + 1), `${mark} ${replica.region}`, replica.store, style('dim', first)],
+      ...more.map((part) => ['', '', '', style('dim', part)]),
+    ];
+  });
+  const columns = [{ title: '#' }, { title: '  REGION' }, { title: 'STORE' }, { title: 'WHY' }];
+  return [
+    `${style('bold', answer.key)} ${style('dim', `in namespace ${answer.namespace} · partition ${answer.partition}`)}`,
+    '',
+    ...table(columns, rows, style),
+  ];
 }

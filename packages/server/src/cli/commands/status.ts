@@ -7,9 +7,8 @@ import { errorLine } from '../failure-text.ts';
 import { attentionLines, type ClusterStatus, isWell } from '../output/attention.ts';
 import { isOpen } from '../output/broken-outputs.ts';
 import { print, printLine, styles } from '../output/print.ts';
-import { stopSignal } from '../stop-signals.ts';
-import { ringLines } from './ring-lines.ts';
-import { statusLines } from './status-lines.ts';
+import { onStopSignals } from '../stop-signals.ts';
+import { ringLines, statusLines } from './status-lines.ts';
 
 interface StatusFlags extends ClientFlags {
   readonly watch?: number | true;
@@ -62,7 +61,8 @@ async function watch(client: MeridianClient, flags: StatusFlags, dependencies: D
   const { out } = styles(dependencies);
   const everyMs = (flags.watch === true ? 1 : (flags.watch ?? 1)) * 1_000;
   const stopping = new AbortController();
-  void stopSignal(signals).then(() => stopping.abort());
+  const stop = (): void => stopping.abort();
+  onStopSignals(signals, stop, stop);
   const isScreen = stdout.isTTY === true && !flags.json;
   if (isScreen) await print(stdout, '\u001b[2J');
   while (!stopping.signal.aborted && isOpen(stdout)) {

@@ -1,15 +1,13 @@
 import { type ClientFlags, withClient } from '../client.ts';
 import { type ConfirmFlags, confirmOnTerminal } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { printLine } from '../output/print.ts';
+import { printOutcome } from '../output/answers.ts';
 
 export async function finish(flags: ClientFlags & ConfirmFlags, dependencies: Dependencies): Promise<void> {
   await confirmOnTerminal('Finish the upgrade? No node can go back to the previous release then.', flags, dependencies);
   await withClient(flags, dependencies, async (client) => {
     const upgrade = await client.finishUpgrade();
-    const text = flags.json
-      ? JSON.stringify(upgrade)
-      : `Finished the upgrade to ${upgrade.version}. Nodes can no longer go back to the previous release.`;
-    await printLine(dependencies.stdout, text);
+    const line = `Finished the upgrade to ${upgrade.version}. Nodes can no longer go back to the previous release.`;
+    await printOutcome(line, upgrade, flags, dependencies);
   });
 }

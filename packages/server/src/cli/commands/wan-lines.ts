@@ -26,6 +26,7 @@ const COLUMNS: readonly Column[] = [
 /** Prints each emulated link in one line. If the nodes at its two ends report different values, the line shows both. */
 export function wanLines(reports: readonly NodeLinks[], nodeCount: number, style: Style): string[] {
   const links = linksOf(reports);
+  const rows = links.map((link) => linkRow(link, style));
   const open = links.filter((link) => cutAt(link, 'there').length + cutAt(link, 'back').length === 0).length;
   const summary =
     open === links.length
@@ -34,11 +35,7 @@ export function wanLines(reports: readonly NodeLinks[], nodeCount: number, style
   return [
     `${style('bold', 'Emulated links')} ${style('dim', `reported by ${reports.length} of ${nodeCount} nodes`)}`,
     '',
-    ...table(
-      COLUMNS,
-      links.map((link) => linkRow(link, style)),
-      (title) => style('dim', title),
-    ),
+    ...table(COLUMNS, rows, style),
     '',
     links.length === 0 ? style('dim', 'no links: the cluster has one region') : summary,
   ];

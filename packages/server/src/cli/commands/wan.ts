@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
+import { MeridianRequestError } from '@meridian/client/errors';
 import type { WanChange, WanStatus } from '@meridian/client/types';
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { hint } from '../../config/nearest.ts';
@@ -39,8 +39,7 @@ export async function split(
   const links = (other === undefined ? regions.filter((name) => name !== one) : [other]).map(
     (end) => [one, end] as const,
   );
-  for (const region of [one, ...(other === undefined ? [] : [other])]) checkRegion(region, regions);
-  if (one === other) throw new CommandFailure(EXIT.usage, 'The two regions must be different.');
+  checkLink(one, other, regions);
   const done = links.map(([from, to]) => `${from} ╳ ${to}`).join(', ');
   await changeAll(nodes, { split: links }, done, flags, dependencies);
 }
@@ -57,8 +56,7 @@ export async function rtt(
   dependencies: Dependencies,
 ): Promise<void> {
   const nodes = await nodesOf(flags, dependencies);
-  for (const region of [one, other]) checkRegion(region, regionsOf(nodes));
-  if (one === other) throw new CommandFailure(EXIT.usage, 'The two regions must be different.');
+  checkLink(one, other, regionsOf(nodes));
   await changeAll(nodes, { rtt: { [`${one}|${other}`]: ms } }, `${one} ↔ ${other} ${ms} ms`, flags, dependencies);
 }
 
@@ -140,14 +138,8 @@ function asJson({ node, answer, error }: NodeReply): object {
 function failIfAny(replies: readonly NodeReply[], what = 'apply the change'): void {
   const failed = replies.filter(({ error }) => error !== undefined);
   if (failed.length === 0) return;
-  const areAllUnreachable =
-    failed.length === replies.length && failed.every(({ error }) => error instanceof MeridianUnreachableError);
-  const haveSameCode = failed.every(({ error }) => exitCodeOf(error) === exitCodeOf(failed[0]?.error));
-  const code = areAllUnreachable
-    ? EXIT.unreachable
-    : haveSameCode && failed.length === replies.length
-      ? exitCodeOf(failed[0]?.error)
-      : EXIT.failed;
+  const [first, ...others] = new Set(failed.map(({ error }) => exitCodeOf(error)));
+  const code = failed.length === replies.length && others.length === 0 ? (first as number) : EXIT.failed;
   throw new CommandFailure(code, `${failed.length} of ${replies.length} nodes did not ${what}${reasonOf(failed)}`);
 }
 
@@ -172,7 +164,9 @@ function regionsOf(nodes: readonly KnownNode[]): string[] {
   return [...new Set(nodes.map((node) => node.region))];
 }
 
-function checkRegion(region: string, known: readonly string[]): void {
-  if (known.includes(region)) return;
-  throw new SettingError(region, `unknown region${hint(region, known) || `; the regions are ${known.join(', ')}`}`);
+function checkLink(one: string, other: string | undefined, known: readonly string[]): void {
+  const region = [one, other].find((end) => end !== undefined && !known.includes(end));
+  if (region !== undefined)
+    throw new SettingError(region, `unknown region${hint(region, known) || `; the regions are ${known.join(', ')}`}`);
+  if (one === other) throw new CommandFailure(EXIT.usage, 'The two regions must be different.');
 }

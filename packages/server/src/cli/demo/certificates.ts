@@ -25,20 +25,16 @@ export interface CertificateFiles {
   keyOf(node: string): string;
 }
 
-export function certificateFilesIn(folder: string): CertificateFiles {
-  return {
-    ca: join(folder, 'ca.pem'),
-    certificateOf: (node) => join(folder, `${node}.pem`),
-    keyOf: (node) => join(folder, `${node}.key`),
-  };
-}
-
 /**
  * Makes a certificate for each node, for connections on this machine. The key of the authority is stored nowhere, so
  * nobody can sign more certificates with it.
  */
 export async function makeCertificates(folder: string, nodes: readonly string[]): Promise<CertificateFiles> {
-  const files = certificateFilesIn(folder);
+  const files: CertificateFiles = {
+    ca: join(folder, 'ca.pem'),
+    certificateOf: (node) => join(folder, `${node}.pem`),
+    keyOf: (node) => join(folder, `${node}.key`),
+  };
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const notBefore = new Date(Date.now() - BEFORE_MS);
   const notAfter = new Date(Date.now() + VALID_DAYS * DAY_MS);

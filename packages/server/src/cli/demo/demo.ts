@@ -16,7 +16,7 @@ import {
   type Engine,
   hasFiles,
   nodeNameOf,
-  placesOf,
+  placeOf,
   prepareDemo,
   resetDemo,
 } from './plan.ts';
@@ -53,7 +53,7 @@ export async function demo(flags: DemoFlags, dependencies: Dependencies): Promis
     dependencies,
   );
   const folder = resolve(dependencies.folder, dataDir);
-  const places = placesOf(regions);
+  const places = regions.map(placeOf);
   makeFolder(folder, '--data-dir');
   const lock = dependencies.lockFile(join(folder, 'demo.lock'));
   if (!lock) {

@@ -68,11 +68,7 @@ export function resetDemo(dataDir: string): void {
 }
 
 /** @throws SettingError for an unknown region */
-export function placesOf(regions: readonly string[]): readonly WanPlace[] {
-  return regions.map(placeOf);
-}
-
-function placeOf(region: string): WanPlace {
+export function placeOf(region: string): WanPlace {
   const place = wanPlace(region);
   if (place) return place;
   const names = wanPlaces().map(({ name }) => name);

@@ -34,9 +34,10 @@ export class RegionProcess {
   #child: ChildProcess | undefined;
   #restart: NodeJS.Timeout | undefined;
   #isStopping = false;
-  #lastLines: readonly string[] = [];
   #wake: () => void = () => {};
   deaths = 0;
+  /** The last line of its output, which explains a failed start. */
+  lastLine = '';
 
   constructor(options: RegionProcessOptions) {
     this.#options = options;
@@ -52,11 +53,6 @@ export class RegionProcess {
 
   get pid(): number | undefined {
     return this.#child?.pid;
-  }
-
-  /** The last line of its output, which explains a failed start. */
-  get lastLine(): string {
-    return this.#lastLines.at(-1) ?? '';
   }
 
   /** Resolves when the node logs that it is ready, when it ends, or after `waitMs`: some log levels hide that line. */
@@ -95,7 +91,7 @@ export class RegionProcess {
 
   #handleLine(line: string): void {
     this.#log.write(`${line}\n`);
-    if (line.trim() !== '') this.#lastLines = [...this.#lastLines.slice(-4), line];
+    if (line.trim() !== '') this.lastLine = line;
     this.#options.onLine(line);
     if (line.includes(READY)) this.#wake();
   }

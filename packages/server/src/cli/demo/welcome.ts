@@ -66,7 +66,7 @@ function regionLines(file: ClusterFile, { urlOf }: Protection, hasWan: boolean, 
       column < row ? durationText(Math.round(linkRttMs(file, region.name, name))) : '',
     ),
   ]);
-  return table(columns, rows, (title) => style('dim', title));
+  return table(columns, rows, style);
 }
 
 /** What a command does, and the command. Without a text, it belongs to the step before. */

@@ -15,9 +15,7 @@ export async function printAll(
   dependencies: Dependencies,
 ): Promise<void> {
   const { out } = styles(dependencies);
-  const lines = flags.json
-    ? items.map((item) => JSON.stringify(item))
-    : table(columns, rows, (title) => out('dim', title));
+  const lines = flags.json ? items.map((item) => JSON.stringify(item)) : table(columns, rows, out);
   for (const line of lines) await printLine(dependencies.stdout, line);
 }
 

@@ -44,3 +44,9 @@ export function coordinatesText(latitude: number, longitude: number): string {
 export function plural(count: number, one: string, many = `${one}s`): string {
   return `${countText(count)} ${count === 1 ? one : many}`;
 }
+
+/** `a, b and 3 more` */
+export function namesText(names: readonly string[], shownMax: number): string {
+  const rest = names.length - shownMax;
+  return names.slice(0, shownMax).join(', ') + (rest > 0 ? ` and ${rest} more` : '');
+}

@@ -1,5 +1,5 @@
 import type { Health, LayoutChange } from '@meridian/client/types';
-import { bytesText, countText } from './figures.ts';
+import { bytesText, countText, namesText } from './figures.ts';
 
 /** What the cluster does in each phase, for people. */
 const PHASE_TEXTS: Readonly<Record<string, string>> = {
@@ -42,10 +42,9 @@ export function copiedShare({ copied, planned }: ChangeState): number {
 /** The stores that hold up the phase; those that are down first, because somebody must start them. Empty if there are none. */
 export function waitingText({ waitingFor }: ChangeState): string {
   if (waitingFor.length === 0) return '';
-  const [up, down] = [true, false].map((reachable) => waitingFor.filter((one) => one.reachable === reachable));
-  const names = [...(down ?? []).map(({ store }) => `${store} (down)`), ...(up ?? []).map(({ store }) => store)];
-  const rest = names.length - NAMES_MAX;
-  return `waits for ${names.slice(0, NAMES_MAX).join(', ')}${rest > 0 ? ` and ${rest} more` : ''}`;
+  const down = waitingFor.filter(({ reachable }) => !reachable).map(({ store }) => `${store} (down)`);
+  const up = waitingFor.filter(({ reachable }) => reachable).map(({ store }) => store);
+  return `waits for ${namesText([...down, ...up], NAMES_MAX)}`;
 }
 
 const NAMES_MAX = 4;

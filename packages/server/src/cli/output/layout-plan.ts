@@ -1,5 +1,6 @@
 import type { LayoutPlan } from '@meridian/client/types';
-import { bytesText, countText, durationText, plural } from './figures.ts';
+import { bytesText, countText, durationText, namesText, plural } from './figures.ts';
+import type { Style } from './style.ts';
 import { type Column, table } from './table.ts';
 
 /** Longer lists are cut, so that the plan fits on one screen. `--json` has everything. */
@@ -23,18 +24,18 @@ const REGIONS: readonly Column[] = [
   { title: 'ABOVE ITS SHARE' },
 ];
 
-type Title = (text: string) => string;
-
 /** The lines of a plan for people. */
-export function planLines(plan: LayoutPlan, title: Title): readonly string[] {
+export function planLines(plan: LayoutPlan, style: Style): readonly string[] {
   const { version, measuredAt, uncounted } = plan;
   return [
     `Plan on layout ${version}. Keys and bytes are estimates from what ${measuredAt} holds.`,
-    ...(uncounted.length === 0 ? [] : [`It does not know the size of ${namesOf(uncounted)}, so they are left out.`]),
+    ...(uncounted.length === 0
+      ? []
+      : [`It does not know the size of ${namesText(uncounted, NAMES_MAX)}, so they are left out.`]),
     '',
-    ...moveLines(plan, title),
+    ...moveLines(plan, style),
     '',
-    ...cut(table(REGIONS, plan.regions.map(regionRow), title)),
+    ...cut(table(REGIONS, plan.regions.map(regionRow), style)),
     '',
     ...lossLines(plan),
     ...copyLines(plan),
@@ -42,7 +43,7 @@ export function planLines(plan: LayoutPlan, title: Title): readonly string[] {
 }
 
 /** By store if that fits, else by region. */
-function moveLines({ moves }: LayoutPlan, title: Title): readonly string[] {
+function moveLines({ moves }: LayoutPlan, style: Style): readonly string[] {
   if (moves.length === 0) return ['No data has to move.'];
   if (moves.length <= LINES_MAX) {
     const rows = moves.map(({ from, to, partitions, keys, bytes }) => [
@@ -50,7 +51,7 @@ function moveLines({ moves }: LayoutPlan, title: Title): readonly string[] {
       `${to.region} ${to.store}`,
       ...[countText(partitions), countText(keys), bytesText(bytes)],
     ]);
-    return table(MOVES, rows, title);
+    return table(MOVES, rows, style);
   }
   const links = [...Map.groupBy(moves, ({ from, to }) => `${from.region} ${to.region}`).values()];
   const rows = links.map((link) => {
@@ -65,7 +66,7 @@ function moveLines({ moves }: LayoutPlan, title: Title): readonly string[] {
       bytesText(sum('bytes')),
     ];
   });
-  return cut(table(MOVES, rows, title));
+  return cut(table(MOVES, rows, style));
 }
 
 function regionRow({ name, before, after }: LayoutPlan['regions'][number]): string[] {
@@ -82,7 +83,7 @@ function regionRow({ name, before, after }: LayoutPlan['regions'][number]): stri
 function lossLines({ thinner }: LayoutPlan): readonly string[] {
   return cut(
     thinner.map(({ namespaces, partitions, replicasBefore, replicasAfter }) => {
-      const where = `${countText(partitions)} partitions of ${namesOf(namespaces)}`;
+      const where = `${countText(partitions)} partitions of ${namesText(namespaces, NAMES_MAX)}`;
       return `Afterwards, ${where} have ${plural(replicasAfter, 'replica')} instead of ${replicasBefore}.`;
     }),
   );
@@ -103,9 +104,4 @@ function copyLines({ moves, refill }: LayoutPlan): readonly string[] {
 function cut(lines: readonly string[]): readonly string[] {
   const rest = lines.length - LINES_MAX - 1;
   return rest > 0 ? [...lines.slice(0, LINES_MAX + 1), `and ${rest} more: see --json`] : lines;
-}
-
-function namesOf(names: readonly string[]): string {
-  const rest = names.length - NAMES_MAX;
-  return rest > 0 ? `${names.slice(0, NAMES_MAX).join(', ')} and ${rest} more` : names.join(', ');
 }

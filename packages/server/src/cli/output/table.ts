@@ -1,4 +1,5 @@
 import { stripVTControlCharacters } from 'node:util';
+import type { Style } from './style.ts';
 
 export interface Column {
   readonly title: string;
@@ -6,11 +7,7 @@ export interface Column {
 }
 
 /** Aligns cells in columns, two spaces apart. Cells may have colours. */
-export function table(
-  columns: readonly Column[],
-  rows: readonly (readonly string[])[],
-  title: (text: string) => string,
-): string[] {
+export function table(columns: readonly Column[], rows: readonly (readonly string[])[], style: Style): string[] {
   const widths = columns.map((column, at) =>
     Math.max(column.title.length, ...rows.map((row) => widthOf(row[at] ?? ''))),
   );
@@ -19,7 +16,7 @@ export function table(
       .map((cell, at) => pad(cell, widths[at] ?? 0, columns[at]?.align ?? 'left'))
       .join('  ')
       .trimEnd();
-  return [line(columns.map((column) => title(column.title))), ...rows.map(line)];
+  return [line(columns.map((column) => style('dim', column.title))), ...rows.map(line)];
 }
 
 export function pad(cell: string, width: number, align: 'left' | 'right' = 'left'): string {

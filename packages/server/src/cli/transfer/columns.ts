@@ -1,3 +1,5 @@
+import { namesText } from '../output/figures.ts';
+
 /** Which columns of a table, or fields of JSON objects, hold the parts of a row. */
 export interface Columns {
   readonly key: string;
@@ -51,9 +53,8 @@ const NAMES_SHOWN_MAX = 8;
 
 /** `"a", "b" and 3 more` */
 export function quoted(names: readonly string[]): string {
-  const shown = names.slice(0, NAMES_SHOWN_MAX).map((name) => JSON.stringify(name));
-  const more = names.length - shown.length;
-  return shown.join(', ') + (more > 0 ? ` and ${more} more` : '');
+  const texts = names.map((name) => JSON.stringify(name));
+  return namesText(texts, NAMES_SHOWN_MAX);
 }
 
 export function shellWord(text: string): string {

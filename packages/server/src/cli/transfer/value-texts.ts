@@ -1,7 +1,8 @@
+import { endOfString } from '@meridian/client/exact-json';
+
 const QUOTE = 0x22;
 const COMMA = 0x2c;
 const COLON = 0x3a;
-const BACKSLASH = 0x5c;
 const [BRACKET_OPEN, BRACKET_CLOSE, BRACE_OPEN, BRACE_CLOSE] = [0x5b, 0x5d, 0x7b, 0x7d];
 
 /** The nesting depth of an item's fields: page, list, item. */
@@ -35,7 +36,7 @@ function valueTexts(page: string, itemDepth: number): (string | undefined)[] {
   for (let at = 0; at < page.length; at++) {
     const code = page.charCodeAt(at);
     if (code === QUOTE) {
-      const close = endOfString(page, at);
+      const close = endOfString(page, at + 1) - 1;
       if (depth === itemDepth && start === undefined) name = page.slice(at + 1, close);
       at = close;
     } else if (code === COLON) {
@@ -57,13 +58,4 @@ function valueTexts(page: string, itemDepth: number): (string | undefined)[] {
     }
   }
   return texts;
-}
-
-/** The index of the closing quote of the string that begins at `open`. */
-function endOfString(text: string, open: number): number {
-  for (let close = text.indexOf('"', open + 1); ; close = text.indexOf('"', close + 1)) {
-    let backslashes = 0;
-    while (text.charCodeAt(close - 1 - backslashes) === BACKSLASH) backslashes += 1;
-    if (backslashes % 2 === 0) return close;
-  }
 }
