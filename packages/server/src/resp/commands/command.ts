@@ -34,6 +34,11 @@ export function onKey(effect: Command['effect'], arity: number, work: KeyWork): 
   };
 }
 
+/** A command whose arguments are all keys, at least one. */
+export function onKeys(effect: Command['effect'], work: Command['work']): Command {
+  return { arity: -2, keys: [1, -1, 1], effect, work };
+}
+
 export function withoutKey(arity: number, work: Command['work'], effect: Command['effect'] = 'none'): Command {
   return { arity, keys: [0, 0, 0], effect, work };
 }

@@ -2,7 +2,7 @@ import { type Keyspace, unless } from '../keyspace.ts';
 import { OK, RedisError, type Reply, Status } from '../replies.ts';
 import { keyOf } from '../values.ts';
 import { changing, reading, together, type Work } from '../work.ts';
-import { type Command, type Commands, onKey } from './command.ts';
+import { type Command, type Commands, onKey, onKeys } from './command.ts';
 
 const deleting = counting('write', (space, key) =>
   changing(
@@ -34,17 +34,10 @@ export const KEYS: Commands = {
 
 /** A command on any number of keys, which answers for how many it was so. */
 function counting(effect: Command['effect'], workOf: (space: Keyspace, key: string) => Work): Command {
-  return {
-    arity: -2,
-    keys: [1, -1, 1],
-    effect,
-    work: (keys, client) => {
-      const parts = keys.map((key) => workOf(client.keyspace(), keyOf(key)));
-      return parts.length === 1
-        ? (parts[0] as Work)
-        : together(client, parts, (counts) => counts.filter(Boolean).length);
-    },
-  };
+  return onKeys(effect, (keys, client) => {
+    const parts = keys.map((key) => workOf(client.keyspace(), keyOf(key)));
+    return parts.length === 1 ? (parts[0] as Work) : together(client, parts, (counts) => counts.filter(Boolean).length);
+  });
 }
 
 /** Writes the new key first, so that a failure loses nothing. What others write to the old one meanwhile stays. */

@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto';
 import { RedisError } from '../replies.ts';
 import { keyOf } from '../values.ts';
 import { changing, reading, together } from '../work.ts';
-import { type Command, type Commands, onKey, syntaxError } from './command.ts';
+import { type Command, type Commands, onKey, onKeys, syntaxError } from './command.ts';
 import { added, looking, removing } from './hashes.ts';
 import { scanOptionsOf } from './listings.ts';
 import { integerOf } from './numbers.ts';
@@ -61,15 +61,11 @@ function someOf(members: readonly string[], count: number): readonly string[] {
 }
 
 function combining(combine: (sets: readonly ReadonlySet<string>[]) => readonly string[]): Command {
-  return {
-    arity: -2,
-    keys: [1, -1, 1],
-    effect: 'readonly',
-    work: (keys, client) =>
-      together(
-        client,
-        keys.map((key) => reading(client.keyspace(), keyOf(key), (slot) => new Set(slot.fields('set').names()))),
-        (sets) => new Set(combine(sets as readonly ReadonlySet<string>[])),
-      ),
-  };
+  return onKeys('readonly', (keys, client) =>
+    together(
+      client,
+      keys.map((key) => reading(client.keyspace(), keyOf(key), (slot) => new Set(slot.fields('set').names()))),
+      (sets) => new Set(combine(sets as readonly ReadonlySet<string>[])),
+    ),
+  );
 }

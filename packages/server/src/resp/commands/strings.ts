@@ -5,7 +5,7 @@ import { type Answer, OK, RedisError, type Reply } from '../replies.ts';
 import type { Slot } from '../slot.ts';
 import { binaryOf, keyOf, storedForm, typeOf, wrongType } from '../values.ts';
 import { changing, reading, together, type Work } from '../work.ts';
-import { type Commands, type KeyWork, onKey, pairsOf, syntaxError } from './command.ts';
+import { type Commands, type KeyWork, onKey, onKeys, pairsOf, syntaxError } from './command.ts';
 import { EXPIRY_UNITS, type Expiry, type ExpiryUnit, endOf, expiryOf, integerOf } from './numbers.ts';
 
 export const STRINGS: Commands = {
@@ -27,17 +27,13 @@ export const STRINGS: Commands = {
     }),
   ),
   getex: onKey('write', -2, getAndExpire),
-  mget: {
-    arity: -2,
-    keys: [1, -1, 1],
-    effect: 'readonly',
-    work: (keys, client) =>
-      together(
-        client,
-        keys.map((key) => getting(client.keyspace(), keyOf(key), false)),
-        (values) => values,
-      ),
-  },
+  mget: onKeys('readonly', (keys, client) =>
+    together(
+      client,
+      keys.map((key) => getting(client.keyspace(), keyOf(key), false)),
+      (values) => values,
+    ),
+  ),
   mset: {
     arity: -3,
     keys: [1, -1, 2],

@@ -5,7 +5,7 @@ import { NO_LIST, OK, RedisError, type Reply, Status } from '../replies.ts';
 import type { Slot } from '../slot.ts';
 import { keyOf } from '../values.ts';
 import { ALONE, alone, answering, attempt, bytesOf, runAll, type Work } from '../work.ts';
-import { type Commands, quoted, withoutKey } from './command.ts';
+import { type Commands, onKeys, quoted, withoutKey } from './command.ts';
 
 const QUEUED = new Status('QUEUED');
 /** They do not wait for `EXEC`. */
@@ -38,16 +38,11 @@ export function transactions(workOf: (client: Client, command: readonly string[]
       ended(client, 'DISCARD');
       return answering(OK);
     }),
-    watch: {
-      arity: -2,
-      keys: [1, -1, 1],
-      effect: 'none',
-      work: (keys, client) => {
-        if (client.transaction) return answering(new RedisError('ERR WATCH inside MULTI is not allowed'));
-        const [space, named] = [client.keyspace(), keys.map(keyOf)];
-        return alone(() => watch(client, space, named));
-      },
-    },
+    watch: onKeys('none', (keys, client) => {
+      if (client.transaction) return answering(new RedisError('ERR WATCH inside MULTI is not allowed'));
+      const [space, named] = [client.keyspace(), keys.map(keyOf)];
+      return alone(() => watch(client, space, named));
+    }),
     unwatch: withoutKey(1, (_args, client) => {
       client.watched = undefined;
       return answering(OK);
