@@ -5,7 +5,7 @@ import type { NodeName, RegionName } from '@meridian/core/ids';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { systemRandom } from '@meridian/server/adapters/system/system-random';
 import { openPeerTls } from '@meridian/server/adapters/tls/peer-tls.testing';
-import { wanTransport } from '@meridian/server/adapters/wan/wan-transport';
+import { WanTransport } from '@meridian/server/adapters/wan/wan-transport';
 import { afterAll } from 'vitest';
 import { Authority } from '../support/certificates.ts';
 import { describeTransport, realTime } from './transport.ts';
@@ -39,7 +39,7 @@ describeTransport('wan over tcp', async () => {
   return {
     ...realTime,
     make: (node) =>
-      wanTransport(network.make(node), {
+      new WanTransport(network.make(node), {
         region: regionOf(node),
         regions: ['a', 'b', 'c'].map((name) => regionOf(name as NodeName)),
         regionOf,

@@ -10,16 +10,15 @@ import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
 import { splitAddress } from '../adapters/tcp/address.ts';
 import { compressionMetric, peerMetrics } from '../adapters/tcp/metrics.ts';
 import { type TcpTransport, tcpTransport } from '../adapters/tcp/tcp-transport.ts';
-import { type WanTransport, wanTransport } from '../adapters/wan/wan-transport.ts';
+import { WanTransport } from '../adapters/wan/wan-transport.ts';
 import type { RunningNode, ServeOptions } from '../cli/dependencies.ts';
 import { type ClusterFile, type ClusterNode, findNode, linkRttMs } from '../config/cluster-file.ts';
 import { layoutOf, nodesOfOtherCache } from '../config/cluster-layout.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { linkName } from '../config/wan-places.ts';
-import { createHttpServer, type HttpServer } from '../http/server.ts';
+import { createHttpServer } from '../http/server.ts';
 import { leaveFormerCluster } from '../node/layout/former-cluster.ts';
 import { MeridianNode } from '../node/node.ts';
-import type { ClusterAlerts } from '../observability/alerts/cluster-alerts.ts';
 import type { AlertFigures } from '../observability/alerts/figure-memory.ts';
 import { openLog } from '../observability/log.ts';
 import { Metrics } from '../observability/metrics.ts';
@@ -29,7 +28,7 @@ import { endsWithin } from './ends-within.ts';
 import { openAlerts } from './open-alerts.ts';
 import { backupTargetsOf } from './open-backup-target.ts';
 import { openJwtVerifier } from './open-jwt-verifier.ts';
-import { openRedisPort, type RedisPort } from './open-redis-port.ts';
+import { openRedisPort } from './open-redis-port.ts';
 import { openStore } from './open-store.ts';
 import { type OpenedTls, openTls } from './open-tls.ts';
 import { shrinkHeap } from './shrink-heap.ts';
@@ -49,8 +48,9 @@ export interface StartOptions extends ServeOptions {
 
 /** Assembles a node and starts it. If the start fails, everything is closed again. */
 export async function startNode(options: StartOptions): Promise<RunningNode> {
-  const { meridian, http, redis, tls, log, address, alerts, alertFigures } = await assembleNode(options);
-  const running = runningNode({ meridian, http, redis, tls, log, alerts }, options);
+  const assembled = await assembleNode(options);
+  const { meridian, http, redis, tls, address, alerts, alertFigures } = assembled;
+  const running = runningNode(assembled, options);
   try {
     tuneHeap();
     await meridian.start();
@@ -114,7 +114,8 @@ async function assembleNode({ clusterFile, secrets, nodeName, settings, version 
     meter: metrics.meter,
     dropRetentionMs: settings.dropRetentionSeconds * 1_000,
   });
-  const redis = await openRedisPort(settings, { meridian, tls, log, version });
+  const limits = limitsOf(settings);
+  const redis = await openRedisPort(settings.redisListen, limits, { meridian, tls, log, version });
   const refusedForLoad = (): number => http.refusedForLoad + (redis?.refusedForLoad() ?? 0);
   metrics.watch(
     () => meridian.figures(),
@@ -130,7 +131,7 @@ async function assembleNode({ clusterFile, secrets, nodeName, settings, version 
   );
   const http = await createHttpServer({
     ...{ access: meridian.access, requestLimits: meridian.requestLimits, metrics, compressor, wan, log, version },
-    limits: httpLimits(settings),
+    limits: { ...limits, idleTimeoutMs: settings.idleTimeoutMs },
     regions: () => meridian.regionNames,
     trustedProxies: settings.trustedProxies,
     corsOrigins: settings.corsOrigins,
@@ -149,14 +150,7 @@ async function assembleNode({ clusterFile, secrets, nodeName, settings, version 
   return { meridian, http, redis, tls, log, alerts, alertFigures, address: place.http };
 }
 
-interface Assembled {
-  readonly meridian: MeridianNode;
-  readonly http: HttpServer;
-  readonly redis: RedisPort | undefined;
-  readonly tls: OpenedTls | undefined;
-  readonly log: Log;
-  readonly alerts: ClusterAlerts | undefined;
-}
+type Assembled = Awaited<ReturnType<typeof assembleNode>>;
 
 function runningNode(
   { meridian, http, redis, tls, log, alerts }: Assembled,
@@ -223,7 +217,7 @@ function simulateWan(
   const rtt = Object.fromEntries(
     pairs.map(([one, other]) => [linkName(one, other), linkRttMs(clusterFile, one, other)]),
   );
-  return wanTransport(tcp, {
+  return new WanTransport(tcp, {
     ...{ region, regions, regionOf, rtt },
     rttMs: (one, other) => linkRttMs(clusterFile, one, other),
     clock: systemClock,
@@ -231,11 +225,8 @@ function simulateWan(
   });
 }
 
-function httpLimits(settings: NodeSettings) {
-  const { valueBytesMax, requestTimeoutMs, connectionsMax, connectionsPerAddressMax, idleTimeoutMs, queueMsMax } =
-    settings;
-  return {
-    ...{ valueBytesMax, connectionsMax, connectionsPerAddressMax, idleTimeoutMs, queueMsMax },
-    operationTimeoutMs: requestTimeoutMs,
-  };
+/** Those of both front doors. */
+function limitsOf(settings: NodeSettings) {
+  const { valueBytesMax, requestTimeoutMs, connectionsMax, connectionsPerAddressMax, queueMsMax } = settings;
+  return { valueBytesMax, connectionsMax, connectionsPerAddressMax, queueMsMax, operationTimeoutMs: requestTimeoutMs };
 }

@@ -1,8 +1,8 @@
 import { splitAddress } from '../adapters/tcp/address.ts';
-import type { NodeSettings } from '../config/settings.ts';
 import type { MeridianNode } from '../node/node.ts';
 import type { FigureOfEach } from '../ports/adapter-figure.ts';
 import type { Log } from '../ports/log.ts';
+import type { RespSettings } from '../resp/limits.ts';
 import type { OpenedTls } from './open-tls.ts';
 
 export interface RedisPort {
@@ -22,24 +22,18 @@ interface Parts {
 
 /** The front door for clients of Redis. `undefined` if the settings name no address for it. */
 export async function openRedisPort(
-  settings: NodeSettings,
+  address: string | undefined,
+  limits: RespSettings,
   { meridian, tls, log, version }: Parts,
 ): Promise<RedisPort | undefined> {
-  const { redisListen = 'off', valueBytesMax, connectionsMax, connectionsPerAddressMax, queueMsMax } = settings;
-  if (redisListen === 'off') return undefined;
+  if (address === undefined || address === 'off') return undefined;
   const { RespServer } = await import('../resp/server.ts');
   const server = new RespServer({
     ...{ access: meridian.access, requestLimits: meridian.requestLimits, clock: meridian.clusterClock, log, version },
-    limits: {
-      valueBytesMax,
-      connectionsMax,
-      connectionsPerAddressMax,
-      queueMsMax,
-      operationTimeoutMs: settings.requestTimeoutMs,
-    },
+    limits,
     tls: tls?.redisPort(),
   });
-  const { host, port } = splitAddress(redisListen);
+  const { host, port } = splitAddress(address);
   return {
     listen: () => server.listen(host, port),
     stop: (graceMs) => server.stop(graceMs),

@@ -162,10 +162,9 @@ export class WanNetwork {
   }
 
   #unknownOf(...names: readonly unknown[]): string | undefined {
-    const unknown = names.find((name) => !(this.#regions as readonly unknown[]).includes(name));
-    return names.every((name) => (this.#regions as readonly unknown[]).includes(name))
-      ? undefined
-      : `This cluster has no region ${JSON.stringify(unknown)}. Its regions are ${this.#regions.join(', ')}.`;
+    const at = names.findIndex((name) => !(this.#regions as readonly unknown[]).includes(name));
+    if (at < 0) return undefined;
+    return `This cluster has no region ${JSON.stringify(names[at])}. Its regions are ${this.#regions.join(', ')}.`;
   }
 }
 

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { carrying, idOf } from '../../../../../test/conformance/transport.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
-import { type WanOptions, type WanTransport, wanTransport } from './wan-transport.ts';
+import { type WanOptions, WanTransport } from './wan-transport.ts';
 
 const EU = 'eu-1' as NodeName;
 const AP = 'ap-1' as NodeName;
@@ -98,7 +98,7 @@ describe('the wan transport', () => {
     below = new Below(clock);
     told = [];
     draws = [];
-    wan = wanTransport(below, {
+    wan = new WanTransport(below, {
       region: REGIONS[0] as RegionName,
       regions: REGIONS,
       regionOf: (node) => node.slice(0, 2) as RegionName,

@@ -23,16 +23,6 @@ export interface WanOptions {
   readonly bytesMax?: number;
 }
 
-export interface WanTransport extends Transport {
-  status(): WanStatus;
-  /**
-   * Takes the body of `POST /admin/wan`: `{"split": [["a","b"]], "oneWay"?: true}`, `{"heal": true}`, `{"rtt": {"a|b":
-   * 120}}`, `{"loss": 0.01}`, or several of them. Makes the whole change, or returns what is wrong with it. With `"everywhere":
-   * true`, the other nodes make it too, also those behind a link that is cut.
-   */
-  apply(change: unknown): string | undefined;
-}
-
 const BYTES_MAX = 64 * 1024 * 1024;
 /**
  * The shortest time after which TCP repeats what was not acknowledged. RFC 6298 says a second, but Linux uses 200 ms.
@@ -53,11 +43,7 @@ const RETRANSMISSION_MS = 200;
  * Messages within a region pass at once, unless it has a round trip of its own. When the transport stops, messages on
  * their way are lost.
  */
-export function wanTransport(inner: Transport, options: WanOptions): WanTransport {
-  return new WanNode(inner, options);
-}
-
-class WanNode implements WanTransport {
+export class WanTransport implements Transport {
   readonly #inner: Transport;
   readonly #options: WanOptions;
   readonly #network: WanNetwork;
@@ -140,6 +126,11 @@ class WanNode implements WanTransport {
     return this.#network.status();
   }
 
+  /**
+   * Takes the body of `POST /admin/wan`: `{"split": [["a","b"]], "oneWay"?: true}`, `{"heal": true}`, `{"rtt": {"a|b":
+   * 120}}`, `{"loss": 0.01}`, or several of them. Makes the whole change, or returns what is wrong with it. With `"everywhere":
+   * true`, the other nodes make it too, also those behind a link that is cut.
+   */
   apply(change: unknown): string | undefined {
     const { everywhere = false, ...links } = Object(change) as { readonly everywhere?: unknown };
     if (typeof everywhere !== 'boolean') return 'The field "everywhere" must be true or false.';
