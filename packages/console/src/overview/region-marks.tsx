@@ -2,9 +2,10 @@ import type { RegionStatus } from '@meridian/client/types';
 import { isWell } from '@meridian/server/cli/output/attention';
 import { durationText } from '@meridian/server/cli/output/figures';
 import type { VNode } from 'preact';
+import type { WantedLabel } from './labels.ts';
 import { placeLabels } from './labels.ts';
 import { reachOf } from './links.ts';
-import { type Point, pointOf, type View } from './projection.ts';
+import { pointOf, type View } from './projection.ts';
 
 interface RegionMarksProps {
   readonly regions: readonly RegionStatus[];
@@ -13,13 +14,9 @@ interface RegionMarksProps {
   readonly width: number;
 }
 
-interface Mark {
-  readonly name: string;
+interface Mark extends WantedLabel {
   readonly state: 'up' | 'partly' | 'down';
   readonly note: string;
-  readonly point: Point;
-  readonly width: number;
-  readonly isImportant: boolean;
 }
 
 /** How wide a character of a name and of a note is, about. */
