@@ -2,8 +2,8 @@ import type { RegionName, StoreName } from '../../ids.ts';
 import type { Steps } from '../../steps.ts';
 import type { Replica } from '../by-distance.ts';
 import { layoutFingerprint } from '../layout.ts';
+import { PARTITIONS, type Partition } from '../partition.ts';
 import type { PlacementTable } from '../placement-table.ts';
-import { type PartitionChange, partitionChanges } from './moving-partitions.ts';
 import {
   addSize,
   type MeasuredNamespace,
@@ -95,6 +95,34 @@ export function* planLayout(change: LayoutChange): Steps<{ readonly plan: Layout
     uncounted,
   };
   return { plan };
+}
+
+/** What a change of the layout does to one partition of the namespaces with one placement. */
+interface PartitionChange {
+  readonly group: PlacementGroup;
+  readonly partition: Partition;
+  /** The replicas before, without lost stores. */
+  readonly before: readonly Replica[];
+  readonly after: readonly Replica[];
+}
+
+/** The partitions that get other replicas. */
+function partitionChanges(
+  before: PlacementTable,
+  after: PlacementTable,
+  group: PlacementGroup,
+  isLost: (store: Replica['store']) => boolean,
+): readonly PartitionChange[] {
+  const changes: PartitionChange[] = [];
+  for (let at = 0; at < PARTITIONS; at++) {
+    const partition = at as Partition;
+    const present = before.replicas(group.placement, partition).filter(({ store }) => !isLost(store));
+    const next = after.replicas(group.placement, partition);
+    const isSame =
+      present.length === next.length && next.every((to) => present.some(({ store }) => store === to.store));
+    if (!isSame) changes.push({ group, partition, before: present, after: next });
+  }
+  return changes;
 }
 
 /** A region that is left out is no problem here: the other regions keep their replicas. */

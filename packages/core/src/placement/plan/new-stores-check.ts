@@ -1,5 +1,6 @@
 import type { StoreName } from '../../ids.ts';
 import type { PlacedRegion } from '../layout.ts';
+import { nextVersion } from './continued-layout.ts';
 
 /**
  * New nodes learn of the running layout from those that stay, because their cluster files name no others. By "joined", a new store knows that
@@ -15,7 +16,7 @@ export function problemsOfNewStores(
   const stores = after.flatMap((region) => region.stores);
   if (!stores.some(({ name }) => known.has(name)))
     return ['The new layout keeps none of the present stores. Replace them in two steps.'];
-  const next = newestVersion([...before, ...after]) + 1;
+  const next = nextVersion([...before, ...after]);
   return stores
     .filter(({ name }) => !known.has(name))
     .flatMap(({ name, joined = 1 }) => {
@@ -25,13 +26,4 @@ export function problemsOfNewStores(
         `The store ${name} is new: give it "joined: ${next}" in the cluster file, so that it waits for the cluster.`,
       ];
     });
-}
-
-/** The latest version of the layout in which a store came or left. */
-function newestVersion(regions: readonly PlacedRegion[]): number {
-  const versions = regions.flatMap(({ stores, formerStores = [] }) => [
-    ...stores.map(({ joined = 1 }) => joined),
-    ...formerStores.map(({ left }) => left),
-  ]);
-  return Math.max(...versions);
 }
