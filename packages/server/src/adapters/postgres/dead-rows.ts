@@ -6,7 +6,7 @@ import { type DeadOrder, deadPlaceOf, parseDeadPlace } from '../dead-place.ts';
 import { bigintArray, byteaArray } from './binary-array.ts';
 import { type DeadStatements, HIDDEN } from './dead-statements.ts';
 import { type BoundStatement, bind } from './pipeline.ts';
-import { PAGE_BYTES_MAX, PAGE_ROWS_MAX, type Reads } from './reads.ts';
+import { pageValues, type Reads } from './reads.ts';
 import { type Cells, keyBytes } from './rows.ts';
 
 const START: DeadOrder = { deadFromMs: 0, sequence: 0 as Sequence };
@@ -64,11 +64,10 @@ export class DeadRows {
     this.#statements = statements;
   }
 
-  async page(atMs: number, place: DeadPlace | undefined, { rowsMax, bytesMax }: PageLimits): Promise<DeadPage> {
+  async page(atMs: number, place: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
     if (place === undefined) this.#walk.start();
     const after = place === undefined ? START : parseDeadPlace(place);
-    const rows = Math.max(1, Math.floor(Math.min(rowsMax, PAGE_ROWS_MAX)));
-    const bytes = Math.floor(Math.min(bytesMax, PAGE_BYTES_MAX));
+    const [rows, bytes] = pageValues(limits);
     const values = [Math.floor(atMs), after.deadFromMs, after.sequence, rows, bytes];
     const found = (await this.#reads.run(this.#statements.page, ...values)) as readonly Cells[] as readonly PageCells[];
     await this.#correct(found.filter(([, noted, sequence]) => noted !== sequence));

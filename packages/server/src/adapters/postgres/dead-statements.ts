@@ -1,5 +1,5 @@
 import { bytesOf } from './rows.ts';
-import type { Statement } from './statement.ts';
+import { named } from './statement.ts';
 
 /**
  * The place of a walk below all keys. If a cluster goes back to release 0.2.0, its nodes find it, look through all records, and note those
@@ -10,17 +10,7 @@ const ONLY_FOR_OLDER = '\\x00';
 /** Above all times and sequences. Negating them would reverse their order, and make inserts into the index slow. */
 export const HIDDEN = 2 ** 53;
 
-export interface DeadStatements {
-  readonly put: Statement;
-  readonly askOlder: Statement;
-  readonly remove: Statement;
-  readonly page: Statement;
-  readonly removeStale: Statement;
-  readonly addFound: Statement;
-  readonly walkPlace: Statement;
-  readonly moveWalk: Statement;
-  readonly endWalk: Statement;
-}
+export type DeadStatements = Readonly<ReturnType<typeof deadStatementsFor>>;
 
 /**
  * Statements for the table `dead_rows`, which has an entry for each row that is dead, or will be at a known time. There are two kinds:
@@ -29,13 +19,8 @@ export interface DeadStatements {
  * - A value with a lifetime has both less `HIDDEN`. 0.2.0 does not look at negative numbers. The entry stays while the value is written again
  *   and only lives longer, and is corrected once it is due. To update it each time would cost the database half as much as the write.
  */
-export function deadStatementsFor(schema: string): DeadStatements {
+export function deadStatementsFor(schema: string) {
   const table = `"${schema}".dead_rows`;
-  const named = (name: string, text: string, columns: Statement['columns'] = []): Statement => ({
-    name: `dead_${name}`,
-    text,
-    columns,
-  });
   const insert = `INSERT INTO ${table} AS dead (key, dead_from, sequence)
     SELECT * FROM unnest($1::bytea[], $2::bigint[], $3::bigint[]) AS given (key, dead_from, sequence)`;
   const update = 'ON CONFLICT (key) DO UPDATE SET dead_from = excluded.dead_from, sequence = excluded.sequence';
@@ -43,30 +28,30 @@ export function deadStatementsFor(schema: string): DeadStatements {
     // An entry that is due within a minute is always updated, because `DeadRows` may be correcting it. `OFFSET 0` keeps this a search for
     // each key: the plan for a join, made while the table was small, could read it whole.
     put: named(
-      'put',
+      'dead_put',
       `${insert} WHERE given.dead_from >= 0 OR NOT EXISTS (SELECT 1 FROM ${table} AS noted WHERE noted.key = given.key AND noted.dead_from
         BETWEEN (SELECT 1000 * extract(epoch FROM now() + interval '1 minute')::bigint - ${HIDDEN}) AND given.dead_from OFFSET 0) ${update}`,
     ),
     askOlder: named(
-      'ask_older',
+      'dead_ask_older',
       `INSERT INTO "${schema}".dead_walk (one, place) VALUES (1, '${ONLY_FOR_OLDER}') ON CONFLICT (one) DO NOTHING`,
     ),
-    remove: named('remove', `DELETE FROM ${table} WHERE key = ANY($1::bytea[])`),
-    page: named('page', pageText(schema), [bytesOf, Number, Number, bytesOf, Number, Number]),
+    remove: named('dead_remove', `DELETE FROM ${table} WHERE key = ANY($1::bytea[])`),
+    page: named('dead_page', pageText(schema), [bytesOf, Number, Number, bytesOf, Number, Number]),
     removeStale: named(
-      'remove_stale',
+      'dead_remove_stale',
       `DELETE FROM ${table} AS dead USING unnest($1::bytea[], $2::bigint[]) AS stale (key, sequence)
         WHERE dead.key = stale.key AND ${sequenceIn('dead')} = stale.sequence`,
     ),
     // A node may have written the key since its row was read.
-    addFound: named('add_found', `${insert} ${update} WHERE ${sequenceIn('dead')} < ${sequenceIn('excluded')}`),
+    addFound: named('dead_add_found', `${insert} ${update} WHERE ${sequenceIn('dead')} < ${sequenceIn('excluded')}`),
     walkPlace: named(
-      'walk_place',
+      'dead_walk_place',
       `SELECT place FROM "${schema}".dead_walk WHERE one = 1 AND place <> '${ONLY_FOR_OLDER}'`,
       [bytesOf],
     ),
-    moveWalk: named('move_walk', `UPDATE "${schema}".dead_walk SET place = $1 WHERE one = 1 AND place < $1`),
-    endWalk: named('end_walk', `DELETE FROM "${schema}".dead_walk WHERE one = 1 AND place = $1`),
+    moveWalk: named('dead_move_walk', `UPDATE "${schema}".dead_walk SET place = $1 WHERE one = 1 AND place < $1`),
+    endWalk: named('dead_end_walk', `DELETE FROM "${schema}".dead_walk WHERE one = 1 AND place = $1`),
   };
 }
 

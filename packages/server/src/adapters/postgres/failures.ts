@@ -86,7 +86,6 @@ const SYSTEM_REASONS: ReadonlyMap<string, string> = new Map([
   ['EPIPE', 'connection closed'],
   ['ETIMEDOUT', 'connection timed out'],
   ['ENOTFOUND', 'unknown host'],
-  ['EAI_AGAIN', 'the name of the host cannot be looked up'],
   ['EAI_AGAIN', 'the host name cannot be resolved'],
   ['ERR_TLS_CERT_ALTNAME_INVALID', "the server's certificate is for another host"],
   ['CERT_HAS_EXPIRED', "the server's certificate has expired"],

@@ -1,25 +1,23 @@
 import type { AdapterFigure } from '../../ports/adapter-figure.ts';
 
 /** Counted since the database was opened. */
-export interface PostgresFigures {
-  readonly transactions: number;
-  /** Attempts after the first, of transactions and reads. */
-  readonly retries: number;
-  /** Commits whose answer was lost, so that their outcome had to be looked up. */
-  readonly doubts: number;
-  /** Connections opened for transactions: the first, and one after each that was lost. */
-  readonly connections: number;
-  readonly readsDisconnected: number;
-  readonly poolWaits: number;
+export type PostgresCounters = ReturnType<typeof newCounters>;
+
+export function newCounters() {
+  return {
+    transactions: 0,
+    // Attempts after the first, of transactions and reads.
+    retries: 0,
+    // Commits whose answer was lost, so that their outcome had to be looked up.
+    doubts: 0,
+    // Connections opened for transactions: the first, and one after each that was lost.
+    connections: 0,
+    readsDisconnected: 0,
+    poolWaits: 0,
+  };
 }
 
-export type PostgresCounters = { -readonly [Name in keyof PostgresFigures]: number };
-
-export function newCounters(): PostgresCounters {
-  return { transactions: 0, retries: 0, doubts: 0, connections: 0, readsDisconnected: 0, poolWaits: 0 };
-}
-
-const COUNTERS: Readonly<Record<keyof PostgresFigures, readonly [gauge: string, counter: string, help: string]>> = {
+const COUNTERS: Readonly<Record<keyof PostgresCounters, readonly [gauge: string, counter: string, help: string]>> = {
   transactions: ['postgres_turns', 'postgres_transactions_total', 'Transactions started'],
   retries: [
     'postgres_retries',
@@ -40,11 +38,11 @@ const COUNTERS: Readonly<Record<keyof PostgresFigures, readonly [gauge: string, 
   poolWaits: ['postgres_pool_waits', 'postgres_delayed_reads_total', 'Reads that had to wait for a connection'],
 };
 
-export function postgresMetrics(figures: PostgresFigures): readonly AdapterFigure[] {
+export function postgresMetrics(figures: PostgresCounters): readonly AdapterFigure[] {
   return Object.entries(COUNTERS).map(([figure, [gauge, counter, help]]) => ({
     gauge,
     counter,
     help,
-    read: () => figures[figure as keyof PostgresFigures],
+    read: () => figures[figure as keyof PostgresCounters],
   }));
 }

@@ -25,8 +25,8 @@ import type { Statement } from './statement.ts';
 import type { Statements } from './statements.ts';
 
 /** Upper limits of a page: the server measures every row of it, and this process briefly holds its bytes twice. */
-export const PAGE_ROWS_MAX = 16_384;
-export const PAGE_BYTES_MAX = 32 * 1024 * 1024;
+const PAGE_ROWS_MAX = 16_384;
+const PAGE_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The first cells of each row of a view. */
 type ViewCells = [id: StoreId, version: number, transaction: string, seenTransaction: string | null];
@@ -161,7 +161,7 @@ export class Reads {
 }
 
 /** Maximum of rows, maximum of bytes, and one row more, which shows whether there are further rows. */
-function pageValues({ rowsMax, bytesMax }: PageLimits): [number, number, number] {
+export function pageValues({ rowsMax, bytesMax }: PageLimits): [number, number, number] {
   const rows = Math.max(1, Math.floor(Math.min(rowsMax, PAGE_ROWS_MAX)));
   return [rows, Math.floor(Math.min(bytesMax, PAGE_BYTES_MAX)), rows + 1];
 }

@@ -1,5 +1,6 @@
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
+import { backoffMs } from '../tcp/backoff.ts';
 import { type FailureKind, PostgresFailure } from './failures.ts';
 import { PAUSE_MS_MAX, PAUSE_MS_MIN } from './settings.ts';
 
@@ -24,14 +25,14 @@ export class Retries {
 
   /** Rejects with the first permanent failure, or with the last one before the time was over. */
   async run<Result>(attempt: () => Promise<Result>, onRetry: () => void = () => undefined): Promise<Result> {
-    const { clock, withinMs } = this.#options;
+    const { clock, random, withinMs } = this.#options;
     const deadlineMs = clock.monotonicMs() + withinMs;
     for (let failures = 0; ; failures++) {
       try {
         return await attempt();
       } catch (error) {
         if (!(error instanceof PostgresFailure) || !TEMPORARY.has(error.kind) || this.#isStopped) throw error;
-        const pauseMs = this.#pauseMs(failures);
+        const pauseMs = backoffMs(failures, PAUSE_MS_MIN, PAUSE_MS_MAX, random);
         if (clock.monotonicMs() + pauseMs >= deadlineMs) throw error;
         await this.#pause(pauseMs);
         onRetry();
@@ -43,12 +44,6 @@ export class Retries {
   stop(): void {
     this.#isStopped = true;
     for (const wake of this.#pauses) wake();
-  }
-
-  /** Half of the pause is random, so that nodes that lost the same server do not all reconnect at once. */
-  #pauseMs(failures: number): number {
-    const fullMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** Math.min(failures, 20));
-    return fullMs / 2 + (fullMs / 2) * (this.#options.random.uint32() / 2 ** 32);
   }
 
   #pause(pauseMs: number): Promise<void> {

@@ -5,3 +5,7 @@ export interface Statement {
   /** Converts the cells of each column. Columns without a function stay text. */
   readonly columns?: readonly ((text: string) => unknown)[];
 }
+
+export function named(name: string, text: string, columns: Statement['columns'] = []): Statement {
+  return { name, text, columns };
+}

@@ -1,6 +1,6 @@
-import { type DeadStatements, deadStatementsFor } from './dead-statements.ts';
+import { deadStatementsFor } from './dead-statements.ts';
 import { asText, bytesOf } from './rows.ts';
-import type { Statement } from './statement.ts';
+import { named, type Statement } from './statement.ts';
 
 /**
  * The isolation level is set here because the operator may have changed the default. The rows must be read as they are
@@ -36,36 +36,10 @@ export const STORES_ELSEWHERE: Statement = {
 export const COMMIT: Statement = { name: 'commit', text: 'COMMIT' };
 export const ROLLBACK: Statement = { name: 'rollback', text: 'ROLLBACK' };
 
-export interface Statements {
-  readonly lock: Statement;
-  readonly readState: Statement;
-  readonly rows: Statement;
-  /** Rows, and the state that they belong to. Without rows, only the state. */
-  readonly view: Statement;
-  readonly put: Statement;
-  readonly remove: Statement;
-  readonly saveTransaction: Statement;
-  readonly deleteTransactions: Statement;
-  readonly findTransaction: Statement;
-  readonly saveNotes: Statement;
-  readonly deleteNotes: Statement;
-  readonly readName: Statement;
-  readonly createStore: Statement;
-  readonly createTransaction: Statement;
-  readonly scan: Statement;
-  /** The same in reverse. */
-  readonly scanBack: Statement;
-  readonly changes: Statement;
-  readonly dead: DeadStatements;
-}
+export type Statements = Readonly<ReturnType<typeof statementsFor>>;
 
 /** `schema` must be a plain identifier: it is not escaped. */
-export function statementsFor(schema: string): Statements {
-  const named = (name: string, text: string, columns: Statement['columns'] = []): Statement => ({
-    name,
-    text,
-    columns,
-  });
+export function statementsFor(schema: string) {
   return {
     lock: named('lock', `SELECT one FROM "${schema}".store WHERE one = 1 FOR UPDATE`),
     // Reads from the upper end of the index, so it never scans deleted rows that cannot be vacuumed yet.
@@ -81,6 +55,7 @@ export function statementsFor(schema: string): Statements {
       Number,
       bytesOf,
     ]),
+    // Rows, and the state that they belong to. Without rows, only the state.
     view: named(
       'view',
       `SELECT last.id, last.version, last.writer, (SELECT writer FROM "${schema}".turns WHERE version = $2),

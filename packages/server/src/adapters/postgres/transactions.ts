@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/ids';
-import type { CancelTimer, Clock } from '../../ports/clock.ts';
+import type { CancelTimer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import { type StoredRow, StoreFailedError, type TransactionMark } from '../../ports/store.ts';
@@ -13,25 +13,19 @@ import type {
 import { byteaArray } from './binary-array.ts';
 import { CrashSafety } from './crash-safety.ts';
 import { failureOf, PostgresFailure, storeError } from './failures.ts';
-import type { PostgresCounters } from './metrics.ts';
 import { type Answer, bind } from './pipeline.ts';
-import type { Retries } from './retries.ts';
+import type { ReadsOptions } from './reads.ts';
 import { keyBytes, rowOf } from './rows.ts';
 import { Session } from './session.ts';
-import { POOL_IDLE_MS, type PostgresSettings } from './settings.ts';
+import { POOL_IDLE_MS } from './settings.ts';
 import { type FoundRow, StateRow } from './state-row.ts';
-import { ROLLBACK, type Statements } from './statements.ts';
+import { ROLLBACK } from './statements.ts';
 import { writeStatements } from './write-statements.ts';
 
 const PROCESS_ID_LENGTH = 20;
 
-export interface TransactionsOptions {
-  readonly settings: PostgresSettings;
-  readonly statements: Statements;
+export interface TransactionsOptions extends ReadsOptions {
   readonly random: Random;
-  readonly clock: Clock;
-  readonly retries: Retries;
-  readonly counters: PostgresCounters;
   readonly transactionsKept: number;
   readonly log?: Pick<Log, 'warn'> | undefined;
 }
