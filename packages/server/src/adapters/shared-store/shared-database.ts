@@ -1,15 +1,5 @@
-import type { RecordKey, Sequence } from '@meridian/core/ids';
-import type {
-  ChangesPage,
-  DeadPage,
-  DeadPlace,
-  PageLimits,
-  RowPage,
-  ScanLimits,
-  StoredRow,
-  StoreFigures,
-  TransactionMark,
-} from '../../ports/store.ts';
+import type { RecordKey } from '@meridian/core/ids';
+import type { Store, StoredRow, TransactionMark } from '../../ports/store.ts';
 import type { CommitChanges, RowSource, StoreState } from '../commit-batch.ts';
 
 /** A store's state in the database. */
@@ -56,7 +46,7 @@ export type LatestTransaction = (isReconnected: boolean) => TransactionMark | Pr
  * holds the store's lock from before it reads until it is durable. So sequences follow the order of commits, and
  * whoever sees one also sees all below it.
  */
-export interface SharedDatabase {
+export interface SharedDatabase extends Pick<Store, 'scan' | 'changes' | 'deadRows' | 'requireVersion' | 'figures'> {
   /** Whether opening it has created the store. */
   readonly isNew: boolean;
   /** The state when it was opened. */
@@ -72,16 +62,8 @@ export interface SharedDatabase {
   transact(keys: readonly RecordKey[], decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState>;
   /** Reads the committed rows of these keys in one statement. */
   get(keys: readonly RecordKey[], seen: TransactionMark): Promise<SharedRows>;
-  scan(from: RecordKey, to: RecordKey, limits: ScanLimits): Promise<RowPage>;
-  /** Rows above a sequence, from one consistent view. */
-  changes(after: Sequence, limits: PageLimits): Promise<ChangesPage>;
-  /** See `Store`. */
-  deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage>;
   /** The latest committed state. */
   readState(seen: TransactionMark): Promise<FoundState>;
-  /** See `Store`. @throws StoreFailedError */
-  requireVersion(version: number): Promise<void>;
-  figures(): Promise<StoreFigures>;
   /** Closes its connections. Requests in progress get some time to finish. */
   close(): Promise<void>;
 }

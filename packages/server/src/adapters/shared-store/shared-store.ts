@@ -1,6 +1,5 @@
 import {
   compareKeys,
-  NO_SEQUENCE,
   type RecordKey,
   type Sequence,
   type StoreId,
@@ -8,62 +7,30 @@ import {
   storeIdFor,
 } from '@meridian/core/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import type { CancelTimer, Clock } from '../../ports/clock.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
-import {
-  type ChangesPage,
-  type Commit,
-  type CommitNotice,
-  type DeadPage,
-  type DeadPlace,
-  type Decide,
-  type PageLimits,
-  type RecentRecord,
-  type RowPage,
-  type ScanLimits,
-  type Shared,
-  type Store,
-  type StoredRow,
-  StoreFailedError,
-  type StoreFigures,
-  type TransactionMark,
+import type {
+  ChangesPage,
+  Commit,
+  DeadPage,
+  DeadPlace,
+  Decide,
+  PageLimits,
+  RecentRecord,
+  RowPage,
+  ScanLimits,
+  Store,
+  StoredRow,
+  StoreFigures,
+  TransactionMark,
 } from '../../ports/store.ts';
 import { noted, noteReplaced, renewed, withoutPositions } from '../amendments.ts';
-import type { CommitChanges } from '../commit-batch.ts';
-import { CaughtUpTime } from './caught-up-time.ts';
-import { KnownState } from './known-state.ts';
-import { OrderedCommits } from './ordered-commits.ts';
-import { LOST_TRANSACTIONS, ReadBatches } from './read-batches.ts';
-import type { FoundState, SharedDatabase, SharedRows, SharedState } from './shared-database.ts';
+import { ReadBatches } from './read-batches.ts';
+import type { SharedDatabase } from './shared-database.ts';
+import { SharedView } from './shared-view.ts';
 import { TransactionQueue } from './transaction-queue.ts';
 
 const ID_LENGTH = 16;
-/** How often to ask the database for commits of other nodes, in case they do not report them. */
-const POLL_MS = 500;
-/**
- * If nobody has used the store for this long, it rests: it does not ask the database any more, because some databases scale to zero if they
- * are left alone for five minutes. Other nodes report their commits, and whatever the database has lost is noticed at its next use.
- */
-const REST_AFTER_MS = 60_000;
-/** A resting store asks again for a while after this time, also to remove what has expired. */
-const REST_MS_MAX = 3_600_000;
-/** The other nodes of the store report how far it is with each ping. Without that, it does not rest. */
-const REPORTED_MS = 5_000;
-/**
- * How long a missing commit is awaited before it is read from the index. Usually its node just has not reported it yet.
- */
-const GAP_MS = 5;
-/**
- * The database answers in milliseconds. After so many polls without an answer it counts as unavailable: a second or more. Polls are counted,
- * not time, because the answer may wait while this process is paused.
- */
-const SILENT_POLLS = 3;
-/** New ids come from fail-overs, one at a time, so more attempts are not needed. */
-const READ_ATTEMPTS = 3;
-/** How much of the index is read at a time to get other nodes' commits. */
-const INDEX_PAGE: PageLimits = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
-const NOTICE_ROWS_MAX = 512;
-const NOTICE_BYTES_MAX = 512 * 1024;
 
 export interface SharedStoreOptions {
   readonly database: SharedDatabase;
@@ -77,116 +44,43 @@ export interface SharedStoreOptions {
 /** A store that several nodes have open at once. The database isolates their transactions. */
 export class SharedStore implements Store {
   readonly isNew: boolean;
-  readonly shared: Shared;
+  readonly shared: SharedView;
   readonly #database: SharedDatabase;
   readonly #storeName: StoreName;
-  readonly #clock: Clock;
   readonly #random: Random;
-  readonly #onError: (error: unknown) => void;
   readonly #transactions: TransactionQueue;
   readonly #reads: ReadBatches;
-  readonly #commits: OrderedCommits;
-  readonly #commitListeners: ((commit: Commit) => void)[] = [];
-  readonly #changeListeners: ((notice: CommitNotice) => void)[] = [];
-  readonly #known: KnownState;
-  readonly #caughtUp: CaughtUpTime;
-  /** The last transaction that the current one has found in the database. */
-  #found: TransactionMark;
-  #marksOfOthers: () => Promise<readonly TransactionMark[]> = () => Promise.resolve([]);
-  /** Whether a request for the database's state has no answer yet, and how many polls have begun since. */
-  #isAwaited = false;
-  #silentPolls = 0;
-  #usedAtMs: number;
-  #notesAsOfMs = Number.NEGATIVE_INFINITY;
-  /** What the other nodes of the store have reported last. */
-  #others = { sequence: NO_SEQUENCE, atMs: Number.NEGATIVE_INFINITY };
-  /** Whether rows wait to be removed. */
-  #hasDeadRows = false;
-  #readingNotes: { readonly askedAtMs: number; readonly done: Promise<void> } | undefined;
-  #refreshing: Promise<void> | undefined;
-  #refreshNext: Promise<void> | undefined;
-  #cancelPoll: CancelTimer = () => {};
-  #cancelGap: CancelTimer | undefined;
   #closing: Promise<void> | undefined;
 
   constructor({ database, storeName, clock, random, onError }: SharedStoreOptions) {
     this.isNew = database.isNew;
     this.#database = database;
     this.#storeName = storeName;
-    this.#clock = clock;
     this.#random = random;
-    this.#onError = onError ?? (() => undefined);
-    this.#usedAtMs = clock.monotonicMs();
-    this.#caughtUp = new CaughtUpTime(clock.monotonicMs());
-    this.#known = new KnownState({
-      state: database.state,
-      onNewId: (renewedAt) => this.#onNewId(renewedAt),
-      onLostCommits: () => this.#onLostCommits(),
-      guard: (act) => this.#guard(act),
-    });
-    this.#found = this.#known.seen;
+    const view = new SharedView(database, clock, onError);
+    this.shared = view;
+    const seen = (): TransactionMark => view.known.seen;
     this.#transactions = new TransactionQueue({
       database,
       clock,
-      seen: () => this.#known.seen,
-      askOthers: () => this.#checkWithOthers(),
-      onTransaction: (state) => this.#onTransaction(state),
-      onDone: (state, changes) => this.#onDone(state, changes),
+      seen,
+      askOthers: () => view.checkWithOthers(),
+      onTransaction: (state) => view.onTransaction(state),
+      onDone: (state, changes) => view.onDone(state, changes),
     });
-    this.#reads = new ReadBatches({
-      database,
-      clock,
-      seen: () => this.#known.seen,
-      isRecent: (view) => this.#isRecent(view),
-    });
-    this.#commits = new OrderedCommits(
-      database.state.sequence,
-      (commit) => this.#deliver(commit),
-      () => this.#onGap(),
-    );
-    const known = this.#known;
-    const isAnswering = (): boolean => this.#silentPolls < SILENT_POLLS;
-    const caughtUpAsOfMs = (): number => this.#caughtUp.asOfMs(this.#commits.deliveredTo);
-    const notesAsOfMs = (): number => this.#notesAsOfMs;
-    this.shared = {
-      get notesAsOfMs() {
-        return notesAsOfMs();
-      },
-      get latest() {
-        return known.latest;
-      },
-      get isAnswering() {
-        return isAnswering();
-      },
-      get caughtUpAsOfMs() {
-        return caughtUpAsOfMs();
-      },
-      othersReached: (sequence, atMs) => {
-        this.#others = { sequence, atMs };
-        this.#caughtUp.reached(sequence, atMs, this.#commits.deliveredTo);
-      },
-      onReconnected: (ask) => {
-        this.#marksOfOthers = ask;
-      },
-      refresh: () => this.#refresh(),
-      refreshNotes: (ageMs) => this.#refreshNotes(ageMs),
-      notice: (notice) => this.#onNotice(notice),
-      onChange: (listener) => this.#changeListeners.push(listener),
-      onRegressed: (listener) => this.#known.onRegressed(listener),
-    };
-    this.#poll();
+    this.#reads = new ReadBatches({ database, clock, seen, isRecent: (rows) => view.isRecent(rows) });
   }
 
   get id(): StoreId {
-    return this.#known.state.id;
+    return this.shared.known.state.id;
   }
 
   get sequence(): Sequence {
-    return this.#known.state.sequence;
+    return this.shared.known.state.sequence;
   }
 
   get positions(): ReadonlyMap<StoreId, StreamPosition> {
-    return this.#known.state.positions;
+    return this.shared.known.state.positions;
   }
 
   async get(key: RecordKey): Promise<Uint8Array | undefined> {
@@ -194,7 +88,7 @@ export class SharedStore implements Store {
   }
 
   getRow(key: RecordKey): Promise<StoredRow | undefined> {
-    return this.#ask(() => this.#reads.read(key));
+    return this.shared.ask(() => this.#reads.read(key));
   }
 
   async getRecent(key: RecordKey): Promise<RecentRecord> {
@@ -208,33 +102,35 @@ export class SharedStore implements Store {
       if (bytes === 0 || bytes > this.#database.keyBytesMax)
         return Promise.reject(new RangeError('a record key is empty or too long to be stored'));
     }
-    this.#onUse();
+    this.shared.onUse();
     return this.#transactions.update(keys, decide);
   }
 
   scan(from: RecordKey, to: RecordKey, limits: ScanLimits): Promise<RowPage> {
-    return this.#ask(async () => {
+    return this.shared.ask(async () => {
       if (compareKeys(from, to) >= 0) return { rows: [], isComplete: true };
-      return this.#readRecent(() => this.#database.scan(from, to, limits));
+      return this.shared.readRecent(() => this.#database.scan(from, to, limits));
     });
   }
 
   changes(after: Sequence, limits: PageLimits): Promise<ChangesPage> {
-    return this.#ask(() => this.#readRecent(() => this.#database.changes(after, limits)));
+    return this.shared.ask(() => this.shared.readRecent(() => this.#database.changes(after, limits)));
   }
 
   async deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
-    if (this.#isResting()) return { rows: [], next: undefined };
+    if (this.shared.isResting()) return { rows: [], next: undefined };
     // Asked again and again, so this is no use of the store.
-    const page = await this.#whileOpen(() => this.#readRecent(() => this.#database.deadRows(atMs, after, limits)));
+    const page = await this.shared.whileOpen(() =>
+      this.shared.readRecent(() => this.#database.deadRows(atMs, after, limits)),
+    );
     const isFirst = atMs === 0 && after === undefined;
-    this.#hasDeadRows = page.rows.length > 0 || (this.#hasDeadRows && !isFirst);
+    this.shared.hasDeadRows = page.rows.length > 0 || (this.shared.hasDeadRows && !isFirst);
     return page;
   }
 
   async renewId(): Promise<void> {
     await this.#transactions.amend(renewed(this.id, storeIdFor(this.#storeName, this.#random.id(ID_LENGTH))));
-    this.#known.renewed();
+    this.shared.known.renewed();
   }
 
   forgetPositions(): Promise<void> {
@@ -242,7 +138,7 @@ export class SharedStore implements Store {
   }
 
   note(name: string): string | undefined {
-    return this.#known.state.notes.get(name);
+    return this.shared.known.state.notes.get(name);
   }
 
   setNote(name: string, text: string): Promise<void> {
@@ -254,226 +150,20 @@ export class SharedStore implements Store {
   }
 
   requireVersion(version: number): Promise<void> {
-    return this.#ask(() => this.#database.requireVersion(version));
+    return this.shared.ask(() => this.#database.requireVersion(version));
   }
 
   figures(): Promise<StoreFigures> {
-    return this.#ask(() => this.#database.figures());
+    return this.shared.ask(() => this.#database.figures());
   }
 
   onCommit(listener: (commit: Commit) => void): void {
-    this.#commitListeners.push(listener);
+    this.shared.onCommit(listener);
   }
 
   close(): Promise<void> {
-    this.#cancelPoll();
-    this.#cancelGap?.();
+    this.shared.close();
     this.#closing ??= this.#transactions.close().then(() => this.#database.close());
     return this.#closing;
   }
-
-  #onUse(): void {
-    this.#usedAtMs = this.#clock.monotonicMs();
-  }
-
-  #isResting(): boolean {
-    const nowMs = this.#clock.monotonicMs();
-    if (nowMs - this.#usedAtMs >= REST_MS_MAX) this.#onUse();
-    const isNeeded = nowMs - this.#usedAtMs < REST_AFTER_MS || this.#isAwaited || this.#hasDeadRows;
-    const { sequence, atMs } = this.#others;
-    return !isNeeded && sequence <= this.#commits.deliveredTo && nowMs - atMs < REPORTED_MS;
-  }
-
-  #ask<Result>(ask: () => Promise<Result>): Promise<Result> {
-    this.#onUse();
-    return this.#whileOpen(ask);
-  }
-
-  #whileOpen<Result>(ask: () => Promise<Result>): Promise<Result> {
-    if (this.#transactions.isClosed) return Promise.reject(new StoreFailedError('the store is closed'));
-    return ask();
-  }
-
-  /** A transaction has locked the store, so what it finds is the latest state. */
-  #onTransaction(found: FoundState): boolean {
-    this.#found = found;
-    this.#known.check(found, this.#known.epoch);
-    return !this.#known.isRegressed;
-  }
-
-  #onDone(after: SharedState, changes: CommitChanges | undefined): void {
-    this.#known.update(after);
-    if (!changes) return;
-    const { before, rows } = changes;
-    const { id: store, sequence: upTo } = changes.after;
-    if (upTo > before.sequence) this.#commits.add({ from: before.sequence, upTo, rows, isWhole: true });
-    const changesState =
-      before.id !== store || before.positions !== changes.after.positions || before.notes !== changes.after.notes;
-    const transaction = { version: after.version, name: after.transaction, before: this.#found.transaction };
-    const sent = isSmall(rows) ? rows : undefined;
-    const notice = { store, from: before.sequence, upTo, rows: sent, changesState, transaction };
-    for (const listener of this.#changeListeners) this.#guard(() => listener(notice));
-  }
-
-  /**
-   * Checks that the database has every transaction that the other nodes know, and this node's own: a later one does not
-   * prove that an earlier one is still there. Reports under another store id are ignored, because the database shows
-   * the current id.
-   */
-  async #checkWithOthers(): Promise<void> {
-    const { epoch, seen } = this.#known;
-    const reported = (await this.#marksOfOthers()).filter(({ id }) => id === seen.id);
-    for (const mark of reported.length > 0 ? [seen, ...reported] : []) {
-      const found = await this.#database.readState(mark).catch(() => undefined);
-      if (found) this.#known.check(found, epoch);
-      else if (mark.id === this.#known.seen.id) this.#known.see(mark);
-    }
-  }
-
-  #onLostCommits(): void {
-    this.#caughtUp.forget();
-    this.#commits.reset();
-  }
-
-  /** From `renewedAt` on, the renewed store has other rows than those that were delivered. */
-  #onNewId(renewedAt: Sequence): void {
-    this.#caughtUp.forget();
-    if (renewedAt < this.#commits.deliveredTo) this.#commits.reset();
-  }
-
-  #isRecent(view: SharedRows): boolean {
-    const isRecent = this.#known.covers(view);
-    if (!isRecent) this.#refreshInBackground();
-    return isRecent;
-  }
-
-  /** Reads, then checks the state, because the database may have lost commits in between. */
-  async #readRecent<Page>(read: () => Promise<Page>): Promise<Page> {
-    for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
-      const { epoch, seen } = this.#known;
-      const page = await read();
-      const isRecent = this.#known.check(await this.#database.readState(seen), epoch);
-      if (isRecent && epoch === this.#known.epoch) return page;
-      if (this.#known.isRegressed) break;
-      // Another node has given the store a new id in the meantime.
-    }
-    throw new StoreFailedError(LOST_TRANSACTIONS);
-  }
-
-  #deliver(commit: Commit): void {
-    for (const listener of this.#commitListeners) this.#guard(() => listener(commit));
-  }
-
-  #guard(act: () => void): void {
-    try {
-      act();
-    } catch (error) {
-      this.#onError(error);
-    }
-  }
-
-  #onNotice({ store, from, upTo, rows, changesState, transaction }: CommitNotice): void {
-    if (this.#transactions.isClosed) return;
-    this.#onUse();
-    const { state, seen } = this.#known;
-    const isOurs = store === state.id && store === seen.id;
-    const ahead = transaction.version - seen.version;
-    const isNext = ahead === 1 && transaction.before === seen.transaction;
-    // It does not follow the transaction that this node knows, so the database has lost one of the two. Ask it which.
-    const isOther = (ahead === 1 && !isNext) || (ahead === 0 && transaction.name !== seen.transaction);
-    if (!isOurs || isOther || ahead > 1 || changesState || !rows) this.#refreshInBackground();
-    if (!isOurs || isOther) return;
-    if (isNext) this.#known.see({ id: store, version: transaction.version, transaction: transaction.name });
-    if (!rows || upTo <= from) return;
-    this.#commits.add({ from, upTo, rows, isWhole: true });
-    // Everything up to here is delivered.
-    if (!changesState) this.#known.advanceTo(this.#commits.deliveredTo);
-  }
-
-  #onGap(): void {
-    this.#cancelGap ??= this.#clock.timer(GAP_MS, () => {
-      this.#cancelGap = undefined;
-      if (this.#commits.hasGap || this.#commits.deliveredTo < this.#known.state.sequence) this.#refreshInBackground();
-    });
-  }
-
-  #poll(): void {
-    this.#cancelPoll = this.#clock.timer(POLL_MS, () => {
-      if (this.#isAwaited) this.#silentPolls += 1;
-      if (!this.#isResting()) this.#refreshInBackground();
-      this.#poll();
-    });
-  }
-
-  #refreshInBackground(): void {
-    if (this.#transactions.isClosed) return;
-    // Errors are ignored: whoever needs the database gets them too, and the next poll comes soon.
-    this.#refresh().catch(() => undefined);
-  }
-
-  /** Callers share a request that has not been sent yet. */
-  #refresh(): Promise<void> {
-    if (this.#transactions.isClosed) return Promise.reject(new StoreFailedError('the store is closed'));
-    if (!this.#refreshing) {
-      this.#refreshing = this.#readState().finally(() => {
-        this.#refreshing = undefined;
-      });
-      return this.#refreshing;
-    }
-    this.#refreshNext ??= this.#refreshing
-      .catch(() => undefined)
-      .then(() => {
-        this.#refreshNext = undefined;
-        return this.#refresh();
-      });
-    return this.#refreshNext;
-  }
-
-  /** Does not wait for `#refresh`, which may have much of the index to read. */
-  #refreshNotes(ageMs: number): Promise<void> | undefined {
-    const askedAtMs = this.#clock.monotonicMs();
-    if (askedAtMs - this.#notesAsOfMs <= ageMs) return undefined;
-    if (this.#readingNotes && askedAtMs - this.#readingNotes.askedAtMs <= ageMs) return this.#readingNotes.done;
-    const { epoch, seen } = this.#known;
-    const done = this.#ask(() => this.#database.readState(seen))
-      .then((found) => {
-        this.#known.check(found, epoch);
-        this.#notesAsOfMs = Math.max(this.#notesAsOfMs, askedAtMs);
-      })
-      .finally(() => {
-        if (this.#readingNotes?.done === done) this.#readingNotes = undefined;
-      });
-    this.#readingNotes = { askedAtMs, done };
-    return done;
-  }
-
-  async #readState(): Promise<void> {
-    const { epoch, seen } = this.#known;
-    const askedAtMs = this.#clock.monotonicMs();
-    this.#isAwaited = true;
-    const found = await this.#database.readState(seen);
-    this.#isAwaited = false;
-    this.#silentPolls = 0;
-    this.#known.check(found, epoch);
-    this.#notesAsOfMs = Math.max(this.#notesAsOfMs, askedAtMs);
-    this.#caughtUp.reached(found.sequence, askedAtMs, this.#commits.deliveredTo);
-    if (this.#commits.deliveredTo < found.sequence) await this.#readCommits();
-  }
-
-  /** Reads the index to its end. Only the last page shows that nothing is missing. */
-  async #readCommits(): Promise<void> {
-    for (let isComplete = false; !isComplete && !this.#transactions.isClosed; ) {
-      const from = this.#commits.deliveredTo;
-      const page = await this.#database.changes(from, INDEX_PAGE);
-      const commit = { from, upTo: page.upTo, rows: page.rows, isWhole: page.isComplete };
-      isComplete = this.#commits.addPage(commit) && page.isComplete;
-    }
-  }
-}
-
-function isSmall(rows: readonly StoredRow[]): boolean {
-  if (rows.length > NOTICE_ROWS_MAX) return false;
-  let bytes = 0;
-  for (const { record } of rows) bytes += record.length;
-  return bytes <= NOTICE_BYTES_MAX;
 }

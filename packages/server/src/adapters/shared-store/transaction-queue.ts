@@ -82,10 +82,6 @@ export class TransactionQueue {
     this.#options = options;
   }
 
-  get isClosed(): boolean {
-    return this.#isClosed;
-  }
-
   /**
    * Rejects at once if too much waits already, except for an update without keys, which moves positions.
    * @throws StoreFailedError, StoreFullError, or what `decide` throws
