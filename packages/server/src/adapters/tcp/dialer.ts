@@ -1,49 +1,44 @@
 import type { NodeName } from '@meridian/core/ids';
 import type { CancelTimer } from '../../ports/clock.ts';
+import type { Random } from '../../ports/random.ts';
+import type { Address } from './address.ts';
+import { backoffMs } from './backoff.ts';
+import type { TcpLimits } from './limits.ts';
 import type { PeerConnection } from './peer-connection.ts';
 
-export interface TcpPeer {
+export interface TcpPeer extends Address {
   readonly node: NodeName;
-  readonly host: string;
-  readonly port: number;
 }
 
 /** A peer that this node connects to: connected, connecting, or waiting for the next attempt. */
-export interface Dialer {
+export class Dialer {
   readonly node: NodeName;
   /** Tried in turn until one of them is the peer's. The first is the one to try next. */
   addresses: readonly TcpPeer[];
-  failures: number;
+  failures = 0;
   connection: PeerConnection | undefined;
   provedAtMs: number | undefined;
   /** The peer has said that it can use TLS. It must say so again after each connection, because it may have restarted. */
-  offersTls: boolean;
+  offersTls = false;
   /** Why the peer refused this node the last time that it could be reached. */
   refusal: string | undefined;
   /** Since when the peer has refused this node, because another one of its name is connected. */
   secondSinceMs: number | undefined;
   cancelRetry: CancelTimer | undefined;
   /** Reasons already logged since the peer was last connected, so that each is logged once. */
-  readonly loggedReasons: Set<string>;
-}
+  readonly loggedReasons = new Set<string>();
 
-export function newDialer(node: NodeName, addresses: readonly TcpPeer[]): Dialer {
-  return {
-    node,
-    addresses,
-    failures: 0,
-    connection: undefined,
-    provedAtMs: undefined,
-    offersTls: false,
-    refusal: undefined,
-    secondSinceMs: undefined,
-    cancelRetry: undefined,
-    loggedReasons: new Set(),
-  };
-}
+  constructor(node: NodeName, addresses: readonly TcpPeer[]) {
+    this.node = node;
+    this.addresses = addresses;
+  }
 
-export function rotated([first, ...others]: readonly TcpPeer[]): readonly TcpPeer[] {
-  return first ? [...others, first] : others;
+  /** After a connection or an attempt has ended: chooses the address of the next attempt, and returns the pause before it. */
+  nextPauseMs(nowMs: number, { settledMs, backoffMinMs, backoffMaxMs }: TcpLimits, random: Random): number {
+    if (this.provedAtMs === undefined) this.addresses = [...this.addresses.slice(1), ...this.addresses.slice(0, 1)];
+    else if (nowMs - this.provedAtMs >= settledMs) this.failures = 0;
+    return backoffMs(this.failures++, backoffMinMs, backoffMaxMs, random);
+  }
 }
 
 /** In any order. */
@@ -52,6 +47,6 @@ export function isSameList(one: readonly TcpPeer[], other: readonly TcpPeer[]): 
   return one.length === other.length && other.every(isIn);
 }
 
-export function isSamePlace(one: Omit<TcpPeer, 'node'>, other: Omit<TcpPeer, 'node'>): boolean {
+export function isSamePlace(one: Address, other: Address): boolean {
   return one.host === other.host && one.port === other.port;
 }

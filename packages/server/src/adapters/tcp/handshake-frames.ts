@@ -76,6 +76,12 @@ export function encodeHello({ versions, cluster, from, to, nonce, offersTls }: H
   return writer.take();
 }
 
+/** A hello can carry only such names. The settings are checked earlier, but not by every caller. */
+export function checkName(name: string): void {
+  if (!/^[\x20-\x7e]{1,255}$/.test(name))
+    throw new RangeError('the names of clusters and nodes must have 1 to 255 printable ASCII characters');
+}
+
 /** The first version with this form of a hello. */
 const FIRST_KNOWN_HELLO = 9;
 const NONCE_CHARS_OF_9 = 43;

@@ -29,36 +29,26 @@ export interface LinkFigures {
 }
 
 /** Counted since the start of the transport. Bytes include handshakes. */
-export interface TcpFigures {
-  framesIn: number;
-  framesOut: number;
-  bytesIn: number;
-  bytesOut: number;
-  readonly links: Map<NodeName, LinkFigures>;
-  /** Successful connections. All but the first of each peer are also counted as reconnects. */
-  connects: number;
-  reconnects: number;
-  /** Messages that `send` refused: the peer was down, or too much waited for it. */
-  sendsRefused: number;
-  rejected: Record<Rejection, number>;
-}
+export type TcpFigures = ReturnType<typeof noFigures>;
 
-export function noLink(): LinkFigures {
-  return { bytesWritten: 0, bytesSaved: 0 };
-}
-
-export function noFigures(): TcpFigures {
+export function noFigures() {
   return {
     framesIn: 0,
     framesOut: 0,
     bytesIn: 0,
     bytesOut: 0,
-    links: new Map(),
+    links: new Map<NodeName, LinkFigures>(),
+    // Successful connections. All but the first of each peer are also counted as reconnects.
     connects: 0,
     reconnects: 0,
+    // Messages that `send` refused: the peer was down, or too much waited for it.
     sendsRefused: 0,
     rejected: Object.fromEntries(REJECTIONS.map((reason) => [reason, 0])) as Record<Rejection, number>,
   };
+}
+
+export function noLink(): LinkFigures {
+  return { bytesWritten: 0, bytesSaved: 0 };
 }
 
 type Counted = Exclude<keyof TcpFigures, 'rejected' | 'links'>;

@@ -9,9 +9,8 @@ import type { Random } from '../../ports/random.ts';
 import type { Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
 import { deriveKey } from '../system/derive-key.ts';
 import type { PeerTls } from '../tls/peer-tls.ts';
-import { splitAddress } from './address.ts';
-import { backoffMs } from './backoff.ts';
-import { type Dialer, isSameList, isSamePlace, newDialer, rotated, type TcpPeer } from './dialer.ts';
+import { type Address, splitAddress } from './address.ts';
+import { Dialer, isSameList, isSamePlace, type TcpPeer } from './dialer.ts';
 import {
   dialerHandshake,
   type HandshakeSelf,
@@ -20,7 +19,7 @@ import {
   listenerHandshake,
   secondNode,
 } from './handshake.ts';
-import { NONCE_CHARS } from './handshake-frames.ts';
+import { checkName, NONCE_CHARS } from './handshake-frames.ts';
 import { TCP_LIMITS, type TcpLimits } from './limits.ts';
 import { noFigures, type Rejection, type TcpFigures } from './metrics.ts';
 import { addressIn, oldestOfMost } from './oldest-of-most.ts';
@@ -34,7 +33,7 @@ export interface TcpOptions {
   readonly secret: string | Uint8Array;
   /** Other nodes may use these too. */
   readonly otherSecrets?: readonly Uint8Array[] | undefined;
-  readonly listen: { readonly host: string; readonly port: number };
+  readonly listen: Address;
   /** The nodes of the cluster. This node may be among them, and is ignored. */
   readonly peers: readonly TcpPeer[];
   readonly clock: Clock;
@@ -65,6 +64,7 @@ export function tcpTransport(options: TcpOptions): TcpTransport {
 }
 
 const KEEPALIVE_MS = 10_000;
+const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS };
 
 class TcpNode implements TcpTransport {
   readonly newestVersion = PROTOCOL_VERSION;
@@ -119,19 +119,18 @@ class TcpNode implements TcpTransport {
   async start(handler: TransportHandler): Promise<void> {
     if (this.#handler) throw new Error('the transport was started before');
     this.#handler = handler;
-    const server = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS }, (socket) =>
-      this.#options.tls ? this.#options.tls.port.take(socket) : this.#accept(socket),
-    );
-    this.#server = server;
+    const { tls } = this.#options;
     const accept = (socket: Socket): void => this.#accept(socket);
-    this.#options.tls?.port.start({ onSecure: accept, onPlain: accept });
+    const server = createServer(SOCKET_OPTIONS, (socket) => (tls ? tls.port.take(socket) : accept(socket)));
+    this.#server = server;
+    tls?.port.start({ onSecure: accept, onPlain: accept });
     const { host, port } = this.#options.listen;
     await new Promise<void>((done, fail) => {
       server.once('error', fail);
       server.listen(port, host, () => {
         server.off('error', fail);
-        server.on('error', (error) =>
-          this.#options.log.error({ code: codeOf(error) }, 'the server for other nodes has failed'),
+        server.on('error', ({ code, name }: NodeJS.ErrnoException) =>
+          this.#options.log.error({ code: code ?? name }, 'the server for other nodes has failed'),
         );
         done();
       });
@@ -164,13 +163,12 @@ class TcpNode implements TcpTransport {
     for (const [node, addresses] of others) {
       const dialer = this.#dialers.get(node);
       if (dialer) this.#moveTo(dialer, addresses);
-      else if (isDialer(self, node)) this.#add(node, addresses);
+      else if (isDialer(self, node)) this.#add(new Dialer(node, addresses));
     }
   }
 
-  #add(node: NodeName, addresses: readonly TcpPeer[]): void {
-    const dialer = newDialer(node, addresses);
-    this.#dialers.set(node, dialer);
+  #add(dialer: Dialer): void {
+    this.#dialers.set(dialer.node, dialer);
     if (this.#isListening) this.#dial(dialer);
   }
 
@@ -254,8 +252,8 @@ class TcpNode implements TcpTransport {
     this.#open.add(connection);
     this.#unproved.add(connection);
     if (this.#isStopping) connection.finish('this node is stopping');
-    if (this.#unproved.size <= this.#limits.unprovedMax) return;
     const { unprovedMax } = this.#limits;
+    if (this.#unproved.size <= unprovedMax) return;
     oldestOfMost(this.#unproved)?.close(`more than ${unprovedMax} connections have not proved themselves`, 'crowded');
   }
 
@@ -272,7 +270,7 @@ class TcpNode implements TcpTransport {
           onSecure: () => connection.sendFrame(handshake.opening),
           onFailure: (reason) => connection.close(`there is no TLS connection: ${reason}`, 'tls'),
         })
-      : connect({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS });
+      : connect({ host, port, ...SOCKET_OPTIONS });
     const connection = new PeerConnection(socket, `${host}:${port}`, handshake, this.#parts);
     dialer.connection = connection;
     dialer.provedAtMs = undefined;
@@ -350,11 +348,10 @@ class TcpNode implements TcpTransport {
       if (rejection) this.#options.log.warn(fields, `peer is down: ${reason}`);
       else this.#options.log.info(fields, `peer is down: ${reason}`);
     } else if (rejection) {
-      const expected = dialer?.node;
-      const party = expected ?? addressIn(remote);
+      const party = dialer?.node ?? addressIn(remote);
       this.#limitedLog.warn(
         `${rejection} ${party}`,
-        { rejection, remote, ...(expected ? { peer: expected } : {}) },
+        { rejection, remote, ...(dialer ? { peer: dialer.node } : {}) },
         `refused a peer connection: ${reason}`,
       );
     } else if (dialer && !dialer.loggedReasons.has(reason) && !this.#isStopping) {
@@ -380,10 +377,7 @@ class TcpNode implements TcpTransport {
     const { clock, random } = this.#options;
     dialer.connection = undefined;
     if (this.#isStopping || this.#isCopy(dialer)) return;
-    if (dialer.provedAtMs === undefined) dialer.addresses = rotated(dialer.addresses);
-    const lived = dialer.provedAtMs !== undefined && clock.monotonicMs() - dialer.provedAtMs >= this.#limits.settledMs;
-    if (lived) dialer.failures = 0;
-    const pauseMs = backoffMs(dialer.failures++, this.#limits.backoffMinMs, this.#limits.backoffMaxMs, random);
+    const pauseMs = dialer.nextPauseMs(clock.monotonicMs(), this.#limits, random);
     dialer.cancelRetry = clock.timer(pauseMs, () => this.#dial(dialer));
   }
 
@@ -399,17 +393,6 @@ class TcpNode implements TcpTransport {
   }
 
   #dialerOf(connection: PeerConnection): Dialer | undefined {
-    for (const dialer of this.#dialers.values()) if (dialer.connection === connection) return dialer;
-    return undefined;
+    return [...this.#dialers.values()].find((dialer) => dialer.connection === connection);
   }
-}
-
-function codeOf(error: Error): string {
-  return (error as NodeJS.ErrnoException).code ?? error.name;
-}
-
-/** A hello can carry only such names. The settings are checked earlier, but not by every caller. */
-function checkName(name: string): void {
-  if (!/^[\x20-\x7e]{1,255}$/.test(name))
-    throw new RangeError('the names of clusters and nodes must have 1 to 255 printable ASCII characters');
 }
