@@ -1,7 +1,7 @@
 import { type Grant, NAMESPACE_PATTERN, VERBS } from '@meridian/core/access/grants';
 import { NAME_PATTERN } from '@meridian/core/ids';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { Type } from 'typebox';
+import { type Static, Type } from 'typebox';
 import type { RoleInfo, TokenInfo } from '../../node/service/access.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { checkBound } from '../request/call.ts';
@@ -23,6 +23,11 @@ const Token = Type.Object({
 const NewToken = Type.Object({
   ...Token.properties,
   token: Type.String({ description: 'To be sent as `Authorization: Bearer TOKEN`. It cannot be shown again.' }),
+});
+const TokenBody = strictObject({
+  name: Name,
+  roles: Type.Array(Name, { maxItems: ROLES_OF_TOKEN_MAX }),
+  ttl: Type.Optional(nullable(Ttl)),
 });
 const GrantJson = strictObject({
   verbs: Type.Array(oneOf(VERBS), { minItems: 1, maxItems: VERBS.length }),
@@ -47,10 +52,9 @@ export function accessRoutes(app: App, http: HttpContext): void {
       operationId: 'getGrants',
       summary: 'Read what the client itself may do',
       querystring: NoQuery,
-      response: responses(
-        { 200: jsonAnswer('What its roles allow, together.', Type.Object({ grants: Type.Array(GrantJson) })) },
-        [],
-      ),
+      response: responses({
+        200: jsonAnswer('What its roles allow, together.', Type.Object({ grants: Type.Array(GrantJson) })),
+      }),
     },
     handler: jsonHandler(http, (service, options) => ({ body: { grants: service.access.grants(options) } })),
   });
@@ -67,10 +71,9 @@ function tokenRoutes(app: App, http: HttpContext): void {
       operationId: 'listTokens',
       summary: 'List tokens',
       querystring: NoQuery,
-      response: responses(
-        { 200: jsonAnswer('All tokens that have not expired.', Type.Object({ tokens: Type.Array(Token) })) },
-        [],
-      ),
+      response: responses({
+        200: jsonAnswer('All tokens that have not expired.', Type.Object({ tokens: Type.Array(Token) })),
+      }),
     },
     handler: jsonHandler(http, (service, options) => ({
       body: { tokens: service.access.tokens(options).map(renderToken) },
@@ -86,19 +89,11 @@ function tokenRoutes(app: App, http: HttpContext): void {
       summary: 'Create a token',
       querystring: NoQuery,
       headers: OptionsHeaders,
-      body: strictObject({
-        name: Name,
-        roles: Type.Array(Name, { maxItems: ROLES_OF_TOKEN_MAX }),
-        ttl: Type.Optional(nullable(Ttl)),
-      }),
+      body: TokenBody,
       response: responses({ 201: jsonAnswer('Created.', NewToken) }, ChangeErrors),
     },
     handler: jsonHandler(http, async (service, options, request) => {
-      const {
-        name,
-        roles,
-        ttl = null,
-      } = request.body as { name: string; roles: readonly string[]; ttl?: number | null };
+      const { name, roles, ttl = null } = request.body as Static<typeof TokenBody>;
       const { token, secret } = await service.access.createToken(name, roles, ttl, options);
       return { status: 201, body: { ...renderToken(token), token: secret } };
     }),
@@ -132,7 +127,7 @@ function roleRoutes(app: App, http: HttpContext): void {
       operationId: 'listRoles',
       summary: 'List roles',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('All roles.', Type.Object({ roles: Type.Array(Role) })) }, []),
+      response: responses({ 200: jsonAnswer('All roles.', Type.Object({ roles: Type.Array(Role) })) }),
     },
     handler: jsonHandler(http, (service, options) => ({
       body: { roles: service.access.roles(options).map(renderRole) },

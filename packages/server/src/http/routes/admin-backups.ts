@@ -36,10 +36,9 @@ export function backupRoutes(app: App, http: HttpContext): void {
       operationId: 'getBackups',
       summary: 'Show the last backup of each store',
       querystring: NoQuery,
-      response: responses(
-        { 200: jsonAnswer('The last backup of each store to each target since its node started.', Backups) },
-        [],
-      ),
+      response: responses({
+        200: jsonAnswer('The last backup of each store to each target since its node started.', Backups),
+      }),
     },
     handler: jsonHandler(http, async (service, options) => ({ body: await service.backups.status(options) })),
   });

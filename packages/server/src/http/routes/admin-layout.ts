@@ -1,3 +1,4 @@
+import type { LayoutStore } from '@meridian/core/placement/layout';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { type Static, Type } from 'typebox';
 import type { LayoutAnswer } from '../../node/service/layout.ts';
@@ -144,13 +145,8 @@ function outcomeOf(layout: LayoutAnswer): Outcome {
     phase,
     regions: regions.map(({ name, stores, formerStores = [], nodes }) => ({
       name,
-      stores: stores.map(({ name: store, capacity, joined = 1 }) => ({ name: store, capacity, joined })),
-      formerStores: formerStores.map(({ name: store, capacity, joined = 1, left }) => ({
-        name: store,
-        capacity,
-        joined,
-        left,
-      })),
+      stores: stores.map(renderStore),
+      formerStores: formerStores.map((store) => ({ ...renderStore(store), left: store.left })),
       nodes: nodes.map(({ name: node, store, http, peer }) => ({ name: node, store, http, peer })),
     })),
     retired: retired.map(({ store, retiredAtMs, returnedAs = null }) => ({
@@ -161,4 +157,8 @@ function outcomeOf(layout: LayoutAnswer): Outcome {
     differingNodes,
   };
   return { status: 200, body, headers: headerLine('ETag', `"${version}"`) };
+}
+
+function renderStore({ name, capacity, joined = 1 }: LayoutStore): object {
+  return { name, capacity, joined };
 }

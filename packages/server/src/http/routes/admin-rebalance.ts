@@ -109,7 +109,7 @@ function progressRoute(app: App, http: HttpContext): void {
       operationId: 'getRebalance',
       summary: 'Read how far the change of the layout is, and what it waits for',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('The change that is under way.', Change) }, []),
+      response: responses({ 200: jsonAnswer('The change that is under way.', Change) }),
     },
     handler: jsonHandler(http, (service, options) => ({ body: service.layout.status(options) })),
   });

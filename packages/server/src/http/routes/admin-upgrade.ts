@@ -25,7 +25,7 @@ export function upgradeRoutes(app: App, http: HttpContext): void {
       operationId: 'getUpgrade',
       summary: 'Whether an upgrade waits to be finished, and for which nodes',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('The upgrade, as this node sees it.', Upgrade) }, []),
+      response: responses({ 200: jsonAnswer('The upgrade, as this node sees it.', Upgrade) }),
     },
     handler: jsonHandler(http, (service, options) => ({ body: service.upgrade.status(options) })),
   });

@@ -5,9 +5,8 @@ import { LEVELS } from '../../node/service/request.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonHandler } from '../response/handler.ts';
 import { jsonAnswer, responses } from './responses.ts';
-import { NoQuery, nullable, oneOf, Problems, strictObject } from './schemas.ts';
+import { Figure, NoQuery, nullable, oneOf, Problems, strictObject } from './schemas.ts';
 
-const Figure = nullable(Type.Number());
 const RegionNode = Type.Object({
   name: Type.String(),
   http: Type.String(),
@@ -79,10 +78,9 @@ export function adminRoutes(app: App, http: HttpContext): void {
       operationId: 'getRegions',
       summary: 'List regions with their nodes, latency, lag and size',
       querystring: NoQuery,
-      response: responses(
-        { 200: jsonAnswer('All regions, as this node sees them.', Type.Object({ regions: Type.Array(Region) })) },
-        [],
-      ),
+      response: responses({
+        200: jsonAnswer('All regions, as this node sees them.', Type.Object({ regions: Type.Array(Region) })),
+      }),
     },
     handler: jsonHandler(http, async (service, options) => ({
       body: { regions: await service.status.regions(options) },
@@ -96,15 +94,12 @@ export function adminRoutes(app: App, http: HttpContext): void {
       operationId: 'getSlowRequests',
       summary: 'List the slowest operations on keys at this node',
       querystring: NoQuery,
-      response: responses(
-        {
-          200: jsonAnswer(
-            'Of the last quarter of an hour, the slowest first.',
-            Type.Object({ requests: Type.Array(SlowRequest) }),
-          ),
-        },
-        [],
-      ),
+      response: responses({
+        200: jsonAnswer(
+          'Of the last quarter of an hour, the slowest first.',
+          Type.Object({ requests: Type.Array(SlowRequest) }),
+        ),
+      }),
     },
     handler: jsonHandler(http, (service, options) => ({ body: { requests: service.slowRequests.list(options) } })),
   });

@@ -5,9 +5,8 @@ import { headerLine } from '../response/send.ts';
 import { UpgradeFields } from './admin-upgrade.ts';
 import { ChangeFields } from './layout-schemas.ts';
 import { jsonAnswer, responses } from './responses.ts';
-import { NoQuery, nullable, oneOf, Problems } from './schemas.ts';
+import { Figure, NoQuery, nullable, oneOf, Problems } from './schemas.ts';
 
-const Figure = nullable(Type.Number());
 const Liveness = Type.Object({ status: oneOf(['ok', 'unavailable']) });
 const HealthBody = Type.Object({
   status: oneOf(['ok', 'degraded', 'stopping']),
@@ -98,11 +97,10 @@ export function healthRoutes(app: App, http: HttpContext): void {
       summary: 'Read the health of this node',
       description: 'Clients without the right `monitor` get only `status`.',
       querystring: NoQuery,
-      response: {
-        ...responses({}, []),
+      response: responses({
         200: jsonAnswer('The node serves requests.', HealthBody),
         503: jsonAnswer('The node does not serve requests.', HealthBody),
-      },
+      }),
     },
     handler: jsonHandler(http, async (service, options) => {
       const body = await service.status.health(options);
@@ -119,11 +117,10 @@ export function healthRoutes(app: App, http: HttpContext): void {
       description:
         'Not for load balancers: it is also 503 if other nodes are down. See `/health/ready` for whether this node takes requests.',
       querystring: NoQuery,
-      response: {
-        ...responses({}, []),
+      response: responses({
         200: jsonAnswer('This store takes writes, and more than half of all stores work.', Liveness),
         503: jsonAnswer('Something needs an operator.', Liveness),
-      },
+      }),
     },
     handler: jsonHandler(http, (service) =>
       service.status.isClusterWell() ? { body: { status: 'ok' } } : { status: 503, body: { status: 'unavailable' } },
@@ -137,7 +134,7 @@ export function healthRoutes(app: App, http: HttpContext): void {
       operationId: 'isLive',
       summary: 'Check whether the process runs',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('The process runs.', Liveness) }, []),
+      response: responses({ 200: jsonAnswer('The process runs.', Liveness) }),
     },
     handler: jsonHandler(http, () => ({ body: { status: 'ok' } })),
   });
@@ -149,11 +146,10 @@ export function healthRoutes(app: App, http: HttpContext): void {
       operationId: 'isReady',
       summary: 'Check whether this node is ready for requests',
       querystring: NoQuery,
-      response: {
-        ...responses({}, []),
+      response: responses({
         200: jsonAnswer('The node is ready.', Liveness),
         503: jsonAnswer('The node is not ready.', Liveness),
-      },
+      }),
     },
     handler: jsonHandler(http, (service) =>
       service.status.isReady()

@@ -18,10 +18,9 @@ export function metricsRoutes(app: App, http: HttpContext): void {
       operationId: 'getPrometheusMetrics',
       summary: 'Read metrics in the Prometheus format',
       querystring: NoQuery,
-      response: responses(
-        { 200: { description: 'All metrics.', content: { 'text/plain': { schema: Type.String() } } } },
-        [],
-      ),
+      response: responses({
+        200: { description: 'All metrics.', content: { 'text/plain': { schema: Type.String() } } },
+      }),
     },
     handler: routeHandler(http, async (_, request, reply) => {
       serviceOf(http, request).permit('monitor', optionsOf(http, request));
@@ -37,7 +36,7 @@ export function metricsRoutes(app: App, http: HttpContext): void {
       operationId: 'getMetrics',
       summary: 'Read metrics as JSON',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('All metrics.', Type.Unknown()) }, []),
+      response: responses({ 200: jsonAnswer('All metrics.', Type.Unknown()) }),
     },
     handler: jsonHandler(http, async (service, options) => {
       service.permit('monitor', options);

@@ -42,7 +42,7 @@ export const WRITE_ERRORS: readonly ErrorCode[] = [
 ];
 
 /** The `response` part of a route's schema: `own` answers, and the errors with these codes, by status. */
-export function responses(own: Record<number, object>, codes: readonly ErrorCode[]): Record<string, object> {
+export function responses(own: Record<number, object>, codes: readonly ErrorCode[] = []): Record<string, object> {
   const byStatus = new Map<number, ErrorCode[]>();
   for (const code of new Set([...COMMON_ERRORS, ...codes])) {
     const status = ERRORS[code].status;

@@ -33,6 +33,7 @@ export const AnyValue = Type.Unknown({
   description: 'Any JSON value, nested at most 200 levels deep. Stored as the bytes that were sent.',
 });
 
+export const Figure = nullable(Type.Number());
 export const Problems = Type.Array(Type.String(), {
   description: 'What operators must know of the node, such as a full disk or a wrong clock. A phrase for each.',
 });

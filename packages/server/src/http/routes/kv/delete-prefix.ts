@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { Type } from 'typebox';
+import { type Static, Type } from 'typebox';
 import type { DeletedPage, KeyRange } from '../../../node/service/key-values.ts';
 import { hasLeft } from '../../connection/closing.ts';
 import type { App, HttpContext } from '../../http-context.ts';
@@ -24,12 +24,6 @@ const Deleted = Type.Object({
   more: Type.Boolean({ description: 'Whether the limit has left some.' }),
 });
 
-interface SentQuery {
-  readonly prefix: string;
-  readonly limit?: number;
-  readonly dryRun?: 'true' | 'false';
-}
-
 export function deletePrefixRoute(app: App, http: HttpContext, base: Base): void {
   app.route({
     method: 'DELETE',
@@ -50,7 +44,7 @@ export function deletePrefixRoute(app: App, http: HttpContext, base: Base): void
 }
 
 async function deletePrefix(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
-  const { prefix, limit = Infinity, dryRun } = request.query as SentQuery;
+  const { prefix, limit = Infinity, dryRun } = request.query as Static<typeof DeleteQuery>;
   // Shells send this for a variable without a value.
   if (prefix === '')
     throw new MeridianError(

@@ -1,5 +1,5 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { Type } from 'typebox';
+import { type Static, Type } from 'typebox';
 import type { App, HttpContext } from '../../http-context.ts';
 import { LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from '../../limits.ts';
 import { checkBound, namespaceOf, readOptionsOf, serviceOf } from '../../request/call.ts';
@@ -80,15 +80,7 @@ export function listKeysRoute(app: App, http: HttpContext, base: Base): void {
 }
 
 async function list(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
-  const query = request.query as {
-    prefix?: string;
-    start?: string;
-    end?: string;
-    limit?: number;
-    reverse?: 'true' | 'false';
-    cursor?: string;
-    values?: 'true' | 'false';
-  };
+  const query = request.query as Static<typeof ListQuery>;
   for (const name of ['prefix', 'start', 'end'] as const) checkBound(name, query[name] ?? '');
   const range = {
     prefix: query.prefix ?? '',

@@ -55,7 +55,7 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
       operationId: 'listNamespaces',
       summary: 'List namespaces',
       querystring: ListQuery,
-      response: responses({ 200: jsonAnswer('All namespaces.', NamespaceList) }, []),
+      response: responses({ 200: jsonAnswer('All namespaces.', NamespaceList) }),
     },
     handler: jsonHandler(http, (service, _options, request) => {
       const namespaces = service.namespaces.all().map(renderNamespace);
