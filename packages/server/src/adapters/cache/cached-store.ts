@@ -1,9 +1,8 @@
 import type { VersionVector } from '@meridian/core/causality/version-vector';
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import type { Cache, CacheEntry, CacheFigures, CacheLook } from '../../ports/cache.ts';
+import type { CacheEntry, CacheFigures, CacheLook } from '../../ports/cache.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
 import {
   type ChangesPage,
   type Commit,
@@ -21,7 +20,7 @@ import {
   type StoreFigures,
 } from '../../ports/store.ts';
 import { ChangedKeys } from './changed-keys.ts';
-import { GuardedCache } from './guarded-cache.ts';
+import { GuardedCache, type GuardedCacheOptions } from './guarded-cache.ts';
 import { CacheCounters } from './metrics.ts';
 import { type CommittedUpdate, cacheWritesOf, VALUES_SENT_MAX } from './write-through.ts';
 
@@ -39,17 +38,12 @@ export const BEHIND_MS_MAX = 2_000;
 const CHANGES_AT_START = 1_000;
 const CHANGES_AT_START_BYTES_MAX = 4 * 1024 * 1024;
 
-export interface CachedStoreOptions {
+export interface CachedStoreOptions extends Omit<GuardedCacheOptions, 'counters'> {
   readonly store: Store;
-  readonly cache: Cache;
-  readonly clock: Clock;
-  readonly log: Log;
   /** Older entries are not served, even if the cache still has them. */
   readonly ttlMs: number;
   /** Larger records are not cached. */
   readonly valueBytesMax: number;
-  /** How long a read waits for the cache. */
-  readonly timeoutMs: number;
 }
 
 /**

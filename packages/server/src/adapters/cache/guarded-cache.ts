@@ -44,7 +44,7 @@ export class GuardedCache {
   readonly #clock: Clock;
   readonly #counters: CacheCounters;
   readonly #timeoutMs: number;
-  readonly #breaker: CircuitBreaker;
+  readonly breaker: CircuitBreaker;
   /** One batch holds entries of one store id only. */
   #batchers: Batchers | undefined;
   /**
@@ -58,7 +58,7 @@ export class GuardedCache {
     this.#clock = clock;
     this.#counters = counters;
     this.#timeoutMs = timeoutMs;
-    this.#breaker = new CircuitBreaker({
+    this.breaker = new CircuitBreaker({
       clock,
       probe: () => this.#probe(),
       onOpen: () => log.warn({ reason: this.#lastReason }, 'the cache does not answer; reads go to the store'),
@@ -66,26 +66,22 @@ export class GuardedCache {
     });
   }
 
-  get breaker(): CircuitBreaker {
-    return this.#breaker;
-  }
-
   /** `undefined` if the cache was skipped, or did not answer in time. */
   look(store: StoreId, reached: Sequence, key: RecordKey): Promise<CacheLook | undefined> {
-    if (!this.#breaker.isClosed) return Promise.resolve(undefined);
+    if (!this.breaker.isClosed) return Promise.resolve(undefined);
     this.#reached = reached;
     return this.#batchersOf(store).looks.ask(key);
   }
 
   /** Works in the background. */
   fill(store: StoreId, fill: CacheFill): void {
-    if (!this.#breaker.isClosed) return;
+    if (!this.breaker.isClosed) return;
     void this.#batchersOf(store).fills.ask(fill, fill.entry.record?.length ?? 0);
   }
 
   /** Resolves when the cache has all writes, or after the timeout. */
   write(store: StoreId, writes: readonly CacheWrite[]): Promise<unknown> {
-    if (!this.#breaker.isClosed) {
+    if (!this.breaker.isClosed) {
       this.#counters.writesMissed += writes.length;
       return Promise.resolve();
     }
@@ -98,13 +94,13 @@ export class GuardedCache {
   drop(store: StoreId, keys: readonly RecordKey[]): void {
     for (let from = 0; from < keys.length; from += DROPS_MAX) {
       const drops = keys.slice(from, from + DROPS_MAX).map((key) => ({ key, entry: undefined }));
-      if (this.#breaker.isClosed) void this.#write(store, drops);
+      if (this.breaker.isClosed) void this.#write(store, drops);
       else this.#counters.writesMissed += drops.length;
     }
   }
 
   async close(): Promise<void> {
-    this.#breaker.stop();
+    this.breaker.stop();
     await this.#cache.close();
   }
 
@@ -140,10 +136,10 @@ export class GuardedCache {
   }
 
   #call<Answer>(timeoutMs: number, ask: () => Promise<Answer>): Promise<Answer | undefined> {
-    if (!this.#breaker.isClosed) return Promise.resolve(undefined);
+    if (!this.breaker.isClosed) return Promise.resolve(undefined);
     return this.#within(timeoutMs, ask, (isAnswered) => {
-      if (isAnswered) this.#breaker.succeeded();
-      else this.#breaker.failed();
+      if (isAnswered) this.breaker.succeeded();
+      else this.breaker.failed();
     });
   }
 

@@ -13,6 +13,7 @@ import {
 } from '../../ports/backup-target.ts';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { NodeContext } from '../context.ts';
+import type { NodeOptions } from '../node-options.ts';
 import type { LinkOwner } from '../replication/link-owner.ts';
 import type { BackupService, BackupStatus, StoreBackup } from '../service/backups.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -60,11 +61,7 @@ export class Backups implements BackupService {
   constructor(
     context: NodeContext,
     linkOwner: LinkOwner,
-    options: {
-      readonly openBackupTarget: OpenBackupTarget;
-      readonly backupSchedules?: readonly BackupSchedule[];
-      readonly segmentLimits?: SegmentLimits;
-    },
+    options: Pick<NodeOptions, 'openBackupTarget' | 'backupSchedules' | 'segmentLimits'>,
   ) {
     this.#context = context;
     this.#linkOwner = linkOwner;

@@ -1,6 +1,7 @@
 import { sequenceIn } from '@meridian/core/causality/version-vector';
 import type { Sequence } from '@meridian/core/ids';
 import type { LayoutNode } from '@meridian/core/placement/layout';
+import type { Size } from '@meridian/core/placement/plan/placement-groups';
 import { STATUS, statusResult } from '@meridian/core/wire/calls';
 import type { StoreFigures } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -42,11 +43,6 @@ const NAMESPACES_SHOWN = 20;
 
 /** The share of its quota from which on a namespace is shown. */
 const NEAR_QUOTA = 0.8;
-
-interface Holdings {
-  readonly keys: number;
-  readonly bytes: number;
-}
 
 export interface StatusParts {
   readonly gate: WriteGate;
@@ -231,8 +227,14 @@ export class Status implements StatusService {
           longitude,
           nodes: statuses,
           reachable: statuses.some(({ reachable }) => reachable),
-          rttMs: least(statuses.map(({ rttMs }) => rttMs)),
-          lagMs: most(statuses.map(({ lagMs }) => lagMs)),
+          rttMs: ofKnown(
+            Math.min,
+            statuses.map(({ rttMs }) => rttMs),
+          ),
+          lagMs: ofKnown(
+            Math.max,
+            statuses.map(({ lagMs }) => lagMs),
+          ),
           keys: known.length === 0 ? null : known.reduce((sum, { keys }) => sum + (keys ?? 0), 0),
           bytes: known.length === 0 ? null : known.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
         };
@@ -261,7 +263,7 @@ export class Status implements StatusService {
     };
   }
 
-  async #holdings(node: LayoutNode): Promise<Holdings | undefined> {
+  async #holdings(node: LayoutNode): Promise<Size | undefined> {
     const { self, calls, peers } = this.#context;
     if (node.name !== self.node) {
       // The node has reported that its store does not answer.
@@ -301,12 +303,7 @@ function oneOfEachStore<Status extends { readonly store: string }>(statuses: rea
   return [...new Map(statuses.map((status) => [status.store, status])).values()];
 }
 
-function least(values: readonly (number | null)[]): number | null {
+function ofKnown(pick: (...values: number[]) => number, values: readonly (number | null)[]): number | null {
   const known = values.filter((value) => value !== null);
-  return known.length === 0 ? null : Math.min(...known);
-}
-
-function most(values: readonly (number | null)[]): number | null {
-  const known = values.filter((value) => value !== null);
-  return known.length === 0 ? null : Math.max(...known);
+  return known.length === 0 ? null : pick(...known);
 }
