@@ -1,11 +1,11 @@
-import { FIRST } from '../../released/releases.ts';
+import { RELEASES } from '../../released/releases.ts';
 import { type Figure, figure } from '../figure.ts';
 import { type Server, startNode } from '../servers.ts';
-import { median } from '../statistics.ts';
 import { fillBy, type LoadKind, makeStrongNamespace } from '../workload.ts';
 import type { Part, PartContext } from './part.ts';
 import { fill, loadSides, type SideResult } from './throughput.ts';
 
+const NOW = 'now';
 const CONNECTIONS = 64;
 const TARGET = { atMost: 1 };
 /** Reads come first, so that no work of earlier writes is left. */
@@ -15,56 +15,61 @@ const KINDS: readonly (readonly [string, LoadKind])[] = [
   ['strong PUT', 'register-put'],
 ];
 
-/** Compares the processor time of a request with that of the first release, so that new features do not make it grow unnoticed. */
+/** Compares the processor time of a request with that of each release, so that new features do not make it grow unnoticed. */
 export const releasePart: Part = async (context) => {
-  const now = await startNode(context.session);
-  const first = await startNode(context.session, undefined, [], FIRST);
+  const nodes = new Map<string, Server>();
   try {
-    context.say('writing the keys of both');
-    for (const { url } of [now, first]) {
+    nodes.set(NOW, await startNode(context.session));
+    for (const release of RELEASES) nodes.set(release, await startNode(context.session, undefined, [], release));
+    context.say('writing the keys of this version and of the releases');
+    for (const { url } of nodes.values()) {
       await fill(url);
       await makeStrongNamespace(url);
       await fillBy(url, 'register-put', '');
     }
     const figures: Figure[] = [];
-    for (const [what, kind] of KINDS) figures.push(await timeBeside(context, what, kind, now, first));
+    for (const [what, kind] of KINDS) figures.push(...(await figuresOf(context, what, kind, nodes)));
     return figures;
   } finally {
-    await Promise.all([now.stop(), first.stop()]);
+    await Promise.all([...nodes.values()].map((node) => node.stop()));
   }
 };
 
-async function timeBeside(
+async function figuresOf(
   context: PartContext,
   what: string,
   kind: LoadKind,
-  now: Server,
-  first: Server,
-): Promise<Figure> {
-  context.say(`${what} beside ${FIRST}`);
+  nodes: ReadonlyMap<string, Server>,
+): Promise<readonly Figure[]> {
+  context.say(`${what} beside the releases`);
   const shape = { kind, connections: CONNECTIONS };
-  for (const { url } of [now, first])
+  for (const { url } of nodes.values())
     await context.load.run({ ...shape, urls: [url], seconds: context.options.warmUpSeconds });
-  const sides = await loadSides(context, { now: { ...shape, servers: [now] }, first: { ...shape, servers: [first] } });
-  const [own, others] = [microsOf(sides.now), microsOf(sides.first)];
-  return figure({
-    part: 'release',
-    what: `${what}, processor time per request`,
-    unit: 'µs',
-    measured: median(own),
-    beside: { what: FIRST, value: median(others) },
-    target: TARGET,
-    note: `${rangeOf(own)} in single rounds, ${rangeOf(others)} for ${FIRST}`,
+  const sides = Object.fromEntries([...nodes].map(([name, node]) => [name, { ...shape, servers: [node] }]));
+  const results = await loadSides(context, sides);
+  const own = timeOf(results[NOW] ?? []);
+  return RELEASES.map((release) => {
+    const others = timeOf(results[release] ?? []);
+    return figure({
+      part: 'release',
+      what: `${what}, mean processor time per request`,
+      unit: 'µs',
+      measured: own.mean,
+      beside: { what: release, value: others.mean },
+      target: TARGET,
+      note: `${own.range} in single rounds, ${others.range} for ${release}`,
+    });
   });
 }
 
-function microsOf(results: readonly SideResult[]): readonly number[] {
-  return results.map(({ cpuMicrosPerRequest }) => {
+/** A median would leave out the rounds in which a store sorts its files. */
+function timeOf(results: readonly SideResult[]): { readonly mean: number; readonly range: string } {
+  const micros = results.map(({ cpuMicrosPerRequest }) => {
     if (cpuMicrosPerRequest === undefined) throw new Error('This system does not report processor time.');
     return cpuMicrosPerRequest;
   });
-}
-
-function rangeOf(micros: readonly number[]): string {
-  return `${Math.min(...micros).toFixed(0)} to ${Math.max(...micros).toFixed(0)} µs`;
+  return {
+    mean: micros.reduce((sum, one) => sum + one, 0) / micros.length,
+    range: `${Math.min(...micros).toFixed(0)} to ${Math.max(...micros).toFixed(0)} µs`,
+  };
 }
