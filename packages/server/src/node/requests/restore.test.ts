@@ -55,6 +55,15 @@ it('a restore gives each value the sequence of its own row, also after a key tha
     for (const { sequence, record } of changes) expect(record.siblings).toMatchObject([{ sequence }]);
   }));
 
+it.each(['eventual', 'strong'] as const)('a restore gives no value the default lifetime of its %s namespace', (mode) =>
+  onCluster({ us: 1 }, async (cluster) => {
+    const { namespaces, backupRestore, keyValues } = cluster.node('us-1').service;
+    await namespaces.put('brief', { mode, defaultTtlSeconds: 60 }, optionsOf());
+    await backupRestore.write('brief', [recordOf('key', 'for ever')], { replace: false }, optionsOf());
+    expect((await keyValues.get('brief', 'key', optionsOf())).values).toMatchObject([{ expiresAtMs: null }]);
+  }),
+);
+
 it('a restore refuses a key that is named twice', () =>
   onCluster({ us: 1 }, async (cluster) => {
     expect(await codeOf(restore(cluster, [recordOf('key', 'x'), recordOf('key', 'y')]))).toBe('INVALID_BODY');
