@@ -156,8 +156,8 @@ export class CommitBatch implements UpdateView {
       let entry = this.#entries.get(key);
       if (entry === undefined) {
         const durable = this.#source.read(key);
-        const { sequence = 0, record } = durable ?? {};
-        entry = { key, durable, sequence, record, isWritten: false, askedAt: 0, writtenAt: 0 };
+        const sequence = durable?.sequence ?? 0;
+        entry = { key, durable, sequence, record: durable?.record, isWritten: false, askedAt: 0, writtenAt: 0 };
         this.#entries.set(key, entry);
       }
       entry.askedAt = this.#turn;

@@ -145,6 +145,25 @@ describe('an embedded store', () => {
     await again.close();
   });
 
+  it('forgets a row that it has read once a later one of its key has left the log', async () => {
+    const limits = { ...SMALL, rowsMax: 2 };
+    const before = await open({ limits });
+    for (const name of ['changed', 'removed']) await put(before, name);
+    await before.close();
+    const store = await open({ limits });
+    const keys = ['changed', 'removed', 'new'] as RecordKey[];
+    const lengths = () => Promise.all(keys.map(async (key) => (await store.get(key))?.length));
+    expect(await lengths()).toEqual([20, 20, undefined]);
+    const writes = keys.map((key) => ({ key, record: key === 'removed' ? null : new Uint8Array(30) }));
+    const trimmed = vi.spyOn(CommitLog.prototype, 'trim');
+    await store.update(keys, () => ({ writes, result: undefined }));
+    for (let more = 0; trimmed.mock.settledResults.length < 3; more++) {
+      expect(await lengths()).toEqual([30, undefined, 30]);
+      await put(store, `other-${more}`);
+    }
+    await store.close();
+  });
+
   it('calls a disk full that could not take a commit, where nothing of it is left', async () => {
     const store = await open();
     failures.push('ENOSPC');

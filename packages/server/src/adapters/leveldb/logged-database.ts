@@ -60,6 +60,8 @@ export class LoggedDatabase {
   #active: PendingRows;
   /** What the other one holds, while LevelDB takes it. */
   #leaving: Leaving | undefined;
+  /** The same rows, which stay until the next turn: what was written lately is often read or written again. */
+  #previous: PendingRows | undefined;
   readonly #cache: RowCache;
   /** As of the last segment that LevelDB took: its own count moves while it takes one. */
   #recordsBelow: number;
@@ -123,7 +125,7 @@ export class LoggedDatabase {
 
   /** `isKept`: the row stays in memory, for the next reads. @throws StoreFailedError */
   read(key: RecordKey, isKept = true): Row | undefined {
-    const pending = this.#active.get(key) ?? this.#leaving?.rows.get(key);
+    const pending = this.#active.get(key) ?? this.#previous?.get(key);
     if (pending) return pending.record && { sequence: pending.sequence, record: pending.record };
     const cached = this.#cache.get(key);
     if (cached !== undefined) return cached ?? undefined;
@@ -267,6 +269,7 @@ export class LoggedDatabase {
       await this.#log.settle();
       const leaving = { rows: this.#active, logNumber: this.#log.number };
       this.#leaving = leaving;
+      this.#previous = this.#active;
       this.#active = new PendingRows(this.#active.after);
       this.#log.turn();
       return leaving;
