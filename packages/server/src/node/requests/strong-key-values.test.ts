@@ -1,6 +1,6 @@
 import type { NodeName } from '@meridian/core/ids';
 import { describe, expect, it } from 'vitest';
-import { codeOf, THREE_REGIONS } from '../cluster.testing.ts';
+import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { isAnswer, isChosenNotice, isPrepare } from '../registers/register-messages.testing.ts';
 import {
   acceptedAtUsOnly,
@@ -138,3 +138,15 @@ describe('a change without an idempotency key', () => {
       expect((await clients.read('eu-1', 'key')).head.etag).toBe(second.head.etag);
     }));
 });
+
+it('a proposer that remembers a small value does not keep the large request that it came in', () =>
+  onCluster({ us: 1 }, async (cluster) => {
+    const { namespaces, keyValues } = cluster.node('us-1').service;
+    await namespaces.put('exact', { mode: 'strong' }, optionsOf());
+    const request = Buffer.alloc(4_000, '1');
+    const value = { body: request.subarray(0, 1), contentType: 'application/json' };
+    await keyValues.put('exact', 'key', value, undefined, optionsOf());
+    request.fill('7');
+    const answer = await keyValues.edit('exact', 'key', { kind: 'increment', by: 1 }, optionsOf());
+    expect(answer.counter).toBe('2');
+  }));

@@ -34,6 +34,7 @@ export interface ValueChange {
   readonly onlyIfAbsent: boolean;
 }
 
+const KEPT_BESIDE_BYTES_MAX = 256;
 const NO_VERSION: Condition = { kind: 'versions', versions: [] };
 
 /**
@@ -100,7 +101,7 @@ export class StrongKeyValues {
     const request: ChangeRequest = {
       idempotencyId: ids.idempotencyId,
       otherIds: ids.otherIds,
-      body,
+      body: body && toKeep(body),
       edit: input.edit,
       contentType,
       ttlMs,
@@ -164,6 +165,14 @@ export class StrongKeyValues {
     const seen = { key, context: { vector }, token: afterRead(token, value), stalenessMs, etag, version };
     return this.#tokens.headOf(seen, served, level, startedAtMs);
   }
+}
+
+/**
+ * The proposer remembers its last value of a key. A view would keep the whole request in memory, or the pool of Node's small buffers.
+ * Copying takes 2 µs, so a view of little more stays.
+ */
+function toKeep(body: Uint8Array): Uint8Array {
+  return body.buffer.byteLength > body.length + KEPT_BESIDE_BYTES_MAX ? new Uint8Array(body) : body;
 }
 
 /** Strong namespaces treat every level as strong, except for `eventual` if the client names it. */

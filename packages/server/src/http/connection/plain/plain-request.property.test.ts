@@ -120,15 +120,6 @@ it.each(['\xa0', '\x85', '\xff'])('the value of a header ends at the same byte a
   expect(plain(sent) ?? (await byNode(sent))).toEqual(await byNode(sent));
 });
 
-it('a small body does not keep its head in memory', () => {
-  const head = `PUT /kv/a HTTP/1.1\r\nHost: a\r\nCookie: ${'x'.repeat(4000)}\r\nContent-Length: `;
-  const read = (body: string) =>
-    new PlainRequests(new Socket()).read(Buffer.from(`${head}${body.length}\r\n\r\n${body}`)) as PlainRequest;
-  expect(read('abc').body.toString()).toBe('abc');
-  expect(read('abc').body.buffer.byteLength).toBe(3);
-  expect(read('x'.repeat(5000)).body.toString()).toBe('x'.repeat(5000));
-});
-
 it('repeated headers are read correctly from the cache', () => {
   const requests = new PlainRequests(new Socket());
   const read = (headers: string) =>

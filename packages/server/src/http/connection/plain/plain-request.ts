@@ -84,10 +84,7 @@ export class PlainRequests {
     const bytes = bodyAt + bodyBytes;
     if (input.length > bytes) return undefined;
     if (input.length < bytes) return bytes;
-    // A small body is copied into memory of its own: the store may keep it for long, and must not keep a large head or the pool of
-    // Node's small buffers with it.
-    const body = bodyBytes < bodyAt ? Uint8Array.prototype.slice.call(input, bodyAt) : input.subarray(bodyAt);
-    return new PlainRequest(this.#socket, method, url, headers as Headers, body as Buffer);
+    return new PlainRequest(this.#socket, method, url, headers as Headers, input.subarray(bodyAt));
   }
 
   #headersOf(text: string): Headers | undefined {
