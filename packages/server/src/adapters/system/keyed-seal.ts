@@ -27,7 +27,8 @@ export function keyedSeal(key: Uint8Array): Seal {
 
   return {
     seal: (purpose, payload) => {
-      if (last.payload !== payload) last = { payload, text: base64url(payload) };
+      if (last.payload !== payload)
+        last = { payload, text: Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString('base64url') };
       const { text } = last;
       return text + mac(purpose, text).slice(0, MAC_CHARS);
     },
@@ -45,10 +46,6 @@ function endsWithMac(text: string, from: number, expected: string): boolean {
   let difference = 0;
   for (let at = 0; at < MAC_CHARS; at++) difference |= text.charCodeAt(from + at) ^ expected.charCodeAt(at);
   return difference === 0;
-}
-
-function base64url(payload: Uint8Array): string {
-  return Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength).toString('base64url');
 }
 
 function bytesOf(text: string): Uint8Array {

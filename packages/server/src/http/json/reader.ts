@@ -76,7 +76,7 @@ export function* readJson(bytes: Uint8Array, shape: Shape): Generator<void, unkn
  */
 export function readLoneValue(bytes: Buffer): { readonly value: Buffer; readonly ttl?: number } | undefined {
   if (bytes.length < LONE_VALUE.length || bytes.length > PAUSE_BYTES) return undefined;
-  if (bytes.compare(LONE_VALUE, 0, LONE_VALUE.length, 0, LONE_VALUE.length) !== 0) return undefined;
+  for (let at = 0; at < LONE_VALUE.length; at++) if (bytes[at] !== LONE_VALUE[at]) return undefined;
   const scanner = scannerOf(bytes, LONE_VALUE.length);
   scanner.peek();
   const from = scanner.at;

@@ -127,6 +127,7 @@ export class Tokens implements SessionService {
 
 /** Signs a token only when somebody reads it: a batch needs one session token for all its answers, and a Redis client needs none. */
 class MadeWhenRead implements AnswerHead {
+  readonly version: number | undefined;
   readonly #tokens: Tokens;
   readonly #seen: Seen;
   readonly #served: Served;
@@ -135,6 +136,7 @@ class MadeWhenRead implements AnswerHead {
   #context: string | undefined;
 
   constructor(tokens: Tokens, seen: Seen, served: Served, level: Level, tookMs: number) {
+    this.version = seen.version;
     this.#tokens = tokens;
     this.#seen = seen;
     this.#served = served;
@@ -166,10 +168,6 @@ class MadeWhenRead implements AnswerHead {
 
   get etag(): string {
     return this.#seen.etag ?? this.context.slice(-ETAG_LENGTH) + (this.#seen.etagSuffix ?? '');
-  }
-
-  get version(): number | undefined {
-    return this.#seen.version;
   }
 
   get session(): string {
