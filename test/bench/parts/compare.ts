@@ -16,7 +16,7 @@ import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { type NodeContext, newMetrics } from '@meridian/server/node/context';
 import type { AbsentRecords } from '@meridian/server/node/eventual/absent-records';
 import { fingerprintOf, StoreComparison } from '@meridian/server/node/repair/compare-stores';
-import { DigestComparison } from '@meridian/server/node/repair/digest-comparison';
+import { answerDigests } from '@meridian/server/node/repair/digest-comparison';
 import { StoreChunks } from '@meridian/server/node/repair/store-chunks';
 import { Catalog } from '@meridian/server/node/store/catalog';
 import { LocalStore } from '@meridian/server/node/store/local-store';
@@ -62,7 +62,6 @@ interface Compared {
 class Side {
   readonly store: Store;
   readonly context: NodeContext;
-  readonly digests: DigestComparison;
   readonly comparison: StoreComparison;
   other: Side | undefined;
   /** Of the calls of this side, and of their answers. */
@@ -85,14 +84,8 @@ class Side {
       calls: { call: (_to: string, _id: string, _timeoutMs: number, call: Call) => this.#call(call) },
       metrics: newMetrics(),
     } as unknown as NodeContext;
-    this.digests = new DigestComparison(this.context);
     const absentRecords = { removeAsAt: async (_peer: unknown, keys: readonly RecordKey[]) => keys };
-    this.comparison = new StoreComparison(
-      this.context,
-      undefined as never,
-      absentRecords as unknown as AbsentRecords,
-      this.digests,
-    );
+    this.comparison = new StoreComparison(this.context, undefined as never, absentRecords as unknown as AbsentRecords);
     store.onCommit(({ rows }) => this.context.storeChunks.onChange(rows.map(({ key }) => key)));
   }
 
@@ -104,7 +97,7 @@ class Side {
 
   async #answer(call: Call, from: NodeName): Promise<unknown> {
     const { localStore } = this.context;
-    if (call[0] === asked.DIGESTS) return this.digests.onCall(from, call);
+    if (call[0] === asked.DIGESTS) return answerDigests(this.context, from, call);
     if (call[0] === asked.SCAN) {
       const page = await this.store.scan(call[1], call[2], { rowsMax: call[3], bytesMax: call[4] });
       const rows = page.rows.map(({ key, record }) => [key, fingerprintOf(record, xxh3Hashes)]);

@@ -13,7 +13,7 @@ const VARINT_BYTES_MAX = 8;
 /** The length takes one byte. */
 const SHORT_TEXT_LENGTH_MAX = 255;
 
-/** Small encodings share a buffer of this size, because creating one for each takes longer than writing the bytes. */
+/** A buffer grows to at least this size. Small encodings share it, because creating one for each takes longer than writing the bytes. */
 const SHARED_BYTES = 16 * 1024;
 const SMALL_BYTES_MAX = 1024;
 /** A larger buffer is released after use, because a writer lives as long as the process. */

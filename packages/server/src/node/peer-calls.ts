@@ -17,9 +17,9 @@ import type { LayoutNews } from './rebalance/layout-news.ts';
 import type { DurableAcceptor } from './registers/durable-acceptor.ts';
 import type { Grantor } from './registers/leases/grantor.ts';
 import type { RegisterRequests } from './registers/register-requests.ts';
-import type { RemovedElsewhere } from './removal/removed-elsewhere.ts';
+import { answerRemoved } from './removal/removed-elsewhere.ts';
 import type { TombstoneQuestions } from './removal/tombstone-questions.ts';
-import type { DigestComparison } from './repair/digest-comparison.ts';
+import { answerDigests } from './repair/digest-comparison.ts';
 import type { Listing } from './requests/listing.ts';
 import type { Status } from './requests/status.ts';
 import type { Writes } from './write.ts';
@@ -33,10 +33,8 @@ export interface CallTargets {
   readonly registerRequests: RegisterRequests;
   readonly namespaces: Namespaces;
   readonly absentRecords: AbsentRecords;
-  readonly digestComparison: DigestComparison;
   readonly layoutNews: LayoutNews;
   readonly tombstoneQuestions: TombstoneQuestions;
-  readonly removedElsewhere: RemovedElsewhere;
   readonly backups: Backups;
   readonly grants: Grantor;
 }
@@ -201,11 +199,11 @@ export class PeerCalls {
       case asked.ABSENT:
         return absentRecords.onCall(call);
       case asked.DIGESTS:
-        return this.#targets.digestComparison.onCall(from, call);
+        return answerDigests(this.#context, from, call);
       case asked.TOMBSTONES:
         return this.#targets.tombstoneQuestions.onTombstones(call);
       case asked.REMOVED:
-        return this.#targets.removedElsewhere.onCall(call);
+        return answerRemoved(this.#context, call);
       case asked.BACKUP:
         return Promise.resolve(this.#targets.backups.onCall(call));
       case asked.LEASE:

@@ -8,7 +8,7 @@ import { SortedKeys } from './sorted-keys.ts';
 /** How many rows a search for dead ones looks at: some 1 ms of the event loop. */
 const LOOKED_AT_MAX = 8_192;
 
-/** A row that is durable in the log and not yet in LevelDB. */
+/** A row that is durable in the log. LevelDB takes it when the turn of its segment is over. */
 export interface PendingRow {
   readonly key: RecordKey;
   readonly sequence: Sequence;

@@ -16,7 +16,6 @@ import { LeftoverBytes } from '../rebalance/leftover-bytes.ts';
 import { rewriteMoved } from '../rebalance/rewriting.ts';
 import { StoreSteps } from '../rebalance/store-steps.ts';
 import { cancelIfStranding } from '../rebalance/stranded-check.ts';
-import { RemovedElsewhere } from '../removal/removed-elsewhere.ts';
 import { inBackground } from '../timing.ts';
 import type { RegisterParts } from './registers.ts';
 import type { Streams } from './streams.ts';
@@ -41,8 +40,7 @@ export function connectLayout(
     followAllAgain: () => receiver.followAllAgain(),
   });
   const caughtUp = new CaughtUp(context);
-  const removedElsewhere = new RemovedElsewhere(context);
-  const arrivals = new Arrivals(context, absentRecords, removedElsewhere);
+  const arrivals = new Arrivals(context, absentRecords);
   const leftoverBytes = new LeftoverBytes(context);
   const layoutChanges = new LayoutChanges(context, layoutAgreement);
   const layoutRequests = new LayoutRequests(context, layoutAgreement, layoutChanges, knownStores);
@@ -76,7 +74,7 @@ export function connectLayout(
     },
   });
   return {
-    ...{ definitions, namespaces, layoutAgreement, returnedStore, removedElsewhere, leftoverBytes },
+    ...{ definitions, namespaces, layoutAgreement, returnedStore, leftoverBytes },
     ...{ layoutChanges, layoutRequests, layoutNews, layoutConnections, storeSteps },
   };
 }

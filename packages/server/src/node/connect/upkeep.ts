@@ -6,13 +6,13 @@ import type { NodeOptions } from '../node-options.ts';
 import { ClaimReports } from '../removal/dead-rows.ts';
 import { RegisterRemoval } from '../removal/register-removal.ts';
 import { Removal } from '../removal/removal.ts';
+import { learnRemovals } from '../removal/removed-elsewhere.ts';
 import { RemovedKeys } from '../removal/removed-keys.ts';
 import { TombstoneQuestions } from '../removal/tombstone-questions.ts';
 import { BackgroundCount } from '../repair/background-count.ts';
 import { ClaimsOfLostStores } from '../repair/claims-of-lost-stores.ts';
 import { compareBeforeFilled, StoreComparison } from '../repair/compare-stores.ts';
 import { DamagedRecords } from '../repair/damaged-records.ts';
-import { DigestComparison } from '../repair/digest-comparison.ts';
 import { PendingComparisons } from '../repair/pending-comparisons.ts';
 import { RegularComparisons } from '../repair/regular-comparisons.ts';
 import type { LayoutParts } from './layout.ts';
@@ -25,16 +25,15 @@ export function connectUpkeep(
   options: NodeOptions,
   { identity, linkOwner, knownStores }: Streams,
   { registers, marks, absentRecords }: RegisterParts,
-  { namespaces, removedElsewhere }: LayoutParts,
+  { namespaces }: LayoutParts,
 ) {
   const { filling, coverage, storeChunks, clock } = context;
   const { compareEveryMs = COMPARE_EVERY_MS, removeEveryMs = REMOVE_EVERY_MS } = options;
   const { tombstonesKeptMs: keptMs = TOMBSTONES_KEPT_MS } = options;
-  const digestComparison = new DigestComparison(context);
-  const storeComparison = new StoreComparison(context, namespaces, absentRecords, digestComparison);
+  const storeComparison = new StoreComparison(context, namespaces, absentRecords);
   filling.removeAbsent = async (heldData, mayLack) => {
     if (heldData) await compareBeforeFilled(context, storeComparison);
-    await removedElsewhere.beforeFilled(mayLack);
+    await learnRemovals(context, mayLack);
   };
   const lostClaims = new ClaimsOfLostStores(context);
   const regular = new RegularComparisons(context, linkOwner, compareEveryMs);
@@ -57,7 +56,7 @@ export function connectUpkeep(
     everyMs: removeEveryMs,
   });
   return {
-    ...{ backups, digestComparison, storeComparison, pendingComparisons, backgroundCount },
+    ...{ backups, storeComparison, pendingComparisons, backgroundCount },
     ...{ claimReports, removedKeys, tombstoneQuestions: questions, removal, purge: new Purge(context) },
   };
 }

@@ -21,7 +21,7 @@ import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { AbsentRecords } from '../eventual/absent-records.ts';
 import { withoutPromises } from '../namespaces/broadcast-definition.ts';
-import type { RemovedElsewhere } from '../removal/removed-elsewhere.ts';
+import { takeOverFloors } from '../removal/removed-elsewhere.ts';
 import { fingerprintOf } from '../repair/compare-stores.ts';
 import { pagesOf } from '../store/pages.ts';
 import { changePositions } from '../store/positions.ts';
@@ -46,11 +46,9 @@ const NOTE = 'layout-arrived';
 export class Arrivals {
   readonly #context: NodeContext;
   readonly #absentRecords: AbsentRecords;
-  readonly #removedElsewhere: RemovedElsewhere;
   #copied = NOTHING;
 
-  constructor(context: NodeContext, absentRecords: AbsentRecords, removedElsewhere: RemovedElsewhere) {
-    this.#removedElsewhere = removedElsewhere;
+  constructor(context: NodeContext, absentRecords: AbsentRecords) {
     this.#context = context;
     this.#absentRecords = absentRecords;
     context.catalog.mayLack = (key) => {
@@ -110,7 +108,7 @@ export class Arrivals {
         throw new MeridianError('REPLICA_UNAVAILABLE', 'A store was filled again while keys were copied from it.');
       // Takes over no more than this store claims, so only after its claims are lowered.
       const mayLack = (stores: readonly StoreName[]) => !sources.some(({ storeName }) => stores.includes(storeName));
-      await this.#removedElsewhere.takeOver(gained, mayLack);
+      await takeOverFloors(this.#context, gained, mayLack);
       if (catalog.layout.epoch !== epoch) return false;
       await store.setNote(NOTE, String(since));
     }

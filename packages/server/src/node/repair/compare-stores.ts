@@ -27,7 +27,7 @@ import type { RequestOptions } from '../service/request.ts';
 import { above } from '../store/pages.ts';
 import { sendRows } from '../store/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
-import type { DigestComparison } from './digest-comparison.ts';
+import { countAgain, differingForLonger, differingIn, knowsDigests } from './digest-comparison.ts';
 
 /** Limits of one page of a comparison. */
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
@@ -58,13 +58,11 @@ export class StoreComparison implements ComparisonService {
   readonly #context: NodeContext;
   readonly #namespaces: Namespaces;
   readonly #absentRecords: AbsentRecords;
-  readonly #digests: DigestComparison;
 
-  constructor(context: NodeContext, namespaces: Namespaces, absentRecords: AbsentRecords, digests: DigestComparison) {
+  constructor(context: NodeContext, namespaces: Namespaces, absentRecords: AbsentRecords) {
     this.#context = context;
     this.#namespaces = namespaces;
     this.#absentRecords = absentRecords;
-    this.#digests = digests;
   }
 
   /**
@@ -152,14 +150,14 @@ export class StoreComparison implements ComparisonService {
     // A store that holds none of the namespace must not see its keys.
     if (this.#countShared(run, id) === 0) return;
     const whole = { after: recordKey(id, ''), upTo: endOfNamespace(id) };
-    if (!this.#digests.isPossible(peer)) return this.#compareKeys(run, whole);
+    if (!knowsDigests(peer)) return this.#compareKeys(run, whole);
     const differing = isPatient
-      ? this.#digests.differingForLonger(peer, whole, options)
-      : this.#digests.differing(peer, whole, options);
+      ? differingForLonger(this.#context, peer, whole, options)
+      : differingIn(this.#context, peer, whole, options);
     for await (const range of differing) {
       const keysBefore = counts.keys;
       await this.#compareKeys(run, range);
-      if (counts.keys === keysBefore) this.#digests.onEqual(range);
+      if (counts.keys === keysBefore) countAgain(this.#context, range);
     }
   }
 

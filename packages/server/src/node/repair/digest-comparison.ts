@@ -31,97 +31,105 @@ const REPLICATED_MS = 2_000;
 const WORK_MS = 10;
 
 /** Finds the ranges of keys in which two stores differ, from digests of their records. */
-export class DigestComparison {
-  readonly #context: NodeContext;
 
-  constructor(context: NodeContext) {
-    this.#context = context;
+/** Whether the peer knows digests. */
+export function knowsDigests({ protocol = 0 }: Peer): boolean {
+  return protocol >= DIGESTS_SINCE;
+}
+
+/** Everything that differs lies in one of the ranges, unless it was written meanwhile. @throws CallFailed, MeridianError */
+export async function* differingIn(
+  context: NodeContext,
+  peer: Peer,
+  range: KeyRange,
+  options: RequestOptions,
+): AsyncGenerator<KeyRange> {
+  for await (const large of compare(context, peer, range, CHUNKS_JOINED, options))
+    yield* compare(context, peer, large, 1, options);
+}
+
+/** Like `differingIn`, but without the ranges that differ only until the last writes have been replicated. */
+export async function* differingForLonger(
+  context: NodeContext,
+  peer: Peer,
+  range: KeyRange,
+  options: RequestOptions,
+): AsyncGenerator<KeyRange> {
+  const found: KeyRange[] = [];
+  for await (const differing of differingIn(context, peer, range, options)) {
+    const before = found.at(-1);
+    if (before?.upTo === differing.after) found[found.length - 1] = { ...differing, after: before.after };
+    else found.push(differing);
   }
+  if (found.length === 0) return;
+  await new Promise<void>((resolve) => void context.clock.timer(REPLICATED_MS, resolve));
+  for (const differing of found) yield* compare(context, peer, differing, 1, options);
+}
 
-  /** Whether the peer knows digests. */
-  isPossible({ protocol = 0 }: Peer): boolean {
-    return protocol >= DIGESTS_SINCE;
-  }
-
-  /** Everything that differs lies in one of the ranges, unless it was written meanwhile. @throws CallFailed, MeridianError */
-  async *differing(peer: Peer, range: KeyRange, options: RequestOptions): AsyncGenerator<KeyRange> {
-    for await (const large of this.#compare(peer, range, CHUNKS_JOINED, options))
-      yield* this.#compare(peer, large, 1, options);
-  }
-
-  /** Like `differing`, but without the ranges that differ only until the last writes have been replicated. */
-  async *differingForLonger(peer: Peer, range: KeyRange, options: RequestOptions): AsyncGenerator<KeyRange> {
-    const found: KeyRange[] = [];
-    for await (const differing of this.differing(peer, range, options)) {
-      const before = found.at(-1);
-      if (before?.upTo === differing.after) found[found.length - 1] = { ...differing, after: before.after };
-      else found.push(differing);
-    }
-    if (found.length === 0) return;
-    await new Promise<void>((resolve) => void this.#context.clock.timer(REPLICATED_MS, resolve));
-    for (const differing of found) yield* this.#compare(peer, differing, 1, options);
-  }
-
-  async *#compare(
-    peer: Peer,
-    { after, upTo }: KeyRange,
-    chunksJoined: number,
-    { requestId, timeoutMs }: RequestOptions,
-  ): AsyncGenerator<KeyRange> {
-    const { calls, store, storeChunks } = this.#context;
-    const keys = chunksJoined * storeChunks.chunkKeys;
-    const pair = this.#pairWith(peer.storeName);
-    for (let begun = after; begun !== upTo; ) {
-      const call = [DIGESTS, begun, upTo, keys] as const;
-      const [, answeredUpTo, bytes] = await calls.call(peer.node, requestId, timeoutMs, call, digestsResult);
-      await store.shared?.refresh().catch(asMeridianError);
-      const { chunks } = await this.#read({ after: begun, upTo: answeredUpTo }, Number.POSITIVE_INFINITY, pair);
-      yield* differingRanges({ after: begun, upTo: answeredUpTo }, chunks, decodeRanges(bytes), pair);
-      begun = answeredUpTo;
-    }
-  }
-
-  /** The keys in this range were compared, and are equal. Something was removed or changed without a commit that this node has seen. */
-  onEqual({ after, upTo }: KeyRange): void {
-    this.#context.storeChunks.of(namespaceIdOf(after))?.list.countAgain(after, upTo);
-  }
-
-  /** Answers a peer that compares its store with this one. */
-  async onCall(from: NodeName, [, after, upTo, keys]: DigestsCall): Promise<readonly unknown[]> {
-    const { store, placement } = this.#context;
-    const pair = this.#pairWith(placement.node(from)?.store as StoreName);
+async function* compare(
+  context: NodeContext,
+  peer: Peer,
+  { after, upTo }: KeyRange,
+  chunksJoined: number,
+  { requestId, timeoutMs }: RequestOptions,
+): AsyncGenerator<KeyRange> {
+  const { calls, store, storeChunks } = context;
+  const keys = chunksJoined * storeChunks.chunkKeys;
+  const pair = pairWith(context, peer.storeName);
+  for (let begun = after; begun !== upTo; ) {
+    const call = [DIGESTS, begun, upTo, keys] as const;
+    const [, answeredUpTo, bytes] = await calls.call(peer.node, requestId, timeoutMs, call, digestsResult);
     await store.shared?.refresh().catch(asMeridianError);
-    const read = await this.#read({ after, upTo }, COUNT_MS, pair);
-    return [store.id, read.upTo, encodeRanges(rangesOf(read.chunks, pair, keys))];
+    const { chunks } = await readChunks(context, { after: begun, upTo: answeredUpTo }, Number.POSITIVE_INFINITY, pair);
+    yield* differingRanges({ after: begun, upTo: answeredUpTo }, chunks, decodeRanges(bytes), pair);
+    begun = answeredUpTo;
   }
+}
 
-  #pairWith(other: StoreName): Pair {
-    const { self, catalog, hashes } = this.#context;
-    return {
-      stores: [self.store, other],
-      isShared: (key) => catalog.isHeldHere(key) && catalog.isHeldBy(other, key),
-      hash: hashes.text,
-    };
-  }
+/** The keys in this range were compared, and are equal. Something was removed or changed without a commit that this node has seen. */
+export function countAgain(context: NodeContext, { after, upTo }: KeyRange): void {
+  context.storeChunks.of(namespaceIdOf(after))?.list.countAgain(after, upTo);
+}
 
-  /** The chunks with the keys of a range, all up to date. After `forMs` it stops, `upTo` the next end of a chunk that both stores may know. */
-  async #read({ after, upTo }: KeyRange, forMs: number, { isShared }: Pair) {
-    const { clock, storeChunks } = this.#context;
-    let workingSinceMs = clock.monotonicMs();
-    const untilMs = workingSinceMs + forMs;
-    const chunks: Chunk[] = [];
-    const counted = storeChunks.of(namespaceIdOf(after));
-    if (!counted) return { chunks, upTo };
-    for (let last = after; ; ) {
-      const { chunk } = await counted.next(last).catch(asMeridianError);
-      chunks.push(chunk);
-      last = chunk.upTo;
-      if (compareKeys(last, upTo) >= 0) return { chunks, upTo };
-      const nowMs = clock.monotonicMs();
-      if (nowMs >= untilMs && isShared(last)) return { chunks, upTo: last };
-      if (nowMs - workingSinceMs < WORK_MS) continue;
-      await new Promise<void>((resolve) => void clock.timer(nowMs - workingSinceMs, resolve));
-      workingSinceMs = clock.monotonicMs();
-    }
+/** Answers a peer that compares its store with this one. */
+export async function answerDigests(
+  context: NodeContext,
+  from: NodeName,
+  [, after, upTo, keys]: DigestsCall,
+): Promise<readonly unknown[]> {
+  const { store, placement } = context;
+  const pair = pairWith(context, placement.node(from)?.store as StoreName);
+  await store.shared?.refresh().catch(asMeridianError);
+  const read = await readChunks(context, { after, upTo }, COUNT_MS, pair);
+  return [store.id, read.upTo, encodeRanges(rangesOf(read.chunks, pair, keys))];
+}
+
+function pairWith(context: NodeContext, other: StoreName): Pair {
+  const { self, catalog, hashes } = context;
+  return {
+    stores: [self.store, other],
+    isShared: (key) => catalog.isHeldHere(key) && catalog.isHeldBy(other, key),
+    hash: hashes.text,
+  };
+}
+
+/** The chunks with the keys of a range, all up to date. After `forMs` it stops, `upTo` the next end of a chunk that both stores may know. */
+async function readChunks(context: NodeContext, { after, upTo }: KeyRange, forMs: number, { isShared }: Pair) {
+  const { clock, storeChunks } = context;
+  let workingSinceMs = clock.monotonicMs();
+  const untilMs = workingSinceMs + forMs;
+  const chunks: Chunk[] = [];
+  const counted = storeChunks.of(namespaceIdOf(after));
+  if (!counted) return { chunks, upTo };
+  for (let last = after; ; ) {
+    const { chunk } = await counted.next(last).catch(asMeridianError);
+    chunks.push(chunk);
+    last = chunk.upTo;
+    if (compareKeys(last, upTo) >= 0) return { chunks, upTo };
+    const nowMs = clock.monotonicMs();
+    if (nowMs >= untilMs && isShared(last)) return { chunks, upTo: last };
+    if (nowMs - workingSinceMs < WORK_MS) continue;
+    await new Promise<void>((resolve) => void clock.timer(nowMs - workingSinceMs, resolve));
+    workingSinceMs = clock.monotonicMs();
   }
 }

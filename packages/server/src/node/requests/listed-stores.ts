@@ -9,84 +9,90 @@ import type { RequestOptions } from '../service/request.ts';
 import { replicasPerRegion } from '../store/catalog.ts';
 
 /** Chooses the stores that a listing has to read from. */
-export class ListedStores {
-  readonly #context: NodeContext;
 
-  constructor(context: NodeContext) {
-    this.#context = context;
+/**
+ * The stores that together hold every key of the namespace, as the level requires. `failed` stores are left out.
+ * @throws REPLICA_UNAVAILABLE, QUORUM_UNAVAILABLE
+ */
+export function storesToAsk(
+  context: NodeContext,
+  namespace: Namespace,
+  options: RequestOptions,
+  failed?: ReadonlySet<StoreName>,
+): readonly StoreName[] {
+  const { placement, peers, self, filling } = context;
+  const isFilled = (store: StoreName): boolean =>
+    store === self.store ? filling.isFilled() : peers.ofStore(store)?.isFilled === true;
+  /** Also has a database that answers, if it uses one. */
+  const isWell = (store: StoreName): boolean =>
+    isFilled(store) &&
+    (store === self.store ? context.store.shared?.isAnswering !== false : peers.ofStore(store)?.isServing === true);
+  const isLive = (store: StoreName): boolean =>
+    !failed?.has(store) && (store === self.store || peers.isStoreLive(store));
+  const holders = placement.layout.regions.filter(({ name }) => replicasPerRegion(namespace, name) > 0);
+  if (options.level === 'quorum') {
+    const live = holders
+      .flatMap((region) => region.stores.map(({ name }) => name))
+      .filter((store) => isLive(store) && (store !== self.store || isFilled(store)));
+    const problem = quorumProblem(context, namespace, new Set(live));
+    if (problem) throw problem;
+    return live;
   }
-
-  /**
-   * The stores that together hold every key of the namespace, as the level requires. `failed` stores are left out.
-   * @throws REPLICA_UNAVAILABLE, QUORUM_UNAVAILABLE
-   */
-  toAsk(namespace: Namespace, options: RequestOptions, failed?: ReadonlySet<StoreName>): readonly StoreName[] {
-    const { placement, peers, self, filling } = this.#context;
-    const isFilled = (store: StoreName): boolean =>
-      store === self.store ? filling.isFilled() : peers.ofStore(store)?.isFilled === true;
-    /** Also has a database that answers, if it uses one. */
-    const isWell = (store: StoreName): boolean =>
-      isFilled(store) &&
-      (store === self.store
-        ? this.#context.store.shared?.isAnswering !== false
-        : peers.ofStore(store)?.isServing === true);
-    const isLive = (store: StoreName): boolean =>
-      !failed?.has(store) && (store === self.store || peers.isStoreLive(store));
-    const holders = placement.layout.regions.filter(({ name }) => replicasPerRegion(namespace, name) > 0);
-    if (options.level === 'quorum') {
-      const live = holders
-        .flatMap((region) => region.stores.map(({ name }) => name))
-        .filter((store) => isLive(store) && (store !== self.store || isFilled(store)));
-      const problem = this.quorumProblem(namespace, new Set(live));
-      if (problem) throw problem;
-      return live;
+  const distance = (region: RegionName): number => (region === self.region ? -1 : peers.rttMs(region));
+  const nearestFirst = [...holders].sort((a, b) => distance(a.name) - distance(b.name));
+  // The last resort is a store that is being filled, though it lacks some of the keys.
+  for (const isEnough of [isWell, isFilled, () => true]) {
+    for (const region of nearestFirst) {
+      const live = region.stores.map(({ name }) => name).filter((store) => isLive(store) && isEnough(store));
+      if (coversRegion(context, namespace, region.name, new Set(live), region.stores.length)) return live;
     }
-    const distance = (region: RegionName): number => (region === self.region ? -1 : peers.rttMs(region));
-    const nearestFirst = [...holders].sort((a, b) => distance(a.name) - distance(b.name));
-    // The last resort is a store that is being filled, though it lacks some of the keys.
-    for (const isEnough of [isWell, isFilled, () => true]) {
-      for (const region of nearestFirst) {
-        const live = region.stores.map(({ name }) => name).filter((store) => isLive(store) && isEnough(store));
-        if (this.#coversRegion(namespace, region.name, new Set(live), region.stores.length)) return live;
-      }
-    }
-    throw new MeridianError(
-      'REPLICA_UNAVAILABLE',
-      'No region whose stores hold the whole namespace can be reached. Try again later.',
-      {
-        missingRegions: holders.map(({ name }) => name),
-      },
-    );
   }
+  throw new MeridianError(
+    'REPLICA_UNAVAILABLE',
+    'No region whose stores hold the whole namespace can be reached. Try again later.',
+    {
+      missingRegions: holders.map(({ name }) => name),
+    },
+  );
+}
 
-  #coversRegion(namespace: Namespace, region: RegionName, live: ReadonlySet<StoreName>, stores: number): boolean {
-    // While the layout changes, some regions have yet to get their keys, or have given them away.
-    if (live.size === stores && !this.#context.catalog.layout.isChanging) return true;
-    if (live.size === 0) return false;
-    return this.#everyPartition((partition) =>
-      this.#context.catalog
-        .replicasAt(namespace, partition)
-        .some((replica) => replica.region === region && live.has(replica.store)),
-    );
-  }
+function coversRegion(
+  context: NodeContext,
+  namespace: Namespace,
+  region: RegionName,
+  live: ReadonlySet<StoreName>,
+  stores: number,
+): boolean {
+  // While the layout changes, some regions have yet to get their keys, or have given them away.
+  if (live.size === stores && !context.catalog.layout.isChanging) return true;
+  if (live.size === 0) return false;
+  return everyPartition((partition) =>
+    context.catalog
+      .replicasAt(namespace, partition)
+      .some((replica) => replica.region === region && live.has(replica.store)),
+  );
+}
 
-  /** The error if these stores are not a majority for every key. */
-  quorumProblem(namespace: Namespace, reachable: ReadonlySet<StoreName>): MeridianError | undefined {
-    let problem: MeridianError | undefined;
-    this.#everyPartition((partition) => {
-      const replicas = this.#context.catalog.replicasAt(namespace, partition);
-      const quorum = this.#context.catalog.quorum(replicas);
-      const missing = replicas.filter(({ store }) => !reachable.has(store));
-      const reached = replicas.length - missing.length;
-      if (isEnough(quorum, { size: reached, has: (store) => reachable.has(store) })) return true;
-      problem = quorumUnavailable(quorum, reached, missing, 'Nothing was read.');
-      return false;
-    });
-    return problem;
-  }
+/** The error if these stores are not a majority for every key. */
+export function quorumProblem(
+  context: NodeContext,
+  namespace: Namespace,
+  reachable: ReadonlySet<StoreName>,
+): MeridianError | undefined {
+  let problem: MeridianError | undefined;
+  everyPartition((partition) => {
+    const replicas = context.catalog.replicasAt(namespace, partition);
+    const quorum = context.catalog.quorum(replicas);
+    const missing = replicas.filter(({ store }) => !reachable.has(store));
+    const reached = replicas.length - missing.length;
+    if (isEnough(quorum, { size: reached, has: (store) => reachable.has(store) })) return true;
+    problem = quorumUnavailable(quorum, reached, missing, 'Nothing was read.');
+    return false;
+  });
+  return problem;
+}
 
-  #everyPartition(holds: (partition: Partition) => boolean): boolean {
-    for (let partition = 0; partition < PARTITIONS; partition++) if (!holds(partition as Partition)) return false;
-    return true;
-  }
+function everyPartition(holds: (partition: Partition) => boolean): boolean {
+  for (let partition = 0; partition < PARTITIONS; partition++) if (!holds(partition as Partition)) return false;
+  return true;
 }

@@ -18,7 +18,7 @@ import type { RequestOptions } from '../service/request.ts';
 import { storeWithin } from '../store/readiness.ts';
 import { roundMs } from '../timing.ts';
 import { edgeBeyond, isBeforeEdge } from './direction.ts';
-import type { ListedStores } from './listed-stores.ts';
+import { quorumProblem, storesToAsk } from './listed-stores.ts';
 import type { LocalPages, Page, PageRange } from './local-pages.ts';
 
 export interface PageRequest extends PageRange {
@@ -56,12 +56,10 @@ const STORE_PATIENCE_MS = 2_000;
 /** Reads pages from several stores at once and merges them. */
 export class ListingPages {
   readonly #context: NodeContext;
-  readonly #stores: ListedStores;
   readonly #local: LocalPages;
 
-  constructor(context: NodeContext, stores: ListedStores, local: LocalPages) {
+  constructor(context: NodeContext, local: LocalPages) {
     this.#context = context;
-    this.#stores = stores;
     this.#local = local;
   }
 
@@ -121,7 +119,7 @@ export class ListingPages {
       const onPage = (store: StoreName, page: Page): void => {
         pages.set(store, page);
         const isEnough = isQuorum
-          ? this.#stores.quorumProblem(namespace, new Set(pages.keys())) === undefined
+          ? quorumProblem(this.#context, namespace, new Set(pages.keys())) === undefined
           : pages.size === stores.length;
         // Copies, because later pages must change nothing.
         if (isEnough) resolve({ pages: new Map(pages), failed: [...failed] });
@@ -130,7 +128,7 @@ export class ListingPages {
         failed.push(store);
         request.failed.add(store);
         const left = stores.filter((one) => !failed.includes(one));
-        const problem = isQuorum ? this.#stores.quorumProblem(namespace, new Set(left)) : reason;
+        const problem = isQuorum ? quorumProblem(this.#context, namespace, new Set(left)) : reason;
         // Once that node is upgraded, there is no problem.
         if (problem !== undefined) reject((isUpgradeMissing(reason) ? reason : problem) as Error);
       };
@@ -165,7 +163,7 @@ export class ListingPages {
     const { level, timeoutMs } = options;
     if (!store.shared || level === 'quorum') return timeoutMs;
     try {
-      this.#stores.toAsk(namespace, options, new Set([...failed, self.store]));
+      storesToAsk(this.#context, namespace, options, new Set([...failed, self.store]));
     } catch {
       return timeoutMs;
     }

@@ -21,7 +21,7 @@ import { roundMs } from '../timing.ts';
 import { edgeBeyond, firstEdge, restOf, type Span } from './direction.ts';
 import type { KeyValues } from './key-values.ts';
 import { type ListedItem, ListedItems, READS_AT_ONCE } from './listed-items.ts';
-import { ListedStores } from './listed-stores.ts';
+import { storesToAsk } from './listed-stores.ts';
 import { ListingPages, type MergedPages } from './listing-pages.ts';
 import { isFull, type ListingProgress, pageRequest } from './listing-progress.ts';
 import { LocalPages, type Page } from './local-pages.ts';
@@ -38,7 +38,6 @@ const EMBEDDED_ROWS_MAX = 1_024;
 export class Listing implements ListingService {
   readonly #context: NodeContext;
   readonly #namespaces: Namespaces;
-  readonly #stores: ListedStores;
   readonly #local: LocalPages;
   readonly #pages: ListingPages;
   readonly #items: ListedItems;
@@ -54,9 +53,8 @@ export class Listing implements ListingService {
   ) {
     this.#context = context;
     this.#namespaces = namespaces;
-    this.#stores = new ListedStores(context);
     this.#local = new LocalPages(context, view);
-    this.#pages = new ListingPages(context, this.#stores, this.#local);
+    this.#pages = new ListingPages(context, this.#local);
     this.#items = new ListedItems(context, keyValues, tokens);
     this.#keyValues = keyValues;
     this.#tokens = tokens;
@@ -80,7 +78,7 @@ export class Listing implements ListingService {
     const options: RequestOptions = { ...asked, level: isStrong ? 'quorum' : level };
     const purpose = cursorPurpose(namespace, range);
     const progress = this.#begin(namespace, range, purpose, options, isStrong);
-    const stores = this.#stores.toAsk(namespace, options);
+    const stores = storesToAsk(this.#context, namespace, options);
     await this.#run(progress, stores);
     const { items, isComplete, edge, seen } = progress;
     const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(purpose, utf8.encode(plainKeyOf(edge))) };
@@ -206,7 +204,7 @@ export class Listing implements ListingService {
   #otherStores({ namespace, options, failed, leftMs }: ListingProgress): readonly StoreName[] | undefined {
     if (options.level === 'quorum' || failed.size === 0 || leftMs() <= 0) return undefined;
     try {
-      return this.#stores.toAsk(namespace, options, failed);
+      return storesToAsk(this.#context, namespace, options, failed);
     } catch {
       return undefined;
     }
