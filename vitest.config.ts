@@ -17,6 +17,7 @@ const LONG = [
       'retired-store',
     ],
     ...['chaos', 'clocks', 'alerts', 'lifecycle', 'starts-and-stops', 'power-loss', 'console', 'tls'],
+    ...['durability', 'placement'],
     ...[
       'backups',
       'backup-drill',
@@ -32,7 +33,10 @@ const LONG = [
   'packages/core/src/coordination/paxos/{register-model.property,agreed-read}.test.ts',
   'packages/server/src/adapters/leveldb/erase-removed.test.ts',
   'packages/core/src/replication/change-stream.property.test.ts',
-  'test/histories/linearizability.property.test.ts',
+  'packages/core/src/placement/{ring,ring-history,plan/layout-plan}.property.test.ts',
+  'packages/core/src/wire/{record,register}-codec.property.test.ts',
+  'test/histories/linearizability{,.property}.test.ts',
+  'test/conformance/transport.test.ts',
   'packages/server/src/cli/demo/demo.test.ts',
   'packages/server/src/node/rebalance/{moved-namespaces,rebalance}.test.ts',
 ];
