@@ -34,7 +34,7 @@ export interface Demo {
 
 /**
  * Starts a cluster of one node with an embedded store. `access` is the section of the cluster file, and `args` are further
- * arguments of `serve`. `release`: runs instead of this version.
+ * arguments of `serve`. With `release`, that one runs instead of this version.
  */
 export async function startNode(
   session: Session,

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 /** Below `node_modules`, so that the program finds the libraries that are installed here. */
 const CACHE = fileURLToPath(new URL('../../node_modules/.cache/released/', import.meta.url));
-/** Runs the program as `bin/meridian` of the first release did. Later ones set the second flag themselves. */
+/** Runs the program as `bin/meridian` of the first release did. Later releases set `--no-allocation-site-pretenuring` themselves. */
 const LAUNCHER = `#!/bin/sh
 here=\${0%/*}
 exec "$here/../../../node/bin/node" --max-semi-space-size=32 --no-allocation-site-pretenuring "$here/dist/main.js" "$@"

@@ -21,7 +21,7 @@ export function coversSession(
   return true;
 }
 
-/** The token after a read: adds the record itself and what the writers of its values had seen. A write adds its dot. */
+/** The token after a read: adds the record itself and what the writers of its values had seen. After a write, `withDot` adds that write. */
 export function tokenAfterRead(token: SessionToken, record: VersionedRecord | undefined): SessionToken {
   if (!record) return token;
   let joined = join(token, record.vector);

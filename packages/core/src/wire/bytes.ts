@@ -39,7 +39,7 @@ export class ByteWriter {
     throw new RangeError(reason);
   }
 
-  /** Goes on in a new buffer, which has room for so many more bytes. */
+  /** Moves this encoding to a new buffer, with room for `more` bytes after it. */
   #grow(more: number): void {
     const written = this.view();
     // If there is not enough memory, the next line throws, and nothing of this encoding must stay.
@@ -90,7 +90,7 @@ export class ByteWriter {
 
   /** Writes bytes without their length. */
   raw(bytes: Uint8Array): void {
-    // A few bytes follow most values, and must not make a large one move again.
+    // Leaves room for the fields after a large value, so that they do not make the buffer grow again.
     if (this.#end + bytes.length > this.#bytes.length) this.#grow(bytes.length + SMALL_BYTES_MAX);
     this.#bytes.set(bytes, this.#end);
     this.#end += bytes.length;

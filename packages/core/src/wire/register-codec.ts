@@ -225,7 +225,7 @@ function readProposal(reader: ByteReader, before: Ballot): Proposal {
  * lifetime, or a value may be missing here. A register without any value is dead from 0. @throws MalformedBytes
  */
 export function registerDeadFromMs(bytes: Uint8Array): number | undefined {
-  // Stores ask this of every row that they write.
+  // Stores call this for every row that they write, so the usual row is not decoded.
   const reader = readerOfAccepted(bytes);
   if (reader && isLastingNext(reader)) return undefined;
   const { accepted, committed, missed } = decodeRegister(bytes);

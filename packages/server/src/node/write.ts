@@ -22,7 +22,7 @@ import { ensureReachable, replicateStored } from './eventual/replicate-write.ts'
 import type { Namespaces } from './namespaces/namespaces.ts';
 import type { CatalogWatch } from './requests/catalog-watch.ts';
 import type { QuotaCheck } from './requests/quota-check.ts';
-import type { StrongKeyValues, ValueChange } from './requests/strong-key-values.ts';
+import type { CheckedWrite, StrongKeyValues, ValueChange } from './requests/strong-key-values.ts';
 import type { Tokens } from './requests/tokens.ts';
 import type { PutValue, WriteAnswer } from './service/key-values.ts';
 import type { Level, RequestOptions, WriteConditions } from './service/request.ts';
@@ -44,8 +44,8 @@ export interface WriteParts {
  * Every write of a key, in stages:
  *
  * 1. **Find** the namespace.
- * 2. **Check** what the client has sent. A large value is packed. A strong namespace has its own way from here:
- *    `requests/strong-key-values.ts`.
+ * 2. **Check** what the client has sent. A large value is packed. In a strong namespace,
+ *    `requests/strong-key-values.ts` does the rest.
  * 3. **Place** the write: this store, if it is a replica of the key and takes writes. Otherwise the nearest node with such a store does
  *    the next three stages.
  * 4. **Read before** from other replicas, if the write must follow something that this store may lack.
@@ -64,7 +64,7 @@ export class Writes {
 
   /** A write of a client. */
   async write(name: string, plainKey: string, change: ValueChange, given: RequestOptions): Promise<WriteAnswer> {
-    const { catalog, clock, clusterClock, packer } = this.#context;
+    const { catalog, clock, packer } = this.#context;
     const { catalogWatch, namespaces, strong, tokens } = this.#parts;
     const startedAtMs = clock.monotonicMs();
     let options = catalogWatch.isFresh(startedAtMs) ? given : await catalogWatch.untilFresh(given);
@@ -75,6 +75,8 @@ export class Writes {
     if (namespace.quotaBytes !== undefined) {
       const askedAtMs = clock.monotonicMs();
       refusal = await this.#checkQuota(namespace, plainKey, change, options);
+      // In a strong namespace, the request may repeat one that was applied.
+      if (refusal && namespace.mode !== 'strong') throw refusal;
       options = { ...options, timeoutMs: Math.max(1, options.timeoutMs - (clock.monotonicMs() - askedAtMs)) };
     }
     const { value } = change;
@@ -82,11 +84,9 @@ export class Writes {
     const stored = packing instanceof Promise ? await packing : packing;
     const key = recordKey(namespace.id, plainKey);
     const session = tokens.openSession(options.session);
-    const input = this.#check(namespace, key, change, stored, session, options);
-    if (input.expiresAtMs !== undefined && input.expiresAtMs <= clusterClock.wallMs()) refusal = alreadyExpired();
-    if (namespace.mode === 'strong') return strong.change(namespace, { key, input }, change, refusal, options);
-    if (refusal) throw refusal;
-    const outcome = await this.#place(key, input, options);
+    const write = this.#check(namespace, key, change, stored, session, refusal, options);
+    if (namespace.mode === 'strong') return strong.change(namespace, write, change, options);
+    const outcome = await this.#place(key, write.input, options);
     return this.#answer(key, outcome, session, startedAtMs, options);
   }
 
@@ -147,13 +147,17 @@ export class Writes {
     change: ValueChange,
     stored: TypedBytes | undefined,
     session: SessionToken,
+    overQuota: MeridianError | undefined,
     { conditions, level }: RequestOptions,
-  ): LocalWrite {
+  ): CheckedWrite {
     const { value, edit, context, onlyIfAbsent } = change;
     const isStrong = namespace.mode === 'strong';
-    if (!isStrong && (conditions || !value)) refuseInEventual(change, conditions);
-    const { ttlMs, expiresAtMs } = lifetimeOf(value, namespace, this.#context.clusterClock);
-    return {
+    if (!isStrong) refuseInEventual(change, conditions);
+    const { clusterClock } = this.#context;
+    const { ttlMs, expiresAtMs } = lifetimeOf(value, namespace, clusterClock);
+    const refused = expiresAtMs !== undefined && expiresAtMs <= clusterClock.wallMs() ? alreadyExpired() : overQuota;
+    if (refused && conditions?.idempotencyKey === undefined) throw refused;
+    const input = {
       body: stored ? stored.body : null,
       contentType: stored ? stored.contentType : '',
       ttlMs,
@@ -163,6 +167,7 @@ export class Writes {
       onlyIfAbsent,
       edit: edit && withDefaultLifetime(edit, namespace),
     };
+    return { key, input, refused };
   }
 
   #place(key: RecordKey, input: LocalWrite, options: RequestOptions): Promise<WriteOutcome> {
@@ -216,6 +221,7 @@ export class Writes {
     const startedAtMs = clock.monotonicMs();
     const deadlineMs = startedAtMs + options.timeoutMs;
     const isEverywhere = countsAllRegions(options.level);
+    // The only replica in a region needs no others.
     const quorum = replicas.length > 1 || isEverywhere ? catalog.quorum(replicas) : undefined;
     if (quorum) ensureReachable(this.#context, replicas, quorum, isEverywhere);
     const before = readBefore.isNeeded(key, input, options)
@@ -229,8 +235,8 @@ export class Writes {
     const { hops, rounds } = before;
     const served = { node: self.node, region: self.region, store: stored.store, asked: 1, answered: 1, hops, rounds };
     // Even a refusal is only true if a majority has what it is based on.
-    const isNews = stored.sequence !== undefined || hasNewerThan(before.majority, stored);
-    if (!quorum || !isNews) return outcomeOf(stored, served);
+    const mustSpread = stored.sequence !== undefined || hasNewerThan(before.majority, stored);
+    if (!quorum || !mustSpread) return outcomeOf(stored, served);
     const write = { key, stored, served, isEverywhere, startedAtMs, options };
     return outcomeOf(stored, await replicateStored(this.#context, write, replicas, quorum));
   }
@@ -265,7 +271,10 @@ function countsAllRegions(level: Level): boolean {
   return level === 'quorum' || level === 'strong';
 }
 
-/** Eventual namespaces refuse conditions and bounds, because they could check them against one replica only. */
+/**
+ * Eventual namespaces refuse conditions and the bounds of counters, because they could check them against one replica only. They also
+ * refuse a delete whose context has seen no value.
+ */
 function refuseInEventual({ value, edit, context }: ValueChange, conditions: WriteConditions | undefined): void {
   if (conditions) {
     const isOfKey = conditions.ifMatch === undefined && conditions.ifNoneMatch === undefined;

@@ -225,7 +225,7 @@ function simulateWan(
   });
 }
 
-/** Those of both front doors. */
+/** The limits that HTTP and the Redis port share. */
 function limitsOf(settings: NodeSettings) {
   const { valueBytesMax, requestTimeoutMs, connectionsMax, connectionsPerAddressMax, queueMsMax } = settings;
   return { valueBytesMax, connectionsMax, connectionsPerAddressMax, queueMsMax, operationTimeoutMs: requestTimeoutMs };

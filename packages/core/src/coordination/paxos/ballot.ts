@@ -23,7 +23,7 @@ export function proposerIdFor(store: StoreId, random: string): ProposerId {
   return `${store}/${random}` as ProposerId;
 }
 
-/** The last result. Each change asks several times, and mostly about the proposer of this process. */
+/** The last result of `partsOf`. Each change calls it several times, mostly with the same id. */
 let lastParts = { proposer: '', store: '' as StoreId, life: '' };
 
 /** The store of a proposer, and the random part of its id. */

@@ -60,7 +60,7 @@ export class LoggedDatabase {
   #active: PendingRows;
   /** What the other one holds, while LevelDB takes it. */
   #leaving: Leaving | undefined;
-  /** The same rows, which stay until the next turn: what was written lately is often read or written again. */
+  /** The rows of `#leaving`, kept until the next turn even when LevelDB has them: recent keys are often read or written again. */
   #previous: PendingRows | undefined;
   readonly #cache: RowCache;
   /** As of the last segment that LevelDB took: its own count moves while it takes one. */
@@ -257,7 +257,7 @@ export class LoggedDatabase {
       this.#parts.hasRoomFor(bytes + (makesRoom ? 0 : this.#database.bytesToSort));
     await writeRows(this.#database, rows, log, hasRoomFor, this.#mayHaveSome, {
       rowsWaiting: () => this.#active.count,
-      // Until all are written, the pending row hides that of the cache, so no read can put the old one back.
+      // Reads find this key in `#previous` and do not reach the cache, so they cannot put its old row back.
       onRow: (key) => this.#cache.delete(key),
     });
     await (this.#isLogCleared ? this.#log.clear() : this.#log.trim(this.#parts.limits.segmentBytes));

@@ -22,6 +22,7 @@ export type LogMark = Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>;
 interface RunningStore {
   /** See `RowWriter`. */
   readonly rowsWaiting: () => number;
+  /** Called before each row is written. */
   readonly onRow: (key: RecordKey) => void;
 }
 

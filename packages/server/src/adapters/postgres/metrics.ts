@@ -1,14 +1,12 @@
 import type { AdapterFigure } from '../../ports/adapter-figure.ts';
 
-/** Counted since the database was opened. */
+/** Counted since the database was opened. `COUNTERS` says what each counts. */
 export type PostgresCounters = ReturnType<typeof newCounters>;
 
 export function newCounters() {
   return {
     transactions: 0,
-    // Attempts after the first, of transactions and reads.
     retries: 0,
-    // Commits whose answer was lost, so that their outcome had to be looked up.
     doubts: 0,
     // Connections opened for transactions: the first, and one after each that was lost.
     connections: 0,

@@ -160,7 +160,7 @@ export class Restore implements RestoreService {
     const stored = await this.#context.packer.pack(value);
     const write = this.#writeOf(recordKey(namespace.id, key), value, stored, undefined, !replaces);
     try {
-      await this.#parts.strong.change(namespace, write, change, undefined, options);
+      await this.#parts.strong.change(namespace, write, change, options);
       return true;
     } catch (error) {
       if (error instanceof MeridianError && error.code === 'KEY_EXISTS') return false;

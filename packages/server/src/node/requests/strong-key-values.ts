@@ -34,6 +34,12 @@ export interface ValueChange {
   readonly onlyIfAbsent: boolean;
 }
 
+export interface CheckedWrite extends KeyWrite {
+  /** Why the value must not be written. It comes with an idempotency key, because a repeated request still gets its first answer. */
+  readonly refused?: MeridianError | undefined;
+}
+
+/** So many other bytes of a request may stay in memory with its value. Copying the value takes 2 µs. */
 const KEPT_BESIDE_BYTES_MAX = 256;
 const NO_VERSION: Condition = { kind: 'versions', versions: [] };
 
@@ -79,22 +85,19 @@ export class StrongKeyValues {
   }
 
   /**
-   * `input` is what to store, and `change` what the client has sent, by which a repeated request is known. `refused` says why the value
-   * must not be written. A repeated request with an idempotency key still gets its first answer.
+   * `input` is what to store, perhaps packed. `change` is what the client has sent: it shows whether a request is repeated.
    * @throws CONDITION_FAILED, KEY_EXISTS, IDEMPOTENCY_KEY_REUSED, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, RATE_LIMITED, and `refused`
    */
   async change(
     namespace: Namespace,
-    { key, input }: KeyWrite,
+    { key, input, refused }: CheckedWrite,
     change: ValueChange,
-    refused: MeridianError | undefined,
     options: RequestOptions,
   ): Promise<WriteAnswer> {
     const startedAtMs = this.#context.clock.monotonicMs();
     const { value, edit, context, onlyIfAbsent } = change;
     const { body, contentType, ttlMs, expiresAtMs, session } = input;
     const idempotencyKey = options.conditions?.idempotencyKey;
-    if (refused && idempotencyKey === undefined) throw refused;
     const seen = context === '' ? NO_VALUE : input.context?.vector;
     const condition = conditionOf(namespace, options.conditions, seen, onlyIfAbsent);
     const ids = requestIdsOf(this.#context, key, idempotencyKey, { value, edit, onlyIfAbsent, condition });
@@ -168,8 +171,8 @@ export class StrongKeyValues {
 }
 
 /**
- * The proposer remembers its last value of a key. A view would keep the whole request in memory, or the pool of Node's small buffers.
- * Copying takes 2 µs, so a view of little more stays.
+ * Copies a value that is part of a larger buffer. The proposer remembers its last value of each key, and would otherwise keep the whole
+ * request in memory, or Node's pool of small buffers.
  */
 function toKeep(body: Uint8Array): Uint8Array {
   return body.buffer.byteLength > body.length + KEPT_BESIDE_BYTES_MAX ? new Uint8Array(body) : body;

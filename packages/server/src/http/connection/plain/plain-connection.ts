@@ -48,7 +48,7 @@ export interface PlainHandling {
  */
 const ANSWERED_WHOLE = /^\/(?!docs\b)[a-z.]+(?:[/?]|$)/;
 
-/** Which requests this reader answers. Node's server also has those of a node that stops, and those whose answers need CORS headers. */
+/** Decides which requests this reader answers. It leaves those that need CORS headers to Node's server, and all once the node stops. */
 export function plainAt(server: {
   readonly isStopping: boolean;
   readonly corsOrigins: readonly unknown[];
