@@ -46,6 +46,7 @@ const MOCKING = [
   'packages/server/src/adapters/compression/threaded-compressor.test.ts',
   'packages/server/src/adapters/leveldb/embedded-store.test.ts',
   'packages/server/src/cli/restore-namespace.test.ts',
+  'packages/server/src/serve/open-backup-target.test.ts',
 ];
 
 const PROPERTY_SEED = 'test/support/property-seed.ts';
@@ -82,9 +83,10 @@ export default defineConfig({
         extends: true,
         test: { name: 'pure', include: PURE, exclude: LONG, setupFiles: PROPERTY_SEED, isolate: false },
       },
+      // Each file has a process of its own. A mock has no effect on modules that an earlier file has loaded.
       {
         extends: true,
-        test: { name: 'long', globalSetup: SYSTEM_PACKAGES, include: LONG, setupFiles: PROPERTY_SEED, isolate: false },
+        test: { name: 'long', globalSetup: SYSTEM_PACKAGES, include: LONG, setupFiles: PROPERTY_SEED },
       },
       // These tests start many processes, and often wait for them.
       {
