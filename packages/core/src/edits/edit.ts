@@ -1,32 +1,59 @@
+import type { ObjectType } from '../objects/object-types.ts';
+
 /**
  * A change of a key's value in place. The client need not read the value first, so it cannot overwrite what others write
  * meanwhile. Lifetimes are in milliseconds from the time of the edit, and `null` means for ever.
  */
-export type Edit = Increment | Touch | Merge;
+export type Edit = Increment | FieldIncrement | Touch | Merge;
 
-/** Adds to a whole number. A key without a value counts as 0. */
-export interface Increment {
+/** What the edits that can create a key have in common. */
+interface Creating {
+  /** The namespace's default lifetime, for a key that this edit creates without a `ttlMs`. The node fills it in. */
+  readonly defaultTtlMs?: number | null | undefined;
+}
+
+/** Adds to a number. A key without a value counts as 0. */
+export interface Increment extends Creating {
   readonly kind: 'increment';
-  readonly by: number;
+  /** The step, which may have a fraction. A string holds it as a JSON number, for more digits than a double has. */
+  readonly by: number | string;
+  /** Refuses a value that has a fraction, as Redis's `INCR` does. */
+  readonly needsWhole?: boolean | undefined;
   /** The lowest allowed result: below it, the increment is refused. `max` is the highest. Both are only for strong namespaces. */
   readonly min?: number | undefined;
   readonly max?: number | undefined;
-  /**
-   * The lifetime of the counter if this increment creates it. An existing counter keeps its expiry time. `undefined` means the namespace's
-   * default lifetime.
-   */
+  /** The lifetime of the counter if this increment creates it. An existing counter keeps its expiry time. */
   readonly ttlMs?: number | null | undefined;
+}
+
+/** Adds to numbers in the fields of an object. A missing field counts as 0, and a key without a value is created. */
+export interface FieldIncrement extends Creating {
+  readonly kind: 'increment-fields';
+  /** The bytes of a JSON object whose members are numbers, or objects of the same form. */
+  readonly steps: Uint8Array;
+  /** The lifetime of the key if this increment creates it. An existing key keeps its expiry time. */
+  readonly ttlMs?: number | null | undefined;
+  /** The type that the object must have. Without it, any object will do, and a new one is a JSON object. */
+  readonly type?: ObjectType | undefined;
 }
 
 /** Changes only how long the value lives. */
 export interface Touch {
   readonly kind: 'touch';
   readonly ttlMs: number | null;
+  /** If this is given, the value expires at this time, and `ttlMs` is ignored. */
+  readonly expiresAtMs?: number | undefined;
 }
 
-/** Changes fields of a JSON object, as in RFC 7396. */
-export interface Merge {
+/** Changes fields of an object, as in RFC 7396. */
+export interface Merge extends Creating {
   readonly kind: 'merge';
   /** The merge patch, as the bytes of a JSON object. */
   readonly patch: Uint8Array;
+  /** Creates the key if it has no value. Such a merge also outlives a concurrent delete. */
+  readonly create?: boolean | undefined;
+  /** Gives the key a new lifetime. Without it, the key keeps its expiry time. */
+  readonly ttlMs?: number | null | undefined;
+  /** The type that the object must have. Without it, any object will do, and a new one is a JSON object. */
+  readonly type?: ObjectType | undefined;
 }

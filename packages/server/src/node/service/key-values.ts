@@ -193,6 +193,8 @@ export interface SeenValue {
   readonly expiresAtMs: number | null;
   /** A context for this value alone, set if the key has several. A write with it replaces this value and keeps the others. */
   readonly context?: string;
+  /** The paths of the fields in which concurrent changes disagree. Set only on the first value, and only if there are any. */
+  readonly conflicts?: readonly (readonly string[])[] | undefined;
   /**
    * The write that made this value (`dot`), and all writes of the key that the read has seen (`vector`). Set only in eventual namespaces,
    * for a reader that merges concurrent values itself (`RequestOptions.isMerging`).
@@ -213,7 +215,10 @@ export interface WriteAnswer {
   readonly timeMs: number;
   readonly region: RegionName;
   readonly expiresAtMs: number | null;
-  /** The counter's value after an increment, as a decimal string. */
+  /**
+   * What an increment has made, as JSON in ASCII: the number, or an object with the fields that it counted in. The retry of a strong write
+   * lacks it if there were too many fields to remember.
+   */
   readonly counter?: string | undefined;
 }
 
