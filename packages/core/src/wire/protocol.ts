@@ -16,10 +16,11 @@
  * 11. Embedded stores keep their rows in LevelDB. Nodes have each other copy their stores (BACKUP). Keys can be listed in reverse
  *     (SCAN_BACK) and changed in place (`EXTRA.edit`), and records can have the subtotals of counters, and packed values. Stores
  *     grant each other leases (LEASE, END_LEASE).
+ * 12. Records can have changes in place (record format 3). Edits can create a key, count in fields, and change hashes and sets.
  */
-export const PROTOCOL_VERSION = 11;
+export const PROTOCOL_VERSION = 12;
 
-/** The oldest supported version: the one of the previous release. */
+/** The oldest supported version: the one of the first release. */
 export const PROTOCOL_VERSION_MIN = 9;
 
 /** The first protocol version whose nodes can read tokens and roles in the catalog (the definitions that all nodes agree on). */
@@ -60,3 +61,6 @@ export const LEASES_SINCE = 11;
 
 /** The first version whose nodes can read packed values. */
 export const PACKING_SINCE = 11;
+
+/** The first version whose nodes can read records with changes in place, and the edits that write them. */
+export const MERGING_SINCE = 12;
