@@ -5,19 +5,11 @@ import type { StoreState } from '../commit-batch.ts';
 import { SEQUENCE_BYTES, writeSequence } from './key-codec.ts';
 import type { PendingRow } from './pending-rows.ts';
 
-import {
-  COUNT_KEY,
-  FORMAT,
-  HEAD_KEY,
-  type Head,
-  jsonBytes,
-  KIND,
-  numberText,
-  ORIGIN_KEY,
-  type Origin,
-} from './stored-form.ts';
+import { COUNT_KEY, HEAD_KEY, type Head, jsonBytes, KIND, numberText, ORIGIN_KEY, type Origin } from './stored-form.ts';
 
 type ChainedBatch = ReturnType<ClassicLevel<string, Buffer>['batch']>;
+/** Calls `write` when it is the batch's turn, with the format that the store has then. */
+type Take = (write: (format: number) => Promise<void>, records: number, stale: number) => Promise<void>;
 
 /**
  * An atomic write to LevelDB. With each row that it changes, it also updates the index by sequence, the index of dead (deleted or expired)
@@ -25,18 +17,15 @@ type ChainedBatch = ReturnType<ClassicLevel<string, Buffer>['batch']>;
  */
 export class Batch {
   readonly #batch: ChainedBatch;
-  readonly #take: (write: () => Promise<void>, records: number, stale: number) => Promise<void>;
+  readonly #take: Take;
+  #head: Head | undefined;
   #records: number;
   #stale = 0;
   #value = Buffer.alloc(4 * 1024);
   #bytes = 0;
   #rows = 0;
 
-  constructor(
-    batch: ChainedBatch,
-    records: number,
-    take: (write: () => Promise<void>, records: number, stale: number) => Promise<void>,
-  ) {
+  constructor(batch: ChainedBatch, records: number, take: Take) {
     this.#batch = batch;
     this.#records = records;
     this.#take = take;
@@ -83,7 +72,7 @@ export class Batch {
   /** Writes the changes of the store's metadata, and records that LevelDB has all log entries up to `logNumber`. */
   changeState(before: StoreState, after: StoreState, log: Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>): void {
     const { id, sequence, positions, notes } = after;
-    this.#batch.put(HEAD_KEY, jsonBytes({ format: FORMAT, id, sequence, ...log }));
+    this.#head = { id, sequence, ...log };
     if (positions !== before.positions) {
       for (const [origin, position] of positions)
         if (before.positions.get(origin) !== position) this.#batch.put(KIND.position + origin, jsonBytes(position));
@@ -101,7 +90,12 @@ export class Batch {
    */
   async write(): Promise<void> {
     this.#batch.put(COUNT_KEY, Buffer.from(String(this.#records)));
-    await this.#take(() => this.#batch.write({ sync: true }), this.#records, this.#stale);
+    const write = (format: number): Promise<void> => {
+      // The format may have been raised while this batch was filled.
+      if (this.#head) this.#batch.put(HEAD_KEY, jsonBytes({ format, ...this.#head }));
+      return this.#batch.write({ sync: true });
+    };
+    await this.#take(write, this.#records, this.#stale);
   }
 
   /** Frees the batch without writing it. */

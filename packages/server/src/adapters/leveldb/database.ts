@@ -14,12 +14,14 @@ import {
   COUNT_KEY,
   DIGITS,
   FINAL_KEY,
+  FIRST_FORMAT,
   FIRST_KEY,
-  FORMAT,
   HEAD_KEY,
   type Head,
   type IndexEntry,
   indexEntryOf,
+  isKnownFormat,
+  jsonBytes,
   KIND,
   LAST_KEY,
   NOTHING,
@@ -30,6 +32,7 @@ import {
   parse,
   rangeOf,
   rowOf,
+  type StoredHead,
 } from './stored-form.ts';
 
 /** The block size of SSTables. Larger blocks compress better, but LevelDB reads a whole block to get one row. */
@@ -67,6 +70,7 @@ export class Database {
   readonly #limits: DatabaseLimits;
   #records = 0;
   #bytes = 0;
+  #format = FIRST_FORMAT;
   /** The number of rows that were replaced or removed since the last full compaction. LevelDB may have dropped some of them by itself. */
   #stale = 0;
   /** Whether the files may hold replaced or removed rows from before LevelDB was opened. `#stale` does not count those. */
@@ -128,6 +132,7 @@ export class Database {
     // and fails to grow it if a longer key overflows in the middle of a multi-byte character. So make the first key as long as any can be.
     this.#level.getSync('-'.repeat(KIND.record.length + KEY_BYTES_MAX));
     this.#records = Number(this.#level.getSync(COUNT_KEY) ?? 0);
+    this.#format = this.#head()?.format ?? FIRST_FORMAT;
     // Keep a sentinel at the last possible key. A scan that stops early seeks there (see `pages`). Without the sentinel, that seek would
     // step back over all of LevelDB's tombstones at the end.
     if (!this.#level.getSync(LAST_KEY)) await this.#level.put(LAST_KEY, NOTHING);
@@ -139,10 +144,10 @@ export class Database {
    * @throws UnknownFormat
    */
   async state(): Promise<Found | undefined> {
-    const bytes = this.#level.getSync(HEAD_KEY);
-    if (!bytes) return undefined;
-    const { format, ...head } = parse(bytes) as Head & { readonly format: number };
-    if (format !== FORMAT) throw new UnknownFormat(`format ${format}`);
+    const stored = this.#head();
+    if (!stored) return undefined;
+    const { format, ...head } = stored;
+    if (!isKnownFormat(format)) throw new UnknownFormat(`format ${format}`);
     const positions = new Map<StoreId, StreamPosition>();
     const notes = new Map<string, string>();
     for await (const [key, value] of this.#level.iterator(rangeOf(KIND.position)))
@@ -156,6 +161,11 @@ export class Database {
       origin: origin && (parse(origin) as Origin),
       isFinal: this.#level.getSync(FINAL_KEY) !== undefined,
     };
+  }
+
+  #head(): StoredHead | undefined {
+    const bytes = this.#level.getSync(HEAD_KEY);
+    return bytes && (parse(bytes) as StoredHead);
   }
 
   read(key: RecordKey): Row | undefined {
@@ -235,6 +245,17 @@ export class Database {
     await this.settle();
   }
 
+  /** Raises the format of a store that has been written, so that earlier releases refuse it. This is durable when it resolves. */
+  async raiseFormat(format: number): Promise<void> {
+    await this.#write(async () => {
+      const head = this.#head();
+      if (!head) throw new Error('a store without a head has no format');
+      this.#format = Math.max(head.format, format);
+      await this.#level.put(HEAD_KEY, jsonBytes({ ...head, format: this.#format }), { sync: true });
+    });
+    await this.settle();
+  }
+
   /**
    * Runs a write, unless an earlier one has failed. A failed write may leave a partial record in LevelDB's own log. LevelDB may still
    * accept and sync further writes, but would lose all of them when it is reopened.
@@ -255,7 +276,7 @@ export class Database {
   /** Starts a batch of changes that are written atomically. */
   batch(): Batch {
     return new Batch(this.#level.batch(), this.#records, async (write, records, stale) => {
-      await this.#write(write);
+      await this.#write(() => write(this.#format));
       this.#records = records;
       this.#stale += stale;
       await this.#measure();

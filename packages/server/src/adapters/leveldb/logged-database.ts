@@ -112,6 +112,11 @@ export class LoggedDatabase {
     return this.#below.setFinal();
   }
 
+  /** See `Database.raiseFormat`. Call it within `reading`. */
+  raiseFormat(format: number): Promise<void> {
+    return this.#below.raiseFormat(format);
+  }
+
   /** The sequence of the last commit that is visible to reads. */
   get sequence(): Sequence {
     return this.#active.after.sequence;

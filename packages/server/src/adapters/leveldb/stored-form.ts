@@ -34,8 +34,17 @@ export const FIRST_KEY = '\0';
 export const LAST_KEY = '\u{10ffff}';
 export const NOTHING = Buffer.alloc(0);
 
-/** The version of this layout. Versions 1 to 3 were those of earlier releases, which used LMDB. */
-export const FORMAT = 4;
+/** The first version of this layout. Versions 1 to 3 were those of earlier releases, which used LMDB. */
+export const FIRST_FORMAT = 4;
+/**
+ * The same layout, in which records may have changes in place. Release 0.3.0 cannot read those, and refuses this number. A store gets it
+ * when the upgrade is finished.
+ */
+export const MERGING_FORMAT = 5;
+
+export function isKnownFormat(format: number): boolean {
+  return format === FIRST_FORMAT || format === MERGING_FORMAT;
+}
 
 /** Numbers in keys are padded to this many base-32 digits, so that whole numbers up to 2^53 sort correctly as text. */
 export const DIGITS = 11;
@@ -50,6 +59,11 @@ export interface Head {
   readonly logSalt: number;
   /** The minimum length of each log segment. A shorter file is damaged. */
   readonly logBytes: number;
+}
+
+/** The value of `HEAD_KEY`. */
+export interface StoredHead extends Head {
+  readonly format: number;
 }
 
 /** Describes the LMDB store of an earlier release from which this store was migrated. */

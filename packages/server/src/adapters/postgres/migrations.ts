@@ -44,6 +44,8 @@ const MIGRATIONS_AFTER_UPGRADE: readonly LaterMigration[] = [
     name: '0003_dead_rows',
     migration: ["INSERT INTO dead_walk (one, place) VALUES (1, '') ON CONFLICT (one) DO UPDATE SET place = ''"],
   },
+  // Changes no table. Records may now have changes in place, which release 0.3.0 cannot read.
+  { since: 12, name: '0004_protocol_12', migration: [] },
 ];
 
 /**

@@ -3,12 +3,15 @@ import { cp, mkdtemp, open as openFile, readdir, readFile, rename, rm, truncate,
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { compareKeys, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/ids';
+import { MERGING_SINCE } from '@meridian/core/wire/protocol';
+import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { SALVAGE_NOTE, type Salvage, type Store, salvageIn } from '../../../ports/store.ts';
 import { systemRandom } from '../../system/system-random.ts';
 import { Database } from '../database.ts';
 import type { EmbeddedStoreOptions } from '../embedded-store.ts';
 import { openEmbeddedStore } from '../open-store.ts';
+import { HEAD_KEY, type StoredHead } from '../stored-form.ts';
 import { type Block, readIndex } from './table-file.ts';
 
 const KEYS = Array.from({ length: 600 }, (_none, at) => `cart-\u00e4${1_000 + at}` as RecordKey);
@@ -299,4 +302,21 @@ describe('a store that is damaged while it is open', () => {
     }
     expect([store.damagedFiles, errors]).toEqual([undefined, []]);
   });
+});
+
+it.each([
+  [MERGING_SINCE - 1, 4],
+  [MERGING_SINCE, 5],
+])('a store that needs version %i keeps format %i through later writes and a salvage', async (version, format) => {
+  const store = await open();
+  await Promise.all([store.requireVersion(version), write(store, KEYS, textOf)]);
+  await store.close();
+  await zeroBlock(await fileLike(/\.ldb$/));
+  const salvaged = await expectSalvaged();
+  await write(salvaged.store, KEYS, textOf);
+  await salvaged.store.close();
+  const level = new ClassicLevel<string, StoredHead>(inRows(), { valueEncoding: 'json' });
+  const head = await level.get(HEAD_KEY);
+  await level.close();
+  expect(head?.format).toBe(format);
 });

@@ -11,16 +11,18 @@ import { outliveBirth, syncDirectories } from '../store-directory.ts';
 import {
   COUNT_KEY,
   FINAL_KEY,
-  FORMAT,
   HEAD_KEY,
   type Head,
+  isKnownFormat,
   KIND,
+  MERGING_FORMAT,
   ORIGIN_KEY,
   type Origin,
   parse,
   ROWS_FOLDER,
   rowOf,
   STATE_SPANS,
+  type StoredHead,
 } from '../stored-form.ts';
 import { emptyState } from '../take-over.ts';
 import { type RoomCheck, RowWriter, writeRows } from '../write-rows.ts';
@@ -81,6 +83,7 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
     rows.take({ rows: [], removed: [], after: { ...emptyState(id), sequence, notes } });
     await writeRows(database, rows, { logNumber: 0, logSalt: log.salt, logBytes: log.bytesMin }, hasRoomFor, false);
     if (state.isFinal) await database.setFinal();
+    await database.raiseFormat(state.format);
     await syncDirectories(join(to, ROWS_FOLDER), to);
     const whole = found.tables.filter(({ path }) => !files.includes(basename(path)));
     const copiedTables = source.hasLeftOut ? [] : whole.map(({ path }) => basename(path));
@@ -93,6 +96,7 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
 /** What could be recovered from a damaged store apart from the rows in its SSTables: its metadata and its log. */
 interface StateLeft extends Pick<StoreState, 'sequence' | 'notes'> {
   readonly formerId: StoreId | undefined;
+  readonly format: number;
   readonly origin: Origin | undefined;
   readonly isFinal: boolean;
   /** The commits from the write-ahead log that had not been flushed to the SSTables, in order. */
@@ -137,8 +141,8 @@ class Remains {
     const values = new Map<string, Buffer>();
     for (const span of STATE_SPANS) for await (const { key, value } of this.#entries(span)) values.set(key, value);
     const parsed = (key: string) => values.has(key) && parse(values.get(key) as Buffer);
-    const head = (parsed(HEAD_KEY) || undefined) as (Head & { readonly format: number }) | undefined;
-    if (head && head.format !== FORMAT) throw new UnknownFormat(`format ${head.format}`);
+    const head = (parsed(HEAD_KEY) || undefined) as StoredHead | undefined;
+    if (head && !isKnownFormat(head.format)) throw new UnknownFormat(`format ${head.format}`);
     const origin = (parsed(ORIGIN_KEY) || undefined) as Origin | undefined;
     this.#recordsExpected = values.has(COUNT_KEY) ? Number(values.get(COUNT_KEY)) : undefined;
     const { entries, damagedLogs } = await commitsAfter(head, folder);
@@ -150,7 +154,9 @@ class Remains {
     // The next start must not prefer an old LMDB store in the same folder to the salvaged store. It would do so if `origin`, the record of
     // the migration from LMDB, is missing. In that case declare the migration final, so that the LMDB store is ignored.
     const isFinal = values.has(FINAL_KEY) || !origin;
-    return { formerId: head?.id, sequence, notes, origin, isFinal, entries, damagedLogs };
+    // Without the head, the rows may be of any format, so earlier releases must stay out.
+    const format = head?.format ?? MERGING_FORMAT;
+    return { formerId: head?.id, format, sequence, notes, origin, isFinal, entries, damagedLogs };
   }
 
   async *rows(): AsyncGenerator<{ readonly key: RecordKey; readonly sequence: Sequence; readonly record: Uint8Array }> {
