@@ -1,5 +1,6 @@
+import { EXTRA } from '@meridian/core/wire/extra-fields';
 import { PING } from '@meridian/core/wire/messages';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { EDITS_SINCE, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -24,6 +25,9 @@ async function restart(cluster: TestCluster, node: string, protocol: number): Pr
 const isOn = (cluster: TestCluster) => (node: string) =>
   cluster.node(node).service.upgrade.status().isFinished &&
   cluster.member(node).disk.versionNeeded === PROTOCOL_VERSION;
+
+const increment = (cluster: TestCluster, node: string) =>
+  codeOf(cluster.node(node).service.keyValues.edit('default', 'n', { kind: 'increment', by: 1 }, optionsOf()));
 
 describe('an upgrade from the previous release', () => {
   it('keeps all nodes together, and lets each go back until it is finished', async () => {
@@ -132,8 +136,6 @@ describe('a new cluster', () => {
 
 describe('a node with a new disk, while another store is lost,', () => {
   const FOUR_REGIONS = { ...THREE_REGIONS, sa: 1 };
-  const increment = (cluster: TestCluster, node: string) =>
-    codeOf(cluster.node(node).service.keyValues.edit('default', 'n', { kind: 'increment', by: 1 }, optionsOf()));
 
   it('uses the features that the others use', () =>
     onCluster(FOUR_REGIONS, async (cluster) => {
@@ -155,6 +157,44 @@ describe('a node with a new disk, while another store is lost,', () => {
       expect(await increment(cluster, 'eu-1')).toBe('UPGRADE_NOT_READY');
       expect(cluster.member('eu-1').disk.versionNeeded).toBe(0);
     }));
+});
+
+describe('an upgrade from a release that has edits', () => {
+  const madeWith = (nodes: readonly string[]) => (cluster: TestCluster) => {
+    for (const node of nodes) cluster.member(node).protocol = EDITS_SINCE;
+  };
+
+  async function expectUnfinishedWithEdits(cluster: TestCluster): Promise<void> {
+    for (const node of NODES) {
+      expect(await increment(cluster, node)).toBe('no error');
+      expect(cluster.member(node).disk.versionNeeded).toBe(EDITS_SINCE);
+    }
+  }
+
+  it('keeps them on, and does not finish by itself, while each disk is replaced', () =>
+    onCluster(
+      THREE_REGIONS,
+      async (cluster) => {
+        // Release 0.3.0 does not say which features are on.
+        cluster.passes = (_from, _to, message) => {
+          const extras = message[0] === PING ? (message.at(-1) as unknown as [number, unknown][]) : [];
+          for (const extra of extras) if (extra[0] === EXTRA.neededByAll) extra[1] = 0;
+          return true;
+        };
+        for (const node of NODES) {
+          cluster.wipe(node);
+          cluster.member(node).protocol = PROTOCOL_VERSION;
+          await cluster.start(node);
+          await cluster.settle();
+          await expectUnfinishedWithEdits(cluster);
+        }
+        expect(cluster.node('ap-1').service.upgrade.status()).toMatchObject({ isFinished: false, waitingFor: [] });
+      },
+      madeWith(NODES),
+    ));
+
+  it('turns them on in a cluster that both versions have made', () =>
+    onCluster(THREE_REGIONS, expectUnfinishedWithEdits, madeWith(['eu-1'])));
 });
 
 describe('an upgrade with a store that is lost', () => {

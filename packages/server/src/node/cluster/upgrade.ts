@@ -21,7 +21,7 @@ const NEW_CLUSTER_MS_MAX = 3_000;
 
 /** The protocol versions that a store records in a note on its disk. */
 interface Noted {
-  /** The protocol version of the program that created the store. */
+  /** The protocol version of the program that created the cluster: the oldest that made this store, or one that it has heard of. */
   readonly madeBy: number;
   /** The protocol version that a program must speak to open the store. */
   readonly needed: number;
@@ -75,8 +75,6 @@ export class Upgrade implements UpgradeService {
     return this.#note.noted;
   }
 
-  readonly #needsNewest = ({ versions }: Peer): boolean => versions !== undefined && versions.needed >= this.#newest;
-
   /**
    * Tells the transport which protocol version peers must speak, and records the version of a new store. Call it before the transport
    * starts.
@@ -103,6 +101,14 @@ export class Upgrade implements UpgradeService {
   }
 
   /**
+   * Whether this store refuses programs before this version. That comes before `isOn` at any node, so it holds for every store that has
+   * rows which these programs cannot read.
+   */
+  isRequired(version: number): boolean {
+    return this.#noted.needed >= version;
+  }
+
+  /**
    * Checks that features of protocol `version` are enabled, and waits briefly if they are about to be, as in a new cluster. Returns the
    * request with its deadline.
    * @throws UPGRADE_NOT_READY. Its message begins with `possible`, a phrase that says what can be done once the features are enabled
@@ -110,20 +116,26 @@ export class Upgrade implements UpgradeService {
   async ensureOn(version: number, possible: string, options: RequestOptions): Promise<RunningRequest> {
     const { clock } = this.#parts;
     const request = begin(clock, options);
-    const isDecided = (): boolean => this.isOn(version) || !this.#isEnabling();
+    const isDecided = (): boolean => this.isOn(version) || !this.#isEnabling(version);
     if (!isDecided()) await isDoneWithin(clock, Math.min(NEW_CLUSTER_MS_MAX, request.deadline.leftMs), isDecided);
     if (this.isOn(version)) return request;
-    const waitingFor = this.#behind();
+    const waitingFor = this.#behind(version);
     const missing = waitingFor.length > 0 ? ` Missing: ${waitingFor.join(', ')}.` : '';
-    const condition = this.#isEnabling()
+    const condition = this.#isEnabling(version)
       ? `all nodes have met.${missing}`
       : 'the upgrade is finished: meridian upgrade finish.';
     throw new MeridianError('UPGRADE_NOT_READY', `${possible} once ${condition}`, { waitingFor });
   }
 
-  /** Whether the new features will be enabled without further action: the cluster is new, or an operator has finished the upgrade. */
-  #isEnabling(): boolean {
-    return this.status().isFinished || [...this.#parts.peers.all()].some(this.#needsNewest);
+  /** Whether the features of `version` will be enabled without further action: it made the cluster, or an operator finished its upgrade. */
+  #isEnabling(version: number): boolean {
+    return (
+      this.#madeBy(this.#met()) >= version || [...this.#parts.peers.all()].some((peer) => neededBy(peer) >= version)
+    );
+  }
+
+  #met(): readonly Peer[] {
+    return [...this.#parts.peers.all()].filter(({ protocol }) => protocol !== undefined);
   }
 
   /** The versions of this program and its store, which every ping reports to the peers. */
@@ -137,36 +149,40 @@ export class Upgrade implements UpgradeService {
     if (!this.isOn(version)) this.#change(() => this.#enable(version));
   }
 
-  /** Called every `PING_MS`. */
+  /**
+   * Called every `PING_MS`. It follows the other stores to any version, not only to the newest: a new disk in a cluster whose upgrade is
+   * not finished needs the features of the previous release, whose nodes do not say which are enabled.
+   */
   onTick(): void {
     if (this.isOn(this.#newest) || this.#newest === PROTOCOL_VERSION_MIN) return;
     const others = this.#others();
-    const needsNewest = this.#noted.needed >= this.#newest;
-    if (needsNewest && others.every(this.#needsNewest)) this.#change(() => this.#enable(this.#newest));
-    else if (!needsNewest && (others.some(this.#needsNewest) || this.#isNewCluster(others)))
-      this.#change(() => this.#require(this.#newest));
+    const { madeBy, needed } = this.#noted;
+    const oldest = Math.min(madeBy, ...others.map(({ versions }) => versions?.madeBy ?? madeBy));
+    const wanted = Math.min(Math.max(this.#madeBy(others), ...others.map(neededBy)), this.#newest);
+    const neededByAll = Math.min(needed, ...others.map(neededBy), this.#newest);
+    if (!this.isOn(neededByAll)) this.#change(() => this.#enable(neededByAll));
+    else if (wanted > Math.max(needed, PROTOCOL_VERSION_MIN)) this.#change(() => this.#require(wanted));
+    // Otherwise an upgrade that replaces all disks, one after the other, would look like a new cluster and finish by itself.
+    else if (oldest < madeBy) this.#change(() => this.#keep({ madeBy: oldest }));
   }
 
   /**
-   * Whether the stores of this node and of all `others` were created by programs with this protocol version, so that no upgrade is
-   * involved.
+   * The oldest protocol version among the programs that created the stores of this node and of `others`, or 0 if one has not said. Up to
+   * that version, no upgrade is involved.
    */
-  #isNewCluster(others: readonly Peer[]): boolean {
-    const isNew = (madeBy = 0) => madeBy >= this.#newest;
-    return isNew(this.#noted.madeBy) && others.every(({ versions }) => isNew(versions?.madeBy));
+  #madeBy(others: readonly Peer[]): number {
+    return Math.min(this.#noted.madeBy, ...others.map(({ versions }) => versions?.madeBy ?? 0));
   }
 
   status(): UpgradeStatus {
-    const { peers, program } = this.#parts;
-    const met = [...peers.all()].filter(({ protocol }) => protocol !== undefined);
-    const isFinished = this.isOn(this.#newest) || this.#isNewCluster(met);
-    return { version: program, isFinished, waitingFor: isFinished ? [] : this.#behind() };
+    const isFinished = this.isOn(this.#newest) || this.#madeBy(this.#met()) >= this.#newest;
+    return { version: this.#parts.program, isFinished, waitingFor: isFinished ? [] : this.#behind(this.#newest) };
   }
 
-  /** The nodes that cannot be reached or run an earlier version. */
-  #behind(): readonly NodeName[] {
+  /** The nodes that cannot be reached or speak a version before this one. */
+  #behind(version: number): readonly NodeName[] {
     const { peers } = this.#parts;
-    const isBehind = (peer: Peer) => !peers.isLive(peer) || (peer.protocol ?? 0) < this.#newest;
+    const isBehind = (peer: Peer) => !peers.isLive(peer) || (peer.protocol ?? 0) < version;
     return this.#others()
       .filter(isBehind)
       .map(({ node }) => node);
@@ -192,7 +208,7 @@ export class Upgrade implements UpgradeService {
 
   #unconfirmed(): MeridianError {
     const open = this.#others()
-      .filter((peer) => !this.#needsNewest(peer))
+      .filter((peer) => neededBy(peer) < this.#newest)
       .map(({ node }) => node);
     return new MeridianError(
       'OUTCOME_UNKNOWN',
@@ -232,6 +248,10 @@ export class Upgrade implements UpgradeService {
   #keep(change: Partial<Noted>): Promise<void> {
     return this.#parts.store.setNote(NOTE, JSON.stringify({ ...this.#noted, ...change }));
   }
+}
+
+function neededBy({ versions }: Peer): number {
+  return versions?.needed ?? 0;
 }
 
 function notedIn(store: Store, newest: number): Noted {
