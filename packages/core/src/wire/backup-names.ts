@@ -6,7 +6,13 @@ import { type Sequence, type StoreId, storeNameOf } from '../ids.ts';
  *
  * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time>-<end | part | keys>`
  */
-export const BACKUP_FORMAT = 1;
+export const BACKUP_FORMAT = 2;
+
+/**
+ * Format 2 differs from this one only in that its rows may have changes in place. Release 0.3.0 would take those for damaged rows, and
+ * restore the rest. Each segment has its own format, so a backup that was begun before an upgrade goes on after it.
+ */
+export const FIRST_BACKUP_FORMAT = 1;
 
 /** The name of the object that identifies a folder or bucket as a place for backups. */
 export const BACKUP_MARKER = 'meridian-backup.json';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { dot, record, sibling } from '@meridian/core/causality/record.testing';
 import type { Sequence, StoreId } from '@meridian/core/ids';
-import { BACKUP_MARKER } from '@meridian/core/wire/backup-names';
+import { BACKUP_FORMAT, BACKUP_MARKER } from '@meridian/core/wire/backup-names';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { openFolderTarget } from '../adapters/backup/folder-target.ts';
@@ -221,7 +221,7 @@ describe('a restore changes nothing and says what is wrong', () => {
     await refused(restore('--all'), 1, /damaged/);
     writeFileSync(join(folder, 'backups', BACKUP_MARKER), JSON.stringify(MARKER));
     await refused(restore('--all'), 3, /no complete backup/);
-    await writeBackup({ marker: { format: 2, cluster: 'test' } });
+    await writeBackup({ marker: { format: BACKUP_FORMAT + 1, cluster: 'test' } });
     await refused(restore('--all'), 1, /newer version/);
   });
 
@@ -231,8 +231,7 @@ describe('a restore changes nothing and says what is wrong', () => {
     chmodSync(first, 0o600);
     writeFileSync(first, bytes.subarray(0, 40));
     await refused(restore('--all'), 1, /damaged/);
-    const segment = new SegmentWriter().take();
-    segment[0] = 2;
+    const segment = new SegmentWriter().take(BACKUP_FORMAT + 1);
     rmSync(first);
     await refused(restore('--all'), 1, /a part of the store us is missing/);
     const target = new PackedTarget(await openFolderTarget(join(folder, 'backups')), {});

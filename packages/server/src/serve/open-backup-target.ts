@@ -1,5 +1,5 @@
 import type { StoreId } from '@meridian/core/ids';
-import { BACKUP_FORMAT, BACKUP_MARKER, parseSegmentName } from '@meridian/core/wire/backup-names';
+import { BACKUP_FORMAT, BACKUP_MARKER, FIRST_BACKUP_FORMAT, parseSegmentName } from '@meridian/core/wire/backup-names';
 import type { ClusterFile } from '../config/cluster-file.ts';
 import { databaseOf } from '../config/store-place.ts';
 import {
@@ -34,7 +34,8 @@ export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces 
     await ensureAllowed(url, { stores, places: found ? undefined : backupPlaces });
     const place = await openBackupTarget(url, options);
     const packed = new PackedTarget(place, { publicKey });
-    const marker = { format: BACKUP_FORMAT, cluster, store: writer.store, isEncrypted: publicKey !== undefined };
+    // The marker is the same in all formats. With a higher number, nodes of release 0.3.0 could not add to the backup during an upgrade.
+    const marker = { format: FIRST_BACKUP_FORMAT, cluster, store: writer.store, isEncrypted: publicKey !== undefined };
     const { store } = await claim(place, target, marker, writer);
     const whose = `${target} ${store}`;
     if (!own.has(whose)) await ensureOwn(place, target, { cluster, store }, writer);

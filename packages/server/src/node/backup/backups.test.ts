@@ -1,7 +1,7 @@
 import { plainKeyOf } from '@meridian/core/ids';
 import { BACKUP } from '@meridian/core/wire/calls';
 import { REQUEST } from '@meridian/core/wire/messages';
-import { BACKUPS_SINCE } from '@meridian/core/wire/protocol';
+import { BACKUPS_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
 import { expect, it } from 'vitest';
 import { isWhole, pointAt, segmentsIn } from '../../backup/restore-point.ts';
 import { onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -22,6 +22,29 @@ it('asks only nodes that know of backups how far they are', () =>
     },
     (cluster) => {
       cluster.member('eu-1').protocol = BACKUPS_SINCE - 1;
+    },
+  ));
+
+it('goes on in a format that release 0.3.0 refuses once the upgrade is finished, and not before', () =>
+  onCluster(
+    { us: 1 },
+    async (cluster) => {
+      cluster.crash('us-1');
+      cluster.member('us-1').protocol = MERGING_SINCE;
+      await cluster.start('us-1');
+      const { service } = cluster.node('us-1');
+      const formatsAfterBackup = async () => {
+        await cluster.put('us-1', 'key', 'a value');
+        await service.backups.start({ target: 'file:///backups' }, optionsOf());
+        await cluster.settle();
+        return [...new Set([...cluster.simulated.backups.objects.values()].map((bytes) => bytes[0]))];
+      };
+      expect(await formatsAfterBackup()).toEqual([1]);
+      await service.upgrade.finish(optionsOf());
+      expect(await formatsAfterBackup()).toEqual([1, 2]);
+    },
+    (cluster) => {
+      cluster.member('us-1').protocol = MERGING_SINCE - 1;
     },
   ));
 

@@ -1,6 +1,14 @@
 import { isInCatalog } from '@meridian/core/definitions/namespace-definition';
 import { NO_SEQUENCE, namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/ids';
-import { parseSegmentName, type SegmentName, segmentName, segmentsOf } from '@meridian/core/wire/backup-names';
+import {
+  BACKUP_FORMAT,
+  FIRST_BACKUP_FORMAT,
+  parseSegmentName,
+  type SegmentName,
+  segmentName,
+  segmentsOf,
+} from '@meridian/core/wire/backup-names';
+import { MERGING_SINCE } from '@meridian/core/wire/protocol';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { PageLimits } from '../../ports/store.ts';
 import type { NodeContext } from '../context.ts';
@@ -108,7 +116,9 @@ export async function copyStore(
     if (removedUpTo(context) > Math.max(covered, removedBefore) || untracedRemovalMs(store) >= copy)
       return copyStore(context, target, { ...options, last: undefined });
     [after, covered] = [name.upTo, upTo ?? covered];
-    writing = target.write(segmentName(name), segment.take()).then(() => {
+    // Do not ask `isOn`: other nodes may send records with changes before this one has learned that the upgrade is finished.
+    const format = context.upgrade.isRequired(MERGING_SINCE) ? BACKUP_FORMAT : FIRST_BACKUP_FORMAT;
+    writing = target.write(segmentName(name), segment.take(format)).then(() => {
       progress.upTo = upTo ?? progress.upTo;
       progress.share = share;
       progress.records += rows;

@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/ids';
-import { BACKUP_FORMAT } from '@meridian/core/wire/backup-names';
+import { BACKUP_FORMAT, FIRST_BACKUP_FORMAT } from '@meridian/core/wire/backup-names';
 import { ByteReader, ByteWriter, MalformedBytes } from '@meridian/core/wire/bytes';
 
 export interface BackupRow {
@@ -42,8 +42,11 @@ export class SegmentWriter {
     this.#rows += 1;
   }
 
-  take(): Uint8Array {
-    return this.#writer.view();
+  /** Returns the segment. Its format is given only now, because an upgrade may have been finished while its rows were read. */
+  take(format = BACKUP_FORMAT): Uint8Array {
+    const bytes = this.#writer.view();
+    bytes[0] = format;
+    return bytes;
   }
 }
 
@@ -51,7 +54,7 @@ export class SegmentWriter {
 export function* segmentRows(bytes: Uint8Array): Generator<BackupRow> {
   const reader = new ByteReader(bytes);
   const format = reader.uint8();
-  if (format !== BACKUP_FORMAT) throw new UnknownSegmentFormat(format);
+  if (format < FIRST_BACKUP_FORMAT || format > BACKUP_FORMAT) throw new UnknownSegmentFormat(format);
   while (!reader.isAtEnd) {
     const key = textOf(reader.blob()) as RecordKey;
     yield { key, record: reader.blob() };
