@@ -5,22 +5,27 @@ import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 
 const FINISH_MS = 5_000;
+/** The last release has edits, in forms that upgraded nodes must go on writing. The first has no features to turn on. */
+const RELEASED_VERSIONS = [PROTOCOL_VERSION - 1, PROTOCOL_VERSION_MIN];
 
 /**
- * An upgrade under faults. The previous release made the cluster. Nodes change between its program and this one at random times,
+ * An upgrade under faults. An earlier release made the cluster. Nodes change between its program and this one at random times,
  * and now and then somebody tries to finish the upgrade.
  */
 export class Upgrades {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #tell: (line: string) => void;
+  /** The protocol version of the release. */
+  readonly #released: number;
   #isOver = false;
 
   constructor(cluster: SimulatedCluster, random: SeededRandom, tell: (line: string) => void) {
     this.#cluster = cluster;
     this.#random = random;
     this.#tell = tell;
-    for (const member of cluster.members) member.protocol = PROTOCOL_VERSION_MIN;
+    this.#released = random.pick(RELEASED_VERSIONS);
+    for (const member of cluster.members) member.protocol = this.#released;
     cluster.installsNeededProgram = true;
   }
 
@@ -34,10 +39,10 @@ export class Upgrades {
   }
 
   async #changeProgram(member: Member): Promise<void> {
-    const isOld = member.protocol === PROTOCOL_VERSION_MIN;
+    const isOld = member.protocol === this.#released;
     // More often forward than back, so that at times all run the new one.
     if (!isOld && this.#random.chance(0.7)) return;
-    member.protocol = isOld ? PROTOCOL_VERSION : PROTOCOL_VERSION_MIN;
+    member.protocol = isOld ? PROTOCOL_VERSION : this.#released;
     this.#tell(`${member.name} goes on with version ${member.protocol}`);
     if (!member.process) return;
     this.#cluster.crash(member);

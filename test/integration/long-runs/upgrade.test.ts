@@ -1,13 +1,11 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { MIXES, type Mix } from '../../chaos/mixes.ts';
 import { runMix } from '../../chaos/run-mix.ts';
 import { releasedProgram } from '../../released/program.ts';
-import { type NodeStore, newCluster } from '../../support/cluster.ts';
+import { FIRST, NEWEST } from '../../released/releases.ts';
+import { type Cluster, type NodeStore, newCluster } from '../../support/cluster.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 import { PostgresServer } from '../../support/postgres.ts';
-
-/** `upgrade finish` changes its stores. Those of the releases after it stay as they are. */
-const RELEASE = 'a84666b';
 
 it('takes a cluster from the previous release to this version and back, node by node, while clients work', async () => {
   const { checks, counts } = await runMix({
@@ -24,27 +22,50 @@ it('takes a cluster from the previous release to this version and back, node by 
   expect(counts.ok).toBeGreaterThan(100);
 });
 
-describe('after an upgrade is finished', () => {
+describe.each([
+  { release: FIRST, format: 4, migration: '0002_protocol_10' },
+  { release: NEWEST, format: 5, migration: '0004_protocol_12' },
+])('after an upgrade from $release is finished', ({ release, format, migration }) => {
   let executable: string;
   let server: PostgresServer;
   beforeAll(async () => {
-    [executable, server] = await Promise.all([releasedProgram(RELEASE), PostgresServer.start()]);
+    [executable, server] = await Promise.all([releasedProgram(release), PostgresServer.start()]);
   });
   afterAll(() => server?.remove());
 
-  it.each([
-    ['an embedded store', 'written by another version (format 4)', () => 'us-1'],
+  const stores = [
+    ['an embedded store', `written by another version (format ${format})`, () => 'us-1'],
     [
       'a store on PostgreSQL',
-      'made by a newer version (0002_protocol_10)',
+      `made by a newer version (${migration})`,
       async (): Promise<NodeStore> => ({ name: 'us-1', store: server.url(await server.newDatabase()) }),
     ],
-  ])(`${RELEASE} refuses %s in one line`, async (_what, line, place) => {
+  ] as const;
+
+  async function expectRefusal(cluster: Cluster, line: string): Promise<void> {
+    const back = cluster.spawn('us-1', { executable });
+    expect((await back.ended).code).not.toBe(0);
+    expect(back.stderr.filter((text) => text.startsWith('meridian: '))).toEqual([expect.stringContaining(line)]);
+  }
+
+  it.each(stores)('the release refuses %s of a new cluster, also after a crash', async (_what, line, place) => {
+    const cluster = await newCluster({ 'us-east': [await place()] });
+    onTestFinished(() => cluster.remove());
+    const node = await cluster.start('us-1');
+    await cluster.client('us-1').increment('n');
+    await node.kill();
+    await expectRefusal(cluster, line);
+  });
+
+  it.each(stores)('the release refuses %s in one line', async (_what, line, place) => {
     const cluster = await newCluster({ 'us-east': [await place()] });
     try {
       const old = await cluster.start('us-1', { executable });
       await cluster.client('us-1').put('k', 'written by the release');
       await old.stop();
+      // Until the upgrade is finished, the node can go back.
+      await (await cluster.start('us-1')).stop();
+      await (await cluster.start('us-1', { executable })).stop();
       const upgraded = await cluster.start('us-1');
       const { folder } = cluster;
       const status = ['status', '--endpoint', cluster.url('us-1')];
@@ -52,9 +73,7 @@ describe('after an upgrade is finished', () => {
       const finished = await runMeridian(['upgrade', 'finish', '--endpoint', cluster.url('us-1')], { folder });
       expect([finished.code, finished.stderr]).toEqual([0, []]);
       await upgraded.stop();
-      const back = cluster.spawn('us-1', { executable });
-      expect((await back.ended).code).not.toBe(0);
-      expect(back.stderr.filter((text) => text.startsWith('meridian: '))).toEqual([expect.stringContaining(line)]);
+      await expectRefusal(cluster, line);
       await cluster.start('us-1');
       expect((await cluster.client('us-1').get('k'))?.value).toBe('written by the release');
     } finally {
