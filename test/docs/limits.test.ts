@@ -1,5 +1,4 @@
 import { readFileSync } from 'node:fs';
-import { FIELD_ENTRIES_MAX } from '@meridian/core/causality/field-map';
 import * as ledger from '@meridian/core/causality/ledger';
 import { SIBLINGS_MAX } from '@meridian/core/causality/update';
 import { REQUEST_KEEP_MS, REQUESTS_MAX } from '@meridian/core/coordination/paxos/applied-requests';
@@ -7,6 +6,7 @@ import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '@meridian/core/edits/merge-js
 import { JSON_DEPTH_MAX } from '@meridian/core/json/scanner';
 import { REPLICAS_PER_REGION_MAX } from '@meridian/core/placement/layout';
 import { PARTITIONS } from '@meridian/core/placement/partition';
+import { FIELD_ENTRIES_MAX } from '@meridian/core/released/field-map';
 import { KEYS_KEPT_MS } from '@meridian/server/adapters/jwt/issuer-keys';
 import { TCP_LIMITS } from '@meridian/server/adapters/tcp/limits';
 import { KEY_BYTES_MAX } from '@meridian/server/front/check-key';

@@ -1,8 +1,9 @@
 import { type Dot, dotText } from '@meridian/core/causality/dot';
-import { shownValues } from '@meridian/core/causality/shown';
 import { covers } from '@meridian/core/causality/version-vector';
 import type { Edit } from '@meridian/core/edits/edit';
 import type { RecordKey, Sequence } from '@meridian/core/ids';
+import { showingAt } from '@meridian/core/shown/showing.testing';
+import { shownValues } from '@meridian/core/shown/whole-values';
 import { decodeRecord } from '@meridian/core/wire/record-codec';
 import type { WriteAnswer } from '@meridian/server/node/service/key-values';
 import { InvariantBroken } from './invariant-broken.ts';
@@ -90,8 +91,8 @@ export class Counters {
     if (edit.kind !== 'increment' || told.kind === 'refused') return;
     const key = keyIn(namespace, name);
     const tally = this.#tallyOf(key);
-    if (told.kind === 'answered') tally.sure.set(...countedBy(key, told.answer, edit.by));
-    else tally.doubtful += edit.by;
+    if (told.kind === 'answered') tally.sure.set(...countedBy(key, told.answer, Number(edit.by)));
+    else tally.doubtful += Number(edit.by);
   }
 
   #tallyOf(key: RecordKey): Tally {
@@ -119,7 +120,7 @@ export class Counters {
       const least = [...sure.values()].reduce((sum, { by }) => sum + by, 0);
       for (const holder of holdersOf(key)) {
         const bytes = holder.disk.durableRecord(key);
-        const [shown] = bytes ? shownValues(decodeRecord(bytes), 'siblings', 0) : [];
+        const [shown] = bytes ? shownValues(decodeRecord(bytes), showingAt('siblings', 0)) : [];
         const count = Number(Buffer.from(shown?.body ?? []).toString());
         if (count >= least && count <= least + doubtful) continue;
         const expected = doubtful === 0 ? `${least}` : `${least} to ${least + doubtful}`;

@@ -1,4 +1,4 @@
-import { holdsValue } from '@meridian/core/causality/shown';
+import { holdsValue } from '@meridian/core/shown/key-parts';
 import { decodeRecord } from '@meridian/core/wire/record-codec';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { InvariantBroken } from './invariant-broken.ts';

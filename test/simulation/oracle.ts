@@ -1,11 +1,11 @@
-import { type Dot, dotText } from '@meridian/core/causality/dot';
+import { type Dot, dotText, sameDot } from '@meridian/core/causality/dot';
 import { isLive, type Sibling, type VersionedRecord } from '@meridian/core/causality/record';
-import { renewedIn } from '@meridian/core/causality/sibling-kinds';
 import { covers, descends, EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import type { RegisterState } from '@meridian/core/coordination/paxos/register';
 import { CATALOG_NAMESPACE } from '@meridian/core/definitions/namespace-definition';
 import { namespaceIdOf, type RecordKey, type StoreId, storeNameOf } from '@meridian/core/ids';
-import { decodeRecord as decode } from '@meridian/core/wire/record-codec';
+import { renewedIn } from '@meridian/core/released/sibling-kinds';
+import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { deadFromMs } from '@meridian/core/wire/stored-record';
 import type { Store } from '@meridian/server/ports/store';
@@ -16,7 +16,7 @@ import { RegisterOracle } from './register-oracle.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import { SimulatedServer } from './simulated-database.ts';
 import { namespaceOf } from './targets.ts';
-import { isTouch, TouchOracle } from './touch-oracle.ts';
+import { isTouch, TouchOracle, withTouches } from './touch-oracle.ts';
 import type { StoreWatcher } from './watched-store.ts';
 
 /** One write as the oracle knows it, named by its dot. */
@@ -33,6 +33,7 @@ interface KnownWrite {
   readonly past: ReadonlySet<string>;
 }
 
+const decode = (bytes: Uint8Array): VersionedRecord => withTouches(decodeRecord(bytes));
 const decoder = new TextDecoder();
 const textOf = (body: Uint8Array | null): string => (body === null ? '' : decoder.decode(body));
 
@@ -78,8 +79,9 @@ export class Oracle implements StoreWatcher {
     this.#contexts.set(`${key}|${body}`, { seen, own });
   }
 
-  onDecision(member: Member, key: RecordKey, before: VersionedRecord | undefined, after: VersionedRecord): void {
+  onDecision(member: Member, key: RecordKey, stored: VersionedRecord | undefined, made: VersionedRecord): void {
     if (namespaceIdOf(key) === CATALOG_NAMESPACE || isCounter(key)) return;
+    const [before, after] = [stored && withTouches(stored), withTouches(made)];
     for (const sibling of after.siblings) {
       const isOwnAndNew =
         sibling.dot.store === member.process?.store.id &&
@@ -95,8 +97,15 @@ export class Oracle implements StoreWatcher {
       // Where the last writer wins, a write replaces only what its replica knows: an unknown winner may hide other values.
       const counted = announced?.seen.filter((seen) => !isLww(key) || isKnown(this.#byName.get(seen)?.dot));
       // A write or delete without a context replaces what its replica holds. Every write replaces tombstones, and what was removed.
-      const replaced = (before?.siblings ?? []).filter((held) =>
-        isTouch(sibling) ? isTouch(held) : !announced || held.body === null,
+      // Once a key has changes, a write also drops what the key no longer shows: what has expired, or has lost where the last writer wins.
+      const isDroppedAsHidden = (held: Sibling): boolean =>
+        (stored?.changes ?? made.changes ?? before?.siblings.find(isTouch)) !== undefined &&
+        !after.siblings.some(({ dot }) => sameDot(dot, held.dot)) &&
+        (isLww(key) ||
+          isTouch(held) ||
+          this.#mayHaveExpired({ name: dotText(held.dot), expiresAtMs: held.expiresAtMs }));
+      const replaced = (before?.siblings ?? []).filter(
+        (held) => (isTouch(sibling) ? isTouch(held) : !announced || held.body === null) || isDroppedAsHidden(held),
       );
       const removed = before ? [] : (this.#removedFrom.get(member.disk)?.get(key) ?? []);
       const direct = [...(counted ?? []), ...replaced.map(({ dot }) => dotText(dot)), ...removed];
@@ -132,7 +141,7 @@ export class Oracle implements StoreWatcher {
   }
 
   onDurable(_member: Member, key: RecordKey, record: VersionedRecord): void {
-    this.#guarded(() => this.#witness(key, record));
+    this.#guarded(() => this.#witness(key, withTouches(record)));
   }
 
   #witness(key: RecordKey, record: VersionedRecord): void {

@@ -1,8 +1,9 @@
 import { type Dot, dotText } from '@meridian/core/causality/dot';
 import type { Sibling, VersionedRecord } from '@meridian/core/causality/record';
-import { LIFETIME, renewedIn } from '@meridian/core/causality/sibling-kinds';
 import { covers } from '@meridian/core/causality/version-vector';
+import { expiryOfEnd } from '@meridian/core/changes/record-change';
 import type { RecordKey } from '@meridian/core/ids';
+import { LIFETIME, lifetimeBody, renewedIn } from '@meridian/core/released/sibling-kinds';
 import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { InvariantBroken } from './invariant-broken.ts';
 import type { Member } from './member.ts';
@@ -46,7 +47,7 @@ export class TouchOracle {
     this.#removedBy.set(name, member.name);
     for (const holder of this.#holdersOf(key)) {
       const bytes = holder.disk.durableRecord(key);
-      const touches = (bytes ? decodeRecord(bytes).siblings : []).filter(isTouch);
+      const touches = (bytes ? withTouches(decodeRecord(bytes)).siblings : []).filter(isTouch);
       const unseen = touches.find(
         (touch) => !covers(vector, touch.dot) && renewedIn(touch).map(dotText).includes(name),
       );
@@ -58,4 +59,14 @@ export class TouchOracle {
 
 export function isTouch({ contentType }: Sibling): boolean {
   return contentType === LIFETIME;
+}
+
+/** The record with its lifetimes among the siblings, as release 0.3.0 stores them. So the oracle judges touches alike in both forms. */
+export function withTouches(record: VersionedRecord): VersionedRecord {
+  const touches = (record.changes?.ofKey ?? []).flatMap((change) => {
+    if (change.kind !== 'lifetime') return [];
+    const { dot, timeMs, over, endMs, session } = change;
+    return { dot, timeMs, body: lifetimeBody(over), contentType: LIFETIME, expiresAtMs: expiryOfEnd(endMs), session };
+  });
+  return touches.length === 0 ? record : { ...record, siblings: [...touches, ...record.siblings] };
 }

@@ -1,4 +1,4 @@
-import type { Edit } from './edits/edit.ts';
+import { createsKey, type Edit } from './edits/edit.ts';
 
 /**
  * What a write does to a key. A write keeps this form all the way from the service, through forwarding and consensus, to the store.
@@ -25,6 +25,17 @@ export interface ValueToStore {
   readonly expiresAtMs?: number | undefined;
 }
 
+/**
+ * Makes a write of an eventual namespace the end of a read-modify-write. The store refuses it if it has made another write of the key since
+ * the read, or if the key has gained or lost its value.
+ */
+export interface UpdateSteps {
+  /** Whether the read found a value. */
+  readonly hadValue: boolean;
+  /** Edits that follow the write's change, in the same transaction. */
+  readonly edits: readonly Edit[];
+}
+
 export const DELETE = { kind: 'delete' } as const;
 
 /** The value that a put or a create writes. Other changes bring none. */
@@ -33,13 +44,9 @@ export function valueIn<Value>(change: Change<Value>): Value | undefined {
 }
 
 /**
- * Whether the change takes effect only if the key has a value (delete, touch, JSON merge), or only if it has none (create). Puts and
- * increments apply in both cases.
+ * Whether the change takes effect only if the key has a value (delete, touch, a merge that does not create), or only if it has none
+ * (create). Puts and the edits that create a key apply in both cases.
  */
 export function dependsOnPresence(change: Change<unknown>): boolean {
-  return change.kind !== 'put' && !isIncrement(change);
-}
-
-export function isIncrement(change: Change<unknown>): boolean {
-  return change.kind === 'edit' && change.edit.kind === 'increment';
+  return change.kind === 'edit' ? !createsKey(change.edit) : change.kind !== 'put';
 }

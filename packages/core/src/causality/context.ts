@@ -1,7 +1,5 @@
 import { type Dot, sameDot } from './dot.ts';
-import type { Sibling, VersionedRecord } from './record.ts';
-import { isPlainRecord, totalsIn } from './shown.ts';
-import type { Marks } from './sibling-kinds.ts';
+import type { Totals } from './totals.ts';
 import { covers, EMPTY_VECTOR, meet, type VersionVector, withDot } from './version-vector.ts';
 
 /**
@@ -18,31 +16,17 @@ export interface Context {
    * For a counter: each store's share of it (its subtotal), as the client saw it. The client's write replaces these amounts, and later
    * increments still count.
    */
-  readonly totals?: Marks | undefined;
+  readonly totals?: Totals | undefined;
+  /** The same for the counters in fields, by the digests of their paths. It is empty if the client saw more than a context can hold. */
+  readonly fieldTotals?: ReadonlyMap<number, Totals> | undefined;
+  /** If the client has seen only one of the values of an object with changes: the digest of that value. The vector is empty then. */
+  readonly shownAs?: number | undefined;
 }
 
 export const NOTHING_SEEN: Context = { vector: EMPTY_VECTOR };
 
-/** The context of a client that was shown the whole record. */
-export function contextOfAll(record: VersionedRecord | undefined): Context {
-  if (!record) return NOTHING_SEEN;
-  return isPlainRecord(record) ? record : { vector: record.vector, totals: totalsIn(record) };
-}
-
 export function hasSeen({ vector, own }: Context, dot: Dot): boolean {
   return covers(vector, dot) || (own !== undefined && sameDot(own, dot));
-}
-
-/**
- * The context to return to a client after its write `dot`. `record` is the result of the write, `before` the context that the
- * client sent.
- *
- * Siblings that the client had not seen are left out, or its next write would replace values that it never saw. Writes that the
- * client saw at another replica, and that this record lacks, are left out too (see `updateRecord`).
- */
-export function contextAfter(record: VersionedRecord, before: Context | undefined, dot: Dot): Context {
-  if (!before || record.siblings.length < 2) return contextOfAll(record);
-  return { vector: meet(before.vector, record.vector), own: dot, totals: before.totals };
 }
 
 /**
@@ -52,14 +36,15 @@ export function contextAfter(record: VersionedRecord, before: Context | undefine
  * The context names only that sibling, and its vector is empty on purpose. A vector for just a part of the key's history could cover a
  * write, but miss the older value which that write replaced. The older value would then come back.
  */
-export function contextOfOne({ dot }: Sibling, totals?: Marks): Context {
+export function contextOfOne({ dot }: { readonly dot: Dot }, totals?: Totals): Context {
   return totals ? { vector: EMPTY_VECTOR, own: dot, totals } : { vector: EMPTY_VECTOR, own: dot };
 }
 
 /** Restricts a context to the writes that `vector` covers too. */
 export function withinVector(context: Context, vector: VersionVector): Context {
   const own = context.own && covers(vector, context.own) ? context.own : undefined;
-  return { ...context, vector: meet(context.vector, vector), own };
+  const { totals, fieldTotals, shownAs } = context;
+  return { vector: meet(context.vector, vector), own, totals, fieldTotals, shownAs };
 }
 
 /**

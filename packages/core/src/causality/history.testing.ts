@@ -1,10 +1,12 @@
 import fc from 'fast-check';
 import type { Sequence, StoreId } from '../ids.ts';
-import { type Context, contextAfter, contextOfOne } from './context.ts';
+import { contextAfter } from '../shown/contexts.ts';
+import { type Context, contextOfOne } from './context.ts';
 import { type Dot, dotText, sameDot } from './dot.ts';
+import type { LedgerPolicy } from './ledger.ts';
 import { mergeRecords } from './merge.ts';
 import type { Sibling, VersionedRecord } from './record.ts';
-import { type LedgerPolicy, updateRecord } from './update.ts';
+import { updateRecord } from './update.ts';
 import { covers, EMPTY_VECTOR } from './version-vector.ts';
 
 export const REPLICAS = 4;

@@ -1,4 +1,9 @@
-import type { VersionedRecord } from './record.ts';
+/** The times in a record. */
+interface Timed {
+  readonly siblings: readonly { readonly timeMs: number }[];
+  readonly ledger: readonly { readonly sibling: { readonly timeMs: number } }[];
+  readonly changes?: { readonly ofKey: readonly { readonly timeMs: number }[] } | undefined;
+}
 
 /**
  * The highest timestamp: 48 bits of milliseconds, enough until the year 10889. Decoders refuse larger ones. Otherwise one bad
@@ -11,11 +16,13 @@ export const TIME_MS_MAX = 2 ** 48 - 1;
  * has its own clock, so a node whose clock is an hour ahead affects only the keys that it writes. This is a hybrid logical clock
  * (Kulkarni et al., *Logical Physical Clocks*, 2014).
  */
-export function nextTimeMs(wallMs: number, record: VersionedRecord | undefined): number {
+export function nextTimeMs(wallMs: number, record: Timed | undefined): number {
   let timeMs = Math.max(0, Math.floor(wallMs));
   if (record) {
     for (const sibling of record.siblings) timeMs = Math.max(timeMs, sibling.timeMs + 1);
     for (const entry of record.ledger) timeMs = Math.max(timeMs, entry.sibling.timeMs + 1);
+    // Every edit leaves a change of the key itself, and the latest comes first.
+    timeMs = Math.max(timeMs, (record.changes?.ofKey[0]?.timeMs ?? -1) + 1);
   }
   return Math.min(timeMs, TIME_MS_MAX);
 }

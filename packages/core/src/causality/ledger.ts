@@ -2,14 +2,29 @@
 // restored for a while. They are called hidden values. Replicas that have seen the same writes must have the same ledger, so
 // nothing here depends on the local clock or on the order of merges.
 
-import { PACKED, plainBytesOf } from '../wire/packed-value.ts';
+import { plainBytesOf } from '../wire/packed-value.ts';
 import { compareDots } from './dot.ts';
+import { compareForms } from './forms.ts';
+import { TIME_MS_MAX } from './hybrid-clock.ts';
 import { compareSiblings, type LedgerEntry, type Sibling } from './record.ts';
 
 /** The most hidden values (losers of last-writer-wins conflicts) that a key keeps. Beyond that, the oldest are dropped. */
 export const LEDGER_ENTRIES_MAX = 100;
 /** Limits the hidden values of one key, so that they cannot make its record too large to send. */
 export const LEDGER_BYTES_MAX = 16 * 1024 * 1024;
+
+/** How long a last-writer-wins namespace keeps values that lost a conflict. Namespaces that show siblings have no such policy. */
+export interface LedgerPolicy {
+  readonly keepMs: number;
+}
+
+/** The entry for a value that a write with the timestamp `timeMs` moves to the ledger, when the wall clock says `wallMs`. */
+export function ledgerEntryOf(sibling: Sibling, timeMs: number, wallMs: number, { keepMs }: LedgerPolicy): LedgerEntry {
+  // An entry is not kept beyond its value's expiry. The remaining life is computed as a duration, because the record's timestamps may be
+  // ahead of the wall clock.
+  const livesMs = sibling.expiresAtMs === null ? keepMs : Math.max(0, sibling.expiresAtMs - Math.floor(wallMs));
+  return { sibling, hiddenAtMs: timeMs, keepUntilMs: Math.min(timeMs + Math.min(keepMs, livesMs), TIME_MS_MAX) };
+}
 
 export function compareEntries(left: LedgerEntry, right: LedgerEntry): number {
   return compareSiblings(left.sibling, right.sibling);
@@ -19,22 +34,22 @@ export function sameEntry(left: LedgerEntry, right: LedgerEntry): boolean {
   return (
     left.hiddenAtMs === right.hiddenAtMs &&
     left.keepUntilMs === right.keepUntilMs &&
-    left.sibling.contentType === right.sibling.contentType &&
-    compareDots(left.sibling.dot, right.sibling.dot) === 0
+    compareDots(left.sibling.dot, right.sibling.dot) === 0 &&
+    compareForms(left.sibling, right.sibling) === 0
   );
 }
 
 /**
  * Builds a record's ledger from entries in any order. No local clock is used, so all replicas get the same ledger, in whatever order they
  * merge.
- * - An entry is dropped if it has expired by the timestamp of `winner`, the record's first sibling.
+ * - An entry is dropped if it has expired by `lastTimeMs`, the time of the record's last write.
  * - A value that occurs twice is kept once, with the earlier time at which it was hidden.
  * - If there are too many entries or bytes, the latest entries stay.
  */
-export function ledgerOf(entries: readonly LedgerEntry[], winner: Sibling | undefined): readonly LedgerEntry[] {
+export function ledgerOf(entries: readonly LedgerEntry[], lastTimeMs: number | undefined): readonly LedgerEntry[] {
   const byDot = new Map<string, LedgerEntry>();
   for (const entry of entries) {
-    if (entry.keepUntilMs <= (winner?.timeMs ?? 0)) continue;
+    if (entry.keepUntilMs <= (lastTimeMs ?? 0)) continue;
     const name = `${entry.sibling.dot.store}:${entry.sibling.dot.sequence}`;
     const other = byDot.get(name);
     byDot.set(name, other ? oneOf(other, entry) : entry);
@@ -49,21 +64,21 @@ export function ledgerOf(entries: readonly LedgerEntry[], winner: Sibling | unde
   return kept;
 }
 
-/** Combines two ledger entries for the same write. Keeps the times of the earlier one, and the compressed value if either has it. */
+/** Combines two ledger entries for the same write. Keeps the times of the earlier one, and the better form of the value. */
 function oneOf(one: LedgerEntry, other: LedgerEntry): LedgerEntry {
   const isOtherEarlier = (other.hiddenAtMs - one.hiddenAtMs || other.keepUntilMs - one.keepUntilMs) < 0;
   const [earlier, later] = isOtherEarlier ? [other, one] : [one, other];
-  return later.sibling.contentType === PACKED ? { ...earlier, sibling: later.sibling } : earlier;
+  return compareForms(later.sibling, earlier.sibling) < 0 ? { ...earlier, sibling: later.sibling } : earlier;
 }
 
 /** Merges two ledgers. Returns `local` itself if nothing changes, so that callers can compare by identity. */
 export function mergeLedgers(
   local: readonly LedgerEntry[],
   incoming: readonly LedgerEntry[],
-  winner: Sibling | undefined,
+  lastTimeMs: number | undefined,
 ): readonly LedgerEntry[] {
   if (local.length === 0 && incoming.length === 0) return local;
-  const merged = ledgerOf([...local, ...incoming], winner);
+  const merged = ledgerOf([...local, ...incoming], lastTimeMs);
   const isLocal =
     merged.length === local.length && merged.every((entry, at) => sameEntry(entry, local[at] as LedgerEntry));
   return isLocal ? local : merged;

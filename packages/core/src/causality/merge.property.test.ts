@@ -1,12 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { showingAt } from '../shown/showing.testing.ts';
+import { shownValues } from '../shown/whole-values.ts';
 import { encodeRecord } from '../wire/record-codec.ts';
 import { dotText } from './dot.ts';
 import { bodyOf, history, maximal, namesOf, type Outcome, play, REPLICAS } from './history.testing.ts';
 import { compareEntries, LEDGER_ENTRIES_MAX } from './ledger.ts';
 import { mergeRecords } from './merge.ts';
 import { compareSiblings, EMPTY_RECORD, type VersionedRecord } from './record.ts';
-import { shownValues } from './shown.ts';
 import { covers, descends, sameVector } from './version-vector.ts';
 
 const KEEP_FOR_EVER = { keepMs: Number.MAX_SAFE_INTEGER };
@@ -113,7 +114,7 @@ describe('merge and the happened-before oracle', () => {
         ];
         equal(left, right);
         expect(namesOf(left)).toEqual(maximal(union(outcome.seen), outcome.pasts));
-        expect(shownValues(left, 'lww', 0)[0]).toEqual(shownValues(right, 'lww', 0)[0]);
+        expect(shownValues(left, showingAt('lww', 0))[0]).toEqual(shownValues(right, showingAt('lww', 0))[0]);
         expect(left.siblings[0]).toEqual([...left.siblings].sort(compareSiblings)[0]);
       }),
       RUNS,

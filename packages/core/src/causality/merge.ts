@@ -1,7 +1,16 @@
+import { type MergedChanges, mergeChanges } from '../changes/merge-changes.ts';
+import { isPacked } from '../released/sibling-kinds.ts';
 import { sameDot } from './dot.ts';
+import { compareForms } from './forms.ts';
 import { mergeLedgers, sameEntry } from './ledger.ts';
-import { compareSiblings, EMPTY_RECORD, type LedgerEntry, type Sibling, type VersionedRecord } from './record.ts';
-import { isPacked } from './sibling-kinds.ts';
+import {
+  compareSiblings,
+  EMPTY_RECORD,
+  type LedgerEntry,
+  lastTimeOf,
+  type Sibling,
+  type VersionedRecord,
+} from './record.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from './version-vector.ts';
 
 export interface MergeOutcome {
@@ -10,18 +19,19 @@ export interface MergeOutcome {
   readonly changed: boolean;
   /** Whether `record` equals the incoming one, so that its bytes can be stored as they are. */
   readonly isIncoming: boolean;
+  /** Whether the merge has brought together changes that set one field to different values. */
+  readonly hasRivals: boolean;
 }
 
+const NO_CHANGES: MergedChanges = { changes: undefined, isLocal: true, isIncoming: true, hasRivals: false };
+
 /**
- * Merges another store's record into the local one. A sibling is kept if the other side has it too, or has not seen its dot. The vectors
- * are joined by maximum. The merge is commutative, associative and idempotent.
+ * Merges another store's record into the local one. A sibling or a change is kept if the other side has it too, or has not seen its dot.
+ * The vectors are joined by maximum. The merge is commutative, associative and idempotent.
  *
  * `applied` keeps late and repeated messages from reviving old values, even after the record was removed (Gonçalves et al., *DottedDB*,
  * 2017). It holds this store's claims. An incoming sibling that they cover was merged here before. If the local record lacks it now, it has
  * been replaced, so it is not added again. Pass an empty vector to merge only the two records.
- *
- * After an import, one replica may hold a value uncompressed that others hold compressed. The compressed form wins, so that all replicas
- * end up with the same bytes.
  */
 export function mergeRecords(
   local: VersionedRecord | undefined,
@@ -29,10 +39,12 @@ export function mergeRecords(
   applied: VersionVector = EMPTY_VECTOR,
 ): MergeOutcome {
   const before = local ?? EMPTY_RECORD;
+  const hasChanges = before.changes !== undefined || incoming.changes !== undefined;
+  const compare = hasChanges ? compareForms : comparePacking;
   const keptLocal: Sibling[] = [];
   let isLocalKept = true;
   for (const sibling of before.siblings) {
-    const kept = covers(incoming.vector, sibling.dot) ? keptOf(sibling, incoming.siblings) : sibling;
+    const kept = covers(incoming.vector, sibling.dot) ? keptOf(sibling, incoming.siblings, compare) : sibling;
     if (kept) keptLocal.push(kept);
     if (kept !== sibling) isLocalKept = false;
   }
@@ -40,36 +52,61 @@ export function mergeRecords(
     (sibling) => !covers(before.vector, sibling.dot) && !covers(applied, sibling.dot),
   );
   const siblings = taken.length === 0 ? keptLocal : [...keptLocal, ...taken].sort(compareSiblings);
-  const ledger = mergeLedgers(before.ledger, incoming.ledger, siblings[0]);
+  const ofChanges = hasChanges ? mergedChangesOf(before, incoming, applied) : NO_CHANGES;
+  const { changes, hasRivals } = ofChanges;
+  const ledger = mergeLedgers(before.ledger, incoming.ledger, lastTimeOf({ siblings, changes }));
   const vector = join(before.vector, incoming.vector);
-  const isKnown = local === undefined && taken.length === 0 && descends(applied, incoming.vector);
-  const changed =
-    !isKnown &&
-    (local === undefined || !isLocalKept || taken.length > 0 || ledger !== before.ledger || vector !== before.vector);
-  const record = { vector, siblings, ledger };
-  return { record, changed, isIncoming: changed && isSame(record, incoming) };
+  const isAsBefore = isLocalKept && taken.length === 0 && ofChanges.isLocal;
+  const changed = local
+    ? !isAsBefore || ledger !== before.ledger || vector !== before.vector
+    : !isAsBefore || !descends(applied, incoming.vector);
+  const record = changes ? { vector, siblings, ledger, changes } : { vector, siblings, ledger };
+  return {
+    record,
+    changed,
+    isIncoming: changed && ofChanges.isIncoming && isSame(record, incoming, compare),
+    hasRivals,
+  };
+}
+
+function mergedChangesOf(local: VersionedRecord, incoming: VersionedRecord, applied: VersionVector): MergedChanges {
+  return mergeChanges(
+    { changes: local.changes, hasSeen: (dot) => covers(local.vector, dot) || covers(applied, dot) },
+    { changes: incoming.changes, hasSeen: (dot) => covers(incoming.vector, dot) },
+  );
+}
+
+/** Orders the forms of one sibling, the better first. */
+type CompareForms = (one: Sibling, other: Sibling) => number;
+
+/**
+ * Without changes, two forms of a value can differ only in their packing: after an import, one replica may hold it uncompressed. The
+ * compressed form wins, so that all replicas end up with the same bytes.
+ */
+function comparePacking(one: Sibling, other: Sibling): number {
+  return Number(isPacked(other)) - Number(isPacked(one));
 }
 
 /**
- * Decides about a local sibling whose dot the other record has seen. Returns `undefined` if the other record has replaced it.
- * Otherwise the sibling stays, in its packed (compressed) form if either side has that.
+ * Decides about a local sibling whose dot the other record has seen. Returns `undefined` if the other record has replaced it, and
+ * otherwise the better of its two forms.
  */
-function keptOf(own: Sibling, others: readonly Sibling[]): Sibling | undefined {
+function keptOf(own: Sibling, others: readonly Sibling[], compare: CompareForms): Sibling | undefined {
   const other = others.find(({ dot }) => sameDot(dot, own.dot));
-  return other && (isPacked(other) && !isPacked(own) ? other : own);
+  return other && (compare(other, own) < 0 ? other : own);
 }
 
-function sameSibling(one: Sibling, other: Sibling): boolean {
-  return sameDot(one.dot, other.dot) && isPacked(one) === isPacked(other);
-}
-
-function isSame(record: VersionedRecord, other: VersionedRecord): boolean {
+function isSame(record: VersionedRecord, other: VersionedRecord, compare: CompareForms): boolean {
+  const isSameSibling = (one: Sibling, at: number): boolean => {
+    const theirs = other.siblings[at] as Sibling;
+    return one === theirs || (sameDot(one.dot, theirs.dot) && compare(one, theirs) === 0);
+  };
   return (
     record.siblings.length === other.siblings.length &&
     record.ledger.length === other.ledger.length &&
     record.vector.size === other.vector.size &&
     descends(other.vector, record.vector) &&
-    record.siblings.every((sibling, at) => sameSibling(sibling, other.siblings[at] as Sibling)) &&
+    record.siblings.every(isSameSibling) &&
     record.ledger.every((entry, at) => sameEntry(entry, other.ledger[at] as LedgerEntry))
   );
 }

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { showingAt } from '../shown/showing.testing.ts';
+import { shownValues } from '../shown/whole-values.ts';
 import { dot, record, sibling } from './record.testing.ts';
 import { compareSiblings, isLive } from './record.ts';
-import { shownValues } from './shown.ts';
 
 const early = sibling(dot('a', 1), 10);
 const late = sibling(dot('b', 1), 20);
@@ -33,24 +34,29 @@ describe('isLive', () => {
 describe('liveSiblings', () => {
   it('shows concurrent values, winner first, and none of what was deleted or has expired', () => {
     const expired = sibling(dot('d', 1), 40, { expiresAtMs: 50 });
-    expect(shownValues(record([early, tombstone(30), late, expired]), 'siblings', 60)).toEqual([late, early]);
-    expect(shownValues(record([early, late]), 'siblings', 60)).toEqual([late, early]);
+    expect(shownValues(record([early, tombstone(30), late, expired]), showingAt('siblings', 60))).toEqual([
+      late,
+      early,
+    ]);
+    expect(shownValues(record([early, late]), showingAt('siblings', 60))).toEqual([late, early]);
   });
 
   it('shows nothing where there is nothing', () => {
-    expect(shownValues(undefined, 'siblings', 0)).toEqual([]);
-    expect(shownValues(record([tombstone(1)]), 'siblings', 0)).toEqual([]);
+    expect(shownValues(undefined, showingAt('siblings', 0))).toEqual([]);
+    expect(shownValues(record([tombstone(1)]), showingAt('siblings', 0))).toEqual([]);
   });
 });
 
 describe('lastWriterSibling', () => {
   it('is the winner', () => {
-    expect(shownValues(record([early, late]), 'lww', 0)[0]).toBe(late);
-    expect(shownValues(undefined, 'lww', 0)[0]).toBeUndefined();
+    expect(shownValues(record([early, late]), showingAt('lww', 0))[0]).toBe(late);
+    expect(shownValues(undefined, showingAt('lww', 0))[0]).toBeUndefined();
   });
 
   it('is nothing where the winner is a tombstone or has expired: no earlier value comes back for that', () => {
-    expect(shownValues(record([early, tombstone(30)]), 'lww', 0)[0]).toBeUndefined();
-    expect(shownValues(record([early, sibling(dot('b', 1), 20, { expiresAtMs: 50 })]), 'lww', 50)[0]).toBeUndefined();
+    expect(shownValues(record([early, tombstone(30)]), showingAt('lww', 0))[0]).toBeUndefined();
+    expect(
+      shownValues(record([early, sibling(dot('b', 1), 20, { expiresAtMs: 50 })]), showingAt('lww', 50))[0],
+    ).toBeUndefined();
   });
 });

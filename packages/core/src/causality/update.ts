@@ -1,12 +1,17 @@
+import { isValue } from '../released/sibling-kinds.ts';
 import { type Context, hasSeen, vectorBeyond, withinVector } from './context.ts';
-import { overwriteCounter } from './counter.ts';
 import type { Dot } from './dot.ts';
-import { nextTimeMs, TIME_MS_MAX } from './hybrid-clock.ts';
-import { mergeLedgers } from './ledger.ts';
+import { nextTimeMs } from './hybrid-clock.ts';
+import { type LedgerPolicy, ledgerEntryOf, mergeLedgers } from './ledger.ts';
 import { compareSiblings, EMPTY_RECORD, type LedgerEntry, type Sibling, type VersionedRecord } from './record.ts';
-import { isPlainRecord, plainOf } from './shown.ts';
-import { isValue } from './sibling-kinds.ts';
 import { descends, join, type VersionVector, withDot } from './version-vector.ts';
+
+/** The circumstances of a write: its dot, the wall-clock time, and what the writer's session had seen. */
+export interface Writing {
+  readonly dot: Dot;
+  readonly wallMs: number;
+  readonly session: VersionVector;
+}
 
 export interface NewValue {
   /** `null` deletes, and leaves a tombstone. */
@@ -26,14 +31,9 @@ export interface NewValue {
  */
 export const SIBLINGS_MAX = 100;
 
-/** How long a last-writer-wins namespace keeps values that lost a conflict. Namespaces that show siblings have no such policy. */
-export interface LedgerPolicy {
-  readonly keepMs: number;
-}
-
 /**
- * Applies a client's write to a record. The new value is added under `dot`. It replaces all tombstones, and the siblings that the client
- * has seen according to `context`. The record's version vector then includes that of the context.
+ * Applies a put or a delete to a record without changes. The new value is added under `dot`. It replaces all tombstones, and the siblings
+ * that the client has seen according to `context`. The record's version vector then includes that of the context.
  *
  * A write without a context replaces all that this replica holds, so only truly concurrent writes become siblings. If the context names a
  * single write (`Context.own`), this replica must already have that write.
@@ -49,11 +49,6 @@ export function updateRecord(
   const before = current ?? EMPTY_RECORD;
   const seen = seenOf(before, context, ledgerPolicy !== undefined);
   const timeMs = nextTimeMs(wallMs, current);
-  if (context?.totals || !isPlainRecord(before)) {
-    const plain = { ...before, siblings: before.siblings.filter(isValue).map(plainOf) };
-    const hidden = ledgerPolicy ? hiddenBy(plain, context, seen, { timeMs, wallMs }, ledgerPolicy) : [];
-    return overwriteCounter(before, seen, context, { dot, timeMs, ...value }, hidden);
-  }
   // Tombstones are dropped even if the context has not seen them, because the vector still covers the writes that they deleted.
   // Another replica may have removed them already, and keeping them here would make the two records differ.
   const kept = before.siblings.filter(({ dot: written, body }) => body !== null && !hasSeen(seen, written));
@@ -63,7 +58,7 @@ export function updateRecord(
   return {
     vector: withDot(join(before.vector, seen.vector), dot),
     siblings,
-    ledger: ledgerPolicy || before.ledger.length > 0 ? mergeLedgers(before.ledger, hidden, siblings[0]) : before.ledger,
+    ledger: ledgerPolicy || before.ledger.length > 0 ? mergeLedgers(before.ledger, hidden, timeMs) : before.ledger,
   };
 }
 
@@ -89,7 +84,7 @@ function valuesIn(siblings: readonly Sibling[]): number {
  *
  * If a key in such a namespace has reached `SIBLINGS_MAX`, the write replaces all siblings, since the ledger can keep them.
  */
-function seenOf(
+export function seenOf(
   { vector, siblings }: VersionedRecord,
   context: Context | undefined,
   isLastWriterWins: boolean,
@@ -106,12 +101,12 @@ function seenOf(
  * If the write replaces this replica's winner, that goes to the ledger too in two cases: the writer had not seen it, or had seen writes
  * that this replica lacks. The writer may then have read another winner, at another replica.
  */
-function hiddenBy(
+export function hiddenBy(
   before: VersionedRecord,
   context: Context | undefined,
   seen: Context,
   { timeMs, wallMs }: { readonly timeMs: number; readonly wallMs: number },
-  { keepMs }: LedgerPolicy,
+  policy: LedgerPolicy,
 ): readonly LedgerEntry[] {
   const winner = before.siblings[0];
   const isWinnerKnown =
@@ -120,11 +115,5 @@ function hiddenBy(
   return before.siblings
     .slice(isWinnerKnown ? 1 : 0)
     .filter((sibling) => sibling.body !== null && hasSeen(seen, sibling.dot))
-    .map((sibling) => {
-      // An entry is not kept beyond its value's expiry. The remaining life is computed as a duration, because the record's
-      // timestamps may be ahead of the wall clock.
-      const livesMs = sibling.expiresAtMs === null ? keepMs : Math.max(0, sibling.expiresAtMs - Math.floor(wallMs));
-      const keepUntilMs = Math.min(timeMs + Math.min(keepMs, livesMs), TIME_MS_MAX);
-      return { sibling, hiddenAtMs: timeMs, keepUntilMs };
-    });
+    .map((sibling) => ledgerEntryOf(sibling, timeMs, wallMs, policy));
 }

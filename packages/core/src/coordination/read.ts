@@ -51,5 +51,6 @@ export function staleReplicas(read: QuorumRead): readonly StoreName[] {
 }
 
 function isBehind(record: VersionedRecord, merged: VersionedRecord): boolean {
-  return !descends(record.vector, merged.vector) || record.siblings.length !== merged.siblings.length;
+  if (!descends(record.vector, merged.vector) || record.siblings.length !== merged.siblings.length) return true;
+  return record.changes?.bytes !== merged.changes?.bytes;
 }

@@ -27,11 +27,13 @@ export function coversSession(
 
 /**
  * The session token after a read: the old token, merged with the record's version vector and with the session tokens of the clients
- * that wrote the record's values. After a write, callers add the write's dot with `withDot` instead.
+ * that wrote the record's values and changes. After a write, callers add the write's dot with `withDot` instead.
  */
 export function tokenAfterRead(token: SessionToken, record: VersionedRecord | undefined): SessionToken {
   if (!record) return token;
   let joined = join(token, record.vector);
   for (const sibling of record.siblings) joined = join(joined, sibling.session);
+  if (record.changes)
+    for (const change of record.changes.ofKey) if ('session' in change) joined = join(joined, change.session);
   return joined;
 }

@@ -13,8 +13,10 @@ const value = (text: string, more: Partial<PlainValue> = {}): PlainValue => ({
   ...more,
 });
 const edited = (current: PlainValue | undefined, edit: Edit): unknown => {
-  const { value: made, refusal } = editValue(current, edit, NOW, NO_PACKING);
-  return made ? { ...made, body: new TextDecoder().decode(made.body) } : refusal;
+  const made = editValue(current, edit, NOW, NO_PACKING);
+  return typeof made === 'string'
+    ? made
+    : made.value && { ...made.value, body: new TextDecoder().decode(made.value.body) };
 };
 const add = (by: number, more: object = {}): Edit => ({ kind: 'increment', by, ttlMs: null, ...more });
 const merge = (patch: string): Edit => ({ kind: 'merge', patch: new TextEncoder().encode(patch) });

@@ -12,6 +12,17 @@ interface Creating {
   readonly defaultTtlMs?: number | null | undefined;
 }
 
+/** Whether an edit gives a key a value if it has none. */
+export function createsKey(edit: Edit): boolean {
+  return edit.kind === 'merge' ? edit.create === true : edit.kind !== 'touch';
+}
+
+/** Whether release 0.3.0 knows the edit. Others have to wait until the upgrade from that release is finished. */
+export function isReleasedEdit(edit: Edit): boolean {
+  if (edit.kind === 'merge') return !edit.create && edit.ttlMs === undefined && edit.type === undefined;
+  return edit.kind === 'touch' || (edit.kind === 'increment' && Number.isSafeInteger(Number(edit.by)));
+}
+
 /** Adds to a number. A key without a value counts as 0. */
 export interface Increment extends Creating {
   readonly kind: 'increment';

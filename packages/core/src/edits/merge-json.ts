@@ -1,5 +1,6 @@
 import { JSON_DEPTH_MAX, JsonError, JsonScanner } from '../json/scanner.ts';
-import { MemberTable, type Name, unescaped } from './member-table.ts';
+import { readName, skipValue } from './json-members.ts';
+import { MemberTable } from './member-table.ts';
 
 /**
  * The largest value, patch and result of a JSON merge. A merge blocks all other requests. At this size it takes about 10 ms of
@@ -9,9 +10,7 @@ export const MERGE_BYTES_MAX = 1024 * 1024;
 /** The most fields that a patch may have, counting nested ones. Each takes about a microsecond to merge. */
 export const PATCH_FIELDS_MAX = 10_000;
 
-const QUOTE = 0x22;
 const COMMA = 0x2c;
-const COLON = 0x3a;
 const BRACE_OPEN = 0x7b;
 const BRACE_CLOSE = 0x7d;
 const LETTER_N = 0x6e;
@@ -42,8 +41,18 @@ type Members = MemberTable<Member>;
  * @throws JsonError if the patch is not a JSON object, RangeError if the patch or the result is too large
  */
 export function mergeJson(target: Uint8Array, patch: Uint8Array): Uint8Array | undefined {
-  const merging = new Merging(patch);
-  const members = readPatch(new JsonScanner(patch));
+  return patched(target, new Merging(patch, MERGE_BYTES_MAX), readPatch(new JsonScanner(patch), true));
+}
+
+/**
+ * Like `mergeJson`, but a member of the patch that is an object replaces the target's member instead of being merged into it. Nothing is
+ * too large, because readers use this to show changes that were accepted already.
+ */
+export function replaceMembers(target: Uint8Array, patch: Uint8Array): Uint8Array | undefined {
+  return patched(target, new Merging(patch, Number.POSITIVE_INFINITY), readPatch(new JsonScanner(patch), false));
+}
+
+function patched(target: Uint8Array, merging: Merging, members: Members): Uint8Array | undefined {
   try {
     const scanner = new JsonScanner(target);
     merging.merge(scanner, members);
@@ -55,7 +64,7 @@ export function mergeJson(target: Uint8Array, patch: Uint8Array): Uint8Array | u
   }
 }
 
-function readPatch(scanner: JsonScanner): Members {
+function readPatch(scanner: JsonScanner, isMerge: boolean): Members {
   let fields = 0;
   const readObject = (depth: number): Members => {
     if (depth > JSON_DEPTH_MAX) throw new JsonError(`is nested more than ${JSON_DEPTH_MAX} levels deep`);
@@ -63,13 +72,13 @@ function readPatch(scanner: JsonScanner): Members {
     scanner.take(BRACE_OPEN, 'an object');
     if (scanner.takeIf(BRACE_CLOSE)) return table;
     do {
-      if (++fields > PATCH_FIELDS_MAX) throw new RangeError('a patch has too many fields');
+      if (isMerge && ++fields > PATCH_FIELDS_MAX) throw new RangeError('a patch has too many fields');
       scanner.peek();
       const nameFrom = scanner.at;
       const name = readName(scanner);
-      const isObject = scanner.peek() === BRACE_OPEN;
+      const isObject = scanner.peek() === BRACE_OPEN && isMerge;
       const from = scanner.at;
-      const members = isObject ? readObject(depth + 1) : skip(scanner);
+      const members = isObject ? readObject(depth + 1) : skipValue(scanner);
       table.set(name, { nameFrom, from, to: scanner.at, members, foundIn: 0 });
     } while (scanner.takeIf(COMMA));
     scanner.take(BRACE_CLOSE, 'a comma or the end of the object');
@@ -80,31 +89,18 @@ function readPatch(scanner: JsonScanner): Members {
   return members;
 }
 
-/** Reads the name of a member and the colon behind it. */
-function readName(scanner: JsonScanner): Name {
-  if (scanner.peek() !== QUOTE) scanner.take(QUOTE, 'a member name');
-  const { bytes, at } = scanner;
-  skip(scanner);
-  const name = { bytes, from: at + 1, to: scanner.at - 1 };
-  const { hasEscapes } = scanner;
-  scanner.take(COLON, 'a colon');
-  return hasEscapes ? unescaped(name) : name;
-}
-
-function skip(scanner: JsonScanner): undefined {
-  while (!scanner.skip());
-}
-
 /** Builds the result of a merge as a list of byte ranges of the target and the patch, which are copied once at the end. */
 class Merging {
   readonly #patch: Uint8Array;
+  readonly #bytesMax: number;
   readonly #pieces: { readonly bytes: Uint8Array; readonly from: number; to: number }[] = [];
   #length = 0;
   #objects = 0;
 
-  constructor(patch: Uint8Array) {
+  constructor(patch: Uint8Array, bytesMax: number) {
+    this.#bytesMax = bytesMax;
     this.#patch = patch;
-    ensureSize(patch.length);
+    this.#ensureSize(patch.length);
   }
 
   result(): Uint8Array {
@@ -122,7 +118,7 @@ class Merging {
     if (last?.bytes === bytes && last.to === from) last.to = to;
     else this.#pieces.push({ bytes, from, to });
     this.#length += to - from;
-    ensureSize(this.#length);
+    this.#ensureSize(this.#length);
   }
 
   /** Reads the next object from `scanner`, and appends it to the result with `patch` applied. */
@@ -164,7 +160,7 @@ class Merging {
     const kind = scanner.peek();
     const valueFrom = scanner.at;
     if (change && this.#isNull(change)) {
-      skip(scanner);
+      skipValue(scanner);
       return false;
     }
     this.#add(bytes, isFirst ? from : from - 1, valueFrom);
@@ -172,7 +168,7 @@ class Merging {
       this.merge(scanner, change.members);
       return true;
     }
-    skip(scanner);
+    skipValue(scanner);
     if (change) this.#addNew(change);
     else this.#add(bytes, valueFrom, scanner.at);
     return true;
@@ -184,11 +180,11 @@ class Merging {
     else this.#add(this.#patch, from, to);
   }
 
+  #ensureSize(bytes: number): void {
+    if (bytes > this.#bytesMax) throw new RangeError('a text is too large to be merged');
+  }
+
   #isNull({ from }: Member): boolean {
     return this.#patch[from] === LETTER_N;
   }
-}
-
-function ensureSize(bytes: number): void {
-  if (bytes > MERGE_BYTES_MAX) throw new RangeError('a text is too large to be merged');
 }

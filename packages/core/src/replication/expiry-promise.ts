@@ -1,6 +1,6 @@
-import type { VersionedRecord } from '../causality/record.ts';
-import { heldValues } from '../causality/shown.ts';
+import { type VersionedRecord, withChanges } from '../causality/record.ts';
 import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
+import { endsIn } from '../shown/key-parts.ts';
 
 /**
  * A store's promise not to extend the life of values that had expired by a given time. An expired record may be removed only once all its
@@ -44,12 +44,17 @@ export function afterClockWentBack(before: ExpiryPromise, pastMs: number, claims
  */
 export function timeOfEdit(record: VersionedRecord, wallMs: number, { pastMs, ahead }: ExpiryPromise): number {
   if (wallMs >= pastMs && wallMs >= ahead.pastMs) return wallMs;
-  const seen = { ...record, siblings: record.siblings.filter(({ dot }) => covers(ahead.seen, dot)) };
-  return Math.max(wallMs, lastEndBy(record, pastMs), lastEndBy(seen, ahead.pastMs));
+  const byPromise = lastEndBy(record, pastMs);
+  return Math.max(wallMs, byPromise, wallMs >= ahead.pastMs ? 0 : lastEndBy(within(record, ahead.seen), ahead.pastMs));
+}
+
+function within(record: VersionedRecord, seen: VersionVector): VersionedRecord {
+  const siblings = record.siblings.filter(({ dot }) => covers(seen, dot));
+  const changes = record.changes?.filter(({ dot }) => covers(seen, dot));
+  return withChanges({ ...record, siblings }, changes);
 }
 
 /** The latest expiry time among the record's values that is not after `limitMs`; 0 if there is none. */
 function lastEndBy(record: VersionedRecord, limitMs: number): number {
-  const ends = heldValues(record).map(({ sibling }) => sibling.expiresAtMs ?? 0);
-  return Math.max(0, ...ends.filter((endMs) => endMs <= limitMs));
+  return Math.max(0, ...endsIn(record).filter((endMs) => endMs <= limitMs));
 }

@@ -1,4 +1,4 @@
-import type { VersionedRecord } from '../causality/record.ts';
+import { type VersionedRecord, withChanges } from '../causality/record.ts';
 import { covers, descends, type VersionVector } from '../causality/version-vector.ts';
 import type { StoreId } from '../ids.ts';
 
@@ -71,8 +71,8 @@ export function recordBefore(removed: VersionVector | undefined): VersionedRecor
 }
 
 /**
- * Drops the values of `record` that a peer has already garbage-collected (rule 4 of removal: absence is a deletion). Call this when the
- * peer has no record for the key. `claims` are the peer's claims from before it was asked. If they cover a value, the peer once had that
+ * Drops the values and changes of `record` that a peer has already garbage-collected (rule 4 of removal: absence is a deletion). Call
+ * this when the peer has no record for the key. `claims` are the peer's claims from before it was asked. If they cover a value, the peer once had that
  * value, and so must have removed it.
  *
  * Returns `record` itself if no value is dropped, and `undefined` if the claims cover the whole record.
@@ -80,6 +80,8 @@ export function recordBefore(removed: VersionVector | undefined): VersionedRecor
 export function withoutRemoved(record: VersionedRecord, claims: VersionVector): VersionedRecord | undefined {
   if (descends(claims, record.vector)) return undefined;
   const siblings = record.siblings.filter(({ dot }) => !covers(claims, dot));
-  if (siblings.length === record.siblings.length) return record;
-  return { ...record, siblings, ledger: record.ledger.filter(({ sibling }) => !covers(claims, sibling.dot)) };
+  const changes = record.changes?.filter(({ dot }) => !covers(claims, dot));
+  if (siblings.length === record.siblings.length && changes === record.changes) return record;
+  const ledger = record.ledger.filter(({ sibling }) => !covers(claims, sibling.dot));
+  return withChanges({ vector: record.vector, siblings, ledger }, changes);
 }

@@ -1,6 +1,5 @@
 import { type Dot, dotText } from '../causality/dot.ts';
 import type { Sibling } from '../causality/record.ts';
-import { shownValues } from '../causality/shown.ts';
 import { covers, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
 import {
   type NamespaceId,
@@ -11,6 +10,8 @@ import {
   type Sequence,
   type StoreId,
 } from '../ids.ts';
+import { showingAt } from '../shown/showing.testing.ts';
+import { shownValues } from '../shown/whole-values.ts';
 import { type Batch, type Follow, type ModelOptions, ModelStore, type Rule } from './stream-model.testing.ts';
 
 const STEPS = 200;
@@ -315,7 +316,7 @@ class Run {
   }
 
   #visible(store: ModelStore, key: RecordKey): readonly Sibling[] {
-    return shownValues(store.record(key), this.#options.isLww ? 'lww' : 'siblings', 0);
+    return shownValues(store.record(key), showingAt(this.#options.isLww ? 'lww' : 'siblings', 0));
   }
 
   faults(): readonly string[] {
@@ -346,7 +347,7 @@ class Run {
 /** The record as text. Records that may be removed count as none. */
 function recordText(store: ModelStore, key: RecordKey): string {
   const record = store.record(key);
-  if (!record || shownValues(record, 'siblings', 0).length === 0) return 'none';
+  if (!record || shownValues(record, showingAt('siblings', 0)).length === 0) return 'none';
   const vector = [...record.vector].sort(([left], [right]) => (left < right ? -1 : 1));
   return `${record.siblings.map(({ dot }) => dotText(dot)).join(' ')} under ${vector.join(' ')}`;
 }

@@ -5,8 +5,30 @@ export class MalformedBytes extends Error {
 
 export function sameBytes(left: Uint8Array, right: Uint8Array): boolean {
   if (left.length !== right.length) return false;
-  for (let at = 0; at < left.length; at++) if (left[at] !== right[at]) return false;
-  return true;
+  return firstDifference(left, right) === left.length;
+}
+
+/** Orders byte strings by length, and those of one length by their first byte that differs. */
+export function compareBytes(left: Uint8Array, right: Uint8Array): number {
+  if (left.length !== right.length) return left.length - right.length;
+  const at = firstDifference(left, right);
+  return (left[at] ?? 0) - (right[at] ?? 0);
+}
+
+/** From this length on, comparing four bytes at a time pays for the views that it needs. */
+const COMPARED_BY_WORDS_FROM = 256;
+
+/** The offset of the first byte that differs in two byte strings of one length, or that length if they are equal. */
+function firstDifference(left: Uint8Array, right: Uint8Array): number {
+  const { length } = left;
+  let at = 0;
+  if (length >= COMPARED_BY_WORDS_FROM) {
+    const one = new DataView(left.buffer, left.byteOffset, length);
+    const other = new DataView(right.buffer, right.byteOffset, length);
+    while (at + 4 <= length && one.getInt32(at, true) === other.getInt32(at, true)) at += 4;
+  }
+  while (at < length && left[at] === right[at]) at++;
+  return at;
 }
 
 const VARINT_BYTES_MAX = 8;

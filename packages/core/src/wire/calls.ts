@@ -271,11 +271,14 @@ const coverage = tuple(nullable(recordKey), vector);
 export const listedResult = extended(scanResult, coverage) as Shape<
   readonly [...ValueOf<typeof scanResult>, ValueOf<typeof coverage>?]
 >;
-/** The value of a counter after an increment, in decimal digits. */
-const countedValue = nullable(text(64));
+/** The numbers after an increment (`Edited.counter`). Nodes before version 12 read at most 64 characters, and never ask for more. */
+const countedValue = nullable(text(1_000_000));
 /** The subtotals of a counter as a client saw them. Each entry has a store id, that store's sequence, and its subtotal at that write. */
 export const sentTotals = list(tuple(storeId, sequence, text(64)), 4096);
 export type SentTotals = ValueOf<typeof sentTotals>;
+/** `Context.fieldTotals` and `Context.shownAs`. */
+export const sentFieldContext = tuple(nullable(list(tuple(whole, sentTotals), 4096)), nullable(whole));
+export type SentFieldContext = ValueOf<typeof sentFieldContext>;
 /** Appended to the result of an edit: the counter's new value, and each store's share of the counter, for the writer's new context. */
 const counted = tuple(countedValue, nullable(sentTotals));
 export const editedWriteResult = extended(writeResult, counted) as Shape<

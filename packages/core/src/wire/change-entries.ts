@@ -1,14 +1,14 @@
-import { type Change, DELETE, valueIn } from '../change.ts';
-import { editEntries, editOf } from './edit-entries.ts';
-import { EXTRA, type Extras, extraOf, sentEdit } from './extra-fields.ts';
+import { type Change, DELETE, type UpdateSteps, valueIn } from '../change.ts';
+import { detailedEditEntries, detailedEditOf, editEntries, editOf } from './edit-entries.ts';
+import { EXTRA, type Extras, type ExtraTag, extraOf, sentDetails, sentEdit } from './extra-fields.ts';
 import type { Request } from './messages.ts';
 import { checkPacked } from './packed-value.ts';
 
 /**
  * The fields that carry a write when it is forwarded to another node, in a WRITE or CHANGE call. A `null` body means a delete.
  *
- * Two things travel elsewhere. Each call has its own field to tell a create from a put. An edit, such as an increment, is in the extra
- * field `EXTRA.edit`, because edits are newer than these calls.
+ * Two things travel elsewhere. Each call has its own field to tell a create from a put. Edits, and all else that is newer than these
+ * calls, are in extra fields.
  */
 export interface ChangeEntries {
   readonly body: Uint8Array | null;
@@ -16,9 +16,24 @@ export interface ChangeEntries {
   readonly ttlMs: number | null;
 }
 
-export function changeEntries(change: Change): ChangeEntries & { readonly extras: Extras } {
-  const { body = null, contentType = '', ttlMs = null } = valueIn(change) ?? {};
-  return { body, contentType, ttlMs, extras: change.kind === 'edit' ? [[EXTRA.edit, editEntries(change.edit)]] : [] };
+/** What every node of the cluster understands: no extra fields at all, extra fields that it may skip, or `EXTRA.details`. */
+export type PeersKnow = 'no-extras' | 'extras' | 'details';
+
+export function changeEntries(
+  change: Change,
+  update: UpdateSteps | undefined,
+  peers: PeersKnow,
+): ChangeEntries & { readonly extras: Extras } {
+  const { body = null, contentType = '', ttlMs = null, expiresAtMs = null } = valueIn(change) ?? {};
+  const edits = [...(change.kind === 'edit' ? [change.edit] : []), ...(update?.edits ?? [])];
+  const extras: [ExtraTag, unknown][] = [];
+  if (change.kind === 'edit' && peers !== 'details') extras.push([EXTRA.edit, editEntries(change.edit)]);
+  if (peers !== 'no-extras' && (expiresAtMs !== null || edits.length > 0 || update))
+    extras.push([
+      EXTRA.details,
+      [expiresAtMs, edits.map(detailedEditEntries), update?.hadValue ?? null, change.kind === 'edit'],
+    ]);
+  return { body, contentType, ttlMs, extras };
 }
 
 /**
@@ -29,9 +44,14 @@ export function changeOf(
   request: Request,
   { body, contentType, ttlMs }: ChangeEntries,
   kind: 'put' | 'create',
-): Change {
+): { readonly change: Change; readonly update: UpdateSteps | undefined } {
   checkPacked({ body, contentType });
-  const edit = extraOf(request, EXTRA.edit, sentEdit);
-  if (edit) return { kind: 'edit', edit: editOf(edit) };
-  return body === null ? DELETE : { kind, value: { body, contentType, ttlMs } };
+  const [expiresAtMs, sent, hadValue, isEdit] = extraOf(request, EXTRA.details, sentDetails) ?? [null, [], null, false];
+  const edits = sent.map(detailedEditOf);
+  const released = extraOf(request, EXTRA.edit, sentEdit);
+  const edit = isEdit ? edits.shift() : released && editOf(released);
+  const update = hadValue === null ? undefined : { hadValue, edits };
+  if (edit) return { change: { kind: 'edit', edit }, update };
+  if (body === null) return { change: DELETE, update };
+  return { change: { kind, value: { body, contentType, ttlMs, expiresAtMs: expiresAtMs ?? undefined } }, update };
 }

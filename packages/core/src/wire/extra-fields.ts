@@ -1,5 +1,6 @@
 import type { Edit } from '../edits/edit.ts';
 import type { NamespaceId } from '../ids.ts';
+import type { ObjectType } from '../objects/object-types.ts';
 import { type extraFields, storeName } from './message-fields.ts';
 import { hasExtras, type Message } from './messages.ts';
 import { bytes, flag, list, nullable, type Shape, text, tuple, type ValueOf, whole } from './shape.ts';
@@ -84,6 +85,13 @@ export const EXTRA = {
    * no quorum, so other stores need not wait to read it. The value has the shape `isNeverFilled`.
    */
   neverFilled: 21,
+  /**
+   * REQUEST with a WRITE or CHANGE: what nodes before version 12 do not know of a write, and skip. The value has the shape
+   * `sentDetails`.
+   */
+  details: 22,
+  /** REQUEST with a WRITE: what the client's context says about changes of fields. The value has the shape `sentFieldContext` (`calls.ts`). */
+  fieldContext: 23,
 } as const;
 /**
  * The versions that a node announces. Fields:
@@ -153,13 +161,27 @@ export const isNeverFilled = flag;
  */
 export const sentEdit = tuple(
   text<Edit['kind']>(16),
-  text(32),
+  text(64),
   nullable(text(32)),
   nullable(text(32)),
   nullable(whole),
   nullable(bytes),
 );
 export type SentEdit = ValueOf<typeof sentEdit>;
+/** A lifetime that may be left out: no entry, `null` for ever, or milliseconds. */
+const optionalTtl = list(nullable(whole), 1);
+/**
+ * An edit with all that version 12 knows of it. Fields: what `sentEdit` has, its own lifetime, the namespace's default, the time at which a
+ * touch ends, the type of the object, and whether a merge creates or an increment needs a whole number.
+ */
+const detailedEdit = tuple(sentEdit, optionalTtl, optionalTtl, nullable(whole), nullable(text<ObjectType>(8)), flag);
+export type DetailedEdit = ValueOf<typeof detailedEdit>;
+/**
+ * The details of a forwarded write. Fields: the time at which a put expires, the write's edits in order, `UpdateSteps.hadValue` if the
+ * write ends a read-modify-write, and whether it begins with the first edit, rather than with a put or a delete.
+ */
+export const sentDetails = tuple(nullable(whole), list(detailedEdit, 16), nullable(flag), flag);
+export type SentDetails = ValueOf<typeof sentDetails>;
 /** The ids that a client's request has at nodes with another cluster secret, while that secret is being rotated. */
 export const otherRequestIds = list(text(32), 16);
 export type ExtraTag = (typeof EXTRA)[keyof typeof EXTRA];

@@ -3,10 +3,11 @@ import { describe, expect, it } from 'vitest';
 import { mergeRecords } from '../causality/merge.ts';
 import { dot, record, sibling } from '../causality/record.testing.ts';
 import type { Sibling, VersionedRecord } from '../causality/record.ts';
-import { plainBytesIn } from '../causality/shown.ts';
-import { NO_MARKS, OVERWRITE, overwriteBody } from '../causality/sibling-kinds.ts';
+import { NO_TOTALS } from '../causality/totals.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import type { RegisterValue } from '../coordination/paxos/register.ts';
+import { OVERWRITE, overwriteBody } from '../released/sibling-kinds.ts';
+import { plainBytesIn } from '../shown/key-parts.ts';
 import { ByteReader, ByteWriter, MalformedBytes } from './bytes.ts';
 import { BACKWARDS } from './packed-value.testing.ts';
 import { type TypedBytes, unpacked } from './packed-value.ts';
@@ -18,7 +19,7 @@ const PACKED = BACKWARDS.pack(PLAIN);
 const DOT = dot('a.1', 1);
 const written = (value: TypedBytes): Sibling => sibling(DOT, 1, value);
 const overwriting = (value: TypedBytes): Sibling =>
-  written({ body: overwriteBody({ marks: NO_MARKS, ...value }), contentType: OVERWRITE });
+  written({ body: overwriteBody({ marks: NO_TOTALS, ...value }), contentType: OVERWRITE });
 const PLACES: Record<string, (value: TypedBytes) => VersionedRecord> = {
   'as a value': (value) => record([written(value)]),
   'over a counter': (value) => record([overwriting(value)]),

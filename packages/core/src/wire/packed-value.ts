@@ -64,6 +64,11 @@ export function unpacked<Value extends MaybeValue>(value: Value, unpack: Unpack)
   return packed ? { ...value, body: unpack(packed), contentType: packed.contentType } : value;
 }
 
+/** The content type with which a value was written, also if it is packed. */
+export function typeOfValue(value: MaybeValue): string {
+  return packedIn(value)?.contentType ?? value.contentType;
+}
+
 /** The uncompressed size of a value. Limits count this size, because it is what readers get. */
 export function plainBytesOf(value: MaybeValue): number {
   return packedIn(value)?.plainBytes ?? value.body?.length ?? 0;

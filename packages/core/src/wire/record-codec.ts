@@ -1,19 +1,24 @@
 import { dotText } from '../causality/dot.ts';
-import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { compareEntries } from '../causality/ledger.ts';
 import { compareSiblings, type LedgerEntry, type Sibling, type VersionedRecord } from '../causality/record.ts';
-import { siblingsDeadFromMs } from '../causality/shown.ts';
-import { checkKind, LIFETIME, OVERWRITE, SUBTOTAL } from '../causality/sibling-kinds.ts';
-import { EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
+import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
+import { ChangePage } from '../changes/change-page.ts';
+import { ChangeTable } from '../changes/change-table.ts';
+import { expiryOfEnd } from '../changes/record-change.ts';
 import type { Sequence, StoreId } from '../ids.ts';
+import { checkKind, LIFETIME, OVERWRITE, SUBTOTAL } from '../released/sibling-kinds.ts';
+import { lastEndOf } from '../shown/key-parts.ts';
 import { ByteReader, ByteWriter, MalformedBytes } from './bytes.ts';
 import { PACKED } from './packed-value.ts';
+import { readTime, readVector, writeTime, writeVector } from './vector-codec.ts';
 
 /**
  * The first byte of an encoded record. Disk and network use the same bytes, so replication sends records as they are stored. The
  * encoding is canonical: equal records have equal bytes.
  */
 const RECORD_FORMAT = 1;
+/** The first byte of a record that has changes. Their pages follow the ledger. Nodes before protocol version 12 cannot read it. */
+const FORMAT_WITH_CHANGES = 3;
 
 const FLAG_TOMBSTONE = 1;
 const FLAG_EXPIRES = 2;
@@ -46,7 +51,7 @@ const writer = new ByteWriter();
  * @throws RangeError if a time, sequence or text is out of range, or the vector does not include a dot
  */
 export function encodeRecord(record: VersionedRecord): Uint8Array {
-  writer.uint8(RECORD_FORMAT);
+  writer.uint8(record.changes ? FORMAT_WITH_CHANGES : RECORD_FORMAT);
   const stores = writeVector(writer, record.vector);
   writer.varint(record.siblings.length);
   for (const sibling of record.siblings) writeSibling(sibling, stores);
@@ -56,7 +61,31 @@ export function encodeRecord(record: VersionedRecord): Uint8Array {
     writeTime(writer, entry.hiddenAtMs);
     writeTime(writer, entry.keepUntilMs);
   }
+  if (record.changes) writeChanges(record.changes);
   return writer.take();
+}
+
+function writeChanges({ pages }: ChangeTable): void {
+  if (pages.length === 0) writer.refuse('a record has an empty table of changes');
+  writer.varint(pages.length);
+  for (const { bytes } of pages) writer.blob(bytes);
+}
+
+function readChanges(reader: ByteReader, vector: VersionVector): ChangeTable {
+  const pages: ChangePage[] = [];
+  for (let left = reader.count(); left > 0; left--) pages.push(new ChangePage(reader.blob()));
+  const changes = new ChangeTable(pages);
+  if (changes.isEmpty || !changes.ofKey.every(({ dot }) => covers(vector, dot)))
+    throw new MalformedBytes("the record's vector does not include its changes");
+  return changes;
+}
+
+/** Reads the first byte of a record, and returns whether the record has changes. */
+function readFormat(reader: ByteReader): boolean {
+  const format = reader.uint8();
+  if (format !== RECORD_FORMAT && format !== FORMAT_WITH_CHANGES)
+    throw new MalformedBytes('the record has an unknown format');
+  return format === FORMAT_WITH_CHANGES;
 }
 
 function writeSibling(sibling: Sibling, stores: readonly StoreId[]): void {
@@ -76,32 +105,14 @@ function writeSibling(sibling: Sibling, stores: readonly StoreId[]): void {
   if (sibling.body !== null) writer.blob(sibling.body);
 }
 
-export function writeTime(target: ByteWriter, timeMs: number): void {
-  if (timeMs > TIME_MS_MAX) target.refuse('a time is out of range');
-  target.varint(timeMs);
-}
-
-/** Writes the entries sorted by store id, and returns the sorted ids. @throws RangeError for an empty id or a sequence of 0 */
-export function writeVector(target: ByteWriter, vector: VersionVector): readonly StoreId[] {
-  const stores = [...vector.keys()];
-  if (stores.length > 1) stores.sort();
-  target.varint(stores.length);
-  for (const store of stores) {
-    const sequence = vector.get(store) as Sequence;
-    if (sequence === 0 || store === '') target.refuse('a vector has an empty store id or a sequence of 0');
-    target.shortText(store);
-    target.varint(sequence);
-  }
-  return stores;
-}
-
 /**
- * Reads and checks a record. Its bodies are views on `bytes`, not copies.
+ * Reads and checks a record. Its bodies are views on `bytes`, not copies. The changes of fields are decoded and checked only when they are
+ * used.
  * @throws MalformedBytes unless `encodeRecord` could have written `bytes`
  */
 export function decodeRecord(bytes: Uint8Array): VersionedRecord {
   const reader = new ByteReader(bytes);
-  if (reader.uint8() !== RECORD_FORMAT) throw new MalformedBytes('the record has an unknown format');
+  const hasChanges = readFormat(reader);
   const stores: StoreId[] = [];
   const vector = readVector(reader, stores);
   const siblings: Sibling[] = [];
@@ -122,9 +133,10 @@ export function decodeRecord(bytes: Uint8Array): VersionedRecord {
     if (last && compareEntries(last, entry) >= 0) throw new MalformedBytes('the ledger is not sorted');
     ledger.push(entry);
   }
+  const changes = hasChanges ? readChanges(reader, vector) : undefined;
   if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the record');
   if (siblings.length + ledger.length > 1) refuseRepeatedDots(siblings, ledger);
-  return { vector, siblings, ledger };
+  return changes ? { vector, siblings, ledger, changes } : { vector, siblings, ledger };
 }
 
 /** Refuses a record that has the same dot twice. Checking the sort order is not enough, because the two entries may differ in time. */
@@ -133,23 +145,6 @@ function refuseRepeatedDots(siblings: readonly Sibling[], ledger: readonly Ledge
   for (const { dot } of siblings) dots.add(dotText(dot));
   for (const { sibling } of ledger) dots.add(dotText(sibling.dot));
   if (dots.size < siblings.length + ledger.length) throw new MalformedBytes('the record has the same write twice');
-}
-
-export function readVector(reader: ByteReader, stores?: StoreId[]): VersionVector {
-  const count = reader.count();
-  if (count === 0) return EMPTY_VECTOR;
-  const vector = new Map<StoreId, Sequence>();
-  let last = '';
-  for (let left = count; left > 0; left--) {
-    const store = reader.shortText() as StoreId;
-    if (store <= last) throw new MalformedBytes('a vector is not sorted');
-    last = store;
-    const sequence = reader.varint();
-    if (sequence === 0) throw new MalformedBytes('a vector has a sequence of 0');
-    vector.set(store, sequence as Sequence);
-    stores?.push(store);
-  }
-  return vector;
 }
 
 function readSibling(reader: ByteReader, stores: readonly StoreId[], vector: VersionVector): Sibling {
@@ -173,16 +168,10 @@ function readSibling(reader: ByteReader, stores: readonly StoreId[], vector: Ver
   return sibling;
 }
 
-export function readTime(reader: ByteReader): number {
-  const timeMs = reader.varint();
-  if (timeMs > TIME_MS_MAX) throw new MalformedBytes('a time is out of range');
-  return timeMs;
-}
-
 /** Reads only the vector of a record. Replication needs no more to decide whether to send it. */
 export function decodeVector(bytes: Uint8Array): VersionVector {
   const reader = new ByteReader(bytes);
-  if (reader.uint8() !== RECORD_FORMAT) throw new MalformedBytes('the record has an unknown format');
+  readFormat(reader);
   return readVector(reader);
 }
 
@@ -194,6 +183,7 @@ export function decodeVector(bytes: Uint8Array): VersionVector {
  */
 export function recordDeadFromMs(bytes: Uint8Array): number | undefined {
   const reader = new ByteReader(bytes);
+  if (bytes[0] === FORMAT_WITH_CHANGES) return composedDeadFromMs(decodeRecord(bytes));
   if (reader.uint8() !== RECORD_FORMAT) return undefined;
   skipVector(reader);
   let deadFromMs = 0;
@@ -234,21 +224,24 @@ export function mayHaveKinds(bytes: Uint8Array): boolean {
 }
 
 function composedDeadFromMs(record: VersionedRecord): number | undefined {
-  const fromMs = siblingsDeadFromMs(record);
-  return fromMs === undefined ? undefined : Math.max(fromMs, ...record.ledger.map(({ keepUntilMs }) => keepUntilMs));
+  return expiryOfEnd(Math.max(lastEndOf(record), ...record.ledger.map(({ keepUntilMs }) => keepUntilMs))) ?? undefined;
 }
 
 /**
  * Adds to the session token `seen` what a client sees by reading this record: its version vector, and the session tokens stored with its
- * siblings. The result equals that of `tokenAfterRead`, but the record is not decoded.
+ * siblings and changes. The result equals that of `tokenAfterRead`, but a record without changes is not decoded.
  *
  * @throws MalformedBytes
  */
 export function addSeen(seen: Map<StoreId, Sequence>, bytes: Uint8Array): void {
   const reader = new ByteReader(bytes);
-  if (reader.uint8() !== RECORD_FORMAT) throw new MalformedBytes('the record has an unknown format');
+  const hasChanges = readFormat(reader);
   addVector(seen, reader);
   for (let left = reader.count(); left > 0; left--) skipSibling(reader, seen);
+  if (!hasChanges) return;
+  for (const change of decodeRecord(bytes).changes?.ofKey ?? [])
+    for (const [store, sequence] of 'session' in change ? change.session : [])
+      if (sequence > (seen.get(store) ?? 0)) seen.set(store, sequence);
 }
 
 /** Joins the next vector into `seen`. @throws MalformedBytes */

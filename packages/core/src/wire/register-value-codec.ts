@@ -4,7 +4,8 @@ import type { AppliedRequest, RegisterValue } from '../coordination/paxos/regist
 import type { Sequence, StoreId } from '../ids.ts';
 import { ByteReader, type ByteWriter, MalformedBytes } from './bytes.ts';
 import { checkPacked, PACKED } from './packed-value.ts';
-import { addVector, readTime, readVector, writeTime, writeVector } from './record-codec.ts';
+import { addVector } from './record-codec.ts';
+import { readTime, readVector, writeTime, writeVector } from './vector-codec.ts';
 
 /**
  * Encodes the value of a register, alone or as part of the register's state. The format number in register-codec.ts covers values too.

@@ -2,8 +2,8 @@
 // functions answer questions about a row of either kind.
 
 import type { Sibling, VersionedRecord } from '../causality/record.ts';
-import { plainOf } from '../causality/shown.ts';
 import { registerRecord } from '../coordination/paxos/register.ts';
+import { plainOf } from '../released/sibling-kinds.ts';
 import { MalformedBytes } from './bytes.ts';
 import { plainBytesOf } from './packed-value.ts';
 import { decodeRecord, mayHaveKinds, recordDeadFromMs } from './record-codec.ts';

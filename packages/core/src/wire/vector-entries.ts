@@ -1,8 +1,9 @@
 import type { Context } from '../causality/context.ts';
-import type { Marks } from '../causality/sibling-kinds.ts';
+import type { Totals } from '../causality/totals.ts';
 import { EMPTY_VECTOR, sequenceIn, type VersionVector } from '../causality/version-vector.ts';
+import { amountOf, amountText } from '../edits/amount.ts';
 import type { Sequence, StoreId } from '../ids.ts';
-import type { SentTotals } from './calls.ts';
+import type { SentFieldContext, SentTotals } from './calls.ts';
 import type { ContextEntries, VectorEntries } from './message-fields.ts';
 
 export function vectorEntries(vector: VersionVector): VectorEntries {
@@ -36,12 +37,29 @@ export function contextOf([vector, own]: ContextEntries): Context {
   return own ? { vector: vectorOf(vector), own: { store: own[0], sequence: own[1] } } : { vector: vectorOf(vector) };
 }
 
-export function totalsEntries(totals: Marks): SentTotals {
-  return [...totals].map(([store, { sequence, total }]) => [store, sequence, String(total)]);
+export function totalsEntries(totals: Totals): SentTotals {
+  return [...totals].map(([store, { sequence, total }]) => [store, sequence, amountText(total)]);
 }
 
-/** Decodes the subtotals of a counter from their wire form. Entries whose total is not an integer are ignored. */
-export function totalsOf(entries: SentTotals): Marks {
-  const counted = entries.filter(([, , total]) => /^-?[0-9]+$/.test(total));
-  return new Map(counted.map(([store, sequence, total]) => [store, { sequence, total: BigInt(total) }]));
+/** Decodes the subtotals of a counter from their wire form. Entries whose total is not a number are ignored. */
+export function totalsOf(entries: SentTotals): Totals {
+  const counted = entries.flatMap(([store, sequence, text]) => {
+    const total = amountOf(text);
+    return total === undefined ? [] : [[store, { sequence, total }] as const];
+  });
+  return new Map(counted);
+}
+
+/** `undefined` if the context says nothing about changes of fields. */
+export function fieldContextEntries({ fieldTotals, shownAs }: Context): SentFieldContext | undefined {
+  if (!fieldTotals && shownAs === undefined) return undefined;
+  return [
+    fieldTotals ? [...fieldTotals].map(([path, totals]) => [path, totalsEntries(totals)]) : null,
+    shownAs ?? null,
+  ];
+}
+
+export function fieldContextOf([fields, shownAs]: SentFieldContext): Pick<Context, 'fieldTotals' | 'shownAs'> {
+  const fieldTotals = fields ? new Map(fields.map(([path, totals]) => [path, totalsOf(totals)])) : undefined;
+  return { fieldTotals, shownAs: shownAs ?? undefined };
 }

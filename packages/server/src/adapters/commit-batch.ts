@@ -214,7 +214,8 @@ export class CommitBatch implements UpdateView {
         entry.sequence = 0;
       } else {
         entry.record = record;
-        entry.sequence = ++this.#draft.sequence;
+        this.#draft.sequence += write.sequences ?? 1;
+        entry.sequence = this.#draft.sequence;
         this.#bytesWritten += record.length;
         this.#written.push(entry);
         this.#writtenSequences.push(entry.sequence);

@@ -1,9 +1,9 @@
 import { tmpdir } from 'node:os';
-import { incrementRecord } from '@meridian/core/causality/counter';
 import type { VersionedRecord } from '@meridian/core/causality/record';
 import { dot, record, sibling } from '@meridian/core/causality/record.testing';
 import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
+import { incrementRecord } from '@meridian/core/released/counter';
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../test/simulation/simulated-target.ts';
 import { MergedRows } from './merged-rows.ts';

@@ -2,7 +2,6 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { mergeRecords } from '@meridian/core/causality/merge';
 import type { Sibling } from '@meridian/core/causality/record';
-import { shownValues } from '@meridian/core/causality/shown';
 import { compareBallots } from '@meridian/core/coordination/paxos/ballot';
 import { registerRecord } from '@meridian/core/coordination/paxos/register';
 import {
@@ -22,6 +21,7 @@ import {
   recordKey,
 } from '@meridian/core/ids';
 import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
+import { shownValues } from '@meridian/core/shown/whole-values';
 import { unpacked } from '@meridian/core/wire/packed-value';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
@@ -178,9 +178,9 @@ export class MergedRows {
   }
 
   /** The values that a read of this row would have returned at that moment. */
-  #valuesOf(bytes: Uint8Array, isLastWriterWins = false): readonly Sibling[] {
+  #valuesOf(bytes: Uint8Array, isLww = false): readonly Sibling[] {
     const record = isRegisterBytes(bytes) ? registerRecord(decodeRegister(bytes).accepted) : decodeRecord(bytes);
-    return shownValues(record, isLastWriterWins ? 'lww' : 'siblings', this.atMs);
+    return shownValues(record, { nowMs: this.atMs, isLww, unpack });
   }
 
   async close(): Promise<void> {

@@ -1,17 +1,18 @@
-import { contextOfAll } from '@meridian/core/causality/context';
+import type { VersionedRecord } from '@meridian/core/causality/record';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/coordination/session';
 import { type RecordKey, recordKey } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
+import { contextOfAll } from '@meridian/core/shown/contexts';
 import type { NodeContext } from './context.ts';
 import type { RunningRequest } from './deadline.ts';
 import type { RecordReads } from './eventual/record-reads.ts';
 import type { Namespaces } from './namespaces/namespaces.ts';
 import type { ReadOutcome } from './replicas/outcomes.ts';
 import { headOf } from './requests/answer-heads.ts';
-import { seenValues, valuesToMerge } from './requests/seen-values.ts';
+import { seenValues, seenWithFields, showingOf } from './requests/seen-values.ts';
 import type { StrongKeyValues } from './requests/strong-key-values.ts';
 import type { Tokens } from './requests/tokens.ts';
-import type { ReadAnswer } from './service/key-values.ts';
+import type { ReadAnswer, SeenValue } from './service/key-values.ts';
 
 export interface ReadParts {
   readonly namespaces: Namespaces;
@@ -25,7 +26,7 @@ export interface ReadParts {
  *
  * 1. **Find** the namespace. In a strong namespace, `requests/strong-key-values.ts` does the next two stages.
  * 2. **Fetch** the record of the key from as many replicas as the level requires (`eventual/record-reads.ts`).
- * 3. **Show** what the record holds for readers: its live values, with the tokens that the client's next requests send back.
+ * 3. **Show** the live values of the record with its changes applied, and add the tokens that the client's next requests send back.
  * 4. **Unpack** values that are stored compressed, unless the client takes them as they are.
  *
  * Each stage returns without a promise if it need not wait. Most reads are answered by the node's own store at once, and promises would
@@ -79,18 +80,28 @@ export class Reads {
     key: RecordKey,
     token: SessionToken,
     outcome: ReadOutcome,
-    { isMerging, level, deadline }: RunningRequest,
+    request: RunningRequest,
   ): ReadAnswer {
     const { tokens } = this.#parts;
     const { record, stalenessMs } = outcome;
-    const values = isMerging
-      ? valuesToMerge(this.#context, record, namespace)
-      : seenValues(this.#context, tokens, key, record, namespace);
+    const values = record ? this.#valuesOf(namespace, key, record, request) : [];
     // The ETag must change when a value expires. It is derived from the context, which stays the same then, so add the number of live
     // values to it.
-    const etagSuffix = record && values.length < record.siblings.length ? `.${values.length}` : '';
+    const etagSuffix = record && (record.changes || values.length < record.siblings.length) ? `.${values.length}` : '';
     const seen = { key, context: contextOfAll(record), token: tokenAfterRead(token, record), stalenessMs, etagSuffix };
-    return { head: headOf(tokens, seen, outcome, level, deadline), values };
+    return { head: headOf(tokens, seen, outcome, request.level, request.deadline), values };
+  }
+
+  #valuesOf(
+    namespace: Namespace,
+    key: RecordKey,
+    record: VersionedRecord,
+    request: RunningRequest,
+  ): readonly SeenValue[] {
+    const showing = showingOf(this.#context, namespace, record);
+    return request.takesFields
+      ? seenWithFields(this.#context, namespace, record, showing, request.onUnpacking)
+      : seenValues(this.#context, this.#parts.tokens, key, record, showing);
   }
 
   #unpack(answer: ReadAnswer, { takesPacked, onUnpacking }: RunningRequest): ReadAnswer | Promise<ReadAnswer> {

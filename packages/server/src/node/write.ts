@@ -1,11 +1,12 @@
 import { EMPTY_VECTOR, join, withDot } from '@meridian/core/causality/version-vector';
-import { type Change, valueIn } from '@meridian/core/change';
+import { type Change, type UpdateSteps, valueIn } from '@meridian/core/change';
 import type { SessionToken } from '@meridian/core/coordination/session';
+import { type Edit, isReleasedEdit } from '@meridian/core/edits/edit';
 import { addedBytesMax } from '@meridian/core/edits/edit-value';
 import { NO_SEQUENCE, namespaceIdOf, type RecordKey, recordKey } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { EDITS_SINCE } from '@meridian/core/wire/protocol';
+import { EDITS_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from './context.ts';
 import type { RunningRequest } from './deadline.ts';
 import { countsAllRegions, type RecordWrites } from './eventual/record-writes.ts';
@@ -53,7 +54,7 @@ export class Writes {
 
   /**
    * Applies one change to a key. `contextText` is the signed context that the client got from its last read. The empty string means that
-   * the client saw no value.
+   * the client saw no value. `update` is given if the write ends a read-modify-write in an eventual namespace.
    */
   async write(
     name: string,
@@ -61,18 +62,21 @@ export class Writes {
     asked: Change<PutValue>,
     contextText: string | undefined,
     request: RunningRequest,
+    update?: UpdateSteps,
   ): Promise<WriteAnswer> {
     const { catalog, upgrade } = this.#context;
     const { catalogWatch, namespaces, tokens, strong, recordWrites } = this.#parts;
     const { deadline } = request;
 
     if (!catalogWatch.isFresh(deadline.startedAtMs)) await catalogWatch.untilFresh(deadline);
-    if (asked.kind === 'edit') await upgrade.ensureOn(EDITS_SINCE, 'Values can be changed in place', request);
+    if (asked.kind === 'edit' && !upgrade.isOn(MERGING_SINCE)) await this.#ensurePossible(asked.edit, request);
     const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
     const key = recordKey(namespace.id, plainKey);
 
     const hasQuota = namespace.quotaBytes !== undefined;
-    const overQuota = hasQuota ? await this.#checkQuota(namespace, key, asked, contextText, request) : undefined;
+    const overQuota = hasQuota
+      ? await this.#checkQuota(namespace, key, asked, contextText, request, update)
+      : undefined;
     const session = tokens.openSession(request.session);
     const refusal = this.#check(namespace, asked, contextText, overQuota, request);
     const context = tokens.openContext(key, contextText);
@@ -85,8 +89,21 @@ export class Writes {
       return strong.write(namespace, { key, change, context, session }, { asked, sawNoValue, refusal }, request);
     }
     const sessionToStore = request.level === 'session' ? session : EMPTY_VECTOR;
-    const outcome = await recordWrites.write({ key, change, context, session: sessionToStore }, request);
+    const steps = update && { ...update, edits: update.edits.map((edit) => withDefaultLifetime(edit, namespace)) };
+    const outcome = await recordWrites.write({ key, change, context, session: sessionToStore, update: steps }, request);
     return this.#answer(key, outcome, session, request);
+  }
+
+  /** @throws UPGRADE_NOT_READY if some node may not know this kind of edit */
+  #ensurePossible(edit: Edit, request: RunningRequest): Promise<unknown> {
+    const { upgrade } = this.#context;
+    return isReleasedEdit(edit)
+      ? upgrade.ensureOn(EDITS_SINCE, 'Values can be changed in place', request)
+      : upgrade.ensureOn(
+          MERGING_SINCE,
+          'A merge can create a key or take a lifetime, and an increment can have fields or fractions,',
+          request,
+        );
   }
 
   /**
@@ -99,11 +116,13 @@ export class Writes {
     asked: Change<PutValue>,
     contextText: string | undefined,
     request: RunningRequest,
+    update: UpdateSteps | undefined,
   ): Promise<MeridianError | undefined> {
-    if (asked.kind === 'delete') return undefined;
-    const edit = asked.kind === 'edit' ? asked.edit : undefined;
-    const valueBytes = asked.kind === 'edit' ? addedBytesMax(asked.edit) : asked.value.body.length;
-    const planned = { key, valueBytes, edit, context: this.#parts.tokens.openContext(key, contextText) };
+    const edits = [...(asked.kind === 'edit' ? [asked.edit] : []), ...(update?.edits ?? [])];
+    if (asked.kind === 'delete' && edits.length === 0) return undefined;
+    const valueBytes = edits.reduce((sum, edit) => sum + addedBytesMax(edit), valueIn(asked)?.body.length ?? 0);
+    const context = this.#parts.tokens.openContext(key, contextText);
+    const planned = { key, valueBytes, edits: asked.kind === 'edit' ? edits : undefined, context };
     const refusal = await this.#parts.quotaCheck.refusalOf(namespace, [planned], request);
     if (refusal && namespace.mode !== 'strong') throw refusal;
     return refusal;

@@ -16,6 +16,8 @@ export interface RecordWrite {
   readonly key: RecordKey;
   /** The new bytes. `null` removes the record and its index row, and uses no sequence. */
   readonly record: Uint8Array | null;
+  /** How many sequences the write uses, if it has several steps with a dot each. The row gets the last of them. The default is 1. */
+  readonly sequences?: number;
 }
 
 /** What a `decide` function sees: the state of the store after all earlier updates. */

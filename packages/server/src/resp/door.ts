@@ -3,6 +3,7 @@ import type { RequestLimits } from '../node/service/request-limits.ts';
 import type { ServiceAccess } from '../node/service/service.ts';
 import type { WallClock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
+import type { Random } from '../ports/random.ts';
 import type { Allowance } from './allowance.ts';
 import type { RespLimits } from './limits.ts';
 import type { Remembered } from './remembered.ts';
@@ -14,6 +15,8 @@ export interface Door {
   readonly requestLimits: RequestLimits | undefined;
   /** The cluster's clock, by which values expire. */
   readonly clock: WallClock;
+  /** Picks the members for `SPOP` and `SRANDMEMBER`. */
+  readonly random: Random;
   readonly log: Log;
   readonly version: string;
   readonly limits: RespLimits;

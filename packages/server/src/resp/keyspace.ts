@@ -1,5 +1,6 @@
 import type { Verb } from '@meridian/core/access/grants';
 import type { Edit } from '@meridian/core/edits/edit';
+import { addedBytesMax } from '@meridian/core/edits/edit-value';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { type Steps, stepsOf } from '@meridian/core/steps';
 import type { MeridianError } from '@meridian/core/wire/errors';
@@ -11,7 +12,6 @@ import type { Door } from './door.ts';
 import { LARGE_BYTES } from './limits.ts';
 import { hasCode, RedisError } from './replies.ts';
 import { Slot } from './slot.ts';
-import { typeOf } from './values.ts';
 
 /** Works on a key in memory. Work that can be long is done in steps. */
 export type OnSlot<Result> = (slot: Slot, head: AnswerHead) => Result | Steps<Result>;
@@ -63,18 +63,18 @@ export class Keyspace {
     this.service.checkAhead({ verb, namespace: this.name, key }, this.options);
   }
 
-  /** Reads the values of a key as they are stored. `use` must not keep more of them than it returns. */
+  /** Reads the winning value of a key. `use` must not keep more of it than it returns. */
   get<Result>(key: string, use: (answer: ReadAnswer) => Result): Result | Promise<Result> {
     return this.budget.withMemory((reserve) => {
       if (this.budget.isGone) throw GONE;
-      const answer = this.#read(key, false, reserve);
+      const answer = this.#read(key, reserve);
       return answer instanceof Promise ? answer.then(use) : use(answer);
     });
   }
 
-  #read(key: string, isMerging: boolean, reserve: Reserve): ReadAnswer | Promise<ReadAnswer> {
+  #read(key: string, reserve: Reserve): ReadAnswer | Promise<ReadAnswer> {
     const { requestId, address, level, isDefaultLevel, timeoutMs } = this.options;
-    const options = { requestId, address, level, isDefaultLevel, timeoutMs, isMerging, onUnpacking: reserve };
+    const options = { requestId, address, level, isDefaultLevel, timeoutMs, takesFields: true, onUnpacking: reserve };
     return this.#reservedOnceRead(this.service.keyValues.get(this.name, key, options), reserve);
   }
 
@@ -85,10 +85,11 @@ export class Keyspace {
   }
 
   #reserved(answer: ReadAnswer, reserve: Reserve): ReadAnswer {
-    let bytes = 0;
-    for (const { body } of answer.values) bytes += body.length;
+    const [winner] = answer.values;
+    const fields = typeof winner?.fields === 'object' ? winner.fields : undefined;
+    const bytes = fields?.storedBytes ?? winner?.body.length ?? 0;
     if (FIELDS_GROWTH * bytes < LARGE_BYTES) return answer;
-    const parsedBytes = answer.values.some((value) => typeOf(value) !== 'string') ? FIELDS_GROWTH * bytes : 0;
+    const parsedBytes = fields ? FIELDS_GROWTH * bytes : 0;
     // The number of entries is limited, so a long value consists mostly of long texts, which do not grow.
     reserve(Math.max(bytes, Math.min(parsedBytes, this.door.limits.connectionBytesMax)));
     return answer;
@@ -113,8 +114,8 @@ export class Keyspace {
   }
 
   /** Returns whether the key has a value. */
-  touch(key: string, ttlMs: number): Promise<boolean> {
-    return unless(this.edit(key, { kind: 'touch', ttlMs }), 'KEY_NOT_FOUND');
+  touch(key: string, edit: Edit): Promise<boolean> {
+    return unless(this.edit(key, edit), 'KEY_NOT_FOUND');
   }
 
   /** Reads a key, for commands that only look at it. */
@@ -128,8 +129,8 @@ export class Keyspace {
   /** Reads a key once the client's earlier work is done, and lets `onSlot` work on it. */
   load<Result>(key: string, reserve: Reserve, onSlot: OnSlot<Result>): Result | Promise<Result> {
     const { queue } = this.budget;
-    const read = (): ReadAnswer | Promise<ReadAnswer> => this.#read(key, true, reserve);
-    const slotOf = ({ values }: ReadAnswer): Slot => new Slot(values, this.nowMs(), null, this.door.limits);
+    const read = (): ReadAnswer | Promise<ReadAnswer> => this.#read(key, reserve);
+    const slotOf = ({ values }: ReadAnswer): Slot => new Slot(values[0], this.nowMs(), null, this.door.limits);
     function* use(answer: ReadAnswer): Steps<Result> {
       return yield* stepsOf(onSlot(slotOf(answer), answer.head));
     }
@@ -141,8 +142,8 @@ export class Keyspace {
   }
 
   /**
-   * Lets `onSlot` change a key. The node reads the key, calls `decide` with its values, and writes what that returns
-   * (`node/requests/key-update.ts`). In a strong namespace it calls `decide` again if another write came first.
+   * Lets `onSlot` change a key. The node reads the key, calls `decide` with its value, and writes what that returns
+   * (`node/requests/key-update.ts`). It calls `decide` again if another write came first.
    *
    * The rest only keeps one connection from holding up the others: `reserve` counts its memory, and `queue` runs the read (`schedule`) and
    * the command in turn with other clients.
@@ -152,15 +153,22 @@ export class Keyspace {
     function* decided(slot: Slot, head: AnswerHead, reserve: Reserve): Steps<Updated<Result>> {
       const result = yield* stepsOf(onSlot(slot, head));
       reserve(slot.madeBytes);
-      const change = yield* slot.change();
-      if (change?.kind === 'put') reserve(change.value.body.length);
-      return { result, change };
+      const { change, edits = [] } = yield* slot.writes();
+      reserve(
+        edits.reduce((sum, edit) => sum + addedBytesMax(edit), change?.kind === 'put' ? change.value.body.length : 0),
+      );
+      return { result, change, edits };
     }
     return this.budget.withMemory((reserve) => {
       const updater: Updater<Result> = {
         schedule: (read) => queue.call(() => this.#reservedOnceRead(read(), reserve)),
         decide: ({ values, head }, { defaultTtlSeconds }) => {
-          const slot = new Slot(values, this.nowMs(), defaultTtlSeconds && defaultTtlSeconds * 1_000, this.door.limits);
+          const slot = new Slot(
+            values[0],
+            this.nowMs(),
+            defaultTtlSeconds && defaultTtlSeconds * 1_000,
+            this.door.limits,
+          );
           return queue.run(decided(slot, head, reserve));
         },
       };

@@ -1,3 +1,5 @@
+import { COLLECTION_ENTRIES_MAX } from '@meridian/core/edits/edit-refusals';
+
 /** Limits of the Redis protocol (docs/reference/limits.md). */
 
 const MIB = 1024 * 1024;
@@ -37,8 +39,8 @@ export const RESP_LIMITS = {
   workMsMax: 5_000,
   /** How long half a command may wait for its next byte, and an answer for its reader. */
   stallTimeoutMs: 60_000,
-  /** Of a hash or a set. Each command reads it whole, and each change writes it whole. */
-  fieldsMax: 10_000,
+  /** The entries of a hash or a set. Each change stores it whole, and sends it whole to the other regions. */
+  fieldsMax: COLLECTION_ENTRIES_MAX,
   /** What `SUNION` answers. A larger set holds up the node each time that it grows. */
   unionMembersMax: 500_000,
   /** What `KEYS` answers. */

@@ -4,6 +4,7 @@ import { onTestFinished } from 'vitest';
 import { RespClient } from '../../../../test/support/resp-client.ts';
 import { sha256 } from '../adapters/system/sha256.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
+import { systemRandom } from '../adapters/system/system-random.ts';
 import { ClosedAccess, openAccess } from '../node/access/closed-access.ts';
 import { RequestLimits } from '../node/access/request-limits.ts';
 import type { Service } from '../node/service/service.ts';
@@ -40,6 +41,7 @@ export async function openResp({ limits, rules, rateLimits }: Opening = {}) {
     access,
     requestLimits,
     clock: systemClock,
+    random: systemRandom,
     log,
     version: 'test',
     limits: { ...SETTINGS, ...limits },

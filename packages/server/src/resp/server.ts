@@ -14,7 +14,8 @@ import type { Door } from './door.ts';
 import { RESP_LIMITS, type RespLimits, type RespSettings } from './limits.ts';
 import { Remembered } from './remembered.ts';
 
-export interface RespServerOptions extends Pick<Door, 'access' | 'requestLimits' | 'clock' | 'log' | 'version'> {
+export interface RespServerOptions
+  extends Pick<Door, 'access' | 'requestLimits' | 'clock' | 'random' | 'log' | 'version'> {
   readonly limits: RespSettings & Partial<RespLimits>;
   /** Without it, clients speak without TLS. */
   readonly tls?: (TlsHandshakes & ClientCertificates) | undefined;

@@ -1,43 +1,63 @@
-import { FIELD_ENTRIES_MAX, FieldMap, type FieldVersion } from '@meridian/core/causality/field-map';
-import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
+import { type Amount, amountText } from '@meridian/core/edits/amount';
+import type { Edit } from '@meridian/core/edits/edit';
+import type { Collection } from '@meridian/core/objects/object-types';
+import { FIELD_ENTRIES_MAX } from '@meridian/core/released/field-map';
 import { eachInSteps, type Steps } from '@meridian/core/steps';
-import type { PutValue, SeenValue, UpdateChange } from '../node/service/key-values.ts';
+import type { PutValue, SeenValue, Updated } from '../node/service/key-values.ts';
 import type { RespLimits } from './limits.ts';
 import { tooLarge } from './parser.ts';
 import { RedisError } from './replies.ts';
-import { binaryOf, type Collection, copyOf, replyOf, storedForm, typeOf, type ValueType, wrongType } from './values.ts';
+import { canCount, SlotFields } from './slot-fields.ts';
+import { binaryOf, copyOf, replyOf, storedForm, typeOf, type ValueType, wrongType } from './values.ts';
 
-/** A key as it was read, in memory. Commands look at it and change it without asking the node. Afterwards `change` says what to write. */
+/** What the commands have done to a string. */
+interface ChangedText {
+  readonly text: string;
+  /** The text that was last set as a whole, if any was. */
+  readonly written?: string | undefined;
+  /** What has been added since. */
+  readonly step?: Amount | undefined;
+  readonly isDecimal?: boolean | undefined;
+}
+
+/**
+ * A key as it was read, in memory. Commands look at it and change it without asking the node. Afterwards `writes` translates what they did
+ * into a put or a delete, and edits. How those meet the writes of other regions is the node's business.
+ */
 export class Slot {
   readonly nowMs: number;
-  /** `undefined` if the key has no value. */
-  #type: ValueType | undefined;
-  #expiresAtMs: number | null;
-  readonly #read: readonly SeenValue[];
+  readonly #read: SeenValue | undefined;
   readonly #defaultTtlMs: number | null;
   readonly #limits: Pick<RespLimits, 'valueBytesMax' | 'fieldsMax'>;
-  /** Set by a command. */
-  #text: string | undefined;
-  #fields: FieldMap | undefined;
+  /** `undefined` if the key has no value. */
+  #type: ValueType | undefined;
+  /** Whether the value that was read is gone, so that the key's present value is a new one. */
+  #isNew = false;
+  #expiresAtMs: number | null;
+  /** When the key would expire if no command had named a lifetime. */
+  #ownExpiresAtMs: number | null;
+  #changed: ChangedText | undefined;
+  #fields: SlotFields | undefined;
 
-  /** `read`: the concurrent values, winner first. `defaultTtlMs`: of the namespace. */
+  /** `read` is the key's winning value, and `defaultTtlMs` the default lifetime of its namespace. */
   constructor(
-    read: readonly SeenValue[],
+    read: SeenValue | undefined,
     nowMs: number,
     defaultTtlMs: number | null,
     limits: Pick<RespLimits, 'valueBytesMax' | 'fieldsMax'>,
   ) {
-    const [winner] = read;
     this.nowMs = nowMs;
-    this.#type = winner && typeOf(winner);
-    this.#expiresAtMs = winner?.expiresAtMs ?? null;
     this.#read = read;
     this.#defaultTtlMs = defaultTtlMs;
     this.#limits = limits;
+    this.#type = read && typeOf(read);
+    this.#expiresAtMs = read?.expiresAtMs ?? null;
+    this.#ownExpiresAtMs = this.#expiresAtMs;
+    if (typeof read?.fields === 'object') this.#fields = new SlotFields(read.fields.type, read.fields);
   }
 
   get type(): ValueType | undefined {
-    return this.#fields?.size === 0 ? undefined : this.#type;
+    return this.#fields?.hasMoreThan(0) === false ? undefined : this.#type;
   }
 
   get expiresAtMs(): number | null {
@@ -48,56 +68,78 @@ export class Slot {
   text(): string | null {
     if (!this.type) return null;
     if (this.#type !== 'string') throw wrongType();
-    return this.#text ?? binaryOf(this.#read[0] as SeenValue);
+    return this.#changed?.text ?? binaryOf(this.#read as SeenValue);
   }
 
   /** The length of the string, without a copy of it. @throws WRONGTYPE */
   get length(): number {
     if (!this.type) return 0;
     if (this.#type !== 'string') throw wrongType();
-    return (this.#text ?? (this.#read[0] as SeenValue).body).length;
+    return (this.#changed?.text ?? (this.#read as SeenValue).body).length;
   }
 
   /** A part of the string, which does not keep the rest in memory. @throws WRONGTYPE */
   range(start: number, end: number): string | Uint8Array {
     if (this.length === 0) return '';
-    if (this.#text !== undefined) return copyOf(this.#text.slice(start, end));
-    return replyOf((this.#read[0] as SeenValue).body.subarray(start, end));
+    if (this.#changed) return copyOf(this.#changed.text.slice(start, end));
+    return replyOf((this.#read as SeenValue).body.subarray(start, end));
   }
 
-  /** Of the string that commands have set. It takes this memory only once it is written. */
+  /** The length of the string that commands have set. It takes this memory only once it is written. */
   get madeBytes(): number {
-    return this.#text?.length ?? 0;
+    return this.#changed?.text.length ?? 0;
   }
 
   /** Replaces a value of any type, and keeps the lifetime. */
   setText(text: string): void {
     this.ensureRoomFor(text.length);
     if (!this.type) this.#begin('string');
-    [this.#type, this.#text, this.#fields] = ['string', text, undefined];
+    [this.#type, this.#changed, this.#fields] = ['string', { text, written: text }, undefined];
+  }
+
+  /** Adds to the number in a string, which the command has checked. `sum` is the result. */
+  count(by: Amount, sum: string, isDecimal: boolean): void {
+    const step = (this.#changed?.step ?? 0n) + by;
+    if (!canCount(this.text(), by, step)) {
+      this.setText(sum);
+      return;
+    }
+    if (!this.type) this.#begin('string');
+    this.#changed = {
+      text: sum,
+      written: this.#changed?.written,
+      step,
+      isDecimal: isDecimal || this.#changed?.isDecimal,
+    };
   }
 
   ensureRoomFor(bytes: number): void {
     if (bytes > this.#limits.valueBytesMax) throw tooLarge('A value', this.#limits.valueBytesMax);
   }
 
-  /** What is changed in them is written. Without a value there are none. @throws WRONGTYPE */
-  *fields(type: Collection): Steps<FieldMap> {
+  /** The entries of a hash or set. What is changed in them is written. Without a value there are none. @throws WRONGTYPE */
+  fields(type: Collection): SlotFields {
     if (this.type && this.type !== type) throw wrongType();
     if (!this.type) {
       this.#begin(type);
-      this.#fields ??= new FieldMap();
+      this.#fields = new SlotFields(type, undefined);
     }
-    this.#fields ??= yield* merged(this.#read.filter((value) => typeOf(value) === type));
-    return this.#fields;
+    if (this.#fields) return this.#fields;
+    if (this.#read?.fields !== 'too-large')
+      throw new RedisError('WRONGTYPE The value has the content type of a hash or a set, but is none');
+    throw new RedisError(
+      `ERR VALUE_TOO_LARGE: The value has too many entries to be read as a hash or a set: at most ${FIELD_ENTRIES_MAX} are read. It can still be replaced or deleted.`,
+    );
   }
 
   #begin(type: ValueType): void {
+    this.delete();
     this.#type = type;
     this.#expiresAtMs = this.#defaultTtlMs === null ? null : this.nowMs + this.#defaultTtlMs;
+    this.#ownExpiresAtMs = this.#expiresAtMs;
   }
 
-  /** `null`: never. A time that has passed deletes the key. */
+  /** `null` means never. A time that has passed deletes the key. */
   expire(atMs: number | null): void {
     if (atMs !== null && atMs <= this.nowMs) this.delete();
     else this.#expiresAtMs = atMs;
@@ -106,62 +148,54 @@ export class Slot {
   /** Returns whether there was a value. */
   delete(): boolean {
     const existed = this.type !== undefined;
-    [this.#type, this.#text, this.#fields] = [undefined, undefined, undefined];
+    [this.#type, this.#isNew, this.#changed, this.#fields] = [undefined, true, undefined, undefined];
     return existed;
   }
 
-  /** `undefined` if nothing has changed. @throws RedisError if the value has become too large */
-  *change(): Steps<UpdateChange | undefined> {
-    const [before] = this.#read;
-    if (!this.type) return before && { kind: 'delete' };
-    if (this.#text !== undefined || this.#fields?.isChanged) return { kind: 'put', value: yield* this.value() };
-    return this.#expiresAtMs === before?.expiresAtMs ? undefined : { kind: 'touch', expiresAtMs: this.#expiresAtMs };
+  /** What the node has to write. @throws RedisError if the value has become too large */
+  *writes(): Steps<Omit<Updated<unknown>, 'result'>> {
+    const deletion = this.#read && ({ kind: 'delete' } as const);
+    if (!this.type) return { change: deletion };
+    const { written, step, isDecimal } = this.#changed ?? {};
+    const edits: Edit[] =
+      step === undefined ? [] : [{ kind: 'increment', by: amountText(step), needsWhole: !isDecimal }];
+    if (written !== undefined)
+      return { change: { kind: 'put', value: this.#withLifetime(storedForm(written)) }, edits };
+    if (this.#fields) edits.push(...(yield* this.#fields.edits(this.#limits.valueBytesMax)));
+    if (this.#expiresAtMs !== this.#ownExpiresAtMs) edits.push(touchUntil(this.#expiresAtMs, this.nowMs));
+    return { change: this.#isNew ? deletion : undefined, edits };
   }
 
-  /** The whole value with its lifetime. There must be one. */
-  *value(): Steps<PutValue> {
-    const lifetime = this.#expiresAtMs === null ? { ttlSeconds: null } : { expiresAtMs: this.#expiresAtMs };
-    if (this.#type === 'string') {
-      const { body, contentType } = this.#text === undefined ? (this.#read[0] as SeenValue) : storedForm(this.#text);
-      return { body, contentType, ...lifetime };
-    }
-    const type = this.#type as Collection;
-    const { valueBytesMax } = this.#limits;
-    const text = yield* (yield* this.fields(type)).text(valueBytesMax);
-    if (text === undefined) throw tooLarge('A value', valueBytesMax);
-    return { ...storedForm(text, type), ...lifetime };
+  /** The value as it was read, whole and with its lifetime. There must be one. */
+  value(): PutValue {
+    const read = this.#read as SeenValue;
+    if (this.#type !== 'string') this.fields(this.#type as Collection);
+    return this.#withLifetime(typeof read.fields === 'object' ? read.fields.whole() : read);
+  }
+
+  #withLifetime({ body, contentType }: Pick<PutValue, 'body' | 'contentType'>): PutValue {
+    return this.#expiresAtMs === null
+      ? { body, contentType, ttlSeconds: null }
+      : { body, contentType, expiresAtMs: this.#expiresAtMs };
   }
 
   /** Must be called before fields are added. Regions that add at the same time can leave more, and these can still be changed. */
   *ensureRoomForFields(type: Collection, names: readonly string[]): Steps<void> {
-    const fields = yield* this.fields(type);
+    const fields = this.fields(type);
     const { fieldsMax } = this.#limits;
-    if (fields.size + names.length <= fieldsMax) return;
+    if (!fields.hasMoreThan(fieldsMax - names.length)) return;
     const added = new Set<string>();
-    yield* eachInSteps(names, (name) => {
-      if (!fields.has(name) && fields.size + added.add(name).size > fieldsMax)
-        throw new RedisError(
-          `ERR VALUE_TOO_LARGE: A ${type} may have at most ${fieldsMax} entries. Nothing was written. Spread them over several keys.`,
-        );
-    });
+    yield* eachInSteps(names, (name) => added.size > fieldsMax || fields.has(name) || added.add(name));
+    if (added.size > 0 && fields.hasMoreThan(fieldsMax - added.size))
+      throw new RedisError(
+        `ERR VALUE_TOO_LARGE: A ${type} may have at most ${fieldsMax} entries. Nothing was written. Spread them over several keys.`,
+      );
   }
 }
 
-function* merged(values: readonly SeenValue[]): Steps<FieldMap> {
-  try {
-    return yield* FieldMap.merged(versionsOf(values), values[0]?.history?.vector ?? EMPTY_VECTOR);
-  } catch (thrown) {
-    if (thrown instanceof RedisError) throw thrown;
-    if (!(thrown instanceof RangeError))
-      throw new RedisError('WRONGTYPE The value has the content type of a hash or a set, but is none');
-    throw new RedisError(
-      `ERR VALUE_TOO_LARGE: The value has too many entries to be read as a hash or a set: at most ${FIELD_ENTRIES_MAX} are read. It can still be replaced or deleted.`,
-    );
-  }
-}
-
-/** Copies one at a time. */
-function* versionsOf(values: readonly SeenValue[]): Iterable<FieldVersion> {
-  for (const value of values)
-    yield { text: binaryOf(value), write: value.history && { ...value.history.dot, timeMs: value.timeMs } };
+/** Nodes of release 0.3.0 know only the duration, so it is given too. */
+export function touchUntil(expiresAtMs: number | null, nowMs: number): Edit {
+  return expiresAtMs === null
+    ? { kind: 'touch', ttlMs: null }
+    : { kind: 'touch', ttlMs: expiresAtMs - nowMs, expiresAtMs };
 }

@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { type Collection, collectionOf } from '@meridian/core/objects/object-types';
 import { checkKey } from '../front/check-key.ts';
 import type { SeenValue } from '../node/service/key-values.ts';
 import { LARGE_BYTES } from './limits.ts';
@@ -7,21 +8,13 @@ import { RedisError } from './replies.ts';
 
 /** How the keys and values of Redis are those of Meridian. */
 
-export type Collection = 'hash' | 'set';
 export type ValueType = 'string' | Collection;
-
-/** Stores and backups keep these. */
-export const COLLECTION_MEDIA: Readonly<Record<Collection, string>> = {
-  hash: 'application/vnd.meridian.hash+json',
-  set: 'application/vnd.meridian.set+json',
-};
 
 const BEYOND_ASCII = /[\u0080-\uffff]/;
 
-/** Whatever was written over HTTP is a string. */
+/** A value of any other content type is a string. */
 export function typeOf({ contentType }: Pick<SeenValue, 'contentType'>): ValueType {
-  if (contentType === COLLECTION_MEDIA.hash) return 'hash';
-  return contentType === COLLECTION_MEDIA.set ? 'set' : 'string';
+  return collectionOf(contentType) ?? 'string';
 }
 
 export function wrongType(): RedisError {
@@ -64,8 +57,7 @@ export function copyOf(binary: string): string {
 }
 
 /** A string gets a type with which HTTP and the console show it as text, if it is text. */
-export function storedForm(binary: string, type: ValueType = 'string'): Pick<SeenValue, 'body' | 'contentType'> {
+export function storedForm(binary: string): Pick<SeenValue, 'body' | 'contentType'> {
   const body = Buffer.from(binary, 'latin1');
-  if (type !== 'string') return { body, contentType: COLLECTION_MEDIA[type] };
   return { body, contentType: isUtf8(body) ? 'text/plain;charset=utf-8' : 'application/octet-stream' };
 }

@@ -1,3 +1,4 @@
+import { systemRandom } from '../adapters/system/system-random.ts';
 import { splitAddress } from '../adapters/tcp/address.ts';
 import type { MeridianNode } from '../node/node.ts';
 import type { FigureOfEach } from '../ports/adapter-figure.ts';
@@ -32,6 +33,7 @@ export async function openRedisPort(
     access: meridian.access,
     requestLimits: meridian.requestLimits,
     clock: meridian.clusterClock,
+    random: systemRandom,
     log,
     version,
     limits,

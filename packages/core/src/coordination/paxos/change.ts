@@ -3,9 +3,10 @@
 
 import { TIME_MS_MAX } from '../../causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../causality/version-vector.ts';
-import { type Change, isIncrement } from '../../change.ts';
-import { type EditRefusal, editValue, endOf, type PlainValue } from '../../edits/edit-value.ts';
-import { wholeNumberIn } from '../../edits/whole-number.ts';
+import type { Change } from '../../change.ts';
+import { amountIn, amountText } from '../../edits/amount.ts';
+import type { EditRefusal } from '../../edits/edit-refusals.ts';
+import { editValue, endOf, type PlainValue } from '../../edits/edit-value.ts';
 import type { StoreId } from '../../ids.ts';
 import type { Packing } from '../../wire/packed-value.ts';
 import { appliedUnderKey, keptRequests, mayBeSame, REQUESTS_MAX, versionBefore } from './applied-requests.ts';
@@ -103,7 +104,7 @@ export interface Verdict {
    * client's session must merge this token, because the refusal reveals the value just as a read does.
    */
   readonly seen: VersionVector;
-  /** The number after an increment. If the increment was refused as out of bounds, the unchanged number. */
+  /** The numbers after an increment (`Edited.counter`). If the increment was refused as out of bounds, the unchanged number. */
   readonly counter?: string | undefined;
 }
 
@@ -183,17 +184,21 @@ function refusal(
   return change.kind === 'delete' && !live ? 'unchanged' : undefined;
 }
 
-type NextValue = Pick<RegisterValue, 'body' | 'contentType' | 'expiresAtMs'>;
+type NextValue = Pick<RegisterValue, 'body' | 'contentType' | 'expiresAtMs'> & Pick<Verdict, 'counter'>;
+
+const NO_VALUE: NextValue = { body: null, contentType: '', expiresAtMs: null };
+/** A register remembers the numbers of an increment for a retry only up to this length, which is what its encoding has room for. */
+const COUNTER_LENGTH_MAX = 255;
 
 function nextValue(
   live: RegisterValue | null,
   { change }: ChangeRequest,
   { wallMs, packing }: ChangeSetting,
 ): NextValue | EditRefusal {
-  if (change.kind === 'delete') return { body: null, contentType: '', expiresAtMs: null };
+  if (change.kind === 'delete') return NO_VALUE;
   if (change.kind === 'edit') {
     const edited = editValue(live?.body ? (live as PlainValue) : undefined, change.edit, wallMs, packing);
-    return edited.value ?? edited.refusal;
+    return typeof edited === 'string' ? edited : { ...(edited.value ?? NO_VALUE), counter: edited.counter };
   }
   const { body, contentType, ttlMs, expiresAtMs } = change.value;
   return {
@@ -203,9 +208,9 @@ function nextValue(
   };
 }
 
-/** The number in a body, in decimal digits. A missing body, or one that is not a whole number, counts as 0. */
+/** The number in a body, in decimal digits. A missing body, or one that is not a number, counts as 0. */
 function numberIn(body: Uint8Array | null | undefined): string {
-  return String((body && wholeNumberIn(body)) ?? 0);
+  return amountText((body && amountIn(body)) ?? 0n);
 }
 
 function withoutChange(
@@ -226,8 +231,8 @@ function foundVerdict(kind: VerdictKind, value: RegisterValue | null, existed: b
 
 function changed(
   current: RegisterValue | null,
-  { idempotencyId, change, session }: ChangeRequest,
-  { body, contentType, expiresAtMs }: NextValue,
+  { idempotencyId, session }: ChangeRequest,
+  { body, contentType, expiresAtMs, counter }: NextValue,
   { proposer, ownId, wallMs, floor }: ChangeSetting,
   kept: readonly AppliedRequest[],
   existed: boolean,
@@ -235,11 +240,20 @@ function changed(
   const writer = proposerStoreOf(proposer);
   const version = versionBefore(current, floor) + 1;
   const timeMs = timeAfter(current, wallMs);
-  const counter = isIncrement(change) ? numberIn(body) : undefined;
+  const remembered = counter && counter.length <= COUNTER_LENGTH_MAX ? counter : undefined;
   const made: AppliedRequest =
     idempotencyId === null
       ? { id: ownId, hasIdempotencyKey: false, version, timeMs, expiresAtMs, existed, writer: null }
-      : { id: idempotencyId, hasIdempotencyKey: true, version, timeMs, expiresAtMs, existed, writer, counter };
+      : {
+          id: idempotencyId,
+          hasIdempotencyKey: true,
+          version,
+          timeMs,
+          expiresAtMs,
+          existed,
+          writer,
+          counter: remembered,
+        };
   // All changes of one proposal that have no idempotency key are remembered under the same id, so each replaces the previous entry.
   const before = kept.filter(({ id }) => id !== made.id);
   return {

@@ -44,6 +44,12 @@ export const Portable = strictObject(
         description: 'Values that a later concurrent write has hidden.',
       }),
     ),
+    stored: Type.Optional(
+      Type.String({
+        description:
+          'Set if the key was changed in place: the record in a form of its own, as base64. An import takes this, and ignores `siblings`, which have the changes applied.',
+      }),
+    ),
   },
   {
     description:
@@ -81,6 +87,7 @@ function within(path: string, { code, message, figures }: MeridianError): Meridi
 /** Checks what the schema cannot express. */
 function* checkRecord(record: PortableRecord, where: string, valueBytesMax: number): Generator<void, void> {
   checkKey(record.key);
+  if (record.stored !== undefined) return;
   for (const sibling of [...record.siblings, ...(record.ledger ?? [])]) {
     const seen = Object.hasOwn(record.vector, sibling.store) ? (record.vector[sibling.store] as number) : 0;
     if (seen < sibling.sequence)

@@ -1,6 +1,7 @@
 import type { VersionVector } from '@meridian/core/causality/version-vector';
 import type { RecordKey, StoreName } from '@meridian/core/ids';
 import { layoutFingerprint } from '@meridian/core/placement/layout';
+import { MERGING_SINCE } from '@meridian/core/wire/protocol';
 import { RequestLimits } from '../access/request-limits.ts';
 import type { Calls } from '../cluster/calls.ts';
 import { ClusterClock } from '../cluster/cluster-clock.ts';
@@ -56,6 +57,7 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
     // A restarted store counts as filled only once it has verified that it lost no writes. Until then its disk may turn out to be outdated,
     // and would have to be filled from the peers again.
     isSurelyFilled: () => filling.isFilled() && !gate.isHeld,
+    mayWriteChanges: () => upgrade.isOn(MERGING_SINCE),
     // A shared database may have been restored from a backup, and have lost writes. It merges records only after that is ruled out, because
     // merging advances its sequence, which would hide the loss.
     readyToMerge: () =>

@@ -1,6 +1,8 @@
+import type { Context } from '@meridian/core/causality/context';
 import {
   type EditedWriteResult,
   editedWriteResult,
+  sentFieldContext,
   sentTotals,
   WRITE,
   type WriteCall,
@@ -11,6 +13,8 @@ import type { Request } from '@meridian/core/wire/messages';
 import {
   contextEntries,
   contextOf,
+  fieldContextEntries,
+  fieldContextOf,
   totalsEntries,
   totalsOf,
   vectorEntries,
@@ -18,10 +22,10 @@ import {
 } from '@meridian/core/wire/vector-entries';
 import type { NodeContext } from '../context.ts';
 import type { RunningRequest } from '../deadline.ts';
-import { forwardWrite } from '../replicas/forward.ts';
+import { forwardWrite, whatPeersKnow } from '../replicas/forward.ts';
 import type { WriteOutcome } from '../replicas/outcomes.ts';
 import type { Level } from '../service/request.ts';
-import type { KeyWrite } from '../store/local-store.ts';
+import type { KeyWrite } from '../store/next-record.ts';
 
 /**
  * Forwards a write to the nearest node whose store is a replica of the key.
@@ -29,10 +33,10 @@ import type { KeyWrite } from '../store/local-store.ts';
  */
 export async function writeElsewhere(
   context: NodeContext,
-  { key, change, context: seenBefore, session }: KeyWrite,
+  { key, change, context: seenBefore, session, update }: KeyWrite,
   request: RunningRequest,
 ): Promise<WriteOutcome> {
-  const { body, contentType, ttlMs, extras: ofChange } = changeEntries(change);
+  const { body, contentType, ttlMs, extras: ofChange } = changeEntries(change, update, whatPeersKnow(context));
   const call: WriteCall = [
     WRITE,
     key,
@@ -44,16 +48,17 @@ export async function writeElsewhere(
     request.level,
     change.kind === 'create' ? 1 : 0,
   ];
-  const extras: Extras = seenBefore?.totals
-    ? [...ofChange, [EXTRA.totals, totalsEntries(seenBefore.totals)]]
-    : ofChange;
+  const extras = seenBefore ? [...ofChange, ...extrasOfContext(seenBefore)] : ofChange;
   const { result, hop } = await forwardWrite(context, key, call, editedWriteResult, request, extras);
   const [store, sequence, known, timeMs, expiresAtMs, existed, asked, answered, rounds, seen, counted] = result;
   const [counter, totals] = counted ?? [null, null];
+  const { vector, own } = contextOf(known);
+  // The result has no room for the totals of fields. Without them the client's next write may leave a sibling, but loses nothing.
+  const fieldTotals = own && seenBefore?.fieldTotals;
   return {
     served: { store, node: hop.node, region: hop.region, asked, answered, hops: [hop], rounds: rounds + 1 },
     sequence,
-    context: totals ? { ...contextOf(known), totals: totalsOf(totals) } : contextOf(known),
+    context: { vector, own, totals: totals ? totalsOf(totals) : undefined, fieldTotals },
     counter: counter ?? undefined,
     seen: vectorOf(seen),
     timeMs,
@@ -62,14 +67,26 @@ export async function writeElsewhere(
   };
 }
 
+function extrasOfContext(context: Context): Extras {
+  const { totals } = context;
+  const ofFields = fieldContextEntries(context);
+  return [
+    ...(totals ? [[EXTRA.totals, totalsEntries(totals)] as const] : []),
+    ...(ofFields ? [[EXTRA.fieldContext, ofFields] as const] : []),
+  ];
+}
+
 /** Decodes a write that another node has forwarded with `writeElsewhere`. */
 export function forwardedWrite(message: Request, call: WriteCall): { readonly write: KeyWrite; readonly level: Level } {
   const [, key, body, contentType, ttlMs, context, session, level, conditions] = call;
   const totals = extraOf(message, EXTRA.totals, sentTotals);
+  const ofFields = extraOf(message, EXTRA.fieldContext, sentFieldContext);
   const write = {
     key,
-    change: changeOf(message, { body, contentType, ttlMs }, conditions === 1 ? 'create' : 'put'),
-    context: context ? { ...contextOf(context), totals: totals && totalsOf(totals) } : undefined,
+    ...changeOf(message, { body, contentType, ttlMs }, conditions === 1 ? 'create' : 'put'),
+    context: context
+      ? { ...contextOf(context), totals: totals && totalsOf(totals), ...(ofFields && fieldContextOf(ofFields)) }
+      : undefined,
     session: vectorOf(session),
   };
   return { write, level: level as Level };

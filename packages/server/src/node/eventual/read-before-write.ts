@@ -7,7 +7,7 @@ import type { NodeContext } from '../context.ts';
 import type { RunningRequest } from '../deadline.ts';
 import type { ReadOutcome } from '../replicas/outcomes.ts';
 import { readFilled } from '../replicas/replica-reads.ts';
-import type { KeyWrite } from '../store/local-store.ts';
+import type { KeyWrite } from '../store/next-record.ts';
 import { storeWithin } from '../store/readiness.ts';
 import type { AbsentRecords } from './absent-records.ts';
 import { readQuorum } from './quorum-reads.ts';
@@ -36,7 +36,8 @@ const CONTEXT_WAIT_MS = 1_000;
  * - A context may include an earlier write of the same client that this store lacks, and that the new one must replace.
  * - In a last-writer-wins namespace, a context may include values that are hidden under the winner. This store must have them
  *   to keep them in the ledger.
- * - A create or a delete at level quorum depends on what a majority holds.
+ * - A context may include counts in fields that this store lacks. The write can replace only those that it has.
+ * - A create, a delete or an edit at level quorum depends on what a majority holds.
  * - A write at level strong must follow everything that a majority holds (the writer of Attiya, Bar-Noy and Dolev, 1995).
  */
 export class ReadBeforeWrite {
@@ -53,7 +54,9 @@ export class ReadBeforeWrite {
   isNeeded(write: KeyWrite, request: RunningRequest): boolean {
     if (!this.#context.filling.isFilled()) return true;
     if (mustReadMajority(write, request) || this.#lacksSession(write, request)) return true;
-    return write.context !== undefined && (write.context.own !== undefined || this.#isLastWriterWins(write.key));
+    const { key, change, context } = write;
+    if (!context || change.kind === 'edit') return false;
+    return context.own !== undefined || context.fieldTotals !== undefined || this.#isLastWriterWins(key);
   }
 
   async read(write: KeyWrite, request: RunningRequest): Promise<ReadBefore> {
@@ -90,12 +93,14 @@ export class ReadBeforeWrite {
   /** Fetches and merges the versions that the client's context names and this store lacks, if the write needs them. */
   async #readContext({ key, change, context }: KeyWrite, request: RunningRequest): Promise<ReadOutcome | undefined> {
     const isLastWriterWins = this.#isLastWriterWins(key);
-    if (!context || !(context.own || isLastWriterWins)) return undefined;
+    if (!context || change.kind === 'edit' || !(context.own || context.fieldTotals || isLastWriterWins))
+      return undefined;
     const held = await storeWithin(this.#context, request.deadline.leftMs, this.#context.localStore.read(key));
     const known = held?.vector ?? EMPTY_VECTOR;
     const needed = vectorBeyond(context);
-    if (isLastWriterWins ? descends(known, needed) : !context.own || covers(known, context.own)) return undefined;
-    const isDelete = change.kind === 'delete';
+    const lacksValues = isLastWriterWins ? !descends(known, needed) : !!context.own && !covers(known, context.own);
+    if (!lacksValues && (!context.fieldTotals || descends(known, needed))) return undefined;
+    const isDelete = change.kind === 'delete' && lacksValues;
     const deadline = request.deadline.share(1 / 2, isDelete ? undefined : CONTEXT_WAIT_MS);
     try {
       const read = await this.#reads.read(key, needed, { ...request, level: 'session', deadline });
@@ -125,5 +130,5 @@ export class ReadBeforeWrite {
 }
 
 function mustReadMajority({ change }: KeyWrite, { level }: RunningRequest): boolean {
-  return level === 'strong' || (level === 'quorum' && dependsOnPresence(change));
+  return level === 'strong' || (level === 'quorum' && change.kind !== 'put');
 }

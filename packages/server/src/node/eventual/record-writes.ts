@@ -1,3 +1,4 @@
+import { lastTimeOf } from '@meridian/core/causality/record';
 import { descends, EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import { tokenAfterRead } from '@meridian/core/coordination/session';
 import { NO_SEQUENCE, type NodeName, type RecordKey } from '@meridian/core/ids';
@@ -11,7 +12,7 @@ import type { Deadline, RunningRequest } from '../deadline.ts';
 import { noReplicaHere, notReadyToWrite, outcomeUnknown } from '../errors.ts';
 import type { Served, WriteOutcome } from '../replicas/outcomes.ts';
 import type { Level } from '../service/request.ts';
-import type { KeyWrite, LocalWriteResult } from '../store/local-store.ts';
+import { hasEdits, type KeyWrite, type LocalWriteResult } from '../store/next-record.ts';
 import { untilReady } from '../store/readiness.ts';
 import { forwardedWrite, resultOf, writeElsewhere } from './forward-write.ts';
 import { NOTHING_READ, type ReadBeforeWrite } from './read-before-write.ts';
@@ -37,19 +38,19 @@ export class RecordWrites {
 
   write(write: KeyWrite, request: RunningRequest): Promise<WriteOutcome> {
     const { catalog } = this.#context;
-    const { key, change } = write;
+    const { key } = write;
     const { level } = request;
     if (!catalog.isReplicaHere(key) || this.#mustAvoidLocalStore(key, level))
       return writeElsewhere(this.#context, write, request);
     const written = this.#writeHere(write, this.#deciding(key, level), request);
     const { isChanging } = catalog.layout;
-    if (!isChanging && !this.#mayAvoidLocalStore(level) && change.kind !== 'edit') return written;
+    if (!isChanging && !this.#mayAvoidLocalStore(level) && !hasEdits(write)) return written;
     return written.catch((error: unknown) => {
       // Another replica takes the write if this store has refused it for one of three reasons: the key has moved, the store may lack
       // the value that an edit needs, or its disk has just become full. Nothing was written then.
       const code = error instanceof MeridianError ? error.code : undefined;
       const hasMoved = isChanging && code === 'REPLICA_UNAVAILABLE' && !catalog.isReplicaHere(key);
-      const mayLack = change.kind === 'edit' && code === 'REPLICA_UNAVAILABLE';
+      const mayLack = hasEdits(write) && code === 'REPLICA_UNAVAILABLE';
       if (!hasMoved && !mayLack && !(code === 'STORE_FULL' && this.#mustAvoidLocalStore(key, level))) throw error;
       return writeElsewhere(this.#context, write, request);
     });
@@ -161,16 +162,16 @@ function hasNewerThan(majority: VersionVector | undefined, { record }: LocalWrit
 }
 
 function outcomeOf(stored: LocalWriteResult, served: Served): WriteOutcome {
-  const { record, sequence, context, existed, counted } = stored;
+  const { record, sequence, context, existed, expiresAtMs, counter } = stored;
   return {
     served,
     sequence: sequence ?? NO_SEQUENCE,
     context,
     seen: sequence === undefined ? tokenAfterRead(EMPTY_VECTOR, record) : EMPTY_VECTOR,
-    timeMs: record?.siblings[0]?.timeMs ?? 0,
-    expiresAtMs: (counted ?? record?.siblings[0])?.expiresAtMs ?? null,
+    timeMs: (record && lastTimeOf(record)) ?? 0,
+    expiresAtMs,
     existed,
-    counter: counted?.counter,
+    counter,
   };
 }
 

@@ -19,7 +19,7 @@ import type { RunningRequest } from '../deadline.ts';
 import { outcomeUnknown, quorumUnavailable, regionsOf, requiredBeyond, whyMissing } from '../errors.ts';
 import type { Served } from '../replicas/outcomes.ts';
 import type { Hop } from '../service/key-values.ts';
-import type { LocalWriteResult } from '../store/local-store.ts';
+import type { LocalWriteResult } from '../store/next-record.ts';
 import { isReachable, storeWithin } from '../store/readiness.ts';
 import { roundMs } from '../timing.ts';
 

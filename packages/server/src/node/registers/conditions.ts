@@ -2,7 +2,7 @@ import type { VersionVector } from '@meridian/core/causality/version-vector';
 import type { Change } from '@meridian/core/change';
 import { IDEMPOTENCY_KEY_LENGTH, REQUEST_ID_LENGTH_MAX } from '@meridian/core/coordination/paxos/applied-requests';
 import type { ChangeRequest, Condition } from '@meridian/core/coordination/paxos/change';
-import type { Edit } from '@meridian/core/edits/edit';
+import { type Edit, isReleasedEdit } from '@meridian/core/edits/edit';
 import type { RecordKey, StoreId } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { tagsIn, versionTagOf } from '@meridian/core/wire/entity-tags';
@@ -173,9 +173,13 @@ function textOf(hashes: Hashes, { change, condition }: Asked): string {
 }
 
 function fieldsOf(hashes: Hashes, edit: Edit): readonly (number | string | null | undefined)[] {
-  if (edit.kind === 'merge') return [hashes.bytes(edit.patch).toString(16)];
   const lifetime = edit.ttlMs === null ? 'for ever' : edit.ttlMs;
-  return edit.kind === 'touch' ? [lifetime] : [edit.by, edit.min, edit.max, lifetime];
+  if (edit.kind === 'touch') return [lifetime];
+  if (edit.kind === 'increment')
+    return [isReleasedEdit(edit) ? Number(edit.by) : String(edit.by), edit.min, edit.max, lifetime];
+  if (edit.kind === 'increment-fields') return [hashes.bytes(edit.steps).toString(16), lifetime];
+  const patch = hashes.bytes(edit.patch).toString(16);
+  return isReleasedEdit(edit) ? [patch] : [patch, lifetime, Number(edit.create === true)];
 }
 
 /** The lifetime that a put asks for, in the form that goes into the request's hash. `null` if the request names none. */

@@ -20,7 +20,7 @@ import { vectorEntries, vectorOf } from '@meridian/core/wire/vector-entries';
 import type { NodeContext } from '../context.ts';
 import type { Deadline, RunningRequest } from '../deadline.ts';
 import { noReplicaHere } from '../errors.ts';
-import { forwardRead, forwardWrite } from '../replicas/forward.ts';
+import { forwardRead, forwardWrite, whatPeersKnow } from '../replicas/forward.ts';
 import type { Served } from '../replicas/outcomes.ts';
 import type { Hop } from '../service/key-values.ts';
 import { versionsIn } from './conditions.ts';
@@ -69,7 +69,12 @@ export class RegisterRequests {
       return { verdict: answer.verdict, served: this.#servedHere(answer) };
     }
     const { idempotencyId, otherIds, change, session, condition } = proposed;
-    const { body, contentType, ttlMs, extras: ofChange } = changeEntries(change);
+    const {
+      body,
+      contentType,
+      ttlMs,
+      extras: ofChange,
+    } = changeEntries(change, undefined, whatPeersKnow(this.#context));
     const entries = vectorEntries(session);
     const versions = versionsToWire(condition);
     const call: ChangeCall = [CHANGE, key, idempotencyId, body, contentType, ttlMs, entries, condition.kind, versions];
@@ -100,7 +105,7 @@ export class RegisterRequests {
     const [, key, idempotencyId, body, contentType, ttlMs, session, kind, versions] = call;
     this.#ensureHeld(key);
     // A forwarded create is decoded as a put. That is safe, because its condition already requires the key to be absent.
-    const change = changeOf(message, { body, contentType, ttlMs }, 'put');
+    const { change } = changeOf(message, { body, contentType, ttlMs }, 'put');
     const condition = conditionFromWire(kind, versions);
     const otherIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
     const proposed = { change, condition, session: vectorOf(session), idempotencyId, otherIds };

@@ -1,4 +1,4 @@
-import { isIncrement, valueIn } from '@meridian/core/change';
+import { valueIn } from '@meridian/core/change';
 import { CHANGES_TOGETHER_MAX } from '@meridian/core/coordination/paxos/applied-requests';
 import { type Ballot, compareBallots, proposerStoreOf } from '@meridian/core/coordination/paxos/ballot';
 import { cannotBeRemoved } from '@meridian/core/coordination/paxos/cache-entry';
@@ -250,7 +250,7 @@ export class Registers {
    */
   change(key: RecordKey, request: ChangeRequest, requestId: string, deadline: Deadline): Promise<ChangeAnswer> {
     const bytes = valueIn(request.change)?.body.length ?? 0;
-    const change = isIncrement(request.change) ? request : undefined;
+    const change = request.change.kind === 'edit' && request.change.edit.kind === 'increment' ? request : undefined;
     const work = () =>
       change
         ? this.#incrementWithOthers(key, request, requestId, deadline)

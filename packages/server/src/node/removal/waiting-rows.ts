@@ -1,5 +1,5 @@
-import { plainOf } from '@meridian/core/causality/shown';
 import type { StoreName } from '@meridian/core/ids';
+import { plainOf } from '@meridian/core/released/sibling-kinds';
 import { decodeStored, unseenFromMs } from '@meridian/core/wire/stored-record';
 import type { RemovalHealth } from '../service/status.ts';
 import type { WaitingRow } from './dead-rows.ts';

@@ -1,5 +1,5 @@
-import { plainBytesIn } from '@meridian/core/causality/shown';
 import { type NamespaceId, NO_SEQUENCE, namespaceIdOf, plainKeyOf, type Sequence } from '@meridian/core/ids';
+import { plainBytesIn } from '@meridian/core/shown/key-parts';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { decodeStored, isReadable } from '@meridian/core/wire/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
@@ -103,7 +103,8 @@ export class ChangeFeed implements ChangeService {
       }
       const shown = decodeStored(record);
       if (!shown) continue;
-      bytes += plainBytesIn(shown);
+      // A record with changes is listed twice: as it is stored, and with the changes applied.
+      bytes += plainBytesIn(shown) * (shown.changes ? 2 : 1);
       changes.push({ sequence, record: toPortable(name, plainKeyOf(key), shown, packer.atOnce.unpack) });
     }
     return { changes, read: rows.length };

@@ -1,5 +1,5 @@
-import { holdsValue } from '@meridian/core/causality/shown';
 import type { RecordKey } from '@meridian/core/ids';
+import { holdsValue } from '@meridian/core/shown/key-parts';
 import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { describe, expect, it } from 'vitest';
 import { EPOCH_MS } from '../../../../../test/simulation/virtual-time.ts';

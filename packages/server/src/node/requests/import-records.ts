@@ -1,5 +1,4 @@
 import type { VersionedRecord } from '@meridian/core/causality/record';
-import { holdsValue } from '@meridian/core/causality/shown';
 import { covers, EMPTY_VECTOR, sequenceIn } from '@meridian/core/causality/version-vector';
 import {
   namespaceIdOf,
@@ -12,9 +11,10 @@ import {
   storeNameOf,
 } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
+import { holdsValue } from '@meridian/core/shown/key-parts';
 import { STATUS, statusResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { EDITS_SINCE } from '@meridian/core/wire/protocol';
+import { EDITS_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
 import { decodeVector, encodeRecord } from '@meridian/core/wire/record-codec';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
@@ -70,9 +70,10 @@ export class RecordImport implements ImportService {
    */
   async importRecords(records: readonly PortableRecord[], given: RequestOptions): Promise<ReplicateAnswer> {
     const { upgrade } = this.#context;
-    const options = records.some(hasKinds)
-      ? await upgrade.ensureOn(EDITS_SINCE, 'Counters can be imported', given)
-      : given;
+    let options = given;
+    if (records.some(({ stored }) => stored !== undefined))
+      options = await upgrade.ensureOn(MERGING_SINCE, 'Records with changes in place can be imported', given);
+    else if (records.some(hasKinds)) options = await upgrade.ensureOn(EDITS_SINCE, 'Counters can be imported', given);
     const rows: RowToMerge[] = [];
     const taken: { readonly key: RecordKey; readonly record: VersionedRecord }[] = [];
     const named = new Map<StoreId, Sequence>();
@@ -143,10 +144,11 @@ export class RecordImport implements ImportService {
    * The value is not refused if its key may simply have been deleted: the key has no record, and the dot is covered by the version vector
    * of the namespace's removed records. It is then ignored like any other old value.
    */
-  async #refuseForeignWrites(key: RecordKey, { siblings }: VersionedRecord): Promise<void> {
+  async #refuseForeignWrites(key: RecordKey, { siblings, changes }: VersionedRecord): Promise<void> {
     const { catalog, coverage, localStore } = this.#context;
     if (!catalog.isHeldHere(key)) return;
-    const claimed = siblings.filter(({ body, dot }) => body !== null && coverage.appliedOf(dot.store) >= dot.sequence);
+    const written = [...siblings.filter(({ body }) => body !== null), ...(changes?.ofKey ?? [])];
+    const claimed = written.filter(({ dot }) => coverage.appliedOf(dot.store) >= dot.sequence);
     if (claimed.length === 0) return;
     const bytes = await localStore.readBytes(key);
     const known = bytes ? decodeVector(bytes) : (localStore.removedFrom(namespaceIdOf(key))?.seen ?? EMPTY_VECTOR);
@@ -272,8 +274,8 @@ export class RecordImport implements ImportService {
   }
 }
 
-function valueBytesOf({ siblings }: VersionedRecord): number {
-  return siblings.reduce((sum, { body }) => sum + (body?.length ?? 0), 0);
+function valueBytesOf({ siblings, changes }: VersionedRecord): number {
+  return siblings.reduce((sum, { body }) => sum + (body?.length ?? 0), changes?.bytes ?? 0);
 }
 
 function addCounts(left: ImportCounts, right: ImportCounts): ImportCounts {
@@ -291,7 +293,10 @@ function addCounts(left: ImportCounts, right: ImportCounts): ImportCounts {
  */
 function noteWrites(record: VersionedRecord, named: Map<StoreId, Sequence>): void {
   const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];
-  for (const vector of [record.vector, ...siblings.map(({ session }) => session)]) {
+  const sessions = [...siblings, ...(record.changes?.ofKey ?? [])].flatMap((one) =>
+    'session' in one ? one.session : [],
+  );
+  for (const vector of [record.vector, ...sessions]) {
     for (const [store, sequence] of vector) if (sequence > sequenceIn(named, store)) named.set(store, sequence);
   }
 }

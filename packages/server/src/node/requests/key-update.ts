@@ -1,9 +1,13 @@
+import type { Change, UpdateSteps } from '@meridian/core/change';
+import { type Edit, isReleasedEdit } from '@meridian/core/edits/edit';
 import type { Namespace } from '@meridian/core/placement/namespace';
-import { type ErrorCode, MeridianError } from '@meridian/core/wire/errors';
-import type { WallClock } from '../../ports/clock.ts';
+import { MeridianError } from '@meridian/core/wire/errors';
+import { MERGING_SINCE } from '@meridian/core/wire/protocol';
+import type { NodeContext } from '../context.ts';
 import type { Deadline } from '../deadline.ts';
-import type { AnswerHead, KeyValueService, UpdateChange, Updater } from '../service/key-values.ts';
+import type { KeyValueService, PutValue, ReadAnswer, Updated, Updater, WriteAnswer } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
+import { wholeChangeOf } from './whole-change.ts';
 
 /** One call of `KeyValueService.update`. */
 export interface KeyUpdate<Result> {
@@ -19,55 +23,109 @@ export interface KeyUpdate<Result> {
   readonly deadline: Deadline;
 }
 
-type SingleCalls = Omit<KeyValueService, 'update'>;
+interface SingleCalls extends Pick<KeyValueService, 'get'> {
+  /** Writes without taking the key's lock, which the update holds already. */
+  write(
+    namespace: string,
+    key: string,
+    change: Change<PutValue>,
+    context: string | undefined,
+    options: RequestOptions,
+    update?: UpdateSteps,
+  ): Promise<WriteAnswer>;
+}
+
+/** From the third attempt on, an update of an eventual key waits so long before it reads again. The replica that it reads may be behind. */
+const RETRY_MS = 2;
 
 /**
- * A read-modify-write: reads a key, lets the caller decide, and writes the result with the context of the read. If another write came in
- * between, a strong namespace refuses this write, and all three steps are repeated. An eventual namespace keeps both writes as concurrent
- * values.
- * @throws RATE_LIMITED if other writes came first until the deadline
+ * Runs read-modify-writes: reads a key, lets the caller decide, and writes the result on the condition that the key has not changed. If it
+ * has, all three steps are repeated. A strong namespace checks the version of the key. In an eventual one the store checks, in its
+ * transaction, that it has made no other write of the key. So of two nodes that share a store, only one wins.
  */
-export async function updateKey<Result>(
-  keyValues: SingleCalls,
-  clock: WallClock,
-  update: KeyUpdate<Result>,
-): Promise<Result> {
-  const { namespace, key, updater, options, deadline } = update;
-  const read = () => keyValues.get(namespace.name, key, { ...options, isMerging: true });
-  do {
-    const found = await (updater.schedule ? updater.schedule(read) : read());
-    const { result, change } = await updater.decide(found, namespace);
-    if (!change || (await write(keyValues, clock, update, change, found.head))) return result;
-  } while (!deadline.isOver);
-  throw new MeridianError('RATE_LIMITED', 'Others change this key all the time. Nothing was written. Try again later.');
+export class KeyUpdates {
+  readonly #context: NodeContext;
+  readonly #calls: SingleCalls;
+  #hasAwaitedUpgrade = false;
+
+  constructor(context: NodeContext, calls: SingleCalls) {
+    this.#context = context;
+    this.#calls = calls;
+  }
+
+  /** @throws RATE_LIMITED if other writes came first until the deadline */
+  async run<Result>(update: KeyUpdate<Result>): Promise<Result> {
+    const { namespace, key, updater, options, deadline } = update;
+    const { upgrade, clock } = this.#context;
+    if (!upgrade.isOn(MERGING_SINCE) && !this.#hasAwaitedUpgrade) await this.#awaitNewCluster(options);
+    const read = () => this.#calls.get(namespace.name, key, { ...options, takesFields: true });
+    let attempts = 0;
+    do {
+      if (++attempts > 2 && namespace.mode !== 'strong')
+        await new Promise<void>((resolve) => void clock.timer(RETRY_MS, resolve));
+      const found = await (updater.schedule ? updater.schedule(read) : read());
+      const updated = await updater.decide(found, namespace);
+      if (await this.#write(update, updated, found).then(() => true, falseIfOvertaken)) return updated.result;
+    } while (!deadline.isOver);
+    throw new MeridianError(
+      'RATE_LIMITED',
+      'Others change this key all the time. Nothing was written. Try again later.',
+    );
+  }
+
+  /**
+   * The nodes of a new cluster need a moment to learn that none of them is old. The first updates wait for that, so that they need not write
+   * in the old formats. If the moment passes in vain, later updates do not wait again.
+   */
+  async #awaitNewCluster(options: RequestOptions): Promise<void> {
+    await this.#context.upgrade
+      .ensureOn(MERGING_SINCE, '', { ...options, timeoutMs: options.timeoutMs / 2 })
+      .catch(() => {
+        this.#hasAwaitedUpgrade = true;
+      });
+  }
+
+  async #write(
+    { namespace, key, options }: KeyUpdate<unknown>,
+    updated: Updated<unknown>,
+    { head, values: [found] }: ReadAnswer,
+  ): Promise<void> {
+    const { change, edits = [] } = updated;
+    const [first, ...others]: Change<PutValue>[] = [
+      ...(change ? [change] : []),
+      ...edits.map((edit) => ({ kind: 'edit', edit }) as const),
+    ];
+    if (!first) return;
+    const write = (one: Change<PutValue>, context?: string, steps?: UpdateSteps) =>
+      this.#calls.write(namespace.name, key, one, context, options, steps);
+    const hadValue = found !== undefined;
+    const isMerging = this.#context.upgrade.isOn(MERGING_SINCE);
+    if (namespace.mode === 'strong' || (!isMerging && !edits.every(isKnownToRelease))) {
+      await write(wholeChangeOf(this.#context, { namespace, key, found }, updated), head.context, {
+        hadValue,
+        edits: [],
+      });
+    } else if (isMerging) {
+      await write(first, head.context, { hadValue, edits: change ? edits : edits.slice(1) });
+    } else {
+      // Nodes of release 0.3.0 take one step at a time.
+      await write(first, head.context, { hadValue, edits: [] });
+      for (const other of others) await write(other);
+    }
+  }
+}
+
+/** Release 0.3.0 adds only to whole numbers. */
+function isKnownToRelease(edit: Edit): boolean {
+  return isReleasedEdit(edit) && (edit.kind !== 'increment' || edit.needsWhole === true);
 }
 
 /**
- * Writes the result of a read-modify-write. Returns `false` if nothing was written because the key has changed or expired since the read. A
- * strong namespace detects a change by the version that the read returned.
+ * Returns `false` if nothing was written and the update has to begin again, and throws any other error. INVALID_BODY is among those: a put
+ * that keeps the old expiry time gets it if that time has passed since the read.
  */
-function write(
-  keyValues: SingleCalls,
-  clock: WallClock,
-  { namespace: { name, mode }, key, options }: KeyUpdate<unknown>,
-  change: UpdateChange,
-  { context, etag }: AnswerHead,
-): Promise<boolean> {
-  if (change.kind === 'delete') return unless(keyValues.delete(name, key, context, options), 'CONDITION_FAILED');
-  // INVALID_BODY also means "try again": a put that keeps the old expiry time gets this error if that time has passed since the read.
-  if (change.kind === 'put')
-    return unless(keyValues.put(name, key, change.value, context, options), 'CONDITION_FAILED', 'INVALID_BODY');
-  const ttlMs = change.expiresAtMs === null ? null : Math.max(1, change.expiresAtMs - clock.wallMs());
-  const conditional = mode === 'strong' ? { ...options, conditions: { ifMatch: `"${etag}"` } } : options;
-  return unless(keyValues.edit(name, key, { kind: 'touch', ttlMs }, conditional), 'CONDITION_FAILED', 'KEY_NOT_FOUND');
-}
-
-function unless(writing: Promise<unknown>, ...codes: readonly ErrorCode[]): Promise<boolean> {
-  return writing.then(
-    () => true,
-    (error: unknown) => {
-      if (error instanceof MeridianError && codes.includes(error.code)) return false;
-      throw error;
-    },
-  );
+function falseIfOvertaken(error: unknown): false {
+  if (error instanceof MeridianError && (error.code === 'CONDITION_FAILED' || error.code === 'INVALID_BODY'))
+    return false;
+  throw error;
 }

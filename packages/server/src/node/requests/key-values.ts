@@ -1,6 +1,7 @@
-import { type Change, DELETE } from '@meridian/core/change';
-import type { Edit } from '@meridian/core/edits/edit';
+import { type Change, DELETE, type UpdateSteps } from '@meridian/core/change';
+import { createsKey, type Edit } from '@meridian/core/edits/edit';
 import { refusedEdit } from '@meridian/core/edits/edit-refusals';
+import { countedJsonOf } from '@meridian/core/edits/edit-value';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { Meter } from '../../ports/meter.ts';
 import type { NodeContext } from '../context.ts';
@@ -21,7 +22,7 @@ import { refuseOutside } from '../store/readiness.ts';
 import { roundMs } from '../timing.ts';
 import type { Writes } from '../write.ts';
 import { KeyLocks } from './key-locks.ts';
-import { updateKey } from './key-update.ts';
+import { KeyUpdates } from './key-update.ts';
 import { SLOW_FROM_MS, type SlowRequests } from './slow-requests.ts';
 import { levelIn } from './strong-key-values.ts';
 
@@ -41,11 +42,16 @@ export class KeyValues implements KeyValueService {
   readonly #context: NodeContext;
   readonly #parts: KeyValueParts;
   readonly #locks: KeyLocks;
+  readonly #updates: KeyUpdates;
 
   constructor(context: NodeContext, parts: KeyValueParts) {
     this.#context = context;
     this.#parts = parts;
     this.#locks = new KeyLocks(context.clock);
+    this.#updates = new KeyUpdates(context, {
+      get: (...call) => this.get(...call),
+      write: (...call) => this.#writeNow(...call),
+    });
   }
 
   /** Reads a key. It answers synchronously if it can, because that makes small reads noticeably faster. */
@@ -141,18 +147,16 @@ export class KeyValues implements KeyValueService {
 
   async edit(namespace: string, key: string, edit: Edit, options: RequestOptions): Promise<WriteAnswer> {
     const answer = await this.#write(namespace, key, { kind: 'edit', edit }, undefined, options);
-    if (answer.existed || edit.kind === 'increment') return answer;
-    throw refusedEdit('absent', key);
+    if (!answer.existed && !createsKey(edit)) throw refusedEdit('absent', key);
+    return edit.kind === 'increment-fields' ? { ...answer, counter: countedJsonOf(edit, answer.counter) } : answer;
   }
 
   async update<Result>(name: string, key: string, updater: Updater<Result>, given: RequestOptions): Promise<Result> {
-    const { catalog, clock, clusterClock } = this.#context;
+    const { catalog, clock } = this.#context;
     const namespace = catalog.get(name) ?? (await this.#parts.namespaces.find(name, given));
     const deadline = new Deadline(clock, given.timeoutMs);
-    // The read-modify-write holds the key's lock already, so its own write must not wait for that lock.
-    const options = { ...given, isOrderedWithUpdates: false };
     return this.#locks.hold({ namespace: name, key, isExclusive: true, timeoutMs: given.timeoutMs }, () =>
-      updateKey(this, clusterClock, { namespace, key, updater, options, deadline }),
+      this.#updates.run({ namespace, key, updater, options: given, deadline }),
     );
   }
 
@@ -175,14 +179,21 @@ export class KeyValues implements KeyValueService {
     change: Change<PutValue>,
     context: string | undefined,
     options: RequestOptions,
+    update?: UpdateSteps,
   ): Promise<WriteAnswer> {
     refuseOutside(this.#context);
     const request = begin(this.#context.clock, options);
-    const writing = this.#parts.writes.write(namespace, key, change, context, request);
-    return this.#measured(change.kind === 'edit' ? change.edit.kind : change.kind, namespace, writing, request);
+    const writing = this.#parts.writes.write(namespace, key, change, context, request, update);
+    return this.#measured(operationOf(change), namespace, writing, request);
   }
 }
 
 function codeOf(error: unknown): string {
   return error instanceof MeridianError ? error.code : 'INTERNAL';
+}
+
+/** The name of a write in metrics and logs. */
+function operationOf(change: Change<PutValue>): string {
+  if (change.kind !== 'edit') return change.kind;
+  return change.edit.kind === 'increment-fields' ? 'increment' : change.edit.kind;
 }

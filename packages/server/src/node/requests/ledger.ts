@@ -1,11 +1,11 @@
-import { dotText } from '@meridian/core/causality/dot';
+import { dotText, sameDot } from '@meridian/core/causality/dot';
 import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
-import { isLive, type LedgerEntry } from '@meridian/core/causality/record';
-import { plainOf } from '@meridian/core/causality/shown';
-import { isValue } from '@meridian/core/causality/sibling-kinds';
+import { isLive, type LedgerEntry, lastTimeOf } from '@meridian/core/causality/record';
 import { join } from '@meridian/core/causality/version-vector';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/coordination/session';
 import { recordKey } from '@meridian/core/ids';
+import { ShownKey } from '@meridian/core/shown/shown-key';
+import { hiddenValues } from '@meridian/core/shown/whole-values';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { NodeContext } from '../context.ts';
 import { begin } from '../deadline.ts';
@@ -15,7 +15,7 @@ import type { SeenValue, WriteAnswer } from '../service/key-values.ts';
 import type { LedgerAnswer, LedgerService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { KeyValues } from './key-values.ts';
-import { seenValue } from './seen-values.ts';
+import { seenValue, showingOf } from './seen-values.ts';
 import type { Tokens } from './tokens.ts';
 
 interface FoundLedger {
@@ -88,16 +88,18 @@ export class Ledger implements LedgerService {
     const { record } = await this.#reads.read(key, token, begin(this.#context.clock, options));
     if (!record) return { entries: [], token };
     const wallMs = this.#context.clusterClock.wallMs();
-    const [winner, ...others] = record.siblings.filter(isValue).map(plainOf);
-    const hiddenNow = others.filter((sibling) => isLive(sibling, wallMs));
+    const shown = new ShownKey(record, { ...showingOf(this.#context, namespace, record), nowMs: wallMs });
     const kept = record.ledger.filter(({ sibling, keepUntilMs }) => keepUntilMs > wallMs && isLive(sibling, wallMs));
+    const hiddenAtMs = record.changes ? lastTimeOf(record) : shown.parts.siblings[0]?.timeMs;
+    const hiddenNow = hiddenValues(shown).map((sibling) => ({
+      sibling,
+      hiddenAtMs: hiddenAtMs ?? sibling.timeMs,
+      keepUntilMs: TIME_MS_MAX,
+    }));
+    // A version of an object can be both: kept in the ledger since one of its fields was written again, and still losing in another field.
     const entries = [
-      ...hiddenNow.map((sibling) => ({
-        sibling,
-        hiddenAtMs: winner?.timeMs ?? sibling.timeMs,
-        keepUntilMs: TIME_MS_MAX,
-      })),
-      ...kept,
+      ...hiddenNow,
+      ...kept.filter((entry) => !hiddenNow.some(({ sibling }) => sameDot(sibling.dot, entry.sibling.dot))),
     ];
     const after = kept.reduce((seen, { sibling }) => join(seen, sibling.session), tokenAfterRead(token, record));
     return { entries, token: after };

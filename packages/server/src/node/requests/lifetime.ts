@@ -27,13 +27,11 @@ export function withLifetime(
   };
 }
 
-/**
- * Gives an increment the namespace's default lifetime, unless the client has named a lifetime. The default takes effect only if the
- * increment creates the counter.
- */
+/** Tells an edit the namespace's default lifetime. It takes effect only if the edit creates the key and names no lifetime. */
 export function withDefaultLifetime(edit: Edit, { defaultTtlSeconds }: Namespace): Edit {
-  if (edit.kind !== 'increment' || edit.ttlMs !== undefined) return edit;
-  return { ...edit, ttlMs: defaultTtlSeconds === null ? null : defaultTtlSeconds * 1000 };
+  return edit.kind === 'touch' || defaultTtlSeconds === null
+    ? edit
+    : { ...edit, defaultTtlMs: defaultTtlSeconds * 1000 };
 }
 
 /** The error for a value whose time of expiry has passed already, or `undefined` for any other value. */

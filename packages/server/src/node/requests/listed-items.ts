@@ -1,4 +1,3 @@
-import { contextOfAll } from '@meridian/core/causality/context';
 import { mergeRecords } from '@meridian/core/causality/merge';
 import { EMPTY_RECORD, type VersionedRecord } from '@meridian/core/causality/record';
 import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
@@ -6,6 +5,7 @@ import { type Proven, provenBy, type Shown } from '@meridian/core/coordination/l
 import { type SessionToken, tokenAfterRead } from '@meridian/core/coordination/session';
 import { plainKeyOf, type RecordKey, type StoreName } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
+import { contextOfAll } from '@meridian/core/shown/contexts';
 import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
@@ -16,7 +16,7 @@ import { damagedRecord } from '../store/store-errors.ts';
 import type { KeyValues } from './key-values.ts';
 import type { MergedPages } from './listing-pages.ts';
 import type { ListingProgress } from './listing-progress.ts';
-import { seenValues } from './seen-values.ts';
+import { seenValues, showingOf } from './seen-values.ts';
 import type { Tokens } from './tokens.ts';
 
 export interface ListedItem {
@@ -119,7 +119,7 @@ export class ListedItems {
     return {
       context: this.#tokens.context(key, contextOfAll(record)),
       version: namespace.mode === 'strong' ? versionOf(record) : undefined,
-      values: seenValues(this.#context, this.#tokens, key, record, namespace),
+      values: seenValues(this.#context, this.#tokens, key, record, showingOf(this.#context, namespace, record)),
       seen: tokenAfterRead(EMPTY_VECTOR, read),
     };
   }

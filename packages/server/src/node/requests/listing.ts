@@ -102,14 +102,16 @@ export class Listing implements ListingService {
 
   async deletePage(namespace: string, range: KeyRange, options: RequestOptions): Promise<DeletedPage> {
     const page = await this.list(namespace, { ...range, withBodies: false }, options);
+    // In a strong namespace a delete with a context is refused if the key has changed, so a busy counter would never go. Without one, the
+    // delete simply comes after that change.
     const results = await Promise.allSettled(
-      page.items.map(({ key, context }) => this.#keyValues.delete(namespace, key, context, options)),
+      page.items.map(({ key, context, version }) =>
+        this.#keyValues.delete(namespace, key, version === undefined ? context : undefined, options),
+      ),
     );
     const done = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
     const session = this.#tokens.joinSessions([page, ...done.map(({ head }) => head)]);
-    const [failure] = results
-      .map((result): unknown => (result.status === 'rejected' ? result.reason : undefined))
-      .filter((reason) => reason !== undefined && !hasChanged(reason));
+    const failure: unknown = results.find((result) => result.status === 'rejected')?.reason;
     return { deleted: done.filter(({ existed }) => existed).length, cursor: page.cursor, session, failure };
   }
 
@@ -296,11 +298,6 @@ function add(progress: ListingProgress, key: RecordKey, { context, version, valu
   for (const value of kept) progress.bytes += value.plainBytes ?? value.body.length;
   progress.items.push({ key: plainKeyOf(key), context, version, values: kept });
   return isFull(progress);
-}
-
-/** Whether a delete failed because its key, in a strong namespace, has changed since it was listed. */
-function hasChanged(error: unknown): boolean {
-  return error instanceof MeridianError && error.code === 'CONDITION_FAILED';
 }
 
 const utf8 = new TextEncoder();

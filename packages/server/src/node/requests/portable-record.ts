@@ -2,6 +2,11 @@ import type { Dot } from '@meridian/core/causality/dot';
 import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
 import { compareEntries } from '@meridian/core/causality/ledger';
 import { compareSiblings, type LedgerEntry, type Sibling, type VersionedRecord } from '@meridian/core/causality/record';
+import { covers, sameVector, type VersionVector } from '@meridian/core/causality/version-vector';
+import { changesIn } from '@meridian/core/changes/change-table';
+import { checkChanges } from '@meridian/core/changes/check-changes';
+import { isValidJson } from '@meridian/core/edits/json-members';
+import type { Sequence, StoreId } from '@meridian/core/ids';
 import {
   checkKind,
   isPacked,
@@ -10,13 +15,15 @@ import {
   OVERWRITE,
   overwriteBody,
   overwriteIn,
+  plainOf,
   SUBTOTAL,
-} from '@meridian/core/causality/sibling-kinds';
-import { covers, type VersionVector } from '@meridian/core/causality/version-vector';
-import type { Sequence, StoreId } from '@meridian/core/ids';
+} from '@meridian/core/released/sibling-kinds';
+import { shownValues } from '@meridian/core/shown/whole-values';
 import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
+import { JSON_MEDIA } from '@meridian/core/wire/media-types';
 import { type Unpack, unpacked } from '@meridian/core/wire/packed-value';
+import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import type { PortableRecord, PortableSibling } from '../service/replication.ts';
 
 /** Converts records to and from the JSON form of `/replicate/`. */
@@ -41,9 +48,23 @@ export function toPortable(namespace: string, key: string, record: VersionedReco
     namespace,
     key,
     vector: Object.fromEntries(record.vector),
-    siblings: record.siblings.map(portable),
+    siblings: (record.changes ? siblingsForReaders(record, unpack) : record.siblings).map(portable),
     ...(ledger.length === 0 ? {} : { ledger }),
+    ...(record.changes && { stored: encodeRecord(unpackedRecord(record, unpack)).toBase64() }),
   };
+}
+
+/** The values with the changes applied, expired or not, and the tombstones. */
+function siblingsForReaders(record: VersionedRecord, unpack: Unpack): readonly Sibling[] {
+  const tombstones = record.siblings.map(plainOf).filter(({ body }) => body === null);
+  const values = shownValues(record, { nowMs: 0, isLww: false, unpack });
+  return [...values, ...tombstones.map((tombstone) => ({ ...tombstone, expiresAtMs: null }))];
+}
+
+function unpackedRecord(record: VersionedRecord, unpack: Unpack): VersionedRecord {
+  const siblings = record.siblings.map((sibling) => unpackedSibling(sibling, unpack));
+  const ledger = record.ledger.map((entry) => ({ ...entry, sibling: unpackedSibling(entry.sibling, unpack) }));
+  return { ...record, siblings, ledger };
 }
 
 function unpackedSibling(sibling: Sibling, unpack: Unpack): Sibling {
@@ -69,6 +90,7 @@ function portableSibling({ dot, timeMs, body, contentType, expiresAtMs, session 
  */
 export function fromPortable(portable: PortableRecord): VersionedRecord {
   const vector = vectorFrom(portable.vector);
+  if (portable.stored !== undefined) return storedRecordFrom(bodyFrom(portable.stored), vector);
   const siblings = portable.siblings.map((sibling) => siblingFrom(sibling, vector)).sort(compareSiblings);
   const ledger = (portable.ledger ?? [])
     .map(
@@ -83,6 +105,34 @@ export function fromPortable(portable: PortableRecord): VersionedRecord {
   if (new Set(dots).size < dots.length)
     throw invalid('A record names the same write twice. Each write may have one value.');
   return { vector, siblings, ledger };
+}
+
+function storedRecordFrom(bytes: Uint8Array, vector: VersionVector): VersionedRecord {
+  try {
+    const record = decodeRecord(bytes);
+    if (record.changes) checkChanges(record.changes, vector);
+    const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];
+    const timed = [...siblings, ...changesIn(record.changes?.pages ?? [])];
+    for (const one of timed) {
+      timeFrom(one.timeMs, VALUE_TIME_MS_MAX);
+      if ('session' in one) vectorFrom(Object.fromEntries(one.session));
+    }
+    if (
+      sameVector(record.vector, vector) &&
+      siblings.every((sibling) => isOfKind(sibling) && isAsTyped(plainOf(sibling)))
+    )
+      return record;
+  } catch (error) {
+    if (!(error instanceof MalformedBytes)) throw error;
+  }
+  throw invalid(
+    'The "stored" form of a record is damaged, or does not belong to its vector. Send the record as it was exported.',
+  );
+}
+
+/** Readers trust that a value with the type of JSON is valid. */
+function isAsTyped({ body, contentType }: Sibling): boolean {
+  return body === null || contentType !== JSON_MEDIA || isValidJson(body);
 }
 
 /**

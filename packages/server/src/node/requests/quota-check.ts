@@ -1,10 +1,11 @@
 import { type Context, hasSeen } from '@meridian/core/causality/context';
 import { isLive, type Sibling } from '@meridian/core/causality/record';
-import { plainOf, shownValues } from '@meridian/core/causality/shown';
 import type { Edit } from '@meridian/core/edits/edit';
-import { editValue, type PlainValue } from '@meridian/core/edits/edit-value';
+import { editValueInTurn, type PlainValue } from '@meridian/core/edits/edit-value';
 import { plainKeyOf, type RecordKey } from '@meridian/core/ids';
-import type { Namespace, NamespaceMode } from '@meridian/core/placement/namespace';
+import type { Namespace } from '@meridian/core/placement/namespace';
+import { ShownKey } from '@meridian/core/shown/shown-key';
+import { shownValues, winnerOf } from '@meridian/core/shown/whole-values';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { plainBytesOf, type TypedBytes } from '@meridian/core/wire/packed-value';
 import type { NodeContext } from '../context.ts';
@@ -12,13 +13,15 @@ import { begin, type RunningRequest } from '../deadline.ts';
 import { NO_TOKEN, type RecordReads } from '../eventual/record-reads.ts';
 import type { RelaxedReads } from '../registers/relaxed-reads.ts';
 import type { RequestOptions } from '../service/request.ts';
+import { showingOf } from './seen-values.ts';
 
 /** A value that a client wants to write. */
 export interface PlannedWrite {
   readonly key: RecordKey;
   /** The size of the value, or of all values in an imported record. For an edit, it is the most that the edit can add. */
   readonly valueBytes: number;
-  readonly edit?: Edit | undefined;
+  /** The edits, if the write changes the key's value instead of bringing one. */
+  readonly edits?: readonly Edit[] | undefined;
   /** The versions of the key that the writer has seen, which the write replaces. If `undefined`, it replaces all that the replica holds. */
   readonly context?: Context | undefined;
 }
@@ -55,24 +58,27 @@ export class QuotaCheck {
     const leftBytes = quotaBytes - usedBytes;
     if (writes.reduce((sum, write) => sum + bytesOf(write), 0) <= leftBytes) return undefined;
     const request = begin(this.#context.clock, { ...options, level: 'eventual' });
-    const growths = await Promise.all(writes.map((write) => this.#growthOf(write, namespace.mode, request)));
+    const growths = await Promise.all(writes.map((write) => this.#growthOf(write, namespace, request)));
     const neededBytes = growths.reduce((sum, bytes) => sum + bytes, 0);
     return neededBytes === 0 || neededBytes <= leftBytes
       ? undefined
       : quotaExceeded(namespace.name, { quotaBytes, usedBytes, neededBytes });
   }
 
-  async #growthOf(write: PlannedWrite, mode: NamespaceMode, request: RunningRequest): Promise<number> {
-    const replaced = mode === 'strong' ? await this.#chosen(write, request) : await this.#replaced(write, request);
+  async #growthOf(write: PlannedWrite, namespace: Namespace, request: RunningRequest): Promise<number> {
+    const replaced =
+      namespace.mode === 'strong'
+        ? await this.#chosen(write, request)
+        : await this.#replaced(write, namespace, request);
     const wallMs = this.#context.clusterClock.wallMs();
     const live = replaced.filter((value) => isLive(value, wallMs));
     if (live.length === 0) return bytesOf(write);
     const replacedBytes = live.reduce((sum, value) => sum + plainBytesOf(value), 0);
-    if (!write.edit) return Math.max(0, write.valueBytes - replacedBytes);
+    if (!write.edits) return Math.max(0, write.valueBytes - replacedBytes);
     const unpacking = { ...this.#context.packer.atOnce, pack: (value: TypedBytes) => value };
-    const { value } = editValue(live[0] as PlainValue, write.edit, wallMs, unpacking);
+    const edited = editValueInTurn(live[0] as PlainValue, write.edits, wallMs, unpacking);
     // An edit that is going to be refused anyway needs no room.
-    return value ? Math.max(0, plainBytesOf(value) - replacedBytes) : 0;
+    return typeof edited === 'string' || !edited.value ? 0 : Math.max(0, plainBytesOf(edited.value) - replacedBytes);
   }
 
   async #chosen({ key }: PlannedWrite, request: RunningRequest): Promise<readonly HeldValue[]> {
@@ -81,11 +87,17 @@ export class QuotaCheck {
   }
 
   /** The stored values that a write in an eventual namespace replaces. The key's other values stay, as siblings of the new one. */
-  async #replaced({ key, context, edit }: PlannedWrite, request: RunningRequest): Promise<readonly HeldValue[]> {
+  async #replaced(
+    { key, context, edits }: PlannedWrite,
+    namespace: Namespace,
+    request: RunningRequest,
+  ): Promise<readonly HeldValue[]> {
     const { record } = await this.#reads.read(key, NO_TOKEN, request);
-    if (edit) return shownValues(record, 'siblings', this.#context.clusterClock.wallMs()).slice(0, 1);
-    const siblings = record?.siblings.map(plainOf) ?? [];
-    return context ? siblings.filter(({ dot }) => hasSeen(context, dot)) : siblings;
+    if (!record) return [];
+    const showing = showingOf(this.#context, namespace, record);
+    if (edits) return shownValues(record, showing).slice(0, 1);
+    const values = new ShownKey(record, { ...showing, isLww: false }).values;
+    return values.filter(({ dot }) => !context || hasSeen(context, dot)).map((value) => winnerOf(value));
   }
 }
 

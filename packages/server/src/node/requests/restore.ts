@@ -18,7 +18,7 @@ import type { RestoreCounts, RestoredRecord, RestoredValue, RestoreService, Rest
 import type { KeyValueService } from '../service/key-values.ts';
 import type { NamespaceChange } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { KeyWrite } from '../store/local-store.ts';
+import type { KeyWrite } from '../store/next-record.ts';
 import { withLifetime } from './lifetime.ts';
 import type { StrongKeyValues } from './strong-key-values.ts';
 

@@ -1,58 +1,75 @@
-import { contextOfOne } from '@meridian/core/causality/context';
-import { sameDot } from '@meridian/core/causality/dot';
 import type { Sibling, VersionedRecord } from '@meridian/core/causality/record';
-import { isPlainRecord, shownValues, totalsIn } from '@meridian/core/causality/shown';
-import { wholeNumberIn } from '@meridian/core/edits/whole-number';
 import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/ids';
+import { CollectionFields } from '@meridian/core/objects/collection-fields';
+import { collectionOf, mediaOf } from '@meridian/core/objects/object-types';
 import type { Namespace } from '@meridian/core/placement/namespace';
-import { packedIn } from '@meridian/core/wire/packed-value';
+import { contextOfValue } from '@meridian/core/shown/contexts';
+import { isPlainRecord } from '@meridian/core/shown/key-parts';
+import { type Showing, ShownKey } from '@meridian/core/shown/shown-key';
+import { shownValues, winnerOf } from '@meridian/core/shown/whole-values';
+import { packedIn, plainBytesOf, typeOfValue } from '@meridian/core/wire/packed-value';
 import type { NodeContext } from '../context.ts';
 import type { SeenValue } from '../service/key-values.ts';
 import type { Tokens } from './tokens.ts';
 
 const EMPTY_BODY = new Uint8Array(0);
 
+type Reader = Pick<NodeContext, 'clusterClock' | 'placement' | 'packer'>;
+
+/** How a node shows the records of a namespace right now. */
+export function showingOf({ clusterClock, packer }: Reader, { conflict }: Namespace, record: VersionedRecord): Showing {
+  // Reading the clock costs time, and is needed only if a value can expire.
+  const canExpire = record.changes !== undefined || record.siblings.some(({ expiresAtMs }) => expiresAtMs !== null);
+  return { nowMs: canExpire ? clusterClock.wallMs() : 0, isLww: conflict === 'lww', unpack: packer.atOnce.unpack };
+}
+
 /** The live values of a record as clients see them, winner first. In a conflict, each has a context of its own. */
 export function seenValues(
-  context: Pick<NodeContext, 'clusterClock' | 'placement'>,
+  reader: Reader,
   tokens: Tokens,
   key: RecordKey,
-  record: VersionedRecord | undefined,
-  namespace: Namespace,
+  record: VersionedRecord,
+  showing: Showing,
 ): readonly SeenValue[] {
-  if (!record) return [];
-  // Reading the clock costs time, and is needed only if a value can expire.
-  const canExpire = record.siblings.some(({ expiresAtMs }) => expiresAtMs !== null);
-  const wallMs = canExpire ? context.clusterClock.wallMs() : 0;
-  const live = shownValues(record, namespace.conflict, wallMs);
-  const values = live.map((sibling) => seenValue(context, sibling, sibling.dot.store));
-  if (values.length < 2) return values;
-  const totals = isPlainRecord(record) ? undefined : totalsIn(record);
-  return values.map((value, at) => {
-    // The key may have both concurrent values and increments of a counter. The increments are shown as part of a numeric value, so only the
-    // context of a numeric value covers them. A write with the context of any other value leaves them in place.
-    const seen = totals && wholeNumberIn(value.body) === undefined ? undefined : totals;
-    return { ...value, context: tokens.context(key, contextOfOne(live[at] as Sibling, seen)) };
-  });
+  const live = shownValues(record, showing);
+  if (live.length < 2) return live.map((value) => seenValue(reader, value, value.writer ?? value.dot.store));
+  return live.map((value) => ({
+    ...seenValue(reader, value, value.writer ?? value.dot.store),
+    context: tokens.context(key, contextOfValue(record, value, showing.unpack)),
+    conflicts: value.conflicts,
+  }));
 }
 
 /**
- * The live values of a record, for a reader that merges concurrent values itself. In a last-writer-wins namespace the winner comes first,
- * and the list is empty if the winner is a delete.
+ * The winning value of a record, for a reader that takes a hash or set entry by entry. `onUnpacking` is told the size of its stored values
+ * before they are parsed.
  */
-export function valuesToMerge(
-  context: Pick<NodeContext, 'clusterClock' | 'placement'>,
-  record: VersionedRecord | undefined,
-  namespace: Namespace,
+export function seenWithFields(
+  reader: Reader,
+  { mode }: Namespace,
+  record: VersionedRecord,
+  showing: Showing,
+  onUnpacking: ((bytes: number) => void) | undefined,
 ): readonly SeenValue[] {
-  const wallMs = context.clusterClock.wallMs();
-  const live = shownValues(record, 'siblings', wallMs);
-  const [winner] = shownValues(record, namespace.conflict, wallMs);
-  if (!record || !winner) return [];
-  return [winner, ...live.filter(({ dot }) => !sameDot(dot, winner.dot))].map((sibling) => ({
-    ...seenValue(context, sibling, sibling.dot.store),
-    history: { dot: sibling.dot, vector: record.vector },
-  }));
+  const collections = record.siblings.filter((sibling) => collectionOf(typeOfValue(sibling)));
+  if (collections.length === 0 && isPlainRecord(record)) {
+    const [winner] = shownValues(record, showing);
+    return winner ? [seenValue(reader, winner, winner.dot.store)] : [];
+  }
+  if (collections.length > 0) onUnpacking?.(collections.reduce((sum, sibling) => sum + plainBytesOf(sibling), 0));
+  const key = new ShownKey(record, showing);
+  const [winner] = key.values;
+  if (!winner) return [];
+  const type = collectionOf(typeOfValue(winner));
+  const object = type && key.objectOf(winner);
+  if (!type || !object) return [seenValue(reader, winnerOf(winner), winner.writer)];
+  const source = {
+    versions: winner.sources,
+    vector: mode === 'strong' ? undefined : record.vector,
+    unpack: showing.unpack,
+  };
+  const fields = typeof object === 'string' ? object : new CollectionFields(object, source);
+  return [{ ...seenValue(reader, { ...winner, body: EMPTY_BODY, contentType: mediaOf(type) }, winner.writer), fields }];
 }
 
 /** Converts a stored value to the form that clients see. A compressed value must still go through `Packer.unpack`. */

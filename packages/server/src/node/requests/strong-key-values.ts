@@ -1,4 +1,4 @@
-import { isLive } from '@meridian/core/causality/record';
+import { EMPTY_RECORD, isLive } from '@meridian/core/causality/record';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/causality/version-vector';
 import type { Change } from '@meridian/core/change';
 import {
@@ -11,8 +11,10 @@ import { isAbsent, type RegisterValue } from '@meridian/core/coordination/paxos/
 import type { SessionToken } from '@meridian/core/coordination/session';
 import { isEditRefusal, refusedEdit } from '@meridian/core/edits/edit-refusals';
 import { plainKeyOf, type RecordKey, type Sequence, type StoreId, storeNameOf } from '@meridian/core/ids';
+import { collectionOf } from '@meridian/core/objects/object-types';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
+import { typeOfValue } from '@meridian/core/wire/packed-value';
 import type { NodeContext } from '../context.ts';
 import type { RunningRequest } from '../deadline.ts';
 import { ABSENT_ENTRY, conditionOf, NO_VALUE, registerTag, requestIdsOf } from '../registers/conditions.ts';
@@ -23,12 +25,13 @@ import {
   type PutValue,
   type ReadAnswer,
   RefusedError,
+  type SeenValue,
   type WriteAnswer,
 } from '../service/key-values.ts';
 import type { Level, RequestOptions } from '../service/request.ts';
-import type { KeyWrite } from '../store/local-store.ts';
+import type { KeyWrite } from '../store/next-record.ts';
 import { headOf } from './answer-heads.ts';
-import { seenValue } from './seen-values.ts';
+import { seenValue, seenValues, seenWithFields } from './seen-values.ts';
 import type { Tokens } from './tokens.ts';
 
 /** What the client originally asked for. A strong write carries this along with the prepared change, to recognize a retried request. */
@@ -79,8 +82,20 @@ export class StrongKeyValues {
     const seen = { key, context, token: afterRead(token, value), stalenessMs, etag, version };
     return {
       head: headOf(this.#tokens, seen, served, relaxed ? 'eventual' : 'strong', request.deadline),
-      values: isShown ? [seenValue(this.#context, value, value.writer)] : [],
+      values: isShown ? this.#valuesOf(namespace, key, value, request) : [],
     };
+  }
+
+  #valuesOf(namespace: Namespace, key: RecordKey, value: RegisterValue, request: RunningRequest): readonly SeenValue[] {
+    if (!collectionOf(typeOfValue(value))) return [seenValue(this.#context, value, value.writer)];
+    const { writer: store, version, timeMs, body, contentType, expiresAtMs, session } = value;
+    const dot = { store, sequence: version as Sequence };
+    const record = { ...EMPTY_RECORD, siblings: [{ dot, timeMs, body, contentType, expiresAtMs, session }] };
+    // The value is known to be live, so the clock must not be asked again.
+    const showing = { nowMs: 0, isLww: false, unpack: this.#context.packer.atOnce.unpack };
+    return request.takesFields
+      ? seenWithFields(this.#context, namespace, record, showing, request.onUnpacking)
+      : seenValues(this.#context, this.#tokens, key, record, showing);
   }
 
   #readRelaxed(key: RecordKey, request: RunningRequest): Promise<RelaxedAnswer | undefined> {

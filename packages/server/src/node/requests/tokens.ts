@@ -1,10 +1,11 @@
 import { type Context, NOTHING_SEEN } from '@meridian/core/causality/context';
-import { readMarks, writeMarks } from '@meridian/core/causality/sibling-kinds';
+import { NO_TOTALS, readTotals, type Totals, writeTotals } from '@meridian/core/causality/totals';
 import { EMPTY_VECTOR, join, sameVector, type VersionVector } from '@meridian/core/causality/version-vector';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import { NO_DIGEST } from '@meridian/core/objects/digests';
 import { ByteReader, ByteWriter } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { readVector, writeVector } from '@meridian/core/wire/record-codec';
+import { readVector, writeVector } from '@meridian/core/wire/vector-codec';
 import type { Seal } from '../../ports/seal.ts';
 import type { SessionService, WithSession } from '../service/key-values.ts';
 
@@ -26,15 +27,17 @@ export class Tokens implements SessionService {
     this.#seal = seal;
   }
 
-  context(key: RecordKey, { vector, own, totals }: Context): string {
+  context(key: RecordKey, { vector, own, totals, fieldTotals, shownAs }: Context): string {
     let bytes = this.#bytesOf(vector);
-    if (own || totals) {
+    const hasFields = fieldTotals !== undefined || shownAs !== undefined;
+    if (own || totals || hasFields) {
       writer.raw(bytes);
-      // Two optional fields follow the version vector: the dot of the client's last write, and the counter subtotals that it has seen.
-      // Their positions are fixed, so a missing dot is written as an empty store id with sequence 0.
+      // Optional fields follow the version vector: the dot of the client's last write, the counter subtotals that it has seen, and what it
+      // has seen of changes in fields. Their positions are fixed, so a missing dot is written as an empty store id with sequence 0.
       writer.shortText(own?.store ?? '');
       writer.varint(own?.sequence ?? 0);
-      if (totals) writeMarks(writer, totals);
+      if (totals || hasFields) writeTotals(writer, totals ?? NO_TOTALS);
+      if (hasFields) writeFieldContext(fieldTotals, shownAs);
       bytes = writer.take();
     }
     return this.#seal.seal(`context\0${key}`, bytes);
@@ -110,5 +113,20 @@ export function readContext(reader: ByteReader): Context {
   if (reader.isAtEnd) return { vector };
   const named = { store: reader.shortText() as StoreId, sequence: reader.varint() as Sequence };
   const own = named.store === '' ? undefined : named;
-  return reader.isAtEnd ? { vector, own } : { vector, own, totals: readMarks(reader) };
+  if (reader.isAtEnd) return { vector, own };
+  const totals = readTotals(reader);
+  if (reader.isAtEnd) return { vector, own, totals };
+  const shownAs = reader.varint();
+  if (shownAs !== NO_DIGEST) return { vector, shownAs };
+  const fieldTotals = new Map<number, Totals>();
+  while (!reader.isAtEnd) fieldTotals.set(reader.varint(), readTotals(reader));
+  return { vector, own, totals, fieldTotals };
+}
+
+function writeFieldContext(fieldTotals: Context['fieldTotals'], shownAs = NO_DIGEST): void {
+  writer.varint(shownAs);
+  for (const [path, totals] of fieldTotals ?? []) {
+    writer.varint(path);
+    writeTotals(writer, totals);
+  }
 }

@@ -1,8 +1,8 @@
-import type { Dot } from '@meridian/core/causality/dot';
-import type { VersionVector } from '@meridian/core/causality/version-vector';
 import type { SessionToken } from '@meridian/core/coordination/session';
 import type { Edit } from '@meridian/core/edits/edit';
 import type { NodeName, RegionName, StoreId } from '@meridian/core/ids';
+import type { Unreadable } from '@meridian/core/objects/collection-base';
+import type { CollectionFields } from '@meridian/core/objects/collection-fields';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { type ErrorCode, type Figures, MeridianError } from '@meridian/core/wire/errors';
 import type { Level, RequestOptions } from './request.ts';
@@ -35,14 +35,14 @@ export interface KeyValueService {
   ): Promise<WriteAnswer>;
   delete(namespace: string, key: string, context: string | undefined, options: RequestOptions): Promise<WriteAnswer>;
   /**
-   * Changes a value in place: increments it, merges JSON into it, or sets its lifetime. After an increment, the answer has the new
-   * number.
+   * Changes a value in place: increments it or its fields, merges JSON into it, or sets its lifetime. After an increment, the answer has
+   * the new numbers.
    * @throws KEY_NOT_FOUND if there is nothing to change, WRONG_TYPE, and CONDITION_FAILED if a counter would leave its bounds
    */
   edit(namespace: string, key: string, edit: Edit, options: RequestOptions): Promise<WriteAnswer>;
   /**
-   * Reads a key, lets `updater` decide what to write, and writes it. The updates of one key run one after another at this node. If another
-   * node writes in between, a strong namespace repeats the update, and an eventual one keeps both results as concurrent values.
+   * Reads a key, lets `updater` decide what to write, and writes it. The update is repeated if another write came in between: any write in
+   * a strong namespace, and one of the same store in an eventual namespace. What other stores write meanwhile is concurrent with it.
    * @throws RATE_LIMITED if the request timed out because other writes of the key kept getting ahead of it; also what `updater` throws
    */
   update<Result>(namespace: string, key: string, updater: Updater<Result>, options: RequestOptions): Promise<Result>;
@@ -50,23 +50,21 @@ export interface KeyValueService {
 
 /** The callbacks that the caller of `update`, a read-modify-write of one key, provides. */
 export interface Updater<Result> {
-  /** Decides what to write, given the key's current values. It must have no side effects, because a retry calls it again. */
+  /** Decides what to write, given the key's winning value. It must have no side effects, because a retry calls it again. */
   readonly decide: (found: ReadAnswer, namespace: Namespace) => Updated<Result> | Promise<Updated<Result>>;
   /** Lets the caller choose when each read begins, so that it can share the processor fairly among its clients. */
   readonly schedule?: (read: () => ReadAnswer | Promise<ReadAnswer>) => ReadAnswer | Promise<ReadAnswer>;
 }
 
-/** What `Updater.decide` returns: the `change` to write, if any, and the `result` that `update` returns after writing it. */
+/** What `Updater.decide` returns: what to write, if anything, and the `result` that `update` returns after writing it. */
 export interface Updated<Result> {
   readonly result: Result;
   readonly change?: UpdateChange | undefined;
+  /** Edits that follow `change`, or the value that was read. All take effect together. */
+  readonly edits?: readonly Edit[] | undefined;
 }
 
-/** The write that an update makes. A `touch` keeps the value and sets a new expiry time, where `null` means that it never expires. */
-export type UpdateChange =
-  | { readonly kind: 'put'; readonly value: PutValue }
-  | { readonly kind: 'touch'; readonly expiresAtMs: number | null }
-  | { readonly kind: 'delete' };
+export type UpdateChange = { readonly kind: 'put'; readonly value: PutValue } | { readonly kind: 'delete' };
 
 export const KEY_VALUE_RIGHTS: Rights<KeyValueService> = {
   get: onKey('read'),
@@ -83,8 +81,9 @@ export const KEY_VALUE_RIGHTS: Rights<KeyValueService> = {
     guardArguments: (guard, caller, namespace: string, key: string, updater: Updater<unknown>) => {
       const decide: Updater<unknown>['decide'] = async (...found) => {
         const updated = await updater.decide(...found);
-        if (updated.change)
-          guard.check({ verb: updated.change.kind === 'delete' ? 'delete' : 'write', namespace, key }, caller);
+        const { change, edits = [] } = updated;
+        if (change?.kind === 'delete') guard.check({ verb: 'delete', namespace, key }, caller);
+        if (change?.kind === 'put' || edits.length > 0) guard.check({ verb: 'write', namespace, key }, caller);
         return updated;
       };
       return [namespace, key, { ...updater, decide }, caller];
@@ -94,7 +93,7 @@ export const KEY_VALUE_RIGHTS: Rights<KeyValueService> = {
 
 export interface ListingService {
   list(namespace: string, range: KeyRange, options: RequestOptions): Promise<ListAnswer>;
-  /** Lists one page of a range, and deletes its keys. Values that others write after the listing survive. */
+  /** Lists one page of a range, and deletes its keys. In an eventual namespace, what others write after the listing survives. */
   deletePage(namespace: string, range: KeyRange, options: RequestOptions): Promise<DeletedPage>;
 }
 
@@ -196,10 +195,10 @@ export interface SeenValue {
   /** The paths of the fields in which concurrent changes disagree. Set only on the first value, and only if there are any. */
   readonly conflicts?: readonly (readonly string[])[] | undefined;
   /**
-   * The write that made this value (`dot`), and all writes of the key that the read has seen (`vector`). Set only in eventual namespaces,
-   * for a reader that merges concurrent values itself (`RequestOptions.isMerging`).
+   * The entries of a hash or set, or why they cannot be read. Set only for a reader that asks for it (`RequestOptions.takesFields`), and
+   * `body` is then empty.
    */
-  readonly history?: { readonly dot: Dot; readonly vector: VersionVector };
+  readonly fields?: CollectionFields | Unreadable | undefined;
 }
 
 export interface ReadAnswer {

@@ -43,6 +43,11 @@ export interface PortableRecord {
   readonly ledger?:
     | readonly (PortableSibling & { readonly hiddenAtMs: number; readonly keepUntilMs: number })[]
     | undefined;
+  /**
+   * Set if the key was changed in place: the whole record in an internal format, as base64. An import takes that, and ignores `siblings` and
+   * `ledger`. `siblings` has the values with the changes applied, for programs that read the feed.
+   */
+  readonly stored?: string | undefined;
 }
 
 export interface PortableSibling {

@@ -18,10 +18,10 @@ export interface RequestOptions extends Caller {
   /** A bound on staleness: the read must see every write that any region acknowledged more than this long before the read began. */
   readonly maxStalenessMs?: number | undefined;
   /**
-   * Set by a reader that merges concurrent values itself. The answer then also has the values that last-writer-wins would hide, and each
-   * value has its dot and version vector (`SeenValue.history`).
+   * Set by a reader that wants only the winner, and the entries of a hash or set one by one (`SeenValue.fields`). Such a read does not
+   * write out the whole object.
    */
-  readonly isMerging?: boolean | undefined;
+  readonly takesFields?: boolean | undefined;
   /**
    * Keeps this write from landing in the middle of a read-modify-write (`update`) of the same key at this node. Each waits for the other,
    * in the order of their arrival. Only the Redis port sets this.

@@ -1,25 +1,17 @@
-import { type Context, contextAfter, contextOfAll, vectorBeyond } from '@meridian/core/causality/context';
+import type { LedgerPolicy } from '@meridian/core/causality/ledger';
 import type { VersionedRecord } from '@meridian/core/causality/record';
-import { holdsValue, plainBytesIn, shownValues } from '@meridian/core/causality/shown';
-import {
-  addsTooManySiblings,
-  type LedgerPolicy,
-  type NewValue,
-  SIBLINGS_MAX,
-  updateRecord,
-} from '@meridian/core/causality/update';
-import { covers, descends, EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
-import { type Change, dependsOnPresence, isIncrement, type ValueToStore, valueIn } from '@meridian/core/change';
+import { covers, type VersionVector } from '@meridian/core/causality/version-vector';
+import { type Change, valueIn } from '@meridian/core/change';
 import type { AddChosen } from '@meridian/core/coordination/paxos/merge-register';
-import { endOf } from '@meridian/core/edits/edit-value';
 import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/ids';
 import { BrokenInvariant, invariant } from '@meridian/core/invariant';
 import { timeOfEdit } from '@meridian/core/replication/expiry-promise';
 import { recordBefore } from '@meridian/core/replication/removal';
+import { isPlainRecord } from '@meridian/core/shown/key-parts';
 import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { Packing } from '@meridian/core/wire/packed-value';
-import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
+import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { decodeStored } from '@meridian/core/wire/stored-record';
 import type { WallClock } from '../../ports/clock.ts';
 import type { RecordWrite, UpdateView } from '../../ports/store.ts';
@@ -31,48 +23,22 @@ import {
   StoreFullError,
   type UpdateDecision,
 } from '../../ports/store.ts';
-import { RECORD_BYTES_MAX, SMALL_BYTES, WRITE_BYTES_PENDING_MAX, WRITES_PENDING_MAX } from '../limits.ts';
+import { SMALL_BYTES, WRITE_BYTES_PENDING_MAX, WRITES_PENDING_MAX } from '../limits.ts';
 import type { Catalog } from './catalog.ts';
-import { type Counted, countedIn, editedRecord } from './edited-record.ts';
 import { type Growth, growthOf } from './growth.ts';
 import { notedEpoch } from './layout-notes.ts';
 import { type MergeResult, mergeRows, type RowToMerge } from './merge-rows.ts';
+import { hasEdits, type KeyWrite, type LocalWriteResult, nextRecord } from './next-record.ts';
 import { notedPromise } from './promise-note.ts';
 import { type Removed, RemovedNotes } from './removed-notes.ts';
 import { asMeridianError, damagedRecord, otherLayout, reasonOf } from './store-errors.ts';
-
-/** A change of one key, with what its writer had seen of this key (`context`) and of all keys (`session`). */
-export interface KeyWrite {
-  readonly key: RecordKey;
-  readonly change: Change;
-  /**
-   * The versions of the key that the writer had seen, which the write replaces. Without a context, it replaces all that this replica
-   * holds.
-   */
-  readonly context: Context | undefined;
-  /** The writer's session token: the writes of all keys that it had seen. It is stored with the value, for causal order across keys. */
-  readonly session: VersionVector;
-}
-
-export interface LocalWriteResult {
-  readonly store: StoreId;
-  /** The record after the write; `undefined` if there is none. */
-  readonly record: VersionedRecord | undefined;
-  readonly bytes: Uint8Array | undefined;
-  /** The context to return to the client: the versions of the key that it has seen, including this write. */
-  readonly context: Context;
-  /** Whether the key had a live value before the write, or the client's context names one that has not arrived here. */
-  readonly existed: boolean;
-  /** The counter's new value. Set only for an increment. */
-  readonly counted?: Counted | undefined;
-  /** The sequence of the write. `undefined` if nothing was written: a create found a live value, or a delete had nothing to remove. */
-  readonly sequence: Sequence | undefined;
-}
 
 /** What the local store needs from the other parts of its node. No hook has a default, because a wrong answer can lose data. */
 export interface LocalStoreHooks {
   /** Whether the store is known to have finished its bootstrap. Until then it may lack records, and may have lost its Paxos promises. */
   readonly isSurelyFilled: () => boolean;
+  /** Whether the upgrade from release 0.3.0 is finished, so that every node can read records with changes. */
+  readonly mayWriteChanges: () => boolean;
   /** A promise that merges have to wait for, or `undefined` if they may begin. */
   readonly readyToMerge: () => Promise<void> | undefined;
   /** Flags a register's value as chosen, if this node knows in memory that consensus chose it and the stored row does not say so yet. */
@@ -88,8 +54,6 @@ export interface LocalStoreHooks {
 
 /** How many records a bulk read asks for at once. In a shared store, other requests wait behind at most one such batch. */
 const READ_AT_ONCE = 256;
-/** A JSON merge must decompress, parse and compress the value. That costs about this many times as much as reading it. */
-const MERGE_COST = 8;
 /** The metadata entry that `tryWriting` writes to test the store. It holds the time of the last test. */
 const TRIED_NOTE = 'tried-at';
 
@@ -254,9 +218,13 @@ export class LocalStore {
     try {
       return await this.update(keys, (view) => {
         const writes: RecordWrite[] = [];
+        let sequence: number = view.nextSequence;
         const result = all.map((write, at) => {
-          const decided = this.#decideWrite(view, write, at, (view.nextSequence + writes.length) as Sequence);
-          writes.push(...decided.writes);
+          const decided = this.#decideWrite(view, write, at, sequence as Sequence);
+          for (const made of decided.writes) {
+            writes.push(made);
+            sequence += made.sequences ?? 1;
+          }
           return decided.writes.length > 0;
         });
         return { writes, result };
@@ -285,78 +253,31 @@ export class LocalStore {
    * Computes the new record for one write, inside the transaction. `at` is the key's index in the update, and `sequence` is the number
    * that the write gets.
    */
-  #decideWrite(
-    view: UpdateView,
-    { key, change, context, session }: KeyWrite,
-    at: number,
-    sequence: Sequence,
-  ): UpdateDecision<LocalWriteResult> {
+  #decideWrite(view: UpdateView, write: KeyWrite, at: number, sequence: Sequence): UpdateDecision<LocalWriteResult> {
+    const { key, change, session } = write;
     // Refuse the write if a layout change has taken the key from this store since the request arrived. No read would find the value here.
     if (this.#catalog.layout.epoch > 0 && !this.#catalog.isReplicaHere(key)) throw otherLayout();
-    const before = view.record(at);
-    const held = before && this.#decoded(key, before, change);
-    const current = held ?? recordBefore(this.removedNotes.of(view, namespaceIdOf(key))?.seen);
+    const bytes = view.record(at);
+    const held = bytes && this.#decoded(key, bytes, change);
+    const firstDot = { store: view.store, sequence };
+    invariant(!held || !covers(held.vector, firstDot), 'a store never gives one sequence to two writes');
     const clockMs = this.#clock.wallMs();
-    // An edit must not prolong a value that this store has promised to treat as expired, even if the clock says that it is still live. So
-    // the time of the edit is moved forward to that value's expiry. Other writes bring their own value, and use the clock as it is.
-    const wallMs = change.kind === 'edit' && held ? timeOfEdit(held, clockMs, notedPromise(view)) : clockMs;
-    const ledgerPolicy = this.#ledgerPolicy(namespaceIdOf(key));
-    const existed = shownValues(current, ledgerPolicy ? 'lww' : 'siblings', wallMs).length > 0;
-    // The context may name values that have not reached this replica. A tombstone must then be stored, or they would survive the delete.
-    const deletesUnseen = context !== undefined && !descends(current?.vector ?? EMPTY_VECTOR, vectorBeyond(context));
-    // A delete also replaces an expired value, so that its bytes leave all replicas. The client is still told that there was no value.
-    const isNeeded =
-      change.kind === 'delete'
-        ? deletesUnseen || holdsValue(current) || (before !== undefined && !held)
-        : appliesTo(change, existed);
-    if (!isNeeded)
-      return {
-        writes: [],
-        result: {
-          store: view.store,
-          record: held,
-          bytes: before,
-          context: contextOfAll(current),
-          existed,
-          sequence: undefined,
-        },
-      };
-    const dot = { store: view.store, sequence };
-    invariant(!held || !covers(held.vector, dot), 'a store never gives one sequence to two writes');
-    if (change.kind === 'edit' && (!this.isSurelyFilled() || this.#catalog.isArriving(key))) throw mayLackCount();
-    const record =
-      change.kind === 'edit'
-        ? editedRecord(key, current, change.edit, { dot, wallMs, session }, ledgerPolicy, this.#packing)
-        : updateRecord(current, context, newValue(valueIn(change), session, wallMs), dot, wallMs, ledgerPolicy);
-    if (addsTooManySiblings(current, record)) {
-      const siblings = record.siblings.length - 1;
-      throw new MeridianError(
-        'VALUE_TOO_LARGE',
-        `This key already has ${siblings} concurrent values, and the context of this write includes none of them. Nothing was written. Read the key, merge its values, and write the result with the context of that answer.`,
-        { siblings, siblingsMax: SIBLINGS_MAX },
-      );
-    }
-    const bytes = encodeRecord(record);
-    if (Math.max(bytes.length, plainBytesIn(record)) > RECORD_BYTES_MAX) {
-      throw new MeridianError(
-        'VALUE_TOO_LARGE',
-        'The concurrent values of this key are too large together. Read them all, and write what you need of them as one value, with the context of the answer.',
-        { recordBytesMax: RECORD_BYTES_MAX, siblings: record.siblings.length },
-      );
-    }
-    return {
-      writes: [{ key, record: bytes }],
-      workBytes: change.kind === 'edit' && change.edit.kind === 'merge' ? MERGE_COST * plainBytesIn(record) : 0,
-      result: {
-        store: view.store,
-        record,
-        bytes,
-        context: contextAfter(record, context, dot),
-        existed: existed || deletesUnseen,
-        sequence,
-        counted: isIncrement(change) ? countedIn(record, wallMs, ledgerPolicy) : undefined,
-      },
-    };
+    // A write must not keep alive what this store has promised to treat as expired, even if the clock says that it is still live. So its
+    // time is moved forward to that expiry. A put over plain values keeps nothing alive, and uses the clock as it is.
+    const wallMs =
+      held && (hasEdits(write) || !isPlainRecord(held)) ? timeOfEdit(held, clockMs, notedPromise(view)) : clockMs;
+    const stored = { bytes, held, current: held ?? recordBefore(this.removedNotes.of(view, namespaceIdOf(key))?.seen) };
+    const decision = nextRecord(write, stored, clockMs, {
+      firstDot,
+      wallMs,
+      session,
+      ledgerPolicy: this.#ledgerPolicy(namespaceIdOf(key)),
+      packing: this.#packing,
+      mayWriteChanges: this.#hooks.mayWriteChanges(),
+    });
+    if (hasEdits(write) && decision.writes.length > 0 && (!this.isSurelyFilled() || this.#catalog.isArriving(key)))
+      throw mayLackCount();
+    return decision;
   }
 
   /**
@@ -406,18 +327,6 @@ export class LocalStore {
 
 function bytesOf({ change }: KeyWrite): number {
   return valueIn(change)?.body.length ?? 0;
-}
-
-/** Whether a change writes anything. A create needs a key without a value, and a touch or a merge needs one with a value. */
-function appliesTo(change: Change, hasValue: boolean): boolean {
-  return !dependsOnPresence(change) || hasValue !== (change.kind === 'create');
-}
-
-/** Builds the value to store for a write, or a tombstone if `value` is `undefined`. */
-function newValue(value: ValueToStore | undefined, session: VersionVector, wallMs: number): NewValue {
-  if (!value) return { body: null, contentType: '', expiresAtMs: null, session };
-  const { body, contentType, ttlMs, expiresAtMs = endOf(ttlMs, wallMs) } = value;
-  return { body, contentType, expiresAtMs, session };
 }
 
 /**

@@ -1,10 +1,10 @@
 import { mergeRecords } from '@meridian/core/causality/merge';
 import type { VersionedRecord } from '@meridian/core/causality/record';
-import { shownValues } from '@meridian/core/causality/shown';
 import { descends, EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
 import { type AddChosen, mergeRegister } from '@meridian/core/coordination/paxos/merge-register';
 import type { RecordKey, Sequence } from '@meridian/core/ids';
 import { invariant } from '@meridian/core/invariant';
+import { KeyParts } from '@meridian/core/shown/key-parts';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { isReadable } from '@meridian/core/wire/stored-record';
@@ -17,7 +17,7 @@ export interface RowToMerge {
 }
 
 export interface MergeResult {
-  /** The keys whose record the merge has changed. `isConflict` is true if the record now has more than one live value. */
+  /** The keys whose record the merge has changed. `isConflict` is true if it now has several live values, or rivals for a field. */
   readonly changed: readonly { readonly key: RecordKey; readonly isConflict: boolean }[];
   /**
    * Set if the merge shows that this store has lost writes that it once sent, so that it must take a new id. It is the highest of this
@@ -75,7 +75,7 @@ export function mergeRows(
     const { record } = outcome;
     invariant(!local || descends(record.vector, local.vector), 'a merge never forgets what a record has seen');
     const bytes = outcome.isIncoming ? row.bytes : encodeRecord(record);
-    written.set(row.key, { record, bytes, isConflict: shownValues(record, 'siblings', wallMs).length > 1 });
+    written.set(row.key, { record, bytes, isConflict: outcome.hasRivals || hasSeveralValues(record, wallMs) });
   };
   rows.forEach((row, at) => {
     try {
@@ -92,4 +92,10 @@ export function mergeRows(
     missingOwnSequence,
   };
   return { writes: [...written].map(([key, { bytes }]) => ({ key, record: bytes })), result };
+}
+
+function hasSeveralValues(record: VersionedRecord, wallMs: number): boolean {
+  if (record.siblings.length < 2) return false;
+  const parts = new KeyParts(record);
+  return parts.values(false).filter((value) => parts.endOfValue(value) > wallMs).length > 1;
 }

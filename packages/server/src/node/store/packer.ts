@@ -1,6 +1,7 @@
-import { isCompressedType } from '@meridian/core/wire/media-types';
+import { releasedFormOf } from '@meridian/core/released/released-form';
+import { isCollectionMedia, isCompressedType } from '@meridian/core/wire/media-types';
 import { type Packing, packedValue, type TypedBytes } from '@meridian/core/wire/packed-value';
-import { PACKING_SINCE } from '@meridian/core/wire/protocol';
+import { MERGING_SINCE, PACKING_SINCE } from '@meridian/core/wire/protocol';
 import type { Compressor } from '../../ports/compressor.ts';
 import type { Upgrade } from '../cluster/upgrade.ts';
 import type { SeenValue } from '../service/key-values.ts';
@@ -32,8 +33,11 @@ export class Packer {
 
   /**
    * Returns the form in which a value is stored: compressed if that pays, and unchanged if it does not or if the compressor is too busy.
+   * Until the upgrade from release 0.3.0 is finished, a hash or set gets the format of that release.
    */
-  pack(value: TypedBytes): TypedBytes | Promise<TypedBytes> {
+  pack(given: TypedBytes): TypedBytes | Promise<TypedBytes> {
+    const value =
+      isCollectionMedia(given.contentType) && !this.#upgrade.isOn(MERGING_SINCE) ? releasedFormOf(given) : given;
     if (!this.#isWorthTrying(value)) return value;
     const frame = this.#compressor.compress(value.body, 'zstd');
     return frame instanceof Promise ? frame.then((later) => this.#smaller(value, later)) : this.#smaller(value, frame);

@@ -56,9 +56,9 @@ class Combination {
   /** After the first set, the others may come in any order. */
   *add(slot: Slot): Steps<null> {
     const { members } = this;
-    const set = yield* slot.fields('set');
-    if (this.#isFirst || this.#kind === 'union') yield* eachInSteps(set.names(), (member) => this.#keep(member));
-    else if (this.#kind === 'difference') yield* eachInSteps(set.names(), (member) => members.delete(member));
+    const set = slot.fields('set');
+    if (this.#isFirst || this.#kind === 'union') yield* eachInSteps(yield* set.names(), (member) => this.#keep(member));
+    else if (this.#kind === 'difference') yield* eachInSteps(yield* set.names(), (member) => members.delete(member));
     else yield* eachInSteps(members, (member) => set.has(member) || members.delete(member));
     this.#isFirst = false;
     return null;

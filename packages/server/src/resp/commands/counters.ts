@@ -1,9 +1,10 @@
+import { amountOfWhole, amountText } from '@meridian/core/edits/amount';
 import type { Keyspace } from '../keyspace.ts';
 import { hasCode, RedisError, type Reply } from '../replies.ts';
 import type { Slot } from '../slot.ts';
 import { changing, type Work } from '../work.ts';
 import { type Commands, onKey } from './command.ts';
-import { decimalSumOf, fits64Bits, integerOf, sumOf } from './numbers.ts';
+import { decimalOf, decimalStepOf, fits64Bits, integerOf, sumOf } from './numbers.ts';
 
 export const COUNTERS: Commands = {
   incr: onKey('write', 2, (space, key) => incrementing(space, key, 1n)),
@@ -12,8 +13,10 @@ export const COUNTERS: Commands = {
   decrby: onKey('write', 3, (space, key, [by]) => incrementing(space, key, sumOf(0n, -integerOf(by)))),
   incrbyfloat: onKey('write', 3, (space, key, [by]) =>
     changing(space, key, (slot) => {
-      const sum = decimalSumOf(slot.text() ?? '0', by);
-      slot.setText(sum);
+      const text = slot.text() ?? '0';
+      const step = decimalStepOf(by);
+      const sum = amountText(decimalOf(text) + step);
+      slot.count(step, sum, true);
       return sum;
     }),
   ),
@@ -22,10 +25,10 @@ export const COUNTERS: Commands = {
 function incrementing(space: Keyspace, key: string, by: bigint): Work {
   const onSlot = (slot: Slot): Reply => {
     const sum = sumOf(integerOf(slot.text() ?? '0'), by);
-    slot.setText(String(sum));
+    slot.count(amountOfWhole(by), String(sum), false);
     return sum;
   };
-  // Counters of the node take steps of up to 53 bits.
+  // A larger step is likely to overflow, so the sum is checked before it is written.
   if (!Number.isSafeInteger(Number(by))) return changing(space, key, onSlot);
   return changing(space, key, onSlot, () =>
     counted(space, key, Number(by)).then(
@@ -46,7 +49,7 @@ export async function counted(
   by: number,
   ttlMs?: number,
 ): Promise<{ readonly sum: bigint; readonly expiresAtMs: number | null }> {
-  const { counter = '0', expiresAtMs } = await space.edit(key, { kind: 'increment', by, ttlMs });
+  const { counter = '0', expiresAtMs } = await space.edit(key, { kind: 'increment', by, needsWhole: true, ttlMs });
   const sum = BigInt(counter);
   if (fits64Bits(sum)) return { sum, expiresAtMs };
   // It has more digits than clients can read.

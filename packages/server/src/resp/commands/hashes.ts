@@ -1,13 +1,15 @@
-import type { FieldMap } from '@meridian/core/causality/field-map';
+import { amountOfWhole, amountText } from '@meridian/core/edits/amount';
+import type { Collection } from '@meridian/core/objects/object-types';
 import { eachInSteps, mapInSteps, type Steps, stepsOf } from '@meridian/core/steps';
+import type { Keyspace } from '../keyspace.ts';
 import { OK, type Reply } from '../replies.ts';
 import type { Slot } from '../slot.ts';
-import type { Collection } from '../values.ts';
+import type { SlotFields } from '../slot-fields.ts';
 import { changing, reading } from '../work.ts';
 import { type Command, type Commands, onKey, pairsOf } from './command.ts';
 import { globOf } from './glob.ts';
 import { scanOptionsOf } from './listings.ts';
-import { decimalSumOf, integerOf, sumOf } from './numbers.ts';
+import { decimalOf, decimalStepOf, integerOf, sumOf } from './numbers.ts';
 
 export const HASHES: Commands = {
   hset: onKey('write', -4, (space, key, args) => {
@@ -23,51 +25,52 @@ export const HASHES: Commands = {
   }),
   hsetnx: onKey('write', 4, (space, key, [name, value]) =>
     changing(space, key, function* (slot) {
-      return (yield* slot.fields('hash')).has(name) ? 0 : yield* added(slot, 'hash', [name], [value]);
+      return slot.fields('hash').has(name) ? 0 : yield* added(slot, 'hash', [name], [value]);
     }),
   ),
   hdel: removing('hash'),
   hincrby: onKey('write', 4, (space, key, [name, step]) => {
     const by = integerOf(step);
     return changing(space, key, function* (slot) {
-      const fields = yield* slot.fields('hash');
-      const sum = sumOf(integerOf(fields.get(name) ?? '0', 'hash value is not an integer'), by);
+      const sum = sumOf(integerOf(slot.fields('hash').get(name) ?? '0', 'hash value is not an integer'), by);
       yield* slot.ensureRoomForFields('hash', [name]);
-      fields.count(name, by);
+      slot.fields('hash').count(name, amountOfWhole(by), String(sum));
       return sum;
     });
   }),
   hincrbyfloat: onKey('write', 4, (space, key, [name, by]) =>
     changing(space, key, function* (slot) {
-      const sum = decimalSumOf((yield* slot.fields('hash')).get(name) ?? '0', by);
-      yield* added(slot, 'hash', [name], [sum]);
+      const text = slot.fields('hash').get(name) ?? '0';
+      const step = decimalStepOf(by);
+      const sum = amountText(decimalOf(text) + step);
+      yield* slot.ensureRoomForFields('hash', [name]);
+      slot.fields('hash').count(name, step, sum);
       return sum;
     }),
   ),
   hget: looking('hash', 3, (fields, [name]) => fields.get(name) ?? null),
   hmget: looking('hash', -3, valuesOf),
-  hgetall: looking('hash', 2, function* (fields) {
-    const all = new Map<string, Reply>();
-    yield* eachInSteps(fields.names(), (name) => all.set(name, fields.get(name) ?? null));
-    return all;
-  }),
+  hgetall: looking('hash', 2, (fields) => fields.all()),
   hkeys: looking('hash', 2, (fields) => fields.names()),
-  hvals: looking('hash', 2, (fields) => valuesOf(fields, fields.names())),
+  hvals: looking('hash', 2, function* (fields) {
+    return [...(yield* fields.all()).values()];
+  }),
   hlen: looking('hash', 2, (fields) => fields.size),
   hexists: looking('hash', 3, (fields, [name]) => Number(fields.has(name))),
   hstrlen: looking('hash', 3, (fields, [name]) => fields.get(name)?.length ?? 0),
-  // It is read whole anyway, so one answer has all, as Redis does for small ones.
+  // One answer has all entries, as Redis does for small hashes.
   hscan: looking('hash', -3, function* (fields, [cursor, ...words]) {
     const { pattern, hasValues } = scanOptionsOf(cursor, words, 'novalues');
-    const names = yield* globOf(pattern).matching(fields.names());
+    const all = yield* fields.all();
+    const names = yield* globOf(pattern).matching([...all.keys()]);
     if (!hasValues) return ['0', names];
     const pairs: Reply[] = [];
-    yield* eachInSteps(names, (name) => pairs.push(name, fields.get(name) ?? null));
+    yield* eachInSteps(names, (name) => pairs.push(name, all.get(name) ?? null));
     return ['0', pairs];
   }),
 };
 
-function valuesOf(fields: FieldMap, names: readonly string[]): Steps<Reply> {
+function valuesOf(fields: SlotFields, names: readonly string[]): Steps<Reply> {
   return mapInSteps(names, (name) => fields.get(name) ?? null);
 }
 
@@ -75,11 +78,11 @@ function valuesOf(fields: FieldMap, names: readonly string[]): Steps<Reply> {
 export function looking(
   type: Collection,
   arity: number,
-  look: (fields: FieldMap, args: readonly [string, ...string[]]) => Reply | Steps<Reply>,
+  look: (fields: SlotFields, args: readonly [string, ...string[]], space: Keyspace) => Reply | Steps<Reply>,
 ): Command {
   return onKey('readonly', arity, (space, key, args) =>
     reading(space, key, function* (slot) {
-      return yield* stepsOf(look(yield* slot.fields(type), args));
+      return yield* stepsOf(look(slot.fields(type), args, space));
     }),
   );
 }
@@ -92,10 +95,10 @@ export function* added(
   values: readonly string[] = [],
 ): Steps<number> {
   yield* slot.ensureRoomForFields(type, names);
-  const fields = yield* slot.fields(type);
-  const { size } = fields;
-  yield* eachInSteps(names, (name, at) => fields.set(name, values[at] ?? ''));
-  return fields.size - size;
+  const fields = slot.fields(type);
+  let count = 0;
+  yield* eachInSteps(names, (name, at) => (count += Number(fields.set(name, values[at] ?? ''))));
+  return count;
 }
 
 export function removing(type: Collection): Command {
@@ -104,8 +107,8 @@ export function removing(type: Collection): Command {
 
 /** Returns how many were there. */
 export function* removed(slot: Slot, type: Collection, names: readonly string[]): Steps<number> {
-  const fields = yield* slot.fields(type);
-  const { size } = fields;
-  yield* eachInSteps(names, (name) => fields.delete(name));
-  return size - fields.size;
+  const fields = slot.fields(type);
+  let count = 0;
+  yield* eachInSteps(names, (name) => (count += Number(fields.delete(name))));
+  return count;
 }

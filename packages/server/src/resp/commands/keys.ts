@@ -54,9 +54,9 @@ async function rename(space: Keyspace, from: string, to: string, reserve: Reserv
     space.checkAhead('write', to);
     space.checkAhead('delete', from);
   }
-  const moved = await space.load(from, reserve, function* (slot, { context }) {
+  const moved = await space.load(from, reserve, (slot, { context }) => {
     if (!slot.type) throw new RedisError('ERR no such key');
-    return from === to ? undefined : { value: yield* slot.value(), context };
+    return from === to ? undefined : { value: slot.value(), context };
   });
   if (!moved) return OK;
   await space.put(to, moved.value);

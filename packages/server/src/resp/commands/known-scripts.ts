@@ -52,7 +52,7 @@ function counting(space: Keyspace, key: string, by: number, window: Expiry): Wor
   const run = async (): Promise<Reply> => {
     const { sum, expiresAtMs } = await counted(space, key, by, window.ms);
     if (expiresAtMs !== null) return [sum, Math.max(1, Math.ceil(expiresAtMs - space.nowMs()))];
-    await space.touch(key, window.ms);
+    await space.touch(key, { kind: 'touch', ttlMs: window.ms });
     return [sum, window.ms];
   };
   return { keys: [key], run };

@@ -1,5 +1,5 @@
 import { RedisError, type Reply } from '../replies.ts';
-import type { Slot } from '../slot.ts';
+import { type Slot, touchUntil } from '../slot.ts';
 import { changing, reading } from '../work.ts';
 import { type Command, type Commands, onKey } from './command.ts';
 import { type ExpiryUnit, endOf, expiryOf } from './numbers.ts';
@@ -53,8 +53,11 @@ function expiring(name: string, unit: ExpiryUnit): Command {
     };
     if (conditions.length > 0) return changing(space, key, onSlot);
     return changing(space, key, onSlot, () => {
-      const ttlMs = expiry.isAbsolute ? expiry.ms - space.nowMs() : expiry.ms;
-      return (ttlMs > 0 ? space.touch(key, ttlMs) : space.delete(key)).then(Number);
+      const nowMs = space.nowMs();
+      if (endOf(expiry, nowMs) <= nowMs) return space.delete(key).then(Number);
+      return space
+        .touch(key, expiry.isAbsolute ? touchUntil(expiry.ms, nowMs) : { kind: 'touch', ttlMs: expiry.ms })
+        .then(Number);
     });
   });
 }

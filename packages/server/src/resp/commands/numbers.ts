@@ -1,4 +1,5 @@
 import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
+import { type Amount, amountOfDigits } from '@meridian/core/edits/amount';
 import { RedisError } from '../replies.ts';
 
 /** Numbers in arguments and values, read as strictly as Redis does. */
@@ -23,25 +24,21 @@ export function sumOf(number: bigint, by: bigint): bigint {
 }
 
 const DECIMAL = /^([-+]?)(?=\.?\d)(\d{0,400})(?:\.(\d{0,400}))?(?:e([-+]?\d{1,3}))?$/i;
-/** Redis keeps so many digits behind the point. */
-const PLACES = 17;
 
-/** Adds in decimal, because Redis has more digits than JavaScript: 0.1 and 0.2 make 0.3 there. @throws RedisError */
-export function decimalSumOf(value: string, by: string): string {
-  if (/^[-+]?inf(?:inity)?$/i.test(by)) throw new RedisError('ERR increment would produce NaN or Infinity');
-  const sum = scaled(value) + scaled(by);
-  const digits = String(sum < 0n ? -sum : sum).padStart(PLACES + 1, '0');
-  const fraction = digits.slice(-PLACES).replace(/0+$/, '');
-  return `${sum < 0n ? '-' : ''}${digits.slice(0, -PLACES)}${fraction === '' ? '' : '.'}${fraction}`;
-}
-
-function scaled(text: string): bigint {
+/**
+ * Reads a number that may have a fraction. Sums are made in decimal, because Redis has more digits than JavaScript: 0.1 and 0.2 make 0.3
+ * there. @throws RedisError
+ */
+export function decimalOf(text: string): Amount {
   const [isNumber, sign, whole, fraction = '', exponent = '0'] = DECIMAL.exec(text) ?? [];
   if (!isNumber) throw new RedisError('ERR value is not a valid float');
-  const shift = BigInt(Number(exponent) + PLACES - fraction.length);
-  const digits = BigInt(`${whole}${fraction}`);
-  const size = shift >= 0n ? digits * 10n ** shift : (digits + 10n ** -shift / 2n) / 10n ** -shift;
-  return sign === '-' ? -size : size;
+  return amountOfDigits(sign === '-', `${whole}${fraction}`, Number(exponent) - fraction.length);
+}
+
+/** The step of `INCRBYFLOAT`. @throws RedisError */
+export function decimalStepOf(text: string): Amount {
+  if (/^[-+]?inf(?:inity)?$/i.test(text)) throw new RedisError('ERR increment would produce NaN or Infinity');
+  return decimalOf(text);
 }
 
 /** When a value expires: after a time, or at one. */

@@ -1,5 +1,5 @@
-import { randomInt } from 'node:crypto';
 import { eachInSteps, mapInSteps, type Steps } from '@meridian/core/steps';
+import type { Random } from '../../ports/random.ts';
 import { RedisError } from '../replies.ts';
 import { changing } from '../work.ts';
 import { combining } from './combinations.ts';
@@ -9,31 +9,33 @@ import { added, looking, removed, removing } from './hashes.ts';
 import { scanOptionsOf } from './listings.ts';
 import { integerOf } from './numbers.ts';
 
-/** A set is stored as a hash whose fields have no values. */
+/** The commands treat a set as a hash whose fields have no values. */
 export const SETS: Commands = {
   sadd: onKey('write', -3, (space, key, members) => changing(space, key, (slot) => added(slot, 'set', members))),
   srem: removing('set'),
   spop: onKey('write', -2, (space, key, args) => {
     const count = countOf(args);
     return changing(space, key, function* (slot) {
-      const taken = yield* someOf((yield* slot.fields('set')).names(), count ?? 1);
+      const taken = yield* someOf(yield* slot.fields('set').names(), count ?? 1, space.door.random);
       yield* removed(slot, 'set', taken);
       return count === undefined ? (taken[0] ?? null) : yield* setOf(taken);
     });
   }),
-  srandmember: looking('set', -2, function* (members, args) {
+  srandmember: looking('set', -2, function* (members, args, space) {
     if (args.length === 1 && integerOf(args[0] as string) < 0n)
       throw new RedisError('ERR Meridian does not support a negative count, which asks for members that may repeat.');
     const count = countOf(args);
-    const chosen = yield* someOf(members.names(), count ?? 1);
+    const chosen = yield* someOf(yield* members.names(), count ?? 1, space.door.random);
     return count === undefined ? (chosen[0] ?? null) : chosen;
   }),
-  smembers: looking('set', 2, (members) => setOf(members.names())),
+  smembers: looking('set', 2, function* (members) {
+    return yield* setOf(yield* members.names());
+  }),
   scard: looking('set', 2, (members) => members.size),
   sismember: looking('set', 3, (members, [member]) => Number(members.has(member))),
   smismember: looking('set', -3, (members, wanted) => mapInSteps(wanted, (member) => Number(members.has(member)))),
   sscan: looking('set', -3, function* (members, [cursor, ...words]) {
-    return ['0', yield* globOf(scanOptionsOf(cursor, words).pattern).matching(members.names())];
+    return ['0', yield* globOf(scanOptionsOf(cursor, words).pattern).matching(yield* members.names())];
   }),
   sunion: combining('union'),
   sinter: combining('intersection'),
@@ -46,10 +48,10 @@ function countOf([count, ...more]: readonly string[]): number | undefined {
   return count === undefined ? undefined : Number(count);
 }
 
-function someOf(members: readonly string[], count: number): Steps<readonly string[]> {
+function someOf(members: readonly string[], count: number, random: Random): Steps<readonly string[]> {
   const left = [...members];
   return mapInSteps(members.slice(0, count), () => {
-    const at = randomInt(left.length);
+    const at = random.uint32() % left.length;
     const chosen = left[at] as string;
     left[at] = left.at(-1) as string;
     left.pop();

@@ -4,7 +4,7 @@ import { encoded, Gathering } from '../gathering.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { LARGE_BYTES } from '../limits.ts';
 import { bytesOfCommand, tooLarge } from '../parser.ts';
-import { bytesOf, NO_LIST, OK, RedisError, type Reply, type Single, Status } from '../replies.ts';
+import { bytesOf, hasCode, NO_LIST, OK, RedisError, type Reply, type Single, Status } from '../replies.ts';
 import type { Slot } from '../slot.ts';
 import { copyOf } from '../values.ts';
 import { ALONE, alone, answering, runAll, type Work } from '../work.ts';
@@ -114,7 +114,7 @@ async function watch(client: Client, space: Keyspace, keys: readonly string[]): 
   return OK;
 }
 
-/** In an eventual namespace the commands run as those of a pipeline. In a strong one they make one change of one key. */
+/** Commands on one key make one write. Those on several keys run as a pipeline, which only an eventual namespace allows. */
 function* executing(client: Client, works: readonly Work[], watched: Client['watched']): Steps<Work> {
   const space = client.keyspace();
   const named = watched ? [watched.key] : [];
@@ -130,13 +130,22 @@ function* executing(client: Client, works: readonly Work[], watched: Client['wat
     const [key] = named;
     if (watched && (watched.version === undefined || watched.namespace !== space.name))
       throw new RedisError('EXECABORT Transaction discarded, because WATCH has failed, or was for another database.');
-    if (key === undefined || (await space.namespace()).mode !== 'strong') return runAll(client, works);
-    if (!isOneKey || works.some(({ onSlot }) => !onSlot))
-      throw new RedisError(
-        'EXECABORT Transaction discarded: in a strong namespace, all its commands must be on one key. For several keys, send a pipeline without MULTI.',
+    if (key === undefined) return runAll(client, works);
+    const isOneWrite = isOneKey && works.every(({ onSlot }) => onSlot);
+    const write = () =>
+      space.update<Reply>(key, (slot, { version }) =>
+        watched && watched.version !== version ? NO_LIST : runOn(client, works, slot),
       );
-    return space.update<Reply>(key, (slot, { version }) =>
-      watched && watched.version !== version ? NO_LIST : runOn(client, works, slot),
+    if ((await space.namespace()).mode !== 'strong') {
+      if (!isOneWrite || named.length === 1) return runAll(client, works);
+      // One write needs the right to read. A client that lacks a right gets the refusals command by command.
+      return write().catch((thrown: unknown) =>
+        hasCode(thrown, 'FORBIDDEN') ? runAll(client, works) : Promise.reject(thrown),
+      );
+    }
+    if (isOneWrite) return write();
+    throw new RedisError(
+      'EXECABORT Transaction discarded: in a strong namespace, all its commands must be on one key. For several keys, send a pipeline without MULTI.',
     );
   };
   return { keys: works.some(({ keys }) => keys === ALONE) ? ALONE : named, run };

@@ -1,17 +1,19 @@
 import { deepStrictEqual } from 'node:assert';
 import fc from 'fast-check';
-import { bodyOfNumber } from '../edits/whole-number.ts';
+import type { Context } from '../causality/context.ts';
+import { type Dot, dotText } from '../causality/dot.ts';
+import { storeOf } from '../causality/history.testing.ts';
+import { mergeRecords } from '../causality/merge.ts';
+import type { VersionedRecord } from '../causality/record.ts';
+import { EMPTY_VECTOR } from '../causality/version-vector.ts';
+import { RecordWriter } from '../changes/record-writer.ts';
+import { amountOfWhole, bodyOfAmount } from '../edits/amount.ts';
 import type { Sequence } from '../ids.ts';
+import { contextAfter, contextOfAll } from '../shown/contexts.ts';
+import { holdsValue } from '../shown/key-parts.ts';
+import { shownValues } from '../shown/whole-values.ts';
+import { NO_PACKING } from '../wire/packed-value.testing.ts';
 import { decodeRecord, encodeRecord } from '../wire/record-codec.ts';
-import { type Context, contextAfter, contextOfAll } from './context.ts';
-import { incrementRecord } from './counter.ts';
-import { dotText } from './dot.ts';
-import { storeOf } from './history.testing.ts';
-import { mergeRecords } from './merge.ts';
-import type { VersionedRecord } from './record.ts';
-import { holdsValue, shownValues } from './shown.ts';
-import { updateRecord } from './update.ts';
-import { EMPTY_VECTOR } from './version-vector.ts';
 
 const REPLICAS = 3;
 
@@ -49,6 +51,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('remove' as const), at: fc.subarray([0, 1, 2]) }) },
 );
 export const steps = fc.array(step, { maxLength: 50, size: 'max' });
+/** Before the first step, among the steps, or never. */
+export const upgradeTimes = fc.constantFrom(0, 1_100, 1_250, Number.POSITIVE_INFINITY);
 
 interface Operation {
   readonly name: string;
@@ -59,8 +63,11 @@ interface Operation {
   readonly timeMs: number;
 }
 
-/** Plays a history, and compares each state with what an oracle expects that keeps every operation. */
-export function play(history: readonly Step[], isLastWriterWins: boolean): void {
+/**
+ * Plays a history, and compares each state with what an oracle expects that keeps every operation. Until `upgradeAtMs`, the replicas write
+ * as release 0.3.0 does.
+ */
+export function play(history: readonly Step[], isLastWriterWins: boolean, upgradeAtMs: number): void {
   const records = new Array<VersionedRecord | undefined>(REPLICAS).fill(undefined);
   const known = Array.from({ length: REPLICAS }, () => new Set<string>());
   const operations = new Map<string, Operation>();
@@ -71,6 +78,17 @@ export function play(history: readonly Step[], isLastWriterWins: boolean): void 
   const nextDot = (replica: number, skip = 0) => {
     sequences[replica] = (sequences[replica] as number) + 1 + skip;
     return { store: storeOf(replica), sequence: sequences[replica] as Sequence };
+  };
+  const writerAt = (replica: number, firstDot: Dot, wallMs: number) => {
+    const mayWriteChanges = wallMs >= upgradeAtMs;
+    return new RecordWriter(records[replica], {
+      firstDot,
+      wallMs,
+      session: EMPTY_VECTOR,
+      ledgerPolicy,
+      packing: NO_PACKING,
+      mayWriteChanges,
+    });
   };
   const merge = (from: number, to: number): void => {
     const incoming = records[from];
@@ -85,7 +103,9 @@ export function play(history: readonly Step[], isLastWriterWins: boolean): void 
     else if (next.kind === 'increment') {
       const dot = nextDot(next.at, next.skip);
       const by = BigInt(next.by);
-      records[next.at] = incrementRecord(records[next.at], by, null, { dot, wallMs, session: EMPTY_VECTOR });
+      const writer = writerAt(next.at, dot, wallMs);
+      writer.edit({ kind: 'increment', by: next.by });
+      records[next.at] = writer.record;
       operations.set(dotText(dot), { name: dotText(dot), by, seen: new Set(), timeMs: wallMs });
       known[next.at]?.add(dotText(dot));
     } else if (next.kind === 'write') {
@@ -93,9 +113,11 @@ export function play(history: readonly Step[], isLastWriterWins: boolean): void 
       const own = given?.context.own;
       if (own && !known[next.at]?.has(dotText(own))) return;
       const dot = nextDot(next.at);
-      const body = next.value === null ? null : bodyOfNumber(BigInt(next.value));
+      const body = next.value === null ? null : bodyOfAmount(amountOfWhole(BigInt(next.value)));
       const value = { body, contentType: 'application/json', expiresAtMs: null, session: EMPTY_VECTOR };
-      const after = updateRecord(records[next.at], given?.context, value, dot, wallMs, ledgerPolicy);
+      const writer = writerAt(next.at, dot, wallMs);
+      writer.overwrite(given?.context, value);
+      const after = writer.record as VersionedRecord;
       records[next.at] = after;
       const seen = new Set(given?.names ?? known[next.at]);
       const { timeMs } = after.siblings.find((sibling) => sibling.dot === dot) ?? { timeMs: 0 };
@@ -130,17 +152,17 @@ export function play(history: readonly Step[], isLastWriterWins: boolean): void 
   history.forEach((next, index) => {
     run(next, 1_000 + index * 10);
     records.forEach((record, replica) => {
-      const shown = shownValues(record, isLastWriterWins ? 'lww' : 'siblings', 0);
+      const shown = shownValues(record, { nowMs: 0, isLww: isLastWriterWins, unpack: NO_PACKING.unpack });
       const values = shown.map(({ body }) => Buffer.from(body as Uint8Array).toString());
       deepStrictEqual([...values].sort(), [...expected(replica)].sort());
-      if (record) deepStrictEqual(decodeRecord(encodeRecord(record)), record);
+      if (record) deepStrictEqual(encodeRecord(decodeRecord(encodeRecord(record))), encodeRecord(record));
     });
   });
 }
 
 /** For the mutations of the simulator. */
 export function runSeed(seed: number): { readonly failure: { readonly message: string } | undefined } {
-  const { failed, errorInstance } = fc.check(fc.property(steps, fc.boolean(), play), {
+  const { failed, errorInstance } = fc.check(fc.property(steps, fc.boolean(), upgradeTimes, play), {
     seed,
     numRuns: 200,
     endOnFailure: true,

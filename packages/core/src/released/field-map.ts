@@ -1,8 +1,8 @@
+import { compareDots, type Dot, sameDot } from '../causality/dot.ts';
+import { covers, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
 import type { Sequence, StoreId } from '../ids.ts';
 import { parseLists } from '../json/lists.ts';
 import { Pace, STEP_LENGTH, type Steps } from '../steps.ts';
-import { compareDots, type Dot, sameDot } from './dot.ts';
-import { covers, EMPTY_VECTOR, join, type VersionVector } from './version-vector.ts';
 
 /**
  * Limits on the entries of a map. They are needed because a client can write any value over HTTP and label it as a Redis hash. They leave

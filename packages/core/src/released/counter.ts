@@ -1,13 +1,12 @@
-// The writes that involve counters and lifetimes in an eventual namespace: increment, touch (a new expiry time), and overwriting
-// a counter. sibling-kinds.ts defines the siblings that they write, and shown.ts computes what readers see.
+// Writes counters and lifetimes as release 0.3.0 does: increment, touch (a new expiry time), and overwriting a counter. Nodes do so only
+// until the upgrade from that release is finished, so the next release can delete this file.
 //
 // Invariant: a record has at most one subtotal for each store, and only that store adds to it.
 
-import type { StoreId } from '../ids.ts';
-import { type Context, hasSeen } from './context.ts';
-import { type Dot, sameDot } from './dot.ts';
-import { nextTimeMs } from './hybrid-clock.ts';
-import { mergeLedgers } from './ledger.ts';
+import { type Context, hasSeen } from '../causality/context.ts';
+import { sameDot } from '../causality/dot.ts';
+import { nextTimeMs } from '../causality/hybrid-clock.ts';
+import { type LedgerPolicy, mergeLedgers } from '../causality/ledger.ts';
 import {
   compareSiblings,
   EMPTY_RECORD,
@@ -15,29 +14,27 @@ import {
   type LedgerEntry,
   type Sibling,
   type VersionedRecord,
-} from './record.ts';
-import { heldValues, marksIn, plainOf, totalsIn } from './shown.ts';
+} from '../causality/record.ts';
+import type { Total, Totals } from '../causality/totals.ts';
+import { hiddenBy, type NewValue, seenOf, type Writing } from '../causality/update.ts';
+import { covers, join, type VersionVector, withDot } from '../causality/version-vector.ts';
+import type { Amount } from '../edits/amount.ts';
+import type { StoreId } from '../ids.ts';
+import { totalsIn } from '../shown/contexts.ts';
+import { heldValues, marksIn } from './held-values.ts';
 import {
+  isValue,
   LIFETIME,
   lifetimeBody,
-  type Mark,
-  type Marks,
   OVERWRITE,
   overwriteBody,
+  plainOf,
   renewedIn,
   SUBTOTAL,
   type Subtotal,
   subtotalBody,
   subtotalIn,
 } from './sibling-kinds.ts';
-import { covers, join, type VersionVector, withDot } from './version-vector.ts';
-
-/** The circumstances of a write: its dot, the wall-clock time, and what the writer's session had seen. */
-export interface Writing {
-  readonly dot: Dot;
-  readonly wallMs: number;
-  readonly session: VersionVector;
-}
 
 /**
  * Increments a counter. Each store keeps its own share of the counter, its subtotal, and this adds `by` to that of the writing store.
@@ -46,7 +43,7 @@ export interface Writing {
  */
 export function incrementRecord(
   current: VersionedRecord | undefined,
-  by: bigint,
+  by: Amount,
   expiresAtMs: number | null,
   { dot, wallMs, session }: Writing,
 ): VersionedRecord {
@@ -97,11 +94,15 @@ export function touchRecord(
  */
 export function overwriteCounter(
   before: VersionedRecord,
-  seen: Context,
   context: Context | undefined,
-  value: Sibling,
-  hidden: readonly LedgerEntry[],
+  newValue: NewValue,
+  { dot: newDot, wallMs }: Writing,
+  ledgerPolicy: LedgerPolicy | undefined,
 ): VersionedRecord {
+  const seen = seenOf(before, context, ledgerPolicy !== undefined);
+  const value: Sibling = { dot: newDot, timeMs: nextTimeMs(wallMs, before), ...newValue };
+  const plain = { ...before, siblings: before.siblings.filter(isValue).map(plainOf) };
+  const hidden = ledgerPolicy ? hiddenBy(plain, context, seen, { timeMs: value.timeMs, wallMs }, ledgerPolicy) : [];
   const totals = context ? (context.totals ?? totalsWithin(before, seen.vector)) : totalsIn(before);
   const isReplaced = ({ dot }: Sibling): boolean =>
     covers(seen.vector, dot) || (totals.get(dot.store)?.sequence ?? 0) >= dot.sequence;
@@ -129,7 +130,7 @@ export function overwriteCounter(
  * Estimates how much of a counter a client has seen, when its context has a version vector but no amounts. If the client has seen the first
  * increment of a store's share, it is taken to have seen that whole share.
  */
-function totalsWithin(record: VersionedRecord, vector: VersionVector): Marks {
+function totalsWithin(record: VersionedRecord, vector: VersionVector): Totals {
   const begun = new Set<StoreId>();
   for (const { subtotal, name } of heldValues(record)) if (subtotal && covers(vector, name)) begun.add(name.store);
   return new Map([...totalsIn(record)].filter(([store]) => begun.has(store)));
@@ -143,8 +144,8 @@ function totalsWithin(record: VersionedRecord, vector: VersionVector): Marks {
  * - The store has since started a new subtotal.
  * - The store makes this write, and keeps no subtotal after it. Its next increment starts a new one.
  */
-function neededMarks(all: readonly Marks[], kept: readonly Sibling[], writer: StoreId): Marks {
-  const marks = new Map<StoreId, Mark>();
+function neededMarks(all: readonly Totals[], kept: readonly Sibling[], writer: StoreId): Totals {
+  const marks = new Map<StoreId, Total>();
   for (const some of all)
     for (const [store, mark] of some) if (mark.sequence > (marks.get(store)?.sequence ?? 0)) marks.set(store, mark);
   const subtotals = new Map(
@@ -175,6 +176,6 @@ function written(
   return {
     vector: withDot(before.vector, sibling.dot),
     siblings,
-    ledger: mergeLedgers(before.ledger, hidden, siblings[0]),
+    ledger: mergeLedgers(before.ledger, hidden, sibling.timeMs),
   };
 }

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { storeOf } from '../causality/history.testing.ts';
+import { mergeRecords } from '../causality/merge.ts';
+import { EMPTY_RECORD, type VersionedRecord } from '../causality/record.ts';
+import { updateRecord } from '../causality/update.ts';
+import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import type { Sequence } from '../ids.ts';
 import { completed } from '../steps.ts';
 import { FieldMap } from './field-map.ts';
-import { storeOf } from './history.testing.ts';
-import { mergeRecords } from './merge.ts';
-import { EMPTY_RECORD, type VersionedRecord } from './record.ts';
-import { updateRecord } from './update.ts';
-import { EMPTY_VECTOR } from './version-vector.ts';
 
 const at = fc.nat({ max: 2 });
 /** `isStale`: the writer has read before the last change of its store, as happens when several nodes use one store. */

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import type { Sequence, StoreId } from '../ids.ts';
 import { pausesOf } from '../steps.testing.ts';
 import { completed } from '../steps.ts';
 import { FieldMap, type Write } from './field-map.ts';
-import { EMPTY_VECTOR } from './version-vector.ts';
 
 const WRITE: Write = { store: 'us-1.abc' as StoreId, sequence: 1 as Sequence, timeMs: 1 };
 const rows = (count: number, rowAt: (at: number) => unknown) => Array.from({ length: count }, (_none, at) => rowAt(at));

@@ -1,11 +1,14 @@
-// Besides values and tombstones, a record can hold three internal kinds of sibling: the subtotals of a counter, overwrites of a
-// counter, and lifetimes. This file defines and encodes them. Their content types begin with NUL, so no client can send one.
+// Besides values and tombstones, release 0.3.0 wrote three internal kinds of sibling: the subtotals of a counter, overwrites of a counter,
+// and lifetimes. This file defines and encodes them. Their content types begin with NUL, so no client can send one.
 
+import type { Dot } from '../causality/dot.ts';
+import type { Sibling } from '../causality/record.ts';
+import { readTotals, type Totals, writeTotals } from '../causality/totals.ts';
+import type { Amount } from '../edits/amount.ts';
 import type { Sequence, StoreId } from '../ids.ts';
 import { ByteReader, ByteWriter, MalformedBytes } from '../wire/bytes.ts';
 import { checkPacked, PACKED } from '../wire/packed-value.ts';
-import type { Dot } from './dot.ts';
-import type { Sibling } from './record.ts';
+import { readAmount, writeAmount } from '../wire/vector-codec.ts';
 
 /**
  * The content type of a *subtotal*: one store's share of a counter. A counter is the sum of its subtotals, and an increment
@@ -27,22 +30,11 @@ export interface Subtotal {
    */
   readonly start: Sequence;
   /** The sum of the store's increments since `start`. */
-  readonly total: bigint;
+  readonly total: Amount;
 }
-
-/** How much of one store's share of a counter an overwrite had seen: the share was `total` after that store's write `sequence`. */
-export interface Mark {
-  readonly sequence: Sequence;
-  readonly total: bigint;
-}
-
-/** For each store, how much of its share of a counter the writer of an overwrite had seen. */
-export type Marks = ReadonlyMap<StoreId, Mark>;
-
-export const NO_MARKS: Marks = new Map();
 
 export interface Overwrite {
-  readonly marks: Marks;
+  readonly marks: Totals;
   /** The value that was written, or `null` for a delete. */
   readonly body: Uint8Array | null;
   readonly contentType: string;
@@ -62,14 +54,14 @@ const writer = new ByteWriter();
 
 export function subtotalBody({ start, total }: Subtotal): Uint8Array {
   writer.varint(start);
-  writer.shortText(String(total));
+  writeAmount(writer, total);
   return writer.take();
 }
 
 /** @throws MalformedBytes */
 export function subtotalIn({ body }: Sibling): Subtotal {
   const reader = readerOf(body);
-  const subtotal = { start: reader.varint() as Sequence, total: readTotal(reader) };
+  const subtotal = { start: reader.varint() as Sequence, total: readAmount(reader) };
   if (!reader.isAtEnd) throw new MalformedBytes('a part of a counter has further bytes');
   return subtotal;
 }
@@ -80,7 +72,7 @@ const TYPED_VALUE = 1;
 const PACKED_VALUE = 2;
 
 export function overwriteBody({ marks, body, contentType }: Overwrite): Uint8Array {
-  writeMarks(writer, marks);
+  writeTotals(writer, marks);
   const form = body === null ? NO_VALUE : contentType === PACKED ? PACKED_VALUE : TYPED_VALUE;
   writer.uint8(form);
   if (form === TYPED_VALUE) writer.shortText(contentType);
@@ -91,7 +83,7 @@ export function overwriteBody({ marks, body, contentType }: Overwrite): Uint8Arr
 /** @throws MalformedBytes */
 export function overwriteIn({ body }: Sibling): Overwrite {
   const reader = readerOf(body);
-  const marks = readMarks(reader);
+  const marks = readTotals(reader);
   const form = reader.uint8();
   if (form === NO_VALUE && reader.isAtEnd) return { marks, body: null, contentType: '' };
   if (form !== TYPED_VALUE && form !== PACKED_VALUE) throw new MalformedBytes('a value with marks is damaged');
@@ -122,27 +114,11 @@ export function renewedIn({ body }: Sibling): readonly Dot[] {
   return renewed;
 }
 
-/** Encodes marks in the order of their stores, so that equal marks have equal bytes. */
-export function writeMarks(target: ByteWriter, marks: Marks): void {
-  target.varint(marks.size);
-  for (const store of [...marks.keys()].sort()) {
-    const { sequence, total } = marks.get(store) as Mark;
-    target.shortText(store);
-    target.varint(sequence);
-    target.shortText(String(total));
-  }
-}
-
-/** @throws MalformedBytes */
-export function readMarks(reader: ByteReader): Marks {
-  const count = reader.count();
-  if (count === 0) return NO_MARKS;
-  const marks = new Map<StoreId, Mark>();
-  for (let left = count; left > 0; left--) {
-    const store = reader.shortText() as StoreId;
-    marks.set(store, { sequence: reader.varint() as Sequence, total: readTotal(reader) });
-  }
-  return marks;
+/** Unwraps an `OVERWRITE` sibling to the value or tombstone inside it. Other siblings are returned as they are. */
+export function plainOf(sibling: Sibling): Sibling {
+  if (sibling.contentType !== OVERWRITE) return sibling;
+  const { body, contentType } = overwriteIn(sibling);
+  return { ...sibling, body, contentType };
 }
 
 /** Whether the value of a sibling is packed, that is, stored compressed (`wire/packed-value.ts`). */
@@ -161,10 +137,4 @@ export function checkKind(sibling: Sibling): void {
 function readerOf(body: Uint8Array | null): ByteReader {
   if (body === null) throw new MalformedBytes('a tombstone has a type');
   return new ByteReader(body);
-}
-
-function readTotal(reader: ByteReader): bigint {
-  const text = reader.shortText();
-  if (!/^(?:0|-?[1-9][0-9]*)$/.test(text)) throw new MalformedBytes('a count is not a whole number');
-  return BigInt(text);
 }

@@ -1,0 +1,28 @@
+import { join } from '../causality/version-vector.ts';
+import type { Amount } from '../edits/amount.ts';
+import type { Path } from '../objects/paths.ts';
+import { isLifted } from '../shown/key-parts.ts';
+import { standingCounts } from './counts.ts';
+import type { Draft } from './draft.ts';
+import type { Count } from './record-change.ts';
+
+/**
+ * Adds to the count that the writing store has at a path, or starts one. The record must have that store's last count: otherwise the new
+ * one starts at zero, and replaces the earlier increments on other replicas.
+ */
+export function addCount(draft: Draft, path: Path, by: Amount, rest: Pick<Count, 'place' | 'endMs' | 'session'>): void {
+  const { dot } = draft.writing;
+  const own = standingCounts(draft.at(path)).find((count) => count.dot.store === dot.store && !isLifted(count));
+  if (own) draft.drop([own]);
+  draft.add({
+    kind: 'count',
+    path,
+    dot,
+    timeMs: draft.timeMs,
+    start: own?.start ?? dot.sequence,
+    total: (own?.total ?? 0n) + by,
+    place: rest.place,
+    endMs: rest.endMs,
+    session: own ? join(own.session, rest.session) : rest.session,
+  });
+}

@@ -1,0 +1,40 @@
+import { covers, type VersionVector } from '../causality/version-vector.ts';
+import { isObject, isValidJson } from '../edits/json-members.ts';
+import { JSON_DEPTH_MAX } from '../json/scanner.ts';
+import { isFieldPath, KEY_PATH, namesIn, rootOf } from '../objects/paths.ts';
+import { MalformedBytes, sameBytes } from '../wire/bytes.ts';
+import { textOfUtf8 } from '../wire/texts.ts';
+import { ChangeTable, changesIn } from './change-table.ts';
+import { compareChanges, type RecordChange } from './record-change.ts';
+
+/**
+ * Checks every change of a record that comes from outside the cluster. Decoding checks much less, because nodes trust each other.
+ * @throws MalformedBytes unless a node could have written the table
+ */
+export function checkChanges(table: ChangeTable, vector: VersionVector): void {
+  const changes = changesIn(table.pages);
+  const stamps = table.ofKey.filter((change) => 'type' in change);
+  const isSound = (change: RecordChange, at: number): boolean => {
+    const before = changes[at - 1];
+    if (!covers(vector, change.dot) || (before && compareChanges(before, change) >= 0)) return false;
+    if (change.kind === 'count' && (change.start < 1 || change.start > change.dot.sequence)) return false;
+    if (change.path === KEY_PATH) return change.kind !== 'field';
+    if (!isFieldPath(change.path) || namesIn(change.path).length > JSON_DEPTH_MAX) return false;
+    if (change.kind === 'mark') return true;
+    const isStamped = stamps.some(({ type }) => change.path.startsWith(rootOf(type)));
+    return isStamped && (change.kind === 'count' || (change.kind === 'field' && isFieldValue(change.value)));
+  };
+  if (!changes.every(isSound)) throw new MalformedBytes('a change is out of order or invalid');
+  const { pages } = ChangeTable.of([changes]);
+  if (
+    pages.length !== table.pages.length ||
+    !pages.every(({ bytes }, at) => sameBytes(bytes, table.pages[at]?.bytes ?? bytes))
+  )
+    throw new MalformedBytes('the changes are not in their usual form');
+}
+
+function isFieldValue(value: Uint8Array | null): boolean {
+  if (value === null) return true;
+  const text = textOfUtf8(value);
+  return isValidJson(value) && text === text.trim() && text !== 'null' && (!isObject(value) || text === '{}');
+}

@@ -1,0 +1,184 @@
+import { type Dot, sameDot } from '../causality/dot.ts';
+import { nextTimeMs } from '../causality/hybrid-clock.ts';
+import { type LedgerPolicy, ledgerEntryOf, mergeLedgers } from '../causality/ledger.ts';
+import {
+  compareSiblings,
+  type LedgerEntry,
+  type Sibling,
+  type VersionedRecord,
+  withChanges,
+} from '../causality/record.ts';
+import type { Total } from '../causality/totals.ts';
+import type { Writing } from '../causality/update.ts';
+import { EMPTY_VECTOR, join, type VersionVector, withDot } from '../causality/version-vector.ts';
+import type { StoreId } from '../ids.ts';
+import { KEY_PATH, type Path, rootOf } from '../objects/paths.ts';
+import { LIFETIME } from '../released/sibling-kinds.ts';
+import { isLifted } from '../shown/key-parts.ts';
+import type { ShownKey } from '../shown/shown-key.ts';
+import { hiddenSiblings, type WholeValue } from '../shown/whole-values.ts';
+import { PACKED, type Packing } from '../wire/packed-value.ts';
+import { type ChangeTable, changesIn } from './change-table.ts';
+import { finishedBy, lastMarkOf } from './counts.ts';
+import { byPath, type RecordChange } from './record-change.ts';
+
+/** What a write needs to know of its namespace and its node. */
+export interface WriteRules {
+  /** Set where the last writer wins. */
+  readonly ledgerPolicy: LedgerPolicy | undefined;
+  readonly packing: Packing;
+}
+
+/**
+ * The next record of a key, while one write makes it. It begins without all that the key no longer shows (rule 2 of
+ * docs/internals/changes.md), and leaves a mark for each count of another store that it drops (rule 4).
+ */
+export class Draft {
+  /** What the key showed before this write. */
+  readonly key: ShownKey;
+  readonly writing: Writing;
+  readonly rules: WriteRules;
+  readonly timeMs: number;
+  /** The stored siblings that stay: values, tombstones, and the lifetimes of release 0.3.0. */
+  siblings: readonly Sibling[];
+  /** The changes of the key itself that stay, and the new ones. */
+  #ofKey: readonly RecordChange[];
+  readonly #droppedFields = new Set<RecordChange>();
+  readonly #addedFields: RecordChange[] = [];
+  /** The marks that this write makes, by store and path. */
+  readonly #marks = new Map<string, RecordChange>();
+  readonly #hidden: LedgerEntry[] = [];
+
+  constructor(key: ShownKey, writing: Writing, rules: WriteRules) {
+    this.key = key;
+    this.writing = writing;
+    this.rules = rules;
+    this.timeMs = nextTimeMs(writing.wallMs, key.record);
+    this.#ofKey = key.parts.changes;
+    this.siblings = key.record.siblings;
+    this.#dropEndedValues();
+    this.#dropEndedChanges();
+  }
+
+  get ofKey(): readonly RecordChange[] {
+    return this.#ofKey;
+  }
+
+  /** What every change of this write has. */
+  stampAt(path: Path): { readonly path: Path; readonly dot: Dot; readonly timeMs: number } {
+    return { path, dot: this.writing.dot, timeMs: this.timeMs };
+  }
+
+  /** The changes of a path that stay, without those that this write has added to a field. */
+  at(path: Path): readonly RecordChange[] {
+    return path === KEY_PATH ? this.#ofKey : this.key.parts.table.at(path).filter((one) => !this.isDropped(one));
+  }
+
+  isDropped(ofField: RecordChange): boolean {
+    return this.#droppedFields.has(ofField);
+  }
+
+  add(change: RecordChange): void {
+    if (change.path === KEY_PATH) this.#ofKey = [change, ...this.#ofKey];
+    else this.#addedFields.push(change);
+  }
+
+  /** Drops changes. Marks stay, because the counts that they belong to may go on. */
+  drop(changes: Iterable<RecordChange>): void {
+    for (const change of changes) {
+      if (change.kind === 'mark') continue;
+      this.#remove(change);
+      const { store, sequence } = change.dot;
+      if (change.kind === 'count' && store !== this.writing.dot.store)
+        this.mark(change.path, store, { sequence, total: change.total });
+    }
+  }
+
+  /** Notes that this write replaces so much of a store's count, unless a mark says that already. */
+  mark(path: Path, of: StoreId, { sequence: upTo, total }: Total): void {
+    const name = `${of} ${path}`;
+    const made = this.#marks.get(name);
+    const former = this.at(path).filter((one) => one.kind === 'mark' && one.of === of);
+    if ((lastMarkOf(of, made ? [made, ...former] : former)?.upTo ?? 0) >= upTo) return;
+    for (const mark of former) this.#remove(mark);
+    this.#marks.set(name, { kind: 'mark', ...this.stampAt(path), of, upTo, total });
+  }
+
+  /** Moves values that readers never saw to the ledger, if the namespace has one. */
+  hide(values: readonly WholeValue[]): void {
+    const { ledgerPolicy, packing } = this.rules;
+    if (!ledgerPolicy) return;
+    for (const { dot, timeMs, body, contentType, expiresAtMs, session } of values) {
+      const stored = contentType === PACKED ? { body, contentType } : packing.pack({ body, contentType });
+      const sibling = { dot, timeMs, body: stored.body, contentType: stored.contentType, expiresAtMs, session };
+      this.#hidden.push(ledgerEntryOf(sibling, this.timeMs, this.writing.wallMs, ledgerPolicy));
+    }
+  }
+
+  /** The new record. `seen` is the vector of the client's context. */
+  result(seen: VersionVector = EMPTY_VECTOR): VersionedRecord {
+    const { record, parts } = this.key;
+    const { dot } = this.writing;
+    // A mark of release 0.3.0 is part of a sibling. If that goes, the mark has to be written anew.
+    for (const change of this.#ofKey)
+      if (change.kind === 'mark' && isLifted(change) && !this.#holds(change.dot)) {
+        this.#remove(change);
+        this.mark(KEY_PATH, change.of, { sequence: change.upTo, total: change.total });
+      }
+    for (const mark of this.#marks.values()) this.add(mark);
+    for (const change of finishedBy(dot.store, this.#ofKey)) this.#remove(change);
+
+    const subtotals = this.#ofKey.filter((change) => change.kind === 'count' && isLifted(change));
+    const kept =
+      subtotals.length === 0
+        ? []
+        : record.siblings.filter((one) => subtotals.some((count) => sameDot(count.dot, one.dot)));
+    const siblings = [...this.siblings, ...kept].sort(compareSiblings);
+    const removed = new Set([...parts.table.ofKey, ...this.#droppedFields]);
+    const changes = parts.table.with(removed, [
+      ...this.#ofKey.filter((change) => !isLifted(change)),
+      ...this.#addedFields,
+    ]);
+    const vector = withDot(join(record.vector, seen), dot);
+    const ledger = mergeLedgers(record.ledger, this.#hidden, this.timeMs);
+    return withChanges({ vector, siblings, ledger }, withoutFinished(changes, dot.store));
+  }
+
+  #holds(dot: Dot): boolean {
+    return this.siblings.some((sibling) => sameDot(sibling.dot, dot));
+  }
+
+  #remove(change: RecordChange): void {
+    if (change.path === KEY_PATH) this.#ofKey = this.#ofKey.filter((other) => other !== change);
+    else this.#droppedFields.add(change);
+  }
+
+  #dropEndedValues(): void {
+    const { key } = this;
+    if (this.siblings.length === 0) return;
+    if (key.showing.isLww) this.hide(hiddenSiblings(key));
+    const staying = [
+      ...key.values.flatMap(({ sources }) => sources),
+      ...key.parts.siblings.filter(({ body }) => body === null),
+    ];
+    this.siblings = this.siblings.filter(({ dot, contentType }) =>
+      contentType === LIFETIME ? key.values.length > 0 : staying.some((one) => sameDot(one.dot, dot)),
+    );
+  }
+
+  #dropEndedChanges(): void {
+    const { values, counts, parts } = this.key;
+    for (const change of parts.changes) {
+      if (change.kind === 'count' && !counts.includes(change)) this.drop([change]);
+      else if (change.kind === 'lifetime' && values.length === 0) this.drop([change]);
+      else if ('type' in change && !values.some(({ object }) => object?.type === change.type))
+        this.drop([change, ...changesIn(parts.table.pagesOfFields(rootOf(change.type)))]);
+    }
+  }
+}
+
+function withoutFinished(changes: ChangeTable, store: StoreId): ChangeTable {
+  const pages = changes.pagesOfFields().filter(({ summary }) => summary.finished.includes(store));
+  if (pages.length === 0) return changes;
+  return changes.with(new Set([...byPath(changesIn(pages))].flatMap((group) => finishedBy(store, group))), []);
+}

@@ -1,0 +1,53 @@
+// The names and values in Redis's hashes and sets are any bytes, but those of a JSON object are text. Bytes that are readable text in UTF-8
+// stand as that text. All others stand as a data URL: `data:;base64,AAEC`.
+
+import {
+  asciiBytesOf,
+  base64OfBinary,
+  binaryOfBase64,
+  binaryOfBytes,
+  textIfUtf8,
+  textOfUtf8,
+  utf8BytesOf,
+} from '../wire/texts.ts';
+import type { Collection } from './object-types.ts';
+import type { QuotedName } from './paths.ts';
+
+const PREFIX = 'data:;base64,';
+const BEYOND_ASCII = /[\u0080-\uffff]/;
+/** JSON would write each of these control characters as six. */
+const UNREADABLE = /[\x00-\x08\x0b\x0c\x0e-\x1f]/;
+const QUOTE = 0x22;
+
+export const SET_MEMBER = utf8BytesOf('true');
+
+/** The JSON string that stands for a binary string. */
+export function quotedOfBinary(binary: string): QuotedName {
+  const isText = !UNREADABLE.test(binary) && decodedUrl(binary) === undefined;
+  const text = isText && BEYOND_ASCII.test(binary) ? textIfUtf8(asciiBytesOf(binary)) : binary;
+  return isText && text !== undefined ? JSON.stringify(text) : `"${PREFIX}${base64OfBinary(binary)}"`;
+}
+
+export function binaryOfQuoted(quoted: QuotedName): string {
+  const text = quoted.includes('\\') ? (JSON.parse(quoted) as string) : quoted.slice(1, -1);
+  return decodedUrl(text) ?? binaryOfText(text);
+}
+
+/** The JSON of an entry's value. The members of a set have none, so theirs is `true`. */
+export function jsonOfEntry(type: Collection, binary: string): Uint8Array {
+  return type === 'set' ? SET_MEMBER : utf8BytesOf(quotedOfBinary(binary));
+}
+
+/** The value of an entry. A client may have written a whole hash over HTTP with values other than strings. These stand as their JSON. */
+export function entryOfJson(type: Collection, json: Uint8Array): string {
+  if (type === 'set') return '';
+  return json[0] === QUOTE ? binaryOfQuoted(textOfUtf8(json)) : binaryOfBytes(json);
+}
+
+function binaryOfText(text: string): string {
+  return BEYOND_ASCII.test(text) ? binaryOfBytes(utf8BytesOf(text)) : text;
+}
+
+function decodedUrl(text: string): string | undefined {
+  return text.startsWith(PREFIX) ? binaryOfBase64(text.slice(PREFIX.length)) : undefined;
+}

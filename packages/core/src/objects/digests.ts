@@ -1,0 +1,51 @@
+// Short hashes, by which changes and contexts recognize a value or a path without holding it. Records and tokens store them, so they must
+// never change. They are not cryptographic: a client that forges a collision only confuses writes of a key that it may write anyway.
+
+import { utf8BytesOf } from '../wire/texts.ts';
+
+/** What a change notes as the former content of a field that was missing. No value has this digest. */
+export const NO_DIGEST = 0;
+
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const SPACE = 0x20;
+
+/** Two 32-bit hashes with different multipliers, of which the digest keeps 42 bits. */
+class Digest {
+  #low = 0x811c9dc5 | 0;
+  #high = 0x2545f491;
+
+  add(byte: number): void {
+    this.#low = Math.imul(this.#low ^ byte, 0x01000193);
+    this.#high = Math.imul((this.#high ^ byte) + (this.#high >>> 15), 0x2c1b3c6d);
+  }
+
+  get value(): number {
+    return (this.#high >>> 22) * 2 ** 32 + (this.#low >>> 0) || 1;
+  }
+}
+
+export function digestOfBytes(bytes: Uint8Array): number {
+  const digest = new Digest();
+  for (let at = 0; at < bytes.length; at++) digest.add(bytes[at] as number);
+  return digest.value;
+}
+
+export function digestOfText(text: string): number {
+  return digestOfBytes(utf8BytesOf(text));
+}
+
+/** The digest of a JSON value, whatever white space it has between its tokens. Clients rarely keep that when they write a value back. */
+export function digestOfJson(json: Uint8Array | undefined): number {
+  if (!json) return NO_DIGEST;
+  const digest = new Digest();
+  let isInString = false;
+  for (let at = 0; at < json.length; at++) {
+    const byte = json[at] as number;
+    if (byte <= SPACE && !isInString) continue;
+    digest.add(byte);
+    if (byte === BACKSLASH) digest.add(json[++at] ?? 0);
+    else if (byte === QUOTE) isInString = !isInString;
+  }
+  return digest.value;
+}

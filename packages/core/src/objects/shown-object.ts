@@ -1,0 +1,210 @@
+import { compareDots, type Dot, sameDot } from '../causality/dot.ts';
+import type { ChangeTable } from '../changes/change-table.ts';
+import { givesValue, standingCounts, sumOf } from '../changes/counts.ts';
+import { byPath, type FieldChange, type RecordChange } from '../changes/record-change.ts';
+import { isObject } from '../edits/json-members.ts';
+import type { StoreId } from '../ids.ts';
+import { digestOfJson, NO_DIGEST } from './digests.ts';
+import { amountInField, fieldOfAmount } from './field-amounts.ts';
+import { JsonBase, type MemberChanges, MembersBase, type ObjectBase } from './object-base.ts';
+import type { ObjectType } from './object-types.ts';
+import { nameBelow, type Path, type QuotedName, rootOf } from './paths.ts';
+
+/** The put that wrote the base of an object. */
+export interface BaseWrite {
+  readonly dot: Dot;
+  readonly timeMs: number;
+}
+
+/** An object that has changes below it, and has not been written out as JSON yet. */
+export interface ObjectNode {
+  readonly path: Path;
+  readonly base: ObjectBase;
+  /** The changes below it, in order. They can be walked more than once. */
+  readonly below: Iterable<RecordChange>;
+}
+
+/** What a field shows: JSON, an object with changes, or nothing. */
+export type FieldValue = Uint8Array | ObjectNode | undefined;
+
+/** One of the writes that compete for a field. */
+export interface Rival {
+  readonly value: FieldValue;
+  /** Rivals with the same party are shown together in one version of the object. It names the put, or the store that made a change. */
+  readonly party: string;
+  readonly writer: StoreId;
+  readonly timeMs: number;
+  /** The dot of a change that is part of the conflict. For the put it is that of its rival, so that it is never the dot of a sibling. */
+  readonly dot: Dot;
+}
+
+/** Decides the conflict at a field. `rivals` have different values, and the winner comes first. */
+export type Choose = (path: Path, rivals: readonly Rival[]) => Rival;
+
+const WINNER: Choose = (_path, rivals) => rivals[0] as Rival;
+const PUT_PARTY = '';
+
+/**
+ * An object with the changes of its fields applied, by rule 7 of docs/internals/changes.md. A field depends only on the changes above, at
+ * and below its path, so looking one up decodes few of them.
+ */
+export class ShownObject {
+  readonly type: ObjectType;
+  readonly root: ObjectNode;
+  readonly changes: ChangeTable;
+  readonly #put: BaseWrite | undefined;
+
+  /** `put` is missing if only changes make the object. Its base is empty then. */
+  constructor(type: ObjectType, base: ObjectBase, put: BaseWrite | undefined, changes: ChangeTable) {
+    this.type = type;
+    this.changes = changes;
+    this.#put = put;
+    this.root = { path: rootOf(type), base, below: this.#below(rootOf(type)) };
+  }
+
+  /** What some members of an object show. */
+  members(object: ObjectNode, names: readonly QuotedName[]): readonly FieldValue[] {
+    const held = object.base.find(names);
+    return names.map((name) => {
+      const path = object.path + name;
+      return this.#field(path, held.get(name), this.changes.at(path), this.#below(path), WINNER);
+    });
+  }
+
+  /** The object that a field shows, or `undefined` if it shows something else. */
+  objectAt(path: Path, value: FieldValue): ObjectNode | undefined {
+    if (!(value instanceof Uint8Array)) return value;
+    return isObject(value) ? { path, base: new JsonBase(value), below: [] } : undefined;
+  }
+
+  jsonOf(value: FieldValue, choose = WINNER): Uint8Array | undefined {
+    return value === undefined || value instanceof Uint8Array ? value : this.json(choose, value);
+  }
+
+  json(choose = WINNER, object = this.root): Uint8Array {
+    return object.base.with(this.changedMembers(object, choose));
+  }
+
+  /** The members in which an object differs from its base, in the order in which they were added. */
+  changedMembers({ path, base, below }: ObjectNode, choose = WINNER): MemberChanges {
+    const members = [...byMember(path, below)].sort((one, other) => one.place - other.place);
+    const changed = new Map<QuotedName, Uint8Array | undefined>();
+    if (members.length === 0) return changed;
+    const held = base.find(members.map(({ name }) => name));
+    for (const { name, here, deeper } of members) {
+      const before = held.get(name);
+      const value = this.jsonOf(this.#field(path + name, before, here, deeper, choose), choose);
+      if (value !== before) changed.set(name, value);
+    }
+    return changed;
+  }
+
+  #below(path: Path): Iterable<RecordChange> {
+    return { [Symbol.iterator]: () => this.changes.below(path) };
+  }
+
+  /** Decides one field. `held` is what the base has there, `here` are the changes at its path, and `below` those further down. */
+  #field(
+    path: Path,
+    held: Uint8Array | undefined,
+    here: readonly RecordChange[],
+    below: Iterable<RecordChange>,
+    choose: Choose,
+  ): FieldValue {
+    const value = this.#withoutCounts(path, held, here, below, choose);
+    const counts = standingCounts(here);
+    const [latest] = counts;
+    if (!latest) return value;
+    const sum = sumOf(counts, here);
+    const start = value === undefined ? 0n : value instanceof Uint8Array ? amountInField(this.type, value) : undefined;
+    if (start !== undefined) return fieldOfAmount(this.type, start + sum);
+    const counted = rivalOf(latest, fieldOfAmount(this.type, sum));
+    return choose(path, [{ ...counted, party: PUT_PARTY, value }, counted]).value;
+  }
+
+  #withoutCounts(
+    path: Path,
+    held: Uint8Array | undefined,
+    here: readonly RecordChange[],
+    below: Iterable<RecordChange>,
+    choose: Choose,
+  ): FieldValue {
+    const fields = here.filter((change) => change.kind === 'field');
+    const heldObject = held && isObject(held) ? { path, base: new JsonBase(held), below } : undefined;
+    if (fields.length === 0 && heldObject) return heldObject;
+    const makesObject = fields.find(({ value }) => value && isObject(value)) ?? firstWithValue(below);
+    const latest = fields[0] ?? makesObject;
+    if (!latest) return held;
+
+    const isPutChanged = held !== undefined && !this.#isAccepted(fields, held, heldObject);
+    // A merge and a put that each made an object where there was none have no quarrel: the object has the members of both.
+    const isShared =
+      isPutChanged && heldObject && fields.some(({ value, was }) => value && isObject(value) && was === NO_DIGEST);
+    const rivals = fields.flatMap((field) =>
+      field.value && !isObject(field.value) ? rivalOf(field, field.value) : [],
+    );
+    if (makesObject)
+      rivals.unshift(rivalOf(makesObject, isShared ? heldObject : { path, base: MembersBase.EMPTY, below }));
+    if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));
+    if (isPutChanged && !isShared) {
+      const { dot, timeMs } = this.#put as BaseWrite;
+      const put = { value: heldObject ?? held, party: PUT_PARTY, writer: dot.store, timeMs, dot: latest.dot };
+      const isPutLater = (timeMs - latest.timeMs || compareDots(dot, latest.dot)) > 0;
+      rivals.splice(isPutLater ? 0 : rivals.length, 0, put);
+    }
+    return this.#chosen(path, rivals, choose);
+  }
+
+  /** Whether the writer of one of these changes had seen what the put has in the field, or has written the same. */
+  #isAccepted(fields: readonly FieldChange[], held: Uint8Array, heldObject: ObjectNode | undefined): boolean {
+    if (fields.some((field) => this.#hasSeenPut(field))) return true;
+    // Changes that had seen the put may have blanked members of its object, on some replicas only. Applying them makes all forms equal.
+    const after = heldObject && [...heldObject.below].filter((one) => one.kind === 'field' && this.#hasSeenPut(one));
+    const digest = digestOfJson(after ? this.json(WINNER, { ...heldObject, below: after }) : held);
+    return fields.some(({ was, value }) => was === digest || (value !== null && digestOfJson(value) === digest));
+  }
+
+  #hasSeenPut({ over }: FieldChange): boolean {
+    return over.some((dot) => this.#put && sameDot(dot, this.#put.dot));
+  }
+
+  #chosen(path: Path, rivals: readonly Rival[], choose: Choose): FieldValue {
+    if (rivals.length === 1 || choose === WINNER) return rivals[0]?.value;
+    const digests = rivals.map(({ value }) => digestOfJson(this.jsonOf(value)));
+    const distinct = rivals.filter((_rival, at) => digests.indexOf(digests[at] as number) === at);
+    return (distinct.length === 1 ? distinct[0] : choose(path, distinct))?.value;
+  }
+}
+
+function rivalOf({ dot, timeMs }: RecordChange, value: FieldValue): Rival {
+  return { value, party: dot.store, writer: dot.store, timeMs, dot };
+}
+
+/** The latest change of the first path that has a value by its changes alone. */
+function firstWithValue(changes: Iterable<RecordChange>): RecordChange | undefined {
+  for (const group of byPath(changes)) if (givesValue(group)) return group.find(({ kind }) => kind !== 'mark');
+  return undefined;
+}
+
+interface MemberGroup {
+  readonly name: QuotedName;
+  readonly here: RecordChange[];
+  readonly deeper: RecordChange[];
+  place: number;
+}
+
+/** Divides the changes below an object by the member that they concern. */
+function* byMember(parent: Path, changes: Iterable<RecordChange>): Generator<MemberGroup> {
+  let group: MemberGroup | undefined;
+  let path = parent;
+  for (const change of changes) {
+    if (!group || !change.path.startsWith(path)) {
+      if (group) yield group;
+      group = { name: nameBelow(parent, change.path), here: [], deeper: [], place: Number.MAX_SAFE_INTEGER };
+      path = parent + group.name;
+    }
+    (change.path.length === path.length ? group.here : group.deeper).push(change);
+    if ('place' in change && change.place > 0) group.place = Math.min(group.place, change.place);
+  }
+  if (group) yield group;
+}

@@ -1,0 +1,61 @@
+// Decodes the internal siblings of release 0.3.0 (sibling-kinds.ts).
+
+import { type Dot, sameDot } from '../causality/dot.ts';
+import type { Sibling, VersionedRecord } from '../causality/record.ts';
+import type { Total, Totals } from '../causality/totals.ts';
+import {
+  LIFETIME,
+  OVERWRITE,
+  overwriteIn,
+  plainOf,
+  renewedIn,
+  SUBTOTAL,
+  type Subtotal,
+  subtotalIn,
+} from './sibling-kinds.ts';
+
+/** A decoded sibling: a value, a tombstone, or one store's subtotal of a counter. */
+export interface HeldValue {
+  /** The sibling, with the expiry time that applies to it now. An `OVERWRITE` is replaced by the value that it wraps. */
+  readonly sibling: Sibling;
+  readonly subtotal: Subtotal | undefined;
+  /**
+   * The dot by which a `LIFETIME` sibling refers to this one, to give it a new expiry time. Normally it is this sibling's own dot. A
+   * counter's subtotal gets a new dot with each increment, so the dot of its first increment is used.
+   */
+  readonly name: Dot;
+}
+
+/**
+ * Decodes a record's siblings, keeping their order. Each gets the expiry time that a `LIFETIME` sibling has set for it, if any.
+ *
+ * A store's share of a counter (its subtotal) can arrive here after the write that overwrote it. Such a subtotal is left out.
+ */
+export function heldValues(record: VersionedRecord): readonly HeldValue[] {
+  const { siblings } = record;
+  const marks = marksIn(record);
+  const lifetimes = siblings.filter(({ contentType }) => contentType === LIFETIME);
+  const renewals = lifetimes.map((sibling) => ({ expiresAtMs: sibling.expiresAtMs, renewed: renewedIn(sibling) }));
+  const held: HeldValue[] = [];
+  for (const sibling of siblings) {
+    if (sibling.contentType === LIFETIME) continue;
+    const subtotal = sibling.contentType === SUBTOTAL ? subtotalIn(sibling) : undefined;
+    if (subtotal && (marks.get(sibling.dot.store)?.sequence ?? 0) >= sibling.dot.sequence) continue;
+    const name = subtotal ? { store: sibling.dot.store, sequence: subtotal.start } : sibling.dot;
+    const renewal = renewals.find(({ renewed }) => renewed.some((dot) => sameDot(dot, name)));
+    const plain = plainOf(sibling);
+    held.push({ sibling: renewal ? { ...plain, expiresAtMs: renewal.expiresAtMs } : plain, subtotal, name });
+  }
+  return held;
+}
+
+/** For each store, how much of its share of the counter has been overwritten. Readers subtract these amounts, called marks. */
+export function marksIn({ siblings }: VersionedRecord): Totals {
+  const marks = new Map<Dot['store'], Total>();
+  for (const sibling of siblings) {
+    if (sibling.contentType !== OVERWRITE) continue;
+    for (const [store, mark] of overwriteIn(sibling).marks)
+      if (mark.sequence > (marks.get(store)?.sequence ?? 0)) marks.set(store, mark);
+  }
+  return marks;
+}

@@ -1,0 +1,178 @@
+// Takes a record apart into values and the changes of the key itself, and says when each of them ends (rule 6 of
+// docs/internals/changes.md). Nothing here looks into a value, so stores can use it to index their rows.
+
+import { type Dot, sameDot } from '../causality/dot.ts';
+import type { Sibling, VersionedRecord } from '../causality/record.ts';
+import { ChangeTable } from '../changes/change-table.ts';
+import { standingCounts } from '../changes/counts.ts';
+import {
+  type Count,
+  compareChanges,
+  endOfExpiry,
+  type Lifetime,
+  type Mark,
+  NEVER,
+  type RecordChange,
+  type Stamp,
+} from '../changes/record-change.ts';
+import { KEY_PATH, rootOf } from '../objects/paths.ts';
+import { heldValues } from '../released/held-values.ts';
+import { isPlain, OVERWRITE, overwriteIn, plainOf } from '../released/sibling-kinds.ts';
+import { plainBytesOf } from '../wire/packed-value.ts';
+
+/** A count or a mark that release 0.3.0 has stored as a sibling. It stays a sibling until a write replaces it. */
+export type Lifted = (Count | Mark) & { readonly isReleased: true };
+
+export function isLifted(change: RecordChange): change is Lifted {
+  return 'isReleased' in change;
+}
+
+/** Whether a record has only values and tombstones. Most have, and then each sibling speaks for itself. */
+export function isPlainRecord({ siblings, changes }: VersionedRecord): boolean {
+  if (changes) return false;
+  // A shortcut for the usual record with one sibling, because this runs for every read.
+  return siblings.length === 1 ? isPlain(siblings[0] as Sibling) : siblings.every(isPlain);
+}
+
+export class KeyParts {
+  readonly table: ChangeTable;
+  /** The values and tombstones, the latest first. */
+  readonly siblings: readonly Sibling[];
+  /** The changes of the key itself, the latest first. */
+  readonly changes: readonly RecordChange[];
+  readonly counts: readonly Count[];
+  readonly stamps: readonly Stamp[];
+  readonly #lifetimes: readonly Lifetime[];
+  /** The end of the longest lifetime that counts, if there is one. */
+  readonly #lifeEndMs: number | undefined;
+
+  constructor(record: VersionedRecord) {
+    this.table = record.changes ?? ChangeTable.EMPTY;
+    const { siblings, changes } = record.siblings.every(isPlain)
+      ? { siblings: record.siblings, changes: this.table.ofKey }
+      : lifted(record, this.table.ofKey);
+    this.siblings = siblings;
+    this.changes = changes;
+    this.counts = standingCounts(changes);
+    this.stamps = changes.filter((change) => 'type' in change);
+    const lifetimes = changes.filter((change) => change.kind === 'lifetime');
+    const named = lifetimes.filter(({ isImplied }) => !isImplied);
+    this.#lifetimes = named.length > 0 ? named : lifetimes;
+    this.#lifeEndMs = lifetimes.length > 0 ? lastEnd(this.#lifetimes) : undefined;
+  }
+
+  /** The values that count, expired or not. Where the last writer wins, that is only the latest sibling, and none if it is a tombstone. */
+  values(isLww: boolean): readonly Sibling[] {
+    return (isLww ? this.siblings.slice(0, 1) : this.siblings).filter(({ body }) => body !== null);
+  }
+
+  endOfValue({ dot, expiresAtMs }: Sibling): number {
+    return this.#withLifetime(dot, endOfExpiry(expiresAtMs));
+  }
+
+  /** A count of release 0.3.0 ends by itself, like a value. All others end together. */
+  endOfCount(count: Count, isLww: boolean): number {
+    if (isLifted(count)) return this.#withLifetime(nameOf(count), count.endMs);
+    return this.endOfChanges(this.counts, isLww);
+  }
+
+  /** When the counts or the creations in `changes` end. */
+  endOfChanges(changes: readonly (Count | Stamp)[], isLww: boolean): number {
+    const values = this.values(isLww);
+    if (values.length > 0) return Math.max(...values.map((value) => this.endOfValue(value)));
+    if (this.#lifeEndMs !== undefined) return this.#lifeEndMs;
+    const formerEnds = this.siblings.flatMap(({ body, expiresAtMs }) => (body ? [] : endOfExpiry(expiresAtMs)));
+    return formerEnds.length > 0 && !formerEnds.includes(NEVER) ? Math.max(...formerEnds) : lastEnd(changes);
+  }
+
+  /** The creations that make an object exist. A hash or set needs an entry too. */
+  get creations(): readonly Stamp[] {
+    const hasEntries = ({ type }: Stamp): boolean =>
+      type === 'json' || this.table.pagesOfFields(rootOf(type)).some(({ summary }) => summary.names > 0);
+    return this.stamps.filter((stamp) => stamp.kind === 'creation' && hasEntries(stamp));
+  }
+
+  /** All times at which something that the record holds ends, in a namespace with either rule for conflicts. */
+  get ends(): readonly number[] {
+    const ends = this.values(false).map((value) => this.endOfValue(value));
+    const { counts, creations } = this;
+    for (const isLww of this.siblings.length > 1 ? [false, true] : [false]) {
+      for (const count of counts) ends.push(this.endOfCount(count, isLww));
+      for (const { type } of creations)
+        ends.push(
+          this.endOfChanges(
+            creations.filter((one) => one.type === type),
+            isLww,
+          ),
+        );
+    }
+    return ends;
+  }
+
+  #withLifetime(name: Dot, ownEndMs: number): number {
+    if (this.#lifeEndMs === undefined) return ownEndMs;
+    const isSeen = this.#lifetimes.some(({ over }) => over.some((dot) => sameDot(dot, name)));
+    return isSeen ? this.#lifeEndMs : Math.max(ownEndMs, this.#lifeEndMs);
+  }
+}
+
+/** The dot by which a lifetime names a count. A count gets a new dot with each increment, so this is the dot of its first. */
+export function nameOf({ dot, start }: Count): Dot {
+  return { store: dot.store, sequence: start };
+}
+
+function lastEnd(changes: readonly { readonly endMs: number }[]): number {
+  return changes.reduce((last, { endMs }) => Math.max(last, endMs), 0);
+}
+
+/** Reads the internal siblings of release 0.3.0 as changes, and gives its values the expiry times that its lifetimes had set. */
+function lifted(record: VersionedRecord, ofKey: readonly RecordChange[]): Pick<KeyParts, 'siblings' | 'changes'> {
+  const siblings: Sibling[] = [];
+  const changes: (RecordChange | Lifted)[] = [...ofKey];
+  for (const { sibling, subtotal } of heldValues(record)) {
+    const { dot, timeMs, session, expiresAtMs } = sibling;
+    const endMs = endOfExpiry(expiresAtMs);
+    if (subtotal)
+      changes.push({
+        kind: 'count',
+        path: KEY_PATH,
+        dot,
+        timeMs,
+        ...subtotal,
+        place: 0,
+        endMs,
+        session,
+        isReleased: true,
+      });
+    else siblings.push(sibling);
+  }
+  for (const sibling of record.siblings) {
+    const { dot, timeMs, contentType } = sibling;
+    for (const [of, { sequence: upTo, total }] of contentType === OVERWRITE ? overwriteIn(sibling).marks : [])
+      changes.push({ kind: 'mark', path: KEY_PATH, dot, timeMs, of, upTo, total, isReleased: true });
+  }
+  return { siblings, changes: changes.sort(compareChanges) };
+}
+
+export function endsIn(record: VersionedRecord): readonly number[] {
+  return new KeyParts(record).ends;
+}
+
+/** The time from which the record shows nothing: 0 if it holds nothing, and `NEVER` if something in it never ends. */
+export function lastEndOf(record: VersionedRecord): number {
+  return Math.max(0, ...endsIn(record));
+}
+
+/** Whether the record still has a value or a counter, expired or not. */
+export function holdsValue(record: VersionedRecord | undefined): boolean {
+  if (!record) return false;
+  return isPlainRecord(record) ? record.siblings.some(({ body }) => body !== null) : endsIn(record).length > 0;
+}
+
+/** The total uncompressed size of a record's values and changes, including the values in its ledger. */
+export function plainBytesIn({ siblings, ledger, changes }: VersionedRecord): number {
+  let bytes = changes?.bytes ?? 0;
+  for (const sibling of siblings) bytes += plainBytesOf(plainOf(sibling));
+  for (const { sibling } of ledger) bytes += plainBytesOf(sibling);
+  return bytes;
+}

@@ -1,0 +1,182 @@
+import { type Context, vectorBeyond } from '@meridian/core/causality/context';
+import type { VersionedRecord } from '@meridian/core/causality/record';
+import { addsTooManySiblings, type NewValue, SIBLINGS_MAX } from '@meridian/core/causality/update';
+import { descends, EMPTY_VECTOR, sequenceIn, type VersionVector } from '@meridian/core/causality/version-vector';
+import { type Change, dependsOnPresence, type UpdateSteps, type ValueToStore, valueIn } from '@meridian/core/change';
+import type { EditedRecord } from '@meridian/core/changes/edit-record';
+import { RecordWriter, type WriteSetting } from '@meridian/core/changes/record-writer';
+import type { Edit } from '@meridian/core/edits/edit';
+import { refusedEdit } from '@meridian/core/edits/edit-refusals';
+import { endOf } from '@meridian/core/edits/edit-value';
+import { plainKeyOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/ids';
+import { contextAfter, contextOfAll } from '@meridian/core/shown/contexts';
+import { holdsValue, plainBytesIn } from '@meridian/core/shown/key-parts';
+import { MeridianError } from '@meridian/core/wire/errors';
+import { encodeRecord } from '@meridian/core/wire/record-codec';
+import type { UpdateDecision } from '../../ports/store.ts';
+import { RECORD_BYTES_MAX } from '../limits.ts';
+
+/** A change of one key, with what its writer had seen of this key (`context`) and of all keys (`session`). */
+export interface KeyWrite {
+  readonly key: RecordKey;
+  readonly change: Change;
+  /**
+   * The versions of the key that the writer had seen, which a put or a delete replaces. Without a context, it replaces all that this replica
+   * holds.
+   */
+  readonly context: Context | undefined;
+  /** The writer's session token: the writes of all keys that it had seen. It is stored with the value, for causal order across keys. */
+  readonly session: VersionVector;
+  /** Set if the write ends a read-modify-write. `context` is then that of its read. */
+  readonly update?: UpdateSteps | undefined;
+}
+
+export interface LocalWriteResult {
+  readonly store: StoreId;
+  /** The record after the write; `undefined` if there is none. */
+  readonly record: VersionedRecord | undefined;
+  readonly bytes: Uint8Array | undefined;
+  /** The context to return to the client: the versions of the key that it has seen, including this write. */
+  readonly context: Context;
+  /** Whether the key had a live value before the write, or the client's context names one that has not arrived here. */
+  readonly existed: boolean;
+  /** When the value expires that was written or edited. */
+  readonly expiresAtMs: number | null;
+  /** The numbers after an increment (`Edited.counter`). */
+  readonly counter?: string | undefined;
+  /** The last sequence of the write. `undefined` if nothing was written: a create found a live value, or a delete had nothing to remove. */
+  readonly sequence: Sequence | undefined;
+}
+
+export function hasEdits({ change, update }: KeyWrite): boolean {
+  return change.kind === 'edit' || (update !== undefined && update.edits.length > 0);
+}
+
+/** What a store has for a key. */
+export interface StoredKey {
+  readonly bytes: Uint8Array | undefined;
+  /** The decoded record. It is missing if there are no bytes, or if they are damaged. */
+  readonly held: VersionedRecord | undefined;
+  /** What the write builds on: the held record, or an empty one that covers the removed records. */
+  readonly current: VersionedRecord | undefined;
+}
+
+/** A change of fields must decompress and scan the value. That costs about this many times as much as reading it. */
+const FIELDS_COST = 8;
+
+/**
+ * Decides what one write of a client stores, inside the store's transaction. The lifetime of a put counts from `clockMs`.
+ * @throws CONDITION_FAILED if a read-modify-write has to begin again, WRONG_TYPE, VALUE_TOO_LARGE
+ */
+export function nextRecord(
+  write: KeyWrite,
+  stored: StoredKey,
+  clockMs: number,
+  setting: WriteSetting,
+): UpdateDecision<LocalWriteResult> {
+  const { key, change, context, session, update } = write;
+  const { held, current } = stored;
+  const { store, sequence: firstSequence } = setting.firstDot;
+  const writer = new RecordWriter(current, setting);
+  const hadValue = writer.hasValue;
+  if (update && (hadValue !== update.hadValue || hasWrittenSince(held, context, store))) throw changedSinceRead(key);
+
+  // The context may name values that have not reached this replica. A tombstone must then be stored, or they would survive the delete.
+  const deletesUnseen = context !== undefined && !descends(current?.vector ?? EMPTY_VECTOR, vectorBeyond(context));
+  // A delete also replaces an expired value, so that its bytes leave all replicas. The client is still told that there was no value.
+  const isNeeded =
+    change.kind === 'delete'
+      ? deletesUnseen || holdsValue(current) || (stored.bytes !== undefined && !held)
+      : appliesTo(change, hadValue);
+  let made: Pick<EditedRecord, 'expiresAtMs' | 'counter'> | undefined;
+  if (isNeeded && change.kind === 'edit') made = edited(writer, change.edit, key);
+  else if (isNeeded) {
+    const value = newValue(valueIn(change), session, clockMs);
+    writer.overwrite(context, value);
+    made = value;
+  }
+  if (update) for (const edit of update.edits) made = edited(writer, edit, key);
+
+  const { record, steps } = writer;
+  if (!record || steps === 0) {
+    const result = {
+      store,
+      record: held,
+      bytes: stored.bytes,
+      context: contextOfAll(current),
+      existed: hadValue,
+      expiresAtMs: null,
+      sequence: undefined,
+    };
+    return { writes: [], result };
+  }
+  const bytes = encodedWithinLimits(current, record);
+  const sequence = (firstSequence + steps - 1) as Sequence;
+  const changesFields = change.kind === 'edit' && change.edit.kind !== 'increment' && change.edit.kind !== 'touch';
+  return {
+    writes: [{ key, record: bytes, sequences: steps }],
+    workBytes: changesFields ? FIELDS_COST * plainBytesIn(record) : 0,
+    result: {
+      store,
+      record,
+      bytes,
+      context: contextAfter(record, change.kind === 'edit' ? undefined : context, { store, sequence }),
+      existed: hadValue || deletesUnseen,
+      expiresAtMs: made?.expiresAtMs ?? null,
+      counter: made?.counter,
+      sequence,
+    },
+  };
+}
+
+/**
+ * Whether this store has written the key since a read. Writes of other stores do not count. They are concurrent anyway, and waiting for a
+ * pause in them could starve the update.
+ */
+function hasWrittenSince(held: VersionedRecord | undefined, read: Context | undefined, store: StoreId): boolean {
+  return held !== undefined && sequenceIn(held.vector, store) > sequenceIn(read?.vector ?? EMPTY_VECTOR, store);
+}
+
+function edited(writer: RecordWriter, edit: Edit, key: RecordKey): EditedRecord {
+  const outcome = writer.edit(edit);
+  if (typeof outcome === 'string') throw refusedEdit(outcome, plainKeyOf(key));
+  return outcome;
+}
+
+/** Whether a change writes anything. A create needs a key without a value, and a touch or a plain merge needs one with a value. */
+function appliesTo(change: Change, hasValue: boolean): boolean {
+  return !dependsOnPresence(change) || hasValue !== (change.kind === 'create');
+}
+
+/** Builds the value to store for a write, or a tombstone if `value` is `undefined`. */
+function newValue(value: ValueToStore | undefined, session: VersionVector, wallMs: number): NewValue {
+  if (!value) return { body: null, contentType: '', expiresAtMs: null, session };
+  const { body, contentType, ttlMs, expiresAtMs = endOf(ttlMs, wallMs) } = value;
+  return { body, contentType, expiresAtMs, session };
+}
+
+function encodedWithinLimits(before: VersionedRecord | undefined, record: VersionedRecord): Uint8Array {
+  if (addsTooManySiblings(before, record)) {
+    const siblings = record.siblings.length - 1;
+    throw new MeridianError(
+      'VALUE_TOO_LARGE',
+      `This key already has ${siblings} concurrent values, and the context of this write includes none of them. Nothing was written. Read the key, merge its values, and write the result with the context of that answer.`,
+      { siblings, siblingsMax: SIBLINGS_MAX },
+    );
+  }
+  const bytes = encodeRecord(record);
+  if (Math.max(bytes.length, plainBytesIn(record)) > RECORD_BYTES_MAX) {
+    throw new MeridianError(
+      'VALUE_TOO_LARGE',
+      'The concurrent values of this key are too large together. Read them all, and write what you need of them as one value, with the context of the answer.',
+      { recordBytesMax: RECORD_BYTES_MAX, siblings: record.siblings.length },
+    );
+  }
+  return bytes;
+}
+
+function changedSinceRead(key: RecordKey): MeridianError {
+  return new MeridianError('CONDITION_FAILED', 'The key has changed since it was read. Nothing was written.', {
+    key: plainKeyOf(key),
+  });
+}
