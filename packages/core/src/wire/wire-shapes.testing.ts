@@ -18,14 +18,32 @@ import {
   registerResult,
   removedResult,
   scanResult,
+  sentFieldContext,
   sentTotals,
   statusResult,
   tombstonesResult,
   writeResult,
 } from './calls.ts';
-import { announcedVersions, sentEdit } from './extra-fields.ts';
+import { announcedVersions, sentDetails, sentEdit } from './extra-fields.ts';
 import { message, messageWith, strictMessage } from './messages.ts';
-import { BACKUPS_SINCE, EDITS_SINCE, EXTRA_FIELDS_SINCE, LEASES_SINCE, PROTOCOL_VERSION } from './protocol.ts';
+import {
+  BACKUPS_SINCE,
+  EDITS_SINCE,
+  EXTRA_FIELDS_SINCE,
+  LEASES_SINCE,
+  MERGING_SINCE,
+  PROTOCOL_VERSION,
+} from './protocol.ts';
+import { bytes, extended, nullable, text, tuple, whole } from './shape.ts';
+
+const EDITS = [sentEdit, sentTotals, editedWriteResult, editedChangeResult, sentDetails, sentFieldContext];
+/** The same fields as today, with shorter numbers. Longer ones are sent only once the upgrade to version 12 is finished. */
+const EDITS_OF_VERSION_11 = [
+  tuple(text(16), text(32), nullable(text(32)), nullable(text(32)), nullable(whole), nullable(bytes)),
+  sentTotals,
+  extended(writeResult, tuple(nullable(text(64)), nullable(sentTotals))),
+  extended(changeResult, nullable(text(64))),
+];
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
 export function wireShapes(version = PROTOCOL_VERSION): string {
@@ -45,7 +63,7 @@ export function wireShapes(version = PROTOCOL_VERSION): string {
       ? []
       : [announcedVersions, absentResult, digestsResult, tombstonesResult, removedResult]),
     ...(version < BACKUPS_SINCE ? [] : [backupResult, listedResult]),
-    ...(version < EDITS_SINCE ? [] : [sentEdit, sentTotals, editedWriteResult, editedChangeResult]),
+    ...(version < EDITS_SINCE ? [] : version < MERGING_SINCE ? EDITS_OF_VERSION_11 : EDITS),
     ...(version < LEASES_SINCE ? [] : [fencedRegisterResult, leaseResult, endLeaseResult]),
   ]
     .map((shape) => shape.name)
