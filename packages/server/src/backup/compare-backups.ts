@@ -27,7 +27,7 @@ export async function compareBackups(before: MergedRows, after: MergedRows): Pro
   return { isEqual: true, keys };
 }
 
-/** Concurrent values are compared as a set, because a restore may change which of them is the winner. */
+/** Concurrent values are compared as a set, because a restore by release 0.3.0 changes which of them is the winner. */
 function textsOf(values: BackupKey['values']): ReadonlySet<string> {
   return new Set(values.map(({ body, contentType }) => `${contentType} ${Buffer.from(body ?? []).toString('base64')}`));
 }

@@ -28,10 +28,18 @@ describe.each(SHAPES)('a restore into %o', (regions) => {
       expect(await valuesAt(cluster, 'b')).toEqual(['old', 'older']);
     }));
 
+  it('lets the same one of concurrent values win as in the backup', () =>
+    onCluster(regions, async (cluster) => {
+      await restore(cluster, [recordOf('key', 'winner', 'second', 'third')]);
+      await cluster.settle();
+      const { values } = await cluster.node('eu-1').service.keyValues.get('default', 'key', optionsOf());
+      expect(values.map(({ body }) => new TextDecoder().decode(body))).toEqual(['winner', 'second', 'third']);
+    }));
+
   it('completes the concurrent values of a key if it was cut off between them, and adds none twice', () =>
     onCluster(regions, async (cluster) => {
       const whole = recordOf('key', 'x', 'y', 'z');
-      await restore(cluster, [recordOf('key', 'x', 'y')]);
+      await restore(cluster, [recordOf('key', 'y', 'z')]);
       await cluster.settle();
       // Its owner may have chosen these two.
       expect(await restore(cluster, [whole])).toMatchObject({ kept: 1 });

@@ -32,7 +32,7 @@ interface RestoreParts {
   readonly strong: StrongKeyValues;
 }
 
-/** A key with its values that have not expired. */
+/** A key with its values that have not expired, in the order in which they are written. */
 interface LiveRecord {
   readonly key: string;
   readonly first: RestoredValue;
@@ -87,9 +87,12 @@ export class Restore implements RestoreService {
     if (new Set(records.map(({ key }) => key)).size < records.length)
       throw new MeridianError('INVALID_BODY', 'Two records have the same key. Nothing was written.');
     const nowMs = this.#context.clusterClock.wallMs();
+    const keepsOne = known.mode === 'strong' || known.conflict === 'lww';
     const live = records.flatMap(({ key, values }) => {
-      const [first, ...others] = values.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);
-      return first ? { key, first, others: known.conflict === 'lww' ? [] : others } : [];
+      const alive = values.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);
+      // A backup has the winner first. It is written last, because the latest of concurrent values wins.
+      const [first, ...others] = keepsOne ? alive.slice(0, 1) : alive.toReversed();
+      return first ? { key, first, others } : [];
     });
     const outcomes =
       known.mode === 'strong'
@@ -135,7 +138,7 @@ export class Restore implements RestoreService {
 
   /**
    * Returns the concurrent values of a key that an interrupted restore has yet to write. They are written in order, so the key must hold
-   * exactly the first few values from the backup. If it holds anything else, the result is empty.
+   * exactly the first few of them. If it holds anything else, the result is empty.
    */
   async #leftOver(
     namespace: Namespace,
