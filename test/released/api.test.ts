@@ -9,6 +9,13 @@ import { ADVICE, NEWEST, releasedText } from './releases.ts';
 /** Lines of `apiChanges` that correct a wrong result. Each has its line in `docs/operations/upgrading.md`, too. */
 const CORRECTED: readonly string[] = [];
 
+/** Lines of `apiChanges` about the answers to requests that the release refused: increments of fields, and numbers with a fraction. */
+const ADDED: readonly string[] = ['/kv/{key}', '/namespaces/{ns}/kv/{key}'].flatMap((path) =>
+  [200, 201].flatMap((status) =>
+    ['number', 'object'].map((type) => `PATCH ${path}: the answer ${status}.value can be ${type}, before only integer`),
+  ),
+);
+
 describe('the API', () => {
   let today: OpenApi;
   beforeAll(async () => {
@@ -19,7 +26,7 @@ describe('the API', () => {
   it(`still offers what ${NEWEST} offered`, () => {
     const released = JSON.parse(releasedText(NEWEST, 'openapi.json')) as OpenApi;
     expect(Object.keys(released.paths).length).toBeGreaterThan(20);
-    const changes = apiChanges(released, today).filter((change) => !CORRECTED.includes(change));
+    const changes = apiChanges(released, today).filter((change) => ![...CORRECTED, ...ADDED].includes(change));
     expect(changes, ADVICE).toEqual([]);
   });
 

@@ -20,8 +20,12 @@ const ENVELOPE_MEMBERS = new Map<string, Shape>([
 ]);
 export const ENVELOPE: Parts = { members: ENVELOPE_MEMBERS };
 
-/** The merge stays as it was sent. */
-const EDIT_MEMBERS = new Map<string, Shape>([...plain('increment', 'min', 'max', 'ttl'), ['merge', 'sent']]);
+/** The increment and the merge stay as they were sent, so that numbers keep their digits. */
+const EDIT_MEMBERS = new Map<string, Shape>([
+  ...plain('min', 'max', 'ttl', 'create'),
+  ['increment', 'sent'],
+  ['merge', 'sent'],
+]);
 /** The body of `PATCH /kv/{key}`. */
 export const EDIT: Parts = { members: EDIT_MEMBERS };
 

@@ -1,44 +1,69 @@
 import type { Edit } from '@meridian/core/edits/edit';
 import { MeridianError } from '@meridian/core/wire/errors';
+import { inTurns } from '../../front/turns.ts';
+import { checkSteps, stepOf } from './steps.ts';
+
+const BRACE_OPEN = 0x7b;
 
 /** A change in place that was checked against its schema. */
 export interface SentEdit {
-  readonly increment?: number;
+  /** The JSON that was sent, so that a step keeps its digits. */
+  readonly increment?: Buffer;
   readonly min?: number;
   readonly max?: number;
   /** In seconds. */
-  readonly ttl?: number | null;
+  readonly ttl?: number | null | undefined;
   /** The JSON that was sent. */
   readonly merge?: Buffer;
+  readonly create?: boolean | undefined;
 }
 
-/** The one change that a request asks for. @throws INVALID_BODY, VALUE_TOO_LARGE */
-export function editOf({ increment, min, max, ttl, merge }: SentEdit, valueBytesMax: number): Edit {
-  const ttlMs = typeof ttl === 'number' ? ttl * 1000 : ttl;
+/** The one change that a request asks for. Many steps are checked in turn with other requests. @throws INVALID_BODY, VALUE_TOO_LARGE */
+export function editOf(sent: SentEdit, valueBytesMax: number): Edit | Promise<Edit> {
+  const { increment, min, max, merge, create } = sent;
   if (increment !== undefined) {
     if (merge !== undefined)
       throw invalid('"increment" and "merge" are two changes. Send each in a request of its own.');
+    if (create === false) throw invalid('An "increment" always creates a key that has no value. Leave out "create".');
+    if (increment[0] === BRACE_OPEN) return inTurns(fieldIncrementOf(increment, sent, valueBytesMax));
     if (min !== undefined && max !== undefined && min > max) throw invalid('"min" must not be above "max".');
-    return { kind: 'increment', by: increment, min, max, ttlMs };
+    return { kind: 'increment', by: stepOf(increment), min, max, ttlMs: ttlMsOf(sent) };
   }
   if (min !== undefined || max !== undefined) throw invalid('"min" and "max" belong to an "increment".');
-  if (merge !== undefined) {
-    if (ttl !== undefined) throw invalid('A "merge" keeps the lifetime. Send the "ttl" in a request of its own.');
-    return mergeOf(merge, valueBytesMax);
-  }
+  if (merge !== undefined) return mergeOf(merge, sent, valueBytesMax);
+  if (create !== undefined)
+    throw invalid('"create" belongs to a "merge". A "ttl" alone changes the lifetime of a value that exists.');
+  const ttlMs = ttlMsOf(sent);
   if (ttlMs === undefined) throw invalid('The body must have an "increment", a "ttl" or a "merge".');
   return { kind: 'touch', ttlMs };
 }
 
-/** A merge of fields, given as JSON. @throws INVALID_BODY, VALUE_TOO_LARGE */
-export function mergeOf(patch: Buffer, valueBytesMax: number): Edit {
-  if (patch[0] !== 0x7b)
+function* fieldIncrementOf(steps: Buffer, sent: SentEdit, valueBytesMax: number): Generator<void, Edit> {
+  if (sent.min !== undefined || sent.max !== undefined)
+    throw invalid(
+      '"min" and "max" bound a key that is a number, not fields. Keep a number with bounds in a key of its own.',
+    );
+  checkSize('increment', steps, valueBytesMax);
+  yield* checkSteps(steps);
+  return { kind: 'increment-fields', steps, ttlMs: ttlMsOf(sent) };
+}
+
+function mergeOf(patch: Buffer, sent: SentEdit, valueBytesMax: number): Edit {
+  if (patch[0] !== BRACE_OPEN)
     throw invalid('A merge must be a JSON object with the fields to change. To replace the whole value, use PUT.');
-  if (patch.length > valueBytesMax) {
-    const detail = `The merge has ${patch.length} bytes, but a value may have at most ${valueBytesMax}.`;
-    throw new MeridianError('VALUE_TOO_LARGE', detail, { bytes: patch.length, bytesMax: valueBytesMax });
-  }
-  return { kind: 'merge', patch };
+  checkSize('merge', patch, valueBytesMax);
+  // `"create": false` must be the same request as none, to an idempotency key and to nodes that do not know the option.
+  return { kind: 'merge', patch, create: sent.create || undefined, ttlMs: ttlMsOf(sent) };
+}
+
+function ttlMsOf({ ttl }: SentEdit): number | null | undefined {
+  return typeof ttl === 'number' ? ttl * 1000 : ttl;
+}
+
+function checkSize(change: string, json: Buffer, valueBytesMax: number): void {
+  if (json.length <= valueBytesMax) return;
+  const detail = `The ${change} has ${json.length} bytes, but a value may have at most ${valueBytesMax}.`;
+  throw new MeridianError('VALUE_TOO_LARGE', detail, { bytes: json.length, bytesMax: valueBytesMax });
 }
 
 function invalid(detail: string): MeridianError {

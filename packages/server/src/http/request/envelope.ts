@@ -1,11 +1,13 @@
 import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
 import { JsonError } from '@meridian/core/json/scanner';
+import { collectionOf, releasedCollectionOf } from '@meridian/core/objects/object-types';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { JSON_MEDIA, valueForm } from '@meridian/core/wire/media-types';
 import { inTurns } from '../../front/turns.ts';
 import type { PutValue } from '../../node/service/key-values.ts';
 import { checkJson, withoutByteOrderMark } from '../json/reader.ts';
 import { unescapeText } from '../json/text.ts';
+import { checkCollection } from './collections.ts';
 import { BYTES_MEDIA, isMediaType } from './media.ts';
 
 /** A time with its zone. `Date.parse` would read a time without a zone as the server's local time. */
@@ -14,7 +16,8 @@ const INSTANT = /^([+-]?\d{4,6}-\d\d-\d\d)T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-
 /** Fields that an envelope may have in a request. */
 export const ENVELOPE_FIELDS = [
   ...(['key', 'value', 'context', 'ttl', 'encoding', 'contentType'] as const),
-  ...(['expiresAt', 'time', 'region', 'conflict', 'siblings', 'status', 'version', 'valueContext'] as const),
+  ...(['expiresAt', 'time', 'region', 'conflict', 'conflicts', 'siblings'] as const),
+  ...(['status', 'version', 'valueContext'] as const),
 ] as const;
 export type EnvelopeField = (typeof ENVELOPE_FIELDS)[number];
 
@@ -55,7 +58,7 @@ export function valueOfEnvelope(envelope: SentEnvelope, valueBytesMax: number): 
     return { body, contentType, ...lifetimeOf(envelope) };
   };
   if (contentType === JSON_MEDIA && encoding === undefined) return valueFrom(value);
-  const body = inTurns(convertValue(value, contentType, encoding !== undefined));
+  const body = inTurns(storedBytesOf(value, contentType, encoding !== undefined));
   return body instanceof Promise ? body.then(valueFrom) : valueFrom(body);
 }
 
@@ -65,6 +68,14 @@ function lifetimeOf({ ttl, expiresAt }: SentEnvelope): Pick<PutValue, 'ttlSecond
 }
 
 /** The bytes to store for the JSON `value` of an envelope. Pauses with `yield`. @throws INVALID_BODY */
+function* storedBytesOf(value: Buffer, contentType: string, isBase64: boolean): Generator<void, Buffer> {
+  const body = yield* convertValue(value, contentType, isBase64);
+  const collection = collectionOf(contentType);
+  // Exports of release 0.3.0 have hashes and sets in another form, under other types.
+  if (collection && !releasedCollectionOf(contentType)) yield* checkCollection(body, collection);
+  return body;
+}
+
 function* convertValue(value: Buffer, contentType: string, isBase64: boolean): Generator<void, Buffer> {
   if (!isMediaType(contentType)) throw invalid('"contentType" must have the form type/subtype.');
   if (isBase64) return yield* decodeValue(value, contentType);

@@ -8,7 +8,7 @@ import type { LedgerItem } from '../../node/service/namespaces.ts';
 import type { HttpContext } from '../http-context.ts';
 import { isJson } from '../json/reader.ts';
 import { escapeText } from '../json/text.ts';
-import { JsonWriter, jsonString } from '../json/writer.ts';
+import { binaryText, JsonWriter, jsonString } from '../json/writer.ts';
 import { frameAround } from './frame-around.ts';
 import { commonHeaders, headerLine, JSON_TYPE, send, sendFailure } from './send.ts';
 
@@ -30,7 +30,11 @@ export function writeEnvelope(json: JsonWriter, data: KeyData, withValues = true
   json.ascii(
     `,"context":"${data.context}","time":"${timeText(winner.timeMs)}","region":${regionText(winner.region)},"conflict":${conflict}`,
   );
-  if (conflict && withValues) writeSiblings(json, data.values);
+  // The names of fields are part of the value, which a client that may only list keys must not see.
+  if (conflict && withValues) {
+    if (winner.conflicts) json.ascii(`,"conflicts":${binaryText(JSON.stringify(winner.conflicts))}`);
+    writeSiblings(json, data.values);
+  }
   json.ascii(`,"expiresAt":${instantText(winner.expiresAtMs)}${versionText(data.version)}}`);
 }
 

@@ -1,4 +1,5 @@
 import { ERRORS } from '@meridian/core/wire/errors';
+import { COLLECTION_MEDIA } from '@meridian/core/wire/media-types';
 import { STALENESS } from '@meridian/core/wire/staleness';
 import { type Static, type TObject, type TProperties, type TSchema, Type } from 'typebox';
 import { LEVELS } from '../../node/service/request.ts';
@@ -32,6 +33,9 @@ export const Time = Type.String({
 export const AnyValue = Type.Unknown({
   description: 'Any JSON value, nested at most 200 levels deep. Stored as the bytes that were sent.',
 });
+
+/** For the descriptions of `contentType`. */
+export const COLLECTION_TYPES = `With \`${COLLECTION_MEDIA.hash}\` it is a hash of Redis, as a JSON object of strings. With \`${COLLECTION_MEDIA.set}\` it is a set, as an object whose members are \`true\`. In both, bytes that are not text stand as \`data:;base64,...\`.`;
 
 export const Figure = nullable(Type.Number());
 export const Problems = Type.Array(Type.String(), {
@@ -147,7 +151,7 @@ export const Envelope = Type.Object(
     encoding: Type.Optional(oneOf(['base64'], { description: 'Present if the value is neither JSON nor text.' })),
     contentType: Type.Optional(
       Type.String({
-        description: 'Missing if the value is JSON. Without `encoding`, `value` is a string with text of this type.',
+        description: `Missing if the value is JSON. Without \`encoding\`, \`value\` is a string with text of this type. ${COLLECTION_TYPES}`,
       }),
     ),
     context: Type.String({
@@ -156,6 +160,12 @@ export const Envelope = Type.Object(
     time: Time,
     region: nullable(Type.String()),
     conflict: Type.Boolean({ description: 'Whether the key has several concurrent values.' }),
+    conflicts: Type.Optional(
+      Type.Array(Type.Array(Type.String()), {
+        description:
+          'The fields that concurrent changes have set differently, each as the names that lead to it, such as `[["items","tea"]]`. Only if there are any. Each of the `siblings` is then the whole object.',
+      }),
+    ),
     siblings: Type.Optional(
       Type.Array(Sibling, { description: 'All concurrent values, the winner first. Only if there is a conflict.' }),
     ),

@@ -90,6 +90,7 @@ function* bytesInEnvelope(values: readonly SeenValue[], bytesMax: number): Steps
   const plainBytes = plainBytesOf(values);
   if (plainBytes > bytesMax) return plainBytes;
   let bytes = values.length > 1 ? yield* bytesInJson(values[0] as SeenValue) : 0;
+  if (values[0]?.conflicts) bytes += Buffer.byteLength(JSON.stringify(values[0].conflicts));
   for (const value of values) {
     if (bytes > bytesMax) break;
     bytes += yield* bytesInJson(value);

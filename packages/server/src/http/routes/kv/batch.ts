@@ -29,7 +29,7 @@ import {
   strictObject,
 } from '../schemas.ts';
 import { BatchReads } from './batch-reads.ts';
-import { BOUNDS, Increment, Lifetime, Merge } from './edit-fields.ts';
+import { BOUNDS, Create, Increment, Lifetime, Merge } from './edit-fields.ts';
 import { ENVELOPE_FIELDS } from './envelope-fields.ts';
 
 const Key = Type.String();
@@ -43,9 +43,16 @@ const IncrementOperation = strictObject({
   increment: Type.Optional(Increment),
   ...BOUNDS,
   ttl: Type.Optional(Lifetime),
+  create: Type.Optional(Create),
 });
 const TouchOperation = strictObject({ op: oneOf(['touch']), key: Key, ttl: Lifetime });
-const MergeOperation = strictObject({ op: oneOf(['merge']), key: Key, merge: Merge });
+const MergeOperation = strictObject({
+  op: oneOf(['merge']),
+  key: Key,
+  merge: Merge,
+  create: Type.Optional(Create),
+  ttl: Type.Optional(Lifetime),
+});
 const Operation = Type.Unsafe<SentOperation>({
   type: 'object',
   required: ['op'],
@@ -59,6 +66,9 @@ const Results = Type.Object({
       'In the order of the operations. Each has the status and the body that the operation would have on its own.',
   }),
 });
+
+/** The step of an increment that names none. */
+const ONE = Buffer.from('1');
 
 /** What the operations of one batch share. */
 interface Batch {
@@ -170,6 +180,7 @@ function* beginAll(
     running.push(begin(operation));
     if (operation.op === 'put') bytes += operation.value.length;
     else if (operation.op === 'merge') bytes += operation.merge?.length ?? 0;
+    else if (operation.op === 'increment') bytes += operation.increment?.length ?? 0;
   }
   return running;
 }
@@ -186,8 +197,9 @@ async function perform(batch: Batch, operation: SentOperation, options: RequestO
       return written(key, await service.keyValues.put(namespace, key, value, contextOfEnvelope(operation), options));
     }
     if (operation.op !== 'delete') {
-      const sent = operation.op === 'increment' ? { increment: 1, ...operation } : operation;
-      const edit = editOf(sent, http.limits.valueBytesMax);
+      const sent = operation.op === 'increment' ? { increment: ONE, ...operation } : operation;
+      const checked = editOf(sent, http.limits.valueBytesMax);
+      const edit = checked instanceof Promise ? await checked : checked;
       return written(key, await service.keyValues.edit(namespace, key, edit, options));
     }
     const answer = await service.keyValues.delete(namespace, key, operation.context, options);

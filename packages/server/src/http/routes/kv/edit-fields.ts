@@ -5,12 +5,34 @@ import { nullable, Ttl } from '../schemas.ts';
 const SafeInteger = (description: string) =>
   Type.Integer({ minimum: Number.MIN_SAFE_INTEGER, maximum: Number.MAX_SAFE_INTEGER, description });
 
-/** Schemas of changes in place, in requests and in batches. */
-export const Increment = SafeInteger('Is added to the number. A key without a value counts as 0.');
+/**
+ * Schemas of changes in place, in requests and in batches. An increment and a merge reach validation as the bytes that were sent, which
+ * pass as an object. `editOf` checks what is in them.
+ */
+export const Increment = Type.Union([
+  Type.Number({
+    description:
+      'Is added to the number. It may have up to 30 digits before the point, and is rounded to 17 after it. A key without a value counts as 0.',
+  }),
+  Type.Object(
+    {},
+    {
+      additionalProperties: true,
+      description:
+        'Counts in fields of a JSON object or a hash, as in `{"items":{"tea":2}}`. Each member is such a number, or an object of the same form, and no object is empty. A missing field counts as 0, and a key without a value is created.',
+    },
+  ),
+]);
+export const Create = Type.Boolean({
+  description:
+    'Lets a merge create a key that has no value. Such a merge also outlives a concurrent delete. An increment always does both.',
+});
 export const Lifetime = nullable(Ttl);
 export const BOUNDS = {
   min: Type.Optional(
-    SafeInteger('The number must not fall below this, or nothing changes. Only in strong namespaces.'),
+    SafeInteger(
+      'The number must not fall below this, or nothing changes. Only in strong namespaces, and not for fields.',
+    ),
   ),
   max: Type.Optional(SafeInteger('Likewise, the number must not rise above this.')),
 };
@@ -19,6 +41,6 @@ export const Merge = Type.Object(
   {
     additionalProperties: true,
     description:
-      'Fields of a JSON object to change, as in RFC 7396: `null` removes a field. All others stay as they are.',
+      'Fields of a JSON object to change, as in RFC 7396: `null` removes a field. All others stay as they are. The fields of a hash take strings, and those of a set `true`.',
   },
 );

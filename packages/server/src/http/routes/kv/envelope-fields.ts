@@ -1,6 +1,6 @@
 import { type TSchema, Type } from 'typebox';
 import type { EnvelopeField } from '../../request/envelope.ts';
-import { AnyValue, nullable, oneOf, Ttl } from '../schemas.ts';
+import { AnyValue, COLLECTION_TYPES, nullable, oneOf, Ttl } from '../schemas.ts';
 
 export const IGNORED = Type.Optional(
   Type.Unknown({ description: 'Ignored. Accepted so that an answer can be sent back.' }),
@@ -18,7 +18,7 @@ export const ENVELOPE_FIELDS = {
       minLength: 1,
       maxLength: 200,
       pattern: '^[ -~]+$',
-      description: 'The type of the value. Without `encoding`, `value` is a string with text of this type.',
+      description: `The type of the value. Without \`encoding\`, \`value\` is a string with text of this type. ${COLLECTION_TYPES}`,
     }),
   ),
   expiresAt: Type.Optional(
@@ -32,6 +32,7 @@ export const ENVELOPE_FIELDS = {
   time: IGNORED,
   region: IGNORED,
   conflict: IGNORED,
+  conflicts: IGNORED,
   siblings: IGNORED,
   status: IGNORED,
   version: IGNORED,

@@ -44,10 +44,10 @@ describe('PATCH /kv/{key}', () => {
   });
 
   it.each(['1.5', '"1"', '1e400', '9007199254740992', '-9007199254740992', 'null', '[1]', '{}'])(
-    'refuses to add %s, and says why',
+    'refuses the bound %s, and says why',
     async (number) => {
-      for (const field of ['increment', 'min']) {
-        const answer = await patch(`{"${field}":${number}}`);
+      for (const field of ['min', 'max']) {
+        const answer = await patch(`{"increment":1,"${field}":${number}}`);
         expect([answer.statusCode, answer.json().code]).toEqual([400, 'INVALID_BODY']);
         expect(answer.json().detail).toContain(
           `"${field}" must be a whole number from -9007199254740991 to 9007199254740991`,
@@ -96,7 +96,6 @@ describe('PATCH /kv/{key}', () => {
     ['{}', 'The body must have an "increment", a "ttl" or a "merge".'],
     [undefined, 'The body is empty'],
     ['{"increment":1,"merge":{}}', '"increment" and "merge" are two changes.'],
-    ['{"merge":{},"ttl":1}', 'A "merge" keeps the lifetime.'],
     ['{"merge":{},"min":1}', '"min" and "max" belong to an "increment".'],
     ['{"increment":1,"min":2,"max":1}', '"min" must not be above "max".'],
     ['{"merge":[1]}', 'must be'],

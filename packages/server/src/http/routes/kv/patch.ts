@@ -5,7 +5,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../../http-context.ts';
 import { contextOf, keyOf, namespaceOf, serviceOf, writeOptionsOf } from '../../request/call.ts';
-import { editOf, mergeOf, type SentEdit } from '../../request/edit.ts';
+import { editOf, type SentEdit } from '../../request/edit.ts';
 import { MERGE_PATCH_MEDIA } from '../../request/media.ts';
 import { sendWritten } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
@@ -15,11 +15,12 @@ import {
   KeyParams,
   NamespaceKeyParams,
   OptionsQuery,
+  QueryTtl,
   strictObject,
   WriteHeaders,
   Written,
 } from '../schemas.ts';
-import { BOUNDS, Increment, Lifetime, Merge } from './edit-fields.ts';
+import { BOUNDS, Create, Increment, Lifetime, Merge } from './edit-fields.ts';
 
 const EditBody = strictObject(
   {
@@ -27,15 +28,33 @@ const EditBody = strictObject(
     ...BOUNDS,
     ttl: Type.Optional(Lifetime),
     merge: Type.Optional(Merge),
+    create: Type.Optional(Create),
   },
   {
     description:
-      'One change: an `increment`, a `ttl` or a `merge`. A `ttl` beside an `increment` is the lifetime of a counter that this creates. One that exists keeps its own.',
+      'One change: an `increment`, a `ttl` or a `merge`. A `ttl` beside a `merge` sets the lifetime of the key. Beside an `increment` it is the lifetime of a key that this creates, and one that exists keeps its own.',
   },
 );
 const Edited = Type.Object({
   ...Written.properties,
-  value: Type.Optional(Type.Integer({ description: 'The number after an increment. It can be beyond 2^53.' })),
+  value: Type.Optional(
+    Type.Union([
+      Type.Number({ description: 'The number after an increment. It can have more digits than a double holds.' }),
+      Type.Object(
+        {},
+        {
+          additionalProperties: true,
+          description:
+            'After an increment of fields: the new sums of just those fields. A request that is repeated with its `Idempotency-Key` lacks them if there were too many to remember.',
+        },
+      ),
+    ]),
+  ),
+});
+const EditQuery = strictObject({
+  ...OptionsQuery.properties,
+  create: Type.Optional(Create),
+  ttl: Type.Optional(QueryTtl),
 });
 
 export function patchValueRoute(app: App, http: HttpContext, base: Base): void {
@@ -47,15 +66,15 @@ export function patchValueRoute(app: App, http: HttpContext, base: Base): void {
       tags: ['Keys and values'],
       operationId: 'patchValue',
       summary: 'Change a value in place',
-      description: `Adds to a number, or changes the lifetime or some fields of a value, without reading it first. With \`Content-Type: ${MERGE_PATCH_MEDIA}\` the whole body is the merge.`,
+      description: `Adds to a number or to fields, or changes the lifetime or some fields of a value, without reading it first. With \`Content-Type: ${MERGE_PATCH_MEDIA}\` the whole body is the merge, and the query takes \`create\` and \`ttl\`.`,
       params: base === '' ? KeyParams : NamespaceKeyParams,
-      querystring: OptionsQuery,
+      querystring: EditQuery,
       headers: Type.Omit(WriteHeaders, ['Meridian-Context']),
       body: { content: { [JSON_MEDIA]: { schema: EditBody }, [MERGE_PATCH_MEDIA]: { schema: Merge } } },
       response: operationResponses(
         {
           200: headedAnswer('Changed.', Edited),
-          201: headedAnswer('Created a counter. The key had no value.', Edited),
+          201: headedAnswer('Created by an increment, or by a merge with `create`. The key had no value.', Edited),
         },
         [
           'INVALID_KEY',
@@ -77,12 +96,31 @@ export function patchValueRoute(app: App, http: HttpContext, base: Base): void {
 async function patch(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
   const key = keyOf(request);
   const options = writeOptionsOf(http, request);
-  const { valueBytesMax } = http.limits;
-  const body = request.body as Buffer | SentEdit | undefined;
-  const edit = Buffer.isBuffer(body) ? mergeOf(body, valueBytesMax) : editOf(body ?? {}, valueBytesMax);
+  const checked = editOf(sentEditOf(request), http.limits.valueBytesMax);
+  const edit = checked instanceof Promise ? await checked : checked;
   refuseContext(request, edit);
   const answer = await serviceOf(http, request).keyValues.edit(namespaceOf(request), key, edit, options);
   sendWritten(http, request, reply, answer.existed ? 200 : 201, key, answer);
+}
+
+/** The change in the body, with the options of the query. A merge patch has no other place for them. @throws INVALID_PARAMETER */
+function sentEditOf({ body, query }: FastifyRequest): SentEdit {
+  const sent: SentEdit = Buffer.isBuffer(body) ? { merge: body } : ((body as SentEdit | undefined) ?? {});
+  const { create, ttl } = query as { create?: boolean; ttl?: number | 'null' };
+  if (create === undefined && ttl === undefined) return sent;
+  return {
+    ...sent,
+    create: agreed('create', create, sent.create),
+    ttl: agreed('ttl', ttl === 'null' ? null : ttl, sent.ttl),
+  };
+}
+
+function agreed<Value>(parameter: string, inQuery: Value | undefined, inBody: Value | undefined): Value | undefined {
+  if (inQuery === undefined) return inBody;
+  if (inBody === undefined || inBody === inQuery) return inQuery;
+  throw new MeridianError('INVALID_PARAMETER', `The query and the body have different "${parameter}" values.`, {
+    parameter,
+  });
 }
 
 /**

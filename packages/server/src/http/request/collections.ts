@@ -1,0 +1,47 @@
+import { JsonError, JsonScanner } from '@meridian/core/json/scanner';
+import type { Collection } from '@meridian/core/objects/object-types';
+import { MeridianError } from '@meridian/core/wire/errors';
+import { checkJson } from '../json/reader.ts';
+
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const COLON = 0x3a;
+const BRACE_OPEN = 0x7b;
+const BRACE_CLOSE = 0x7d;
+const LETTER_T = 0x74;
+const NAME_BYTES_SHOWN = 60;
+
+const FORMS: Readonly<Record<Collection, { readonly rule: string; readonly memberStart: number }>> = {
+  hash: { rule: 'A hash must be a JSON object of strings', memberStart: QUOTE },
+  set: { rule: 'A set must be a JSON object whose members are true', memberStart: LETTER_T },
+};
+
+/**
+ * Checks a value that is sent with the content type of a hash or a set, so that clients of Redis can read it. Pauses with `yield`.
+ * @throws INVALID_BODY
+ */
+export function* checkCollection(body: Buffer, collection: Collection): Generator<void, void> {
+  const { rule, memberStart } = FORMS[collection];
+  try {
+    yield* checkJson(body);
+  } catch (error) {
+    throw error instanceof JsonError ? invalid(`${rule}, but "value" ${error.message}.`) : error;
+  }
+  const scanner = new JsonScanner(body);
+  if (!scanner.takeIf(BRACE_OPEN)) throw invalid(`${rule}.`);
+  if (scanner.takeIf(BRACE_CLOSE)) throw invalid(`A ${collection} cannot be empty. Delete the key instead.`);
+  do {
+    if (scanner.isDue()) yield;
+    scanner.peek();
+    const nameFrom = scanner.at;
+    while (!scanner.skip()) yield;
+    const nameTo = Math.min(scanner.at, nameFrom + NAME_BYTES_SHOWN);
+    scanner.take(COLON, 'a colon');
+    if (scanner.peek() !== memberStart) throw invalid(`${rule}. Change ${body.toString('utf8', nameFrom, nameTo)}.`);
+    while (!scanner.skip()) yield;
+  } while (scanner.takeIf(COMMA));
+}
+
+function invalid(detail: string): MeridianError {
+  return new MeridianError('INVALID_BODY', detail);
+}

@@ -1,0 +1,78 @@
+import { PATCH_FIELDS_MAX } from '@meridian/core/edits/merge-json';
+import { JsonError } from '@meridian/core/json/scanner';
+import { MeridianError } from '@meridian/core/wire/errors';
+import { PartError, readJson, type Shape } from '../json/reader.ts';
+
+/** Far more than the longest step that the service takes. It keeps a number of a million digits from being parsed. */
+const STEP_LENGTH_MAX = 100;
+const NAME_LENGTH_SHOWN = 120;
+const EXAMPLE = '{"items":{"tea":2}}';
+
+const inner: { others?: Shape } = {};
+inner.others = inner;
+const STEPS: Shape = { others: inner, partsMax: PATCH_FIELDS_MAX };
+
+/**
+ * The step of an increment, from the JSON that was sent. A whole number that a double holds exactly becomes a number, which nodes of all
+ * releases take. Any other stays text, so that it keeps its digits.
+ * @throws INVALID_BODY
+ */
+export function stepOf(json: Buffer): number | string {
+  if (!/^[-\d]/.test(json.toString('latin1', 0, 1))) {
+    const text = json[0] === 0x22 ? ', not a text' : '';
+    throw invalid(
+      `"increment" must be a number${text}, or an object with a number for each field, such as ${EXAMPLE}.`,
+    );
+  }
+  if (json.length > STEP_LENGTH_MAX) throw invalid('"increment" has too many digits.');
+  const text = json.toString('latin1');
+  const step = Number(text);
+  return Number.isSafeInteger(step) && significantDigits(text) === significantDigits(String(step)) ? step : text;
+}
+
+/** The same for `1000`, `1e3` and `1000.0`, but not for `1000.00000000000000001`, which a double rounds to them. */
+function significantDigits(number: string): string {
+  return number.replace(/e.*|[-.]/gi, '').replace(/^0+|0+$/g, '');
+}
+
+/**
+ * Checks the steps of an increment of fields: a JSON object whose members are numbers, or objects of the same form. Pauses with `yield`.
+ * @throws INVALID_BODY, VALUE_TOO_LARGE
+ */
+export function* checkSteps(json: Buffer): Generator<void, void> {
+  try {
+    checkMembers((yield* readJson(json, STEPS)) as object, 'increment');
+  } catch (error) {
+    if (error instanceof PartError) {
+      const detail = `An increment can count in up to ${PATCH_FIELDS_MAX} fields at once. Nothing was written.`;
+      throw new MeridianError('VALUE_TOO_LARGE', detail, { fieldsMax: PATCH_FIELDS_MAX });
+    }
+    throw error instanceof JsonError ? invalid(`"increment" ${error.message}.`) : error;
+  }
+}
+
+function checkMembers(steps: object, path: string): void {
+  const members = Object.entries(steps);
+  if (members.length === 0)
+    throw invalid(`"${shortened(path)}" is an empty object. Name the fields to count in, as in ${EXAMPLE}.`);
+  for (const [name, step] of members) {
+    if (typeof step === 'number') continue;
+    const field = shortened(`${path}.${name}`);
+    if (typeof step !== 'object' || step === null || Array.isArray(step))
+      throw invalid(`"${field}" must be a number, not ${kindOf(step)}. To set or remove a field, use a "merge".`);
+    checkMembers(step, field);
+  }
+}
+
+function kindOf(value: unknown): string {
+  if (typeof value === 'string') return 'a text';
+  return Array.isArray(value) ? 'an array' : String(value);
+}
+
+function shortened(path: string): string {
+  return path.length > NAME_LENGTH_SHOWN ? `${path.slice(0, NAME_LENGTH_SHOWN).toWellFormed()}...` : path;
+}
+
+function invalid(detail: string): MeridianError {
+  return new MeridianError('INVALID_BODY', detail);
+}
