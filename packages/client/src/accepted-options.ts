@@ -125,11 +125,21 @@ export const UPDATE = writing(
 );
 export const EDIT = writing(Object.keys({ ...request, ...conditions }), [
   LIFETIME,
-  'The second argument of `touch` changes the lifetime, and `merge` keeps it.',
+  'The second argument of `touch` is the lifetime.',
 ]);
+export const MERGE = writing(
+  [...EDIT.names, ...namesOf<Omit<Options.MergeOptions, keyof Options.EditOptions>>({ ...lifetime, create: true })],
+  [/^(?:upsert|createif(?:missing|notexists|absent))$/, 'Use `create: true`.'],
+  [/^keepttl$/, 'Without `ttlSeconds`, it keeps the lifetime anyway.'],
+);
 export const INCREMENT = writing([
   ...EDIT.names,
-  ...namesOf<Omit<Options.IncrementOptions, keyof Options.EditOptions>>({ ...lifetime, min: true, max: true }),
+  ...namesOf<Omit<Options.IncrementOptions, keyof Options.EditOptions>>({
+    ...lifetime,
+    create: true,
+    min: true,
+    max: true,
+  }),
 ]);
 export const DELETE_PREFIX = writing(
   namesOf<Options.DeletePrefixOptions>({ ...request, dryRun: true, onProgress: true }),

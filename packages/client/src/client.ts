@@ -4,7 +4,7 @@ import { ensureSuccess, headOf, unlessNotFound, valueHeadOf } from './answers.ts
 import { ClusterClient } from './cluster-client.ts';
 import { conditionHeaders } from './conditions.ts';
 import type { HttpAnswer, HttpRequest, RepeatedEffect } from './connection.ts';
-import { counterIn } from './edits.ts';
+import { counterIn, exactValueIn, hasFields, refuseOptionsAsStep, sumsOf } from './edits.ts';
 import {
   bytesFields,
   contentOf,
@@ -27,7 +27,9 @@ import type {
   CreateValueOptions,
   DeletePrefixOptions,
   EditOptions,
+  FieldIncrementOptions,
   IncrementOptions,
+  MergeOptions,
   PutOptions,
   ReadOptions,
   RequestOptions,
@@ -157,22 +159,43 @@ export class MeridianClient extends ClusterClient {
   }
 
   /**
-   * Adds a whole number to a counter, and returns the sum: a `bigint` if a `number` could not hold it exactly. A key without a value
-   * counts as 0; a `ttlSeconds` is the lifetime of a counter that this call creates.
+   * Adds to fields of an object, as in `increment('cart:7', { items: { tea: 2 } })`, and returns the new sums of just these fields. A
+   * missing field counts as 0. A key without a value is created, and only then does `ttlSeconds` apply.
+   *
+   * After a MeridianUnreachableError or OUTCOME_UNKNOWN it may have counted, like an increment of a number.
+   * @throws MeridianRequestError WRONG_TYPE if the value is no object, or one of the fields holds no number
+   */
+  increment<Steps extends object>(
+    key: string,
+    steps: Steps & Api.FieldSteps<Steps>,
+    options?: FieldIncrementOptions,
+  ): Promise<Api.FieldSums<Steps>>;
+  /**
+   * Adds to a number, and returns the sum: a `bigint` if it is whole and a `number` could not hold it exactly. A fraction is rounded to
+   * 17 decimal places. A key without a value counts as 0; a `ttlSeconds` is the lifetime of a counter that this call creates.
    *
    * After a MeridianUnreachableError or OUTCOME_UNKNOWN it may have counted. The call never counts twice by itself. Repeat it only
    * with the same `idempotencyKey`, which needs a namespace of mode strong.
-   * @throws MeridianRequestError WRONG_TYPE if the value is no whole number
+   * @throws MeridianRequestError WRONG_TYPE if the value is no number
    */
-  async increment(key: string, by: number | bigint = 1, given?: IncrementOptions): Promise<number | bigint> {
-    if (typeof by === 'object')
-      throw refusal('by', '`increment` takes the amount before its options, as in `increment(key, 1, options)`.');
+  increment(key: string, by?: number | bigint, options?: IncrementOptions): Promise<number | bigint>;
+  async increment(key: string, by: unknown = 1, given?: IncrementOptions): Promise<unknown> {
+    if (hasFields(by) && given === undefined) refuseOptionsAsStep(by, Accepted.INCREMENT.names);
     const options = optionsOf('increment', given, Accepted.INCREMENT);
-    const { min, max } = options;
-    const answer = await this.#edit(key, { increment: by, min, max, ttl: ttlOf(options) }, options);
-    const sum = counterIn(this.#requests.fromMeridian(ensureSuccess(answer)));
+    const { min, max, create } = options;
+    const change = { increment: by, min, max, create, ttl: ttlOf(options) };
+    const answer = this.#requests.fromMeridian(ensureSuccess(await this.#edit(key, change, options)));
+    const { parse } = this.#requests;
+    if (hasFields(by)) return sumsOf(by, exactValueIn(answer) ?? (await this.#exactValue(key, options)), parse);
+    const sum = counterIn(answer, parse);
     if (sum === undefined) throw foreign(this.endpoint, answer.status);
     return sum;
+  }
+
+  /** For a repeated increment of more fields than the node could remember the sums of. It has succeeded, so it must not fail for that. */
+  async #exactValue(key: string, options: RequestOptions): Promise<unknown> {
+    const answer = unlessNotFound(await this.#read(key, 'application/json', options));
+    return answer && exactValueIn(answer);
   }
 
   /** Changes how long a value lives from now on, and nothing else. `null`: for ever. `undefined` if the key has no live value. */
@@ -183,12 +206,15 @@ export class MeridianClient extends ClusterClient {
   }
 
   /**
-   * Changes these fields of a JSON object, and keeps all others and the lifetime. Objects in it are merged too; `null` removes a field.
-   * @throws MeridianRequestError KEY_NOT_FOUND if the key has no live value, WRONG_TYPE if that is no JSON object
+   * Changes these fields of a JSON object, and keeps all others. Objects in it are merged too; `null` removes a field. The key keeps its
+   * lifetime, unless there is a `ttlSeconds`. The fields of a hash take strings, and those of a set `true`.
+   * @throws MeridianRequestError KEY_NOT_FOUND if the key has no live value and `create` is not set, WRONG_TYPE if the value is no object
    */
-  async merge(key: string, fields: object, given?: EditOptions): Promise<Api.Written> {
-    const options = optionsOf('merge', given, Accepted.EDIT);
-    return this.#written(ensureSuccess(await this.#edit(key, { merge: fields }, options)));
+  async merge(key: string, fields: object, given?: MergeOptions): Promise<Api.Written> {
+    const options = optionsOf('merge', given, Accepted.MERGE);
+    // Nodes of earlier releases refuse `create`, even if it is false.
+    const change = { merge: fields, create: options.create || undefined, ttl: ttlOf(options) };
+    return this.#written(ensureSuccess(await this.#edit(key, change, options)));
   }
 
   /** Creates or replaces a JSON value. Its text is stored exactly as given. */

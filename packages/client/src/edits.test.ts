@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, expectTypeOf, it } from 'vitest';
 import { MeridianClient } from './client.ts';
 
 interface Sent {
@@ -12,13 +12,18 @@ let sent: Sent[];
 /** The text of the next answer. */
 let answer: string;
 let status: number;
+/** The answer to a read, if it differs. */
+let answerOfRead: string | undefined;
 const client = new MeridianClient({
   endpoint: 'http://a',
   fetch: async (input, init = {}) => {
     const { pathname, search } = new URL(input as string);
     const path = pathname + search;
     sent.push({ method: String(init.method), path, headers: new Headers(init.headers), body: init.body as string });
-    return new Response(answer, { status, headers: { 'meridian-region': 'us-east' } });
+    return new Response((init.method === 'GET' && answerOfRead) || answer, {
+      status,
+      headers: { 'meridian-region': 'us-east' },
+    });
   },
 });
 const bodies = () => sent.map(({ body }) => body);
@@ -26,6 +31,7 @@ const bodies = () => sent.map(({ body }) => body);
 beforeEach(() => {
   sent = [];
   answer = '{"key":"k","value":1}';
+  answerOfRead = undefined;
   status = 200;
 });
 
@@ -46,6 +52,7 @@ describe('increment', () => {
   it.each([
     ['0', 0],
     ['-7', -7],
+    ['-0.25', -0.25],
     ['9007199254740991', Number.MAX_SAFE_INTEGER],
     ['9007199254740993', 9007199254740993n],
     ['-12345678901234567890', -12345678901234567890n],
@@ -65,7 +72,52 @@ describe('increment', () => {
   });
 });
 
+describe('increment of fields', () => {
+  it('returns the sums in the form of the steps', async () => {
+    interface Steps {
+      items: { tea: number };
+      bytes: bigint;
+    }
+    const steps: Steps = { items: { tea: 2 }, bytes: 1n };
+    answer = '{"key":"k","value":{"bytes":9007199254740993,"items":{"tea":2.5}},"context":"c"}';
+    const sums = await client.increment('k', steps, { ttlSeconds: 60 });
+    expectTypeOf(sums).toEqualTypeOf<{ items: { tea: number }; bytes: number | bigint }>();
+    expect(sums).toEqual({ items: { tea: 2.5 }, bytes: 9007199254740993n });
+    expect(bodies()).toEqual(['{"increment":{"items":{"tea":2},"bytes":1},"ttl":60}']);
+  });
+
+  it('takes only numbers, and no bounds', () => {
+    // @ts-expect-error A step is a number.
+    void (() => client.increment('k', { items: { tea: '2' } }));
+    // @ts-expect-error Only a key that is a number has bounds.
+    void (() => client.increment('k', { tea: 2 }, { min: 0 }));
+    expectTypeOf((word: string) => client.increment('k', { [word]: 1 })).returns.resolves.toExtend<
+      Record<string, number>
+    >();
+  });
+
+  it('counts words that are also names of options', async () => {
+    answer = '{"value":{"max":1,"namespace":1,"value":1,"ttlSeconds":1}}';
+    expect(await client.increment('k', { max: 1, namespace: 1, value: 1 })).toEqual({ max: 1, namespace: 1, value: 1 });
+    expect(await client.increment('k', { ttlSeconds: 1 }, {})).toEqual({ ttlSeconds: 1 });
+  });
+
+  it('reads the sums if the answer to a repeated request lacks them', async () => {
+    answer = '{"key":"k","context":"c"}';
+    answerOfRead = '{"key":"k","value":{"tea":"7","other":"x"}}';
+    expect(await client.increment('k', { tea: 2, gone: 1 }, { idempotencyKey: 'once' })).toEqual({ tea: 7, gone: 0 });
+    expect(sent.map(({ method }) => method)).toEqual(['PATCH', 'GET']);
+  });
+});
+
 describe('touch and merge', () => {
+  it('let a merge create a key and set its lifetime', async () => {
+    status = 201;
+    expect(await client.merge('k', { a: 1 }, { create: true, ttlSeconds: 60 })).toMatchObject({ isNew: true });
+    await client.merge('k', { a: 1 }, { create: false, ttl: null });
+    expect(bodies()).toEqual(['{"merge":{"a":1},"create":true,"ttl":60}', '{"merge":{"a":1},"ttl":null}']);
+  });
+
   it('send the change alone', async () => {
     answer = '{"key":"k","expiresAt":"2026-11-23T03:00:00.000Z"}';
     expect(await client.touch('k', 1_800)).toMatchObject({ isNew: false, expiresAt: '2026-11-23T03:00:00.000Z' });
@@ -103,6 +155,18 @@ it('a batch takes the same changes', async () => {
   ]);
   expect(bodies()).toEqual([
     '{"operations":[{"op":"increment","key":"n"},{"op":"increment","key":"n","increment":-2,"min":0,"ttl":60},{"op":"touch","key":"n","ttl":null},{"op":"merge","key":"o","merge":{"id":12345678901234567890}}]}',
+  ]);
+});
+
+it('a batch takes the options of a merge, and steps for fields', async () => {
+  answer = '{"results":[]}';
+  await client.batch([
+    { op: 'merge', key: 'o', merge: {}, create: true, ttlSeconds: 60 },
+    { op: 'increment', key: 'o', increment: { a: 2n } },
+  ]);
+  expect(JSON.parse(sent[0]?.body ?? '').operations).toEqual([
+    { op: 'merge', key: 'o', merge: {}, create: true, ttl: 60 },
+    { op: 'increment', key: 'o', increment: { a: 2 } },
   ]);
 });
 

@@ -64,7 +64,7 @@ export function ttlOf({ ttlSeconds, ttl }: Pick<WriteOptions, 'ttlSeconds' | 'tt
 export function operationText(given: BatchOperation): string {
   // The node refuses all other fields that it does not know.
   const operation = withOwnLifetime(given, given.op === 'put' ? ['ttlSeconds', 'expiresAt'] : ['ttlSeconds']);
-  if (operation.op === 'increment' || operation.op === 'touch') {
+  if (operation.op === 'increment' || operation.op === 'touch' || operation.op === 'merge') {
     const { ttlSeconds, ttl, ...others }: Pick<WriteOptions, 'ttlSeconds' | 'ttl'> = operation;
     return jsonText({ ...others, ttl: ttlOf({ ttlSeconds, ttl }) });
   }

@@ -26,6 +26,7 @@ const ANSWER_FIELDS: ReadonlySet<string> = new Set([
   'time',
   'expiresAt',
   'conflict',
+  'conflicts',
   'siblings',
   'status',
   'entry',

@@ -103,7 +103,17 @@ export interface PutOptions extends WriteOptions {
 /** A change in place needs no `context`: it never replaces what others have written. */
 export type EditOptions = RequestOptions & Omit<WriteConditions, 'ifNoneMatch'>;
 
-export interface IncrementOptions extends EditOptions, Pick<WriteOptions, 'ttl' | 'ttlSeconds'> {
+export interface MergeOptions extends EditOptions, Pick<WriteOptions, 'ttl' | 'ttlSeconds'> {
+  /** Creates the key if it has no value. Such a merge also outlives a concurrent delete, so leave it out where a delete must hold. */
+  readonly create?: boolean | undefined;
+}
+
+export interface FieldIncrementOptions extends EditOptions, Pick<WriteOptions, 'ttl' | 'ttlSeconds'> {
+  /** Not needed: an increment always creates a key that has no value. */
+  readonly create?: true | undefined;
+}
+
+export interface IncrementOptions extends FieldIncrementOptions {
   /** If the sum would be below this, nothing changes, and the call fails with CONDITION_FAILED. Only in namespaces of mode strong. */
   readonly min?: number | undefined;
   readonly max?: number | undefined;

@@ -19,8 +19,8 @@ export class Requests {
   readonly connection: Sender;
   readonly options: ClientOptions | ClusterOptions;
   readonly session: Session;
+  readonly parse: (text: string) => unknown;
   readonly #namespace: string;
-  readonly #parse: (text: string) => unknown;
   readonly #carriesSession: boolean;
 
   constructor(options: ClientOptions | ClusterOptions) {
@@ -36,7 +36,7 @@ export class Requests {
     this.connection = withPatience(withToken(sender, rest.token), timeoutMs ?? TIMEOUT_MS_DEFAULT);
     this.#namespace = options.namespace ?? DEFAULT_NAMESPACE;
     this.options = options;
-    this.#parse = options.parse ?? JSON.parse;
+    this.parse = options.parse ?? JSON.parse;
     this.#carriesSession = options.session !== false;
     this.session = new Session(typeof options.session === 'string' ? options.session : undefined);
   }
@@ -117,7 +117,7 @@ export class Requests {
   json(answer: HttpAnswer): unknown {
     const text = new TextDecoder().decode(answer.bytes);
     try {
-      return this.#parse(text);
+      return this.parse(text);
     } catch (error) {
       // A TypeError comes from the parser itself, not from invalid JSON.
       if (error instanceof TypeError) throw error;

@@ -66,7 +66,10 @@ export interface ValueSeen<Value = unknown> {
   /** A JSON value, or a string if the value is text. Other bytes are base64, and `encoding` says so. */
   readonly value: Value;
   readonly encoding?: 'base64';
-  /** Absent for JSON. */
+  /**
+   * Absent for JSON. A hash of Redis is an object of strings with `application/json;kind=hash`, and a set is an object whose members are
+   * `true` with `application/json;kind=set`.
+   */
   readonly contentType?: string;
   readonly region: string | null;
   readonly time: string;
@@ -83,6 +86,11 @@ export interface Entry<Value = unknown> extends ValueSeen<Value> {
   readonly key: string;
   readonly context: string;
   readonly conflict: boolean;
+  /**
+   * The fields that concurrent changes have set differently, each as the names that lead to it: `[['items', 'tea']]`. Only if there are
+   * any. Each of the `siblings` is then the whole object, and a `merge` of such a field ends its conflict.
+   */
+  readonly conflicts?: readonly (readonly string[])[];
   /** All live values, the winner first. Only if there are several. */
   readonly siblings?: readonly SiblingSeen<Value>[];
 }
@@ -126,6 +134,20 @@ export interface Written {
 export interface Updated<Value = unknown> extends Written {
   readonly value: Value;
 }
+
+/** What an increment adds to fields: each member is a number, or an object of the same form. */
+export type FieldSteps<Steps> = { readonly [Name in keyof Steps]: FieldStep<Steps[Name]> };
+type FieldStep<Step> = Step extends number | bigint | undefined
+  ? Step
+  : Step extends readonly unknown[]
+    ? never
+    : Step extends object
+      ? FieldSteps<Step>
+      : never;
+
+/** The sums after an increment of fields, in the form of its steps. For a sum beyond 2^53 to be exact, its step must be a `bigint`. */
+export type FieldSums<Steps> = { -readonly [Name in keyof Steps]: FieldSum<Steps[Name]> };
+type FieldSum<Step> = Step extends number ? number : Step extends bigint ? number | bigint : FieldSums<Step>;
 
 export interface Deleted {
   /** True if the key had a live value before, as far as the node knew. If not, nothing was written. */
@@ -195,18 +217,28 @@ export type BatchOperation =
   | {
       readonly op: 'increment';
       readonly key: string;
-      /** 1 by default. */
-      readonly increment?: number | bigint;
-      /** Only in namespaces of mode strong. */
+      /** A number, 1 by default. Or numbers for fields, such as `{ items: { tea: 2 } }`. */
+      readonly increment?: number | bigint | object;
+      /** Only in namespaces of mode strong, and not for fields. */
       readonly min?: number;
       readonly max?: number;
-      /** Of a counter that this creates, in seconds. */
+      /** Of a key that this creates, in seconds. */
       readonly ttl?: number | null;
       /** Another name of `ttl`. */
       readonly ttlSeconds?: number | null;
     }
   | { readonly op: 'touch'; readonly key: string; readonly ttl: number | null }
-  | { readonly op: 'merge'; readonly key: string; readonly merge: object };
+  | {
+      readonly op: 'merge';
+      readonly key: string;
+      readonly merge: object;
+      /** Creates the key if it has no value. */
+      readonly create?: boolean;
+      /** The new lifetime of the key, in seconds. Without it, the key keeps its own. */
+      readonly ttl?: number | null;
+      /** Another name of `ttl`. */
+      readonly ttlSeconds?: number | null;
+    };
 
 /** The result of one operation. `code` and `detail` say what went wrong if `status` is 400 or above. */
 export interface BatchResult extends Partial<Entry> {

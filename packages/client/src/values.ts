@@ -1,10 +1,16 @@
-import { valueForm } from '../../core/src/wire/media-types.ts';
+import { COLLECTION_MEDIA, valueForm } from '../../core/src/wire/media-types.ts';
 import type { ValueSeen } from './types.ts';
 
 /** The text of a text value. `undefined` for JSON and other bytes. */
 export function textOf({ value, encoding, contentType }: Partial<ValueSeen>): string | undefined {
   const isText = encoding === undefined && contentType !== undefined && valueForm(contentType) === 'text';
   return isText && typeof value === 'string' ? value : undefined;
+}
+
+/** Whether a value is a hash or a set of Redis. Both read as JSON objects. */
+export function collectionKindOf({ contentType }: Partial<ValueSeen>): 'hash' | 'set' | undefined {
+  if (contentType === COLLECTION_MEDIA.hash) return 'hash';
+  return contentType === COLLECTION_MEDIA.set ? 'set' : undefined;
 }
 
 interface WithSiblings extends Partial<ValueSeen> {
