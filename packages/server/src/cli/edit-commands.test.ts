@@ -36,11 +36,14 @@ describe('meridian increment', () => {
     expect(node.requests[0]?.headers['idempotency-key']).toBe('order 7');
   });
 
-  it.each([['1.5'], ['one'], ['1', '--min', 'x'], ['-1e3']])('refuses %j before it is sent', async (...args) => {
-    const refused = await meridian(['increment', 'n', ...args]);
-    expect([refused.code, refused.out, node.requests]).toEqual([2, '', []]);
-    expect(refused.err).not.toBe('');
-  });
+  it.each([['1,5'], ['.'], [''], ['[1]'], ['one'], ['1', '--min', 'x'], ['-1e3']])(
+    'refuses %j before it is sent',
+    async (...args) => {
+      const refused = await meridian(['increment', 'n', ...args]);
+      expect([refused.code, refused.out, node.requests]).toEqual([2, '', []]);
+      expect(refused.err).not.toBe('');
+    },
+  );
 
   it('ends with a code that says whether to try again', async () => {
     await node.putNamespace('exact', { mode: 'strong' });

@@ -8,17 +8,21 @@ export function addEditCommands(root: Command, dependencies: Dependencies): void
     root
       .command('increment')
       .argument('<KEY>')
-      .argument('[BY]', 'a whole number, also a negative one', '1')
-      .summary('add to a counter')
-      .description('Adds to a whole number, and prints the sum. A key without a value counts as 0.'),
+      .argument('[BY]', 'a number, such as -3 or 0.25, or a JSON object with a number for each field', '1')
+      .summary('add to a counter, or to fields')
+      .description('Adds to a number or to fields of an object, and prints the sums. What is missing counts as 0.'),
   )
     .option('--min <NUMBER>', 'change nothing if the sum would be below this (exit code 4); strong namespaces only')
     .option('--max <NUMBER>', 'change nothing if the sum would be above this')
-    .option('--ttl <SECONDS>', 'the lifetime of a counter that this creates: seconds, or 5m, 12h, 7d')
+    .option('--ttl <SECONDS>', 'the lifetime of a key that this creates: seconds, or 5m, 12h, 7d')
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
-      examples('meridian increment visits', 'meridian increment stock:7 -1 --min 0 --namespace exact'),
+      examples(
+        'meridian increment visits',
+        'meridian increment stock:7 -1 --min 0 --namespace exact',
+        `meridian increment cart:7 '{"items":{"tea":2}}' --ttl 7d`,
+      ),
     )
     .action(async (key: string, by: string, flags) =>
       (await import('./commands/increment.ts')).increment(key, by, flags, dependencies),
@@ -43,10 +47,20 @@ export function addEditCommands(root: Command, dependencies: Dependencies): void
       .argument('<KEY>')
       .argument('<JSON>', 'an object with the fields to change; null removes a field')
       .summary('change fields of a value')
-      .description('Changes fields of a JSON object. All others stay as they are, and so does the lifetime.'),
+      .description(
+        'Changes fields of a JSON object. All others stay as they are, and without --ttl so does the lifetime.',
+      ),
   )
+    .option('--create', 'create the key if it has no value')
+    .option('--ttl <SECONDS>', 'expire the key after this time: seconds, or 5m, 12h, 7d')
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', examples(`meridian merge cart:7 '{"paid":true,"note":null}'`))
+    .addHelpText(
+      'after',
+      examples(
+        `meridian merge cart:7 '{"paid":true,"note":null}'`,
+        `meridian merge cart:7 '{"items":{"tea":2}}' --create --ttl 7d`,
+      ),
+    )
     .action(async (key: string, json: string, flags) =>
       (await import('./commands/merge.ts')).merge(key, json, flags, dependencies),
     );

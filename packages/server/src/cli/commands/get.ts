@@ -1,11 +1,13 @@
 import { parseExact } from '@meridian/client/exact-json';
 import type { ReadEntry, Receipt } from '@meridian/client/types';
-import { textOf } from '@meridian/client/values';
+import { collectionKindOf, textOf } from '@meridian/client/values';
 import { type ClientFlags, readOptionsOf, withClient } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { bareTag } from '../entity-tag.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { fieldsText } from '../output/figures.ts';
 import { print, printLine, styles } from '../output/print.ts';
+import { printable } from '../output/printable.ts';
 import { readableValue } from '../output/readable-value.ts';
 import { printReceipt } from '../receipt.ts';
 import { parseValueTexts } from '../transfer/value-texts.ts';
@@ -26,11 +28,13 @@ export async function get(key: string, flags: ClientFlags, dependencies: Depende
 async function getBytes(key: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const { entry, receipt } = await read(key, flags, dependencies, parseValueTexts);
   await print(dependencies.stdout, bytesOf(entry));
-  if (entry.siblings && entry.siblings.length > 1)
+  if (entry.siblings && entry.siblings.length > 1) {
+    const fields = entry.conflicts ? ` ${conflictsText(entry.conflicts)}` : '';
     await printLine(
       dependencies.stderr,
-      `${JSON.stringify(key)} has ${entry.siblings.length} concurrent values, and this is the winner. To see all, add --json.`,
+      `${JSON.stringify(key)} has ${entry.siblings.length} concurrent values, and this is the winner.${fields} To see all, add --json.`,
     );
+  }
   await printReceipt(receipt, flags, dependencies);
 }
 
@@ -66,6 +70,8 @@ async function printReadable(entry: ReadEntry, dependencies: Dependencies): Prom
   const { out } = styles(dependencies);
   if (!entry.siblings || entry.siblings.length < 2) {
     await printLine(stdout, readableValue(entry));
+    const kind = collectionKindOf(entry);
+    if (kind) await printLine(stdout, out('dim', `a ${kind} of Redis`));
     if (entry.expiresAt) await printLine(stdout, out('dim', `expires ${entry.expiresAt}`));
     return;
   }
@@ -73,13 +79,19 @@ async function printReadable(entry: ReadEntry, dependencies: Dependencies): Prom
     stdout,
     out('yellow', `${entry.siblings.length} concurrent values`) + out('dim', ', the first one is the winner'),
   );
+  if (entry.conflicts) await printLine(stdout, out('yellow', conflictsText(entry.conflicts)));
   for (const [at, sibling] of entry.siblings.entries()) {
     const origin = out('dim', `written in ${sibling.region ?? 'a removed region'}, ${sibling.time}`);
     await printLine(stdout, `${out(at === 0 ? 'green' : 'yellow', at === 0 ? '●' : '○')} ${origin}`);
     await printLine(stdout, readableValue(sibling).replaceAll(/^/gm, '  '));
   }
+  if (entry.conflicts) await printLine(stdout, out('dim', 'To decide a field, set it again with meridian merge.'));
   await printLine(
     stdout,
     out('dim', 'To replace all of them, write with --context and the "context" that get --json prints.'),
   );
+}
+
+function conflictsText(paths: readonly (readonly string[])[]): string {
+  return `They disagree in ${printable(fieldsText(paths))}.`;
 }

@@ -1,28 +1,34 @@
-import { parseExact } from '@meridian/client/exact-json';
+import { MeridianRequestError } from '@meridian/client/errors';
 import { type ClientFlags, withClient } from '../client.ts';
 import { type ConditionFlags, conditionsOf } from '../condition-flags.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { objectIn } from '../json-object.ts';
+import { ttlOf } from '../lifetime.ts';
 import { printWritten } from '../written.ts';
 
-export async function merge(
-  key: string,
-  json: string,
-  flags: ClientFlags & ConditionFlags,
-  dependencies: Dependencies,
-): Promise<void> {
-  const fields = fieldsIn(json);
-  const written = await withClient(flags, dependencies, (client) => client.merge(key, fields, conditionsOf(flags)));
-  await printWritten(key, written, 'changed', flags, dependencies);
+interface MergeFlags extends ClientFlags, ConditionFlags {
+  readonly create?: boolean;
+  readonly ttl?: string;
 }
 
-/** Numbers keep their digits. */
-function fieldsIn(json: string): object {
-  try {
-    const fields = parseExact(json);
-    if (typeof fields === 'object' && fields !== null && !Array.isArray(fields) && /^\s*\{/.test(json)) return fields;
-  } catch {
-    // Not JSON.
-  }
-  throw new CommandFailure(EXIT.usage, `Give the fields to change as a JSON object, such as '{"paid":true}'.`);
+export async function merge(key: string, json: string, flags: MergeFlags, dependencies: Dependencies): Promise<void> {
+  const fields = objectIn(json);
+  if (!fields)
+    throw new CommandFailure(EXIT.usage, `Give the fields to change as a JSON object, such as '{"paid":true}'.`);
+  const options = { ...conditionsOf(flags), ...ttlOf(flags), create: flags.create };
+  const written = await withClient(flags, dependencies, (client) => client.merge(key, fields, options)).catch(
+    withAdvice,
+  );
+  await printWritten(key, written, written.isNew ? 'created' : 'changed', flags, dependencies);
+}
+
+function withAdvice(error: unknown): never {
+  if (!(error instanceof MeridianRequestError) || error.code !== 'KEY_NOT_FOUND') throw error;
+  throw new MeridianRequestError(
+    error.status,
+    error.code,
+    `${error.detail} To create it, add --create.`,
+    error.figures,
+  );
 }

@@ -50,3 +50,13 @@ export function namesText(names: readonly string[], shownMax: number): string {
   const rest = names.length - shownMax;
   return names.slice(0, shownMax).join(', ') + (rest > 0 ? ` and ${rest} more` : '');
 }
+
+const FIELDS_NAMED_MAX = 10;
+
+/** Names fields by their paths, as in `the fields items.tea and "a b"`. Of many, it names the first ones. */
+export function fieldsText(paths: readonly (readonly string[])[]): string {
+  const nameText = (name: string): string => (/^[\p{L}\p{N}_-]+$/u.test(name) ? name : JSON.stringify(name));
+  const named = paths.slice(0, FIELDS_NAMED_MAX).map((path) => path.map(nameText).join('.'));
+  const last = paths.length > named.length ? `${countText(paths.length - named.length)} more` : named.pop();
+  return named.length === 0 ? `the field ${last}` : `the fields ${named.join(', ')} and ${last}`;
+}

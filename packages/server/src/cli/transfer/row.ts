@@ -39,6 +39,7 @@ const FIELDS_OF_ANSWERS = new Set([
   'time',
   'region',
   'conflict',
+  'conflicts',
   'siblings',
   'etag',
   'receipt',
