@@ -88,6 +88,42 @@ describe('the console of the demo', () => {
     expect(await eventually(kept, { what: 'one value' })).toEqual({ tea: 2 });
   });
 
+  it('names the field of a conflict, and keeps all other changes with the chosen value', async () => {
+    await demo.client('us-east').put('cart:8', { items: { tea: 1 } });
+    await eventually(() => demo.client('eu-central').get('cart:8'), { what: 'the cart in eu-central' });
+    await demo.isolate('eu-central');
+    await demo.client('us-east').merge('cart:8', { items: { tea: 2 }, paid: true });
+    await demo.client('eu-central').merge('cart:8', { items: { tea: 3 }, note: 'soon' });
+    await demo.heal();
+    const page = await open(demo.urls['us-east']);
+    await button(page, 'Keys').click();
+    await button(page, /^cart:8\s*conflict$/).click();
+    await page.getByText('They disagree in the field items.tea.').waitFor();
+    await page.locator('section', { hasText: '"tea": 2' }).getByRole('button', { name: 'Keep this' }).click();
+    await page.getByLabel('Value').waitFor();
+    const kept = async () => {
+      const entry = await demo.client('eu-central').get('cart:8');
+      return entry?.siblings === undefined && JSON.stringify(entry?.value).includes('"tea":2') && entry?.value;
+    };
+    expect(await eventually(kept, { what: 'one value' })).toEqual({ items: { tea: 2 }, paid: true, note: 'soon' });
+  });
+
+  it('edits a hash as JSON, and Redis still finds a hash', async () => {
+    const redis = demo.redis('us-east');
+    await redis.send('HSET user:1 name Ada town London');
+    const page = await open(demo.urls['us-east']);
+    await button(page, 'Keys').click();
+    await button(page, 'user:1').click();
+    await page.getByText('hash of Redis').waitFor();
+    await page.getByLabel('Value').fill('{"name":1}');
+    await page.getByText('A hash is an object of texts in quotes. Change "name".').waitFor();
+    await page.getByLabel('Value').fill('{"name":"Grace"}');
+    await button(page, 'Save').click();
+    await button(page, 'Cancel').waitFor({ state: 'detached' });
+    expect(await redis.send('HGETALL user:1')).toEqual(['name', 'Grace']);
+    redis.socket.destroy();
+  });
+
   it('shows keys and values as text, keeps all digits of numbers, and deletes a key', async () => {
     const client = demo.client('us-east');
     const key = '<img src=x onerror=alert(1)>';

@@ -2,7 +2,7 @@ import { parseExact } from '@meridian/client/exact-json';
 import type { ReadEntry } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { About, Download, Value } from './value.tsx';
-import { jsonProblem, SHOWN_MAX, shownValue } from './value-text.ts';
+import { draftProblem, SHOWN_MAX, shownValue } from './value-text.ts';
 
 interface EditorProps {
   /** What the text shows, or did when somebody began to change it. */
@@ -28,7 +28,7 @@ export function Editor({ entry, draft, isOutdated, onDraft, onSave }: EditorProp
       </>
     );
   const text = draft ?? shown.text;
-  const problem = shown.kind === 'json' ? jsonProblem(text) : undefined;
+  const problem = shown.kind === 'json' ? draftProblem(text, entry) : undefined;
   return (
     <form
       onSubmit={(event) => {

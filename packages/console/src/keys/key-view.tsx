@@ -61,6 +61,7 @@ export function KeyView({ client, name, may, onChange }: KeyViewProps): VNode {
       {entry?.siblings && !draft && (
         <Siblings
           siblings={entry.siblings}
+          conflicts={entry.conflicts}
           onKeep={
             may('write')
               ? (kept) =>

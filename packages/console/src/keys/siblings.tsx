@@ -1,15 +1,17 @@
-import type { SiblingSeen } from '@meridian/client/types';
+import type { Entry, SiblingSeen } from '@meridian/client/types';
+import { fieldsText } from '@meridian/server/cli/output/figures';
 import type { VNode } from 'preact';
 import { About, Value } from './value.tsx';
 import { SHOWN_MAX, type ShownValue, shownValue } from './value-text.ts';
 
 interface SiblingsProps {
   readonly siblings: readonly SiblingSeen[];
+  readonly conflicts: Entry['conflicts'];
   readonly onKeep: ((kept: SiblingSeen) => void) | undefined;
 }
 
 /** Concurrent values, side by side. Lines that only one of them has are marked. */
-export function Siblings({ siblings, onKeep }: SiblingsProps): VNode {
+export function Siblings({ siblings, conflicts, onKeep }: SiblingsProps): VNode {
   const shown = siblings.map(shownValue);
   const lines = shown.map(({ text }) => new Set(text.slice(0, SHOWN_MAX).split('\n').map(withoutComma)));
   return (
@@ -17,6 +19,11 @@ export function Siblings({ siblings, onKeep }: SiblingsProps): VNode {
       <p class="warning">
         {siblings.length} values were written at the same time. Until you keep one, applications get all of them.
       </p>
+      {conflicts && (
+        <p class="conflicts">
+          They disagree in {fieldsText(conflicts)}. Each is the whole object, with all other changes.
+        </p>
+      )}
       <div class="siblings">
         {siblings.map((sibling, at) => (
           <section key={at}>

@@ -1,6 +1,6 @@
 import { jsonText } from '@meridian/client/json-text';
 import type { ValueSeen } from '@meridian/client/types';
-import { textOf } from '@meridian/client/values';
+import { collectionKindOf, textOf } from '@meridian/client/values';
 import { indented } from './json-layout.ts';
 
 /** How a value is shown, and whether it can be edited as text. */
@@ -46,6 +46,20 @@ export function jsonProblem(text: string): string | undefined {
   } catch (error) {
     return `This is no JSON: ${(error as Error).message}`;
   }
+}
+
+/** Why a text cannot take the place of a JSON value. A hash or a set stays one, so the text must have its form. */
+export function draftProblem(text: string, seen: Partial<ValueSeen>): string | undefined {
+  const kind = collectionKindOf(seen);
+  const problem = jsonProblem(text);
+  if (problem !== undefined || kind === undefined) return problem;
+  const rule = kind === 'hash' ? 'A hash is an object of texts in quotes' : 'A set is an object whose members are true';
+  const value: unknown = JSON.parse(text);
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return `${rule}.`;
+  const members = Object.entries(value);
+  if (members.length === 0) return `A ${kind} cannot be empty. Delete the key instead.`;
+  const [wrong] = members.find(([, member]) => (kind === 'hash' ? typeof member !== 'string' : member !== true)) ?? [];
+  return wrong === undefined ? undefined : `${rule}. Change ${JSON.stringify(wrong)}.`;
 }
 
 function bytesOf(base64: string): Uint8Array<ArrayBuffer> {

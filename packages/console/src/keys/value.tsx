@@ -1,4 +1,5 @@
 import type { ValueSeen } from '@meridian/client/types';
+import { collectionKindOf } from '@meridian/client/values';
 import { bytesText, momentText } from '@meridian/server/cli/output/figures';
 import type { VNode } from 'preact';
 import { fileOf, SHOWN_MAX, type ShownValue } from './value-text.ts';
@@ -28,8 +29,10 @@ export function Value({ shown: { text, isWhole }, isMarked }: ValueProps): VNode
 const KINDS = { json: 'JSON', text: 'text', bytes: 'bytes' } as const;
 
 export function About({ seen, shown }: { readonly seen: ValueSeen; readonly shown: ShownValue }): VNode {
+  const collection = collectionKindOf(seen);
+  const json = collection ? `${collection} of Redis, as JSON` : KINDS.json;
   const parts = [
-    shown.kind === 'json' ? KINDS.json : (seen.contentType ?? KINDS[shown.kind]),
+    shown.kind === 'json' ? json : (seen.contentType ?? KINDS[shown.kind]),
     bytesText(shown.bytes),
     `written ${seen.region === null ? '' : `in ${seen.region}, `}${momentText(seen.time)}`,
     ...(seen.expiresAt ? [`expires ${momentText(seen.expiresAt)}`] : []),
