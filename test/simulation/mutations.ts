@@ -209,9 +209,9 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a write without a context replaces what its replica holds',
     edits: [
       {
-        file: `${NODE}/store/local-store.ts`,
-        find: 'updateRecord(current, context,',
-        replacement: 'updateRecord(current, context ?? NOTHING_SEEN,',
+        file: `${NODE}/store/next-record.ts`,
+        find: 'writer.overwrite(context,',
+        replacement: 'writer.overwrite(context ?? { vector: EMPTY_VECTOR },',
       },
     ],
     seedsMax: 20,
@@ -221,8 +221,8 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a writer has not seen the concurrent values beside its own',
     edits: [
       {
-        file: `${NODE}/store/local-store.ts`,
-        find: 'context: contextAfter(record, context, dot),',
+        file: `${NODE}/store/next-record.ts`,
+        find: "context: contextAfter(record, change.kind === 'edit' ? undefined : context, { store, sequence }),",
         replacement: 'context: record,',
       },
     ],
@@ -246,8 +246,8 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/requests/seen-values.ts`,
-        find: 'canExpire ? context.clusterClock.wallMs()',
-        replacement: 'canExpire ? context.clusterClock.wallMs() - 60_000',
+        find: 'canExpire ? clusterClock.wallMs()',
+        replacement: 'canExpire ? clusterClock.wallMs() - 60_000',
       },
     ],
     seedsMax: 20,
@@ -269,9 +269,9 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a delete removes an expired value too',
     edits: [
       {
-        file: `${NODE}/store/local-store.ts`,
+        file: `${NODE}/store/next-record.ts`,
         find: 'deletesUnseen || holdsValue(current)',
-        replacement: 'deletesUnseen || existed',
+        replacement: 'deletesUnseen || hadValue',
       },
     ],
     seedsMax: 20,

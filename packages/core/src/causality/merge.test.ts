@@ -24,12 +24,27 @@ describe('mergeRecords', () => {
 
   it('drops what the other side has seen and no longer holds', () => {
     const over = record([b1], [], vector({ a: 1 }));
-    expect(mergeRecords(record([a1]), over)).toEqual({ record: over, changed: true, isIncoming: true });
-    expect(mergeRecords(over, record([a1]))).toEqual({ record: over, changed: false, isIncoming: false });
+    expect(mergeRecords(record([a1]), over)).toEqual({
+      record: over,
+      changed: true,
+      isIncoming: true,
+      hasRivals: false,
+    });
+    expect(mergeRecords(over, record([a1]))).toEqual({
+      record: over,
+      changed: false,
+      isIncoming: false,
+      hasRivals: false,
+    });
   });
 
   it('takes a first record as it comes', () => {
-    expect(mergeRecords(undefined, record([a1]))).toEqual({ record: record([a1]), changed: true, isIncoming: true });
+    expect(mergeRecords(undefined, record([a1]))).toEqual({
+      record: record([a1]),
+      changed: true,
+      isIncoming: true,
+      hasRivals: false,
+    });
   });
 
   it('asks no clock: an early time overwrites a late one that it has seen', () => {

@@ -33,8 +33,14 @@ describe('an increment', () => {
     expect(edited(before, add(2, { ttlMs: 50 }))).toEqual({ ...before, body: '9007199254740995' });
   });
 
-  it.each(['', '1.0', ' 1', '01', '1e3', '"1"', '{}', `1${'0'.repeat(30)}`])('is refused for "%s"', (text) => {
+  it.each(['', '1.', ' 1', '01', '1e30', '"1"', '{}', `1${'0'.repeat(30)}`])('is refused for "%s"', (text) => {
     expect(edited(value(text), add(1))).toBe('no-number');
+  });
+
+  it('adds fractions in decimal, unless it needs a whole number', () => {
+    expect(edited(value('0.1'), add(0.2))).toMatchObject({ body: '0.3' });
+    expect(edited(value('1e3'), add(-1e-7))).toMatchObject({ body: '999.9999999' });
+    expect(edited(value('1.0'), add(1, { needsWhole: true }))).toBe('no-number');
   });
 
   it('stays within its bounds', () => {
@@ -46,7 +52,7 @@ describe('an increment', () => {
   });
 
   it('makes no number that none could follow', () => {
-    expect(edited(value('9'.repeat(30)), add(1))).toBe('out-of-bounds');
+    expect(edited(value('9'.repeat(30)), add(1))).toBe('out-of-range');
   });
 });
 

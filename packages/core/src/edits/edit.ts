@@ -20,7 +20,9 @@ export function createsKey(edit: Edit): boolean {
 /** Whether release 0.3.0 knows the edit. Others have to wait until the upgrade from that release is finished. */
 export function isReleasedEdit(edit: Edit): boolean {
   if (edit.kind === 'merge') return !edit.create && edit.ttlMs === undefined && edit.type === undefined;
-  return edit.kind === 'touch' || (edit.kind === 'increment' && Number.isSafeInteger(Number(edit.by)));
+  if (edit.kind !== 'increment') return edit.kind === 'touch';
+  const { by } = edit;
+  return Number.isSafeInteger(Number(by)) && (typeof by === 'number' || /^-?[0-9]+$/.test(by));
 }
 
 /** Adds to a number. A key without a value counts as 0. */

@@ -54,10 +54,10 @@ describe.each(Object.entries(PLACES))('a packed value %s', (_name, holding) => {
   });
 
   it('replaces the plain form of the same write, and is not replaced by it', () => {
-    expect(mergeRecords(plain, packed)).toEqual({ record: packed, changed: true, isIncoming: true });
+    expect(mergeRecords(plain, packed)).toEqual({ record: packed, changed: true, isIncoming: true, hasRivals: false });
     expect(mergeRecords(packed, plain)).toMatchObject({ record: packed, changed: false });
     const later = { ...plain, vector: new Map([...plain.vector, ...record([sibling(dot('c.1', 1), 0)]).vector]) };
-    expect(mergeRecords(packed, later)).toMatchObject({ changed: true, isIncoming: false });
+    expect(mergeRecords(packed, later)).toMatchObject({ changed: true, isIncoming: false, hasRivals: false });
   });
 });
 

@@ -3,6 +3,7 @@ import type { VersionedRecord } from '@meridian/core/causality/record';
 import { dot, record, sibling } from '@meridian/core/causality/record.testing';
 import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
+import { amountOfWhole } from '@meridian/core/edits/amount';
 import { incrementRecord } from '@meridian/core/released/counter';
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../test/simulation/simulated-target.ts';
@@ -28,8 +29,8 @@ async function restored(records: Readonly<Record<string, VersionedRecord>>): Pro
 
 it('has a counter without what had expired before', async () => {
   const writing = (store: string, wallMs: number) => ({ dot: dot(store, 1), wallMs, session: EMPTY_VECTOR });
-  const expired = incrementRecord(undefined, 100n, AT_MS - 1_000, writing('us.a', AT_MS - 9_000));
-  const counter = incrementRecord(expired, 1n, AT_MS + 60_000, writing('eu.a', AT_MS - 500));
+  const expired = incrementRecord(undefined, amountOfWhole(100n), AT_MS - 1_000, writing('us.a', AT_MS - 9_000));
+  const counter = incrementRecord(expired, amountOfWhole(1n), AT_MS + 60_000, writing('eu.a', AT_MS - 500));
   expect(await restored({ counter })).toEqual({ counter: '1' });
 });
 

@@ -20,9 +20,9 @@ it.each(['eventual', 'strong'] as const)('deletes a page of keys in a namespace 
   }),
 );
 
-it.each(['eventual', 'strong'] as const)('leaves what is written after the page was read, in mode %s', (mode) =>
+it('leaves what is written after the page was read', () =>
   onCluster(THREE_REGIONS, async (cluster) => {
-    await cluster.node('us-1').service.namespaces.put('shop', { mode }, optionsOf());
+    await cluster.node('us-1').service.namespaces.put('shop', {}, optionsOf());
     for (const key of ['cart:1', 'cart:2']) await cluster.put('us-1', key, 'old', { in: 'shop' });
     const { keyValues } = cluster.node('us-1').service;
     const plain = keyValues.delete.bind(keyValues);
@@ -36,6 +36,23 @@ it.each(['eventual', 'strong'] as const)('leaves what is written after the page 
       expect(await cluster.get(node, 'cart:1', { in: 'shop' })).toEqual(['new']);
       expect(await cluster.get(node, 'cart:2', { in: 'shop' })).toEqual([]);
     }
+  }));
+
+it.each([
+  ['eventual', ['{"new":1}']],
+  ['strong', []],
+] as const)('leaves nothing old of a key that is changed in place meanwhile, in mode %s', (mode, left) =>
+  onCluster(THREE_REGIONS, async (cluster) => {
+    const { keyValues, namespaces } = cluster.node('us-1').service;
+    await namespaces.put('shop', { mode }, optionsOf());
+    const count = (steps: string) =>
+      keyValues.edit('shop', 'cart:1', { kind: 'increment-fields', steps: Buffer.from(steps) }, optionsOf());
+    await count('{"old":5,"new":7}');
+    const plain = keyValues.delete.bind(keyValues);
+    keyValues.delete = (...call) => count('{"new":1}').then(() => plain(...call));
+    expect(await deletePage(cluster, 'shop')).toMatchObject({ deleted: 1, failure: undefined });
+    await cluster.settle();
+    expect(await cluster.get('eu-1', 'cart:1', { in: 'shop' })).toEqual(left);
   }),
 );
 

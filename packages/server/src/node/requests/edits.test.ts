@@ -173,8 +173,9 @@ describe.each(['siblings', 'lww'] as const)('a new lifetime in a namespace with 
       cluster.heal();
       await cluster.settle();
       expect(await everywhere(cluster, name)).toEqual([['new cart'], ['new cart'], ['new cart']]);
+      // The longer life counts for the whole key.
       await cluster.time.sleep(60_000);
-      expect(await everywhere(cluster, name)).toEqual([[], [], []]);
+      expect(await everywhere(cluster, name)).toEqual([['new cart'], ['new cart'], ['new cart']]);
     }));
 });
 

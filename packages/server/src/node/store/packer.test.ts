@@ -4,7 +4,6 @@ import { WRITE, type WriteCall } from '@meridian/core/wire/calls';
 import { CHANGES, REQUEST } from '@meridian/core/wire/messages';
 import { packedValue } from '@meridian/core/wire/packed-value';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
-import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
 import { type BackupNamespace, MergedRows } from '../../backup/merged-rows.ts';
@@ -159,9 +158,7 @@ describe('a large value', () => {
       for (const { siblings } of records) expect(atob(siblings[0]?.body ?? '')).toContain(SMALL);
       const { recordImport } = cluster.node('eu-1').service;
       const counted = records.find(({ key }) => key === 'counted') as PortableRecord;
-      expect(counted.siblings).toMatchObject([{ kind: 'overwrite' }]);
-      const body = decodeRecord(rowOf(cluster, 'us-1', 'counted').bytes).siblings[0]?.body?.toBase64() ?? null;
-      const packed = { ...counted, siblings: counted.siblings.map((sibling) => ({ ...sibling, body })) };
+      const packed = { ...counted, stored: rowOf(cluster, 'us-1', 'counted').bytes.toBase64() };
       expect(await codeOf(recordImport.importRecords([packed], optionsOf()))).toBe('INVALID_BODY');
       await recordImport.importRecords(records, optionsOf());
       expect(rowOf(cluster, 'eu-1', 'key').bytes.length).toBeGreaterThan(SMALL.length);

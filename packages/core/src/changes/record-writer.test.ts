@@ -1,0 +1,227 @@
+import { describe, expect, it } from 'vitest';
+import type { VersionedRecord } from '../causality/record.ts';
+import { RELEASED_COLLECTION_MEDIA } from '../objects/object-types.ts';
+import { CONTEXT_TALLIES_MAX, contextOfValue } from '../shown/contexts.ts';
+import type { WholeValue } from '../shown/whole-values.ts';
+import { BACKWARDS, NO_PACKING } from '../wire/packed-value.testing.ts';
+import { recordDeadFromMs } from '../wire/record-codec.ts';
+import { totalOf } from './change-table.ts';
+import { SPARE_REMOVALS_KEPT } from './field-writes.ts';
+import { OBJECT_CHANGES_MAX } from './record-writer.ts';
+import { add, hset, merge, put, Replicas, remove, sadd, srem, touch } from './replicas.testing.ts';
+
+const fieldChanges = (replicas: Replicas) => totalOf(replicas.record()?.changes?.pagesOfFields() ?? [], 'changes');
+const fields = (count: number, value: unknown, prefix = 'f') =>
+  Object.fromEntries(Array.from({ length: count }, (_none, at) => [`${prefix}${at}`, value]));
+const textOf = (replicas: Replicas) => Buffer.from(replicas.shown()[0]?.body ?? []).toString();
+
+function withConflict(isLww = false): Replicas {
+  const replicas = new Replicas(isLww);
+  replicas.write(0, put({ size: 'M' }), add({ tea: 1 }));
+  replicas.heal();
+  replicas.write(1, merge({ size: 'S' }));
+  replicas.write(2, merge({ size: 'L' }));
+  replicas.heal();
+  return replicas;
+}
+
+describe('a write with an old context', () => {
+  it('keeps the merges and increments that it has not seen', () => {
+    const replicas = new Replicas();
+    replicas.write(0, put({ a: 1 }), add({ tea: 2 }));
+    const context = replicas.context();
+    replicas.write(0, merge({ b: 1 }), add({ tea: 1 }), put({ a: 2, tea: 2 }, undefined, context));
+    expect(replicas.values()).toEqual([{ a: 2, b: 1, tea: 3 }]);
+  });
+
+  it('logs out beside a merge, and leaves only an unseen HSET', () => {
+    for (const [change, left] of [
+      [merge({ seen: '1' }), []],
+      [hset({ seen: '1' }), [{ seen: '1' }]],
+    ] as const) {
+      const replicas = new Replicas();
+      replicas.write(0, hset({ user: 'ada' }));
+      const context = replicas.context();
+      replicas.write(0, change, remove(context));
+      expect(replicas.values()).toEqual(left);
+    }
+  });
+
+  it('stays beside the object if it cannot say how much of a count it has seen', () => {
+    const replicas = new Replicas();
+    const counts = fields(CONTEXT_TALLIES_MAX + 1, 1);
+    replicas.write(0, add(counts));
+    const context = replicas.context();
+    replicas.write(0, add({ f0: 1 }), put({ ...counts, paid: true }, undefined, context));
+    expect(replicas.values()).toEqual([
+      { ...counts, paid: true },
+      { ...counts, f0: 2 },
+    ]);
+  });
+});
+
+describe('a conflict in a field', () => {
+  const contextOf = (replicas: Replicas, at: number) =>
+    contextOfValue(replicas.record() as VersionedRecord, replicas.shown()[at] as WholeValue, NO_PACKING.unpack);
+
+  it('is named, and ends when the field is written again', () => {
+    const replicas = withConflict();
+    expect(replicas.shown()[0]?.conflicts).toEqual([['size']]);
+    replicas.write(0, merge({ note: 'gift' }));
+    expect(replicas.values()).toHaveLength(2);
+    replicas.write(0, merge({ size: 'S' }));
+    expect(replicas.values()).toEqual([{ size: 'S', tea: 1, note: 'gift' }]);
+  });
+
+  it('keeps the other value if one is replaced or deleted', () => {
+    const [replaced, deleted] = [withConflict(), withConflict()];
+    replaced.write(0, put({ size: 'XL', tea: 1 }, undefined, contextOf(replaced, 0)));
+    expect(replaced.values()).toEqual([
+      { size: 'XL', tea: 1 },
+      { size: 'S', tea: 1 },
+    ]);
+    deleted.write(0, remove(contextOf(deleted, 0)));
+    expect(deleted.values()).toEqual([{ size: 'S', tea: 1 }]);
+  });
+
+  it.each([
+    ['a merge', merge({ size: 'XL' })],
+    ['a put', put({})],
+    ['a delete', remove()],
+  ])('leaves its loser in the ledger after %s', (_name, act) => {
+    const replicas = withConflict(true);
+    replicas.write(0, act);
+    expect(replicas.hidden()).toEqual([{ size: 'S', tea: 1 }]);
+  });
+});
+
+describe('the changes of a record', () => {
+  it('stay few while members come and go in a region that is cut off', () => {
+    const replicas = new Replicas();
+    replicas.write(0, sadd('stays'));
+    for (let at = 0; at < 500; at++) replicas.write(0, sadd(`job${at}`), srem(`job${at}`));
+    expect(fieldChanges(replicas)).toBeLessThanOrEqual(1 + 2 * SPARE_REMOVALS_KEPT);
+    expect(replicas.values()).toEqual([{ stays: true }]);
+  });
+
+  it('lose the marks of removed counts once their store writes again', () => {
+    const replicas = new Replicas();
+    replicas.write(1, add(fields(200, 1)));
+    replicas.heal();
+    replicas.write(0, put({}));
+    replicas.heal();
+    expect(fieldChanges(replicas)).toBe(200);
+    replicas.write(1, merge({ a: 1 }));
+    replicas.heal();
+    expect(fieldChanges(replicas)).toBe(1);
+  });
+
+  it('keep a removal that hides a field of a put that came later', () => {
+    const replicas = new Replicas();
+    replicas.write(0, merge({ secret: 1 }, { create: true }));
+    replicas.heal();
+    replicas.write(0, merge({ secret: null }));
+    replicas.write(1, put({ secret: 1, other: 1 }));
+    replicas.heal();
+    for (let at = 0; at < 200; at++) replicas.write(0, merge({ [at]: 1 }), merge({ [at]: null }));
+    expect(replicas.values()).toEqual([{ other: 1 }]);
+  });
+
+  it('become a plain value when they are too many', () => {
+    const replicas = new Replicas();
+    for (const prefix of ['a', 'b', 'c'])
+      replicas.write(0, merge(fields(OBJECT_CHANGES_MAX / 3, 1, prefix), { create: true }));
+    replicas.write(0, merge({ last: 1 }, { ttlMs: 5_000 }));
+    expect(replicas.record()?.changes).toBeUndefined();
+    expect(Object.keys(replicas.values()[0] as object)).toHaveLength(OBJECT_CHANGES_MAX + 1);
+    expect(replicas.shown()[0]?.expiresAtMs).toBe(replicas.nowMs + 5_000);
+  });
+
+  it('are dead when the last entry of a set has gone', () => {
+    const replicas = new Replicas();
+    replicas.write(0, sadd('a'), srem('a'));
+    expect(recordDeadFromMs(replicas.bytes[0] as Uint8Array)).toBe(0);
+  });
+});
+
+describe('a stored value', () => {
+  it.each([NO_PACKING, BACKWARDS])('loses the bytes of removed fields on every replica', (packing) => {
+    const replicas = new Replicas(false, packing);
+    replicas.write(0, put({ card: { number: '4242-4242', kind: 'visa' }, phone: '555-0100' }));
+    replicas.heal();
+    replicas.write(1, merge({ card: { number: null } }), merge({ phone: null }));
+    replicas.heal();
+    for (const bytes of replicas.bytes) expect(Buffer.from(bytes ?? []).toString('latin1')).not.toMatch(/4242|555/);
+    expect(replicas.values(2)).toEqual([{ card: { kind: 'visa' } }]);
+  });
+
+  it('keeps its digits, its order and its layout, and gets new fields in the order in which they came', () => {
+    const replicas = new Replicas();
+    replicas.write(
+      0,
+      put('{\n  "id": 12345678901234567890,\n  "\\u00e9": 1\n}'),
+      merge({ z: 1, é: 2 }),
+      merge({ b: 1 }),
+      merge({ z: 2 }),
+    );
+    expect(textOf(replicas)).toBe('{\n  "id": 12345678901234567890,\n  "\\u00e9": 2,\n  "z":2,\n  "b":1\n}');
+  });
+});
+
+describe('an edit that does not fit', () => {
+  it.each([
+    ['no-number', put({ a: 'text' }), add({ a: 1 })],
+    ['no-number', put({ a: 1 }), add({ a: { b: 1 } })],
+    ['no-object', put([1]), merge({ a: 1 })],
+    ['no-object', put({}), hset({ a: '1' })],
+    ['no-entry', hset({ a: '1' }), merge({ a: 1 })],
+    ['no-entry', sadd('a'), add({ a: 1 })],
+    ['out-of-range', put({}), add({ a: 1e30 })],
+    ['too-many-entries', hset(fields(10_000, '')), merge({ more: '' })],
+    ['too-large', merge({ a: 'x'.repeat(600_000) }, { create: true }), merge({ b: 'x'.repeat(600_000) })],
+    ['too-large', put({}), merge({ ['x'.repeat(100_000)]: fields(100, 1) })],
+  ])('is refused as %s', (refusal, first, act) => {
+    const replicas = new Replicas();
+    replicas.write(0, first);
+    const [before] = replicas.bytes;
+    expect(replicas.write(0, act)).toBe(refusal);
+    expect(replicas.bytes[0]).toEqual(before);
+  });
+});
+
+describe('a record of release 0.3.0', () => {
+  it('counts on from its subtotals, and keeps the lifetime that it had', () => {
+    const replicas = new Replicas();
+    replicas.mayWriteChanges = false;
+    replicas.write(0, put(10), add(1), touch(5_000));
+    replicas.heal();
+    replicas.write(1, add(2));
+    replicas.heal();
+    const [{ expiresAtMs } = { expiresAtMs: 0 }] = replicas.shown();
+    expect(replicas.record()?.changes).toBeUndefined();
+    replicas.mayWriteChanges = true;
+    replicas.write(1, add(0.5));
+    replicas.write(2, add(4));
+    replicas.heal();
+    expect([replicas.values(), replicas.shown()[0]?.expiresAtMs]).toEqual([[17.5], expiresAtMs]);
+  });
+
+  it.each([false, true])('shows the concurrent versions of a hash as one, and takes changes on top', (isLww) => {
+    const replicas = new Replicas(isLww);
+    const version = (name: string) =>
+      put(
+        { values: [[name, '1']], counts: [['n', '2']], seen: [] },
+        undefined,
+        undefined,
+        RELEASED_COLLECTION_MEDIA.hash,
+      );
+    replicas.write(0, version('a'));
+    replicas.write(1, version('b'));
+    replicas.heal();
+    expect(replicas.values()).toEqual([{ a: '1', b: '1', n: '4' }]);
+    replicas.write(0, merge({ a: null }));
+    replicas.write(1, hset({ c: '1' }), add({ n: 1 }));
+    replicas.heal();
+    expect(replicas.values()).toEqual([{ b: '1', c: '1', n: '5' }]);
+  });
+});

@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest';
+import { binaryOfQuoted, quotedOfBinary } from './collection-text.ts';
+
+const binary = (text: string) => Buffer.from(text).toString('latin1');
+
+it.each([
+  ['', '""'],
+  [binary('grün "😀"\n'), '"grün \\"😀\\"\\n"'],
+  [binary('\ufeffa'), '"\ufeffa"'],
+  ['\xff\xfe', '"data:;base64,//4="'],
+  ['a\0b', '"data:;base64,YQBi"'],
+  ['data:;base64,YQ==', '"data:;base64,ZGF0YTo7YmFzZTY0LFlRPT0="'],
+  ['data:;base64,no base64!', '"data:;base64,no base64!"'],
+])('writes %j as %s, and reads it back', (bytes, quoted) => {
+  expect(quotedOfBinary(bytes)).toBe(quoted);
+  expect(binaryOfQuoted(quoted)).toBe(bytes);
+});
