@@ -191,8 +191,11 @@ function writeText(text: string): void {
 }
 
 function readText(reader: ByteReader): string {
-  const bytes = reader.blob();
-  return bytes.length === 0 ? '' : textOfUtf8(bytes);
+  const from = reader.at;
+  // The paths in the page of the key itself are empty, and every increment reads that page.
+  if (reader.uint8() === 0) return '';
+  reader.rewind(from);
+  return textOfUtf8(reader.blob());
 }
 
 function writeChange(change: RecordChange, isNewPath: boolean, stores: readonly StoreId[]): void {
@@ -286,5 +289,8 @@ function writeDots(dots: readonly Dot[], stores: readonly StoreId[]): void {
 
 function readDots(reader: ByteReader, stores: readonly StoreId[]): readonly Dot[] {
   const count = reader.count();
-  return count === 0 ? NO_DOTS : Array.from({ length: count }, () => readDot(reader, stores));
+  if (count === 0) return NO_DOTS;
+  const dots: Dot[] = [];
+  while (dots.length < count) dots.push(readDot(reader, stores));
+  return dots;
 }

@@ -73,7 +73,8 @@ export class ChangeTable {
 
   /** The changes of one path. */
   at(path: Path): readonly RecordChange[] {
-    return this.pages[this.#pagesUpTo(path) - 1]?.changes.filter((change) => change.path === path) ?? NONE;
+    const count = this.#pagesUpTo(path);
+    return count === 0 ? NONE : (this.pages[count - 1] as ChangePage).changes.filter((change) => change.path === path);
   }
 
   /** The changes of all paths below `path`, in order. */

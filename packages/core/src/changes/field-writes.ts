@@ -57,7 +57,9 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
     const isSpare = !step.value && !stored.some((fields) => fields.has(path));
     const change: FieldChange = {
       kind: 'field',
-      ...draft.stampAt(path),
+      path,
+      dot: draft.writing.dot,
+      timeMs: draft.timeMs,
       value: step.value,
       place,
       was: wasOf(object, step, here),

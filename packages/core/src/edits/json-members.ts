@@ -97,10 +97,12 @@ export function membersNamed(object: Uint8Array, names: Iterable<QuotedName>): R
   return found;
 }
 
+const writer = new ByteWriter();
+
 export function objectOfMembers(members: Iterable<readonly [QuotedName, Uint8Array]>): Uint8Array {
-  const writer = new ByteWriter(256);
   let separator = BRACE_OPEN;
-  for (const [name, value] of members) {
+  // The members are taken first, because making one may use the writer too.
+  for (const [name, value] of [...members]) {
     writer.uint8(separator);
     writer.raw(utf8BytesOf(name));
     writer.uint8(COLON);
@@ -109,5 +111,5 @@ export function objectOfMembers(members: Iterable<readonly [QuotedName, Uint8Arr
   }
   if (separator === BRACE_OPEN) return EMPTY_OBJECT;
   writer.uint8(BRACE_CLOSE);
-  return writer.view();
+  return writer.take();
 }

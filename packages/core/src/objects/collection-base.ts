@@ -6,8 +6,8 @@ import { readObject, readQuotedName, readValue } from '../edits/json-members.ts'
 import { JsonError, JsonScanner } from '../json/scanner.ts';
 import { fieldMapOf, membersOfFieldMap } from '../released/collections.ts';
 import { FIELD_ENTRIES_MAX } from '../released/field-map.ts';
-import { sameBytes } from '../wire/bytes.ts';
 import { plainBytesOf, type TypedBytes, typeOfValue, type Unpack, unpacked } from '../wire/packed-value.ts';
+import { Memo } from './memo.ts';
 import { type Members, MembersBase } from './object-base.ts';
 import { releasedCollectionOf } from './object-types.ts';
 import type { QuotedName } from './paths.ts';
@@ -20,57 +20,24 @@ export interface StoredCollection extends TypedBytes {
 /** Why a value with the content type of a hash or set cannot be read as one. A client can write any bytes under any type. */
 export type Unreadable = 'damaged' | 'too-large';
 
-/**
- * The last few large collections are remembered, because parsing one takes a hundred times as long as comparing its bytes. They are found
- * by their content, so this changes no result.
- */
+/** Parsing a collection takes a hundred times as long as comparing its bytes, so large ones are remembered. */
 const REMEMBERED_FROM_BYTES = 4 * 1024;
-const REMEMBERED_MAX = 16;
-const REMEMBERED_BYTES_MAX = 16 * 1024 * 1024;
-
-interface Remembered {
-  readonly label: string;
-  readonly bodies: readonly Uint8Array[];
-  readonly plainBytes: number;
-  readonly parsed: MembersBase | Unreadable;
-}
-
-/** The most recently used comes first. */
-let remembered: readonly Remembered[] = [];
+/** A parsed collection of short entries takes about so many times its length. */
+const PARSED_GROWTH = 8;
+const remembered = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024);
 
 /** Parses a collection. Only one in the format of 0.3.0 can have several `versions`, which are then merged field by field. */
 export function collectionBaseOf(versions: readonly StoredCollection[], unpack: Unpack): MembersBase | Unreadable {
   const plainBytes = versions.reduce((sum, version) => sum + plainBytesOf(version), 0);
-  if (plainBytes < REMEMBERED_FROM_BYTES || plainBytes > REMEMBERED_BYTES_MAX) return parsed(versions, unpack);
-  // The dots and times of versions decide only between several of them.
-  const label = versions
-    .map((one) => one.contentType + (versions.length > 1 ? dotText(one.dot) + one.timeMs : ''))
-    .join();
-  const isSame = (known: Remembered): boolean =>
-    known.label === label && versions.every(({ body }, at) => sameBytes(body, known.bodies[at] as Uint8Array));
-  const used = remembered.find(isSame) ?? rememberedOf(versions, label, plainBytes, unpack);
-  let bytes = 0;
-  remembered = [used, ...remembered.filter((other) => other !== used)].filter((one, at) => {
-    bytes += one.plainBytes;
-    return at < REMEMBERED_MAX && bytes <= REMEMBERED_BYTES_MAX;
-  });
-  return used.parsed;
-}
-
-/** The bodies are copied, because a view would keep its whole record or message in memory. */
-function rememberedOf(
-  versions: readonly StoredCollection[],
-  label: string,
-  plainBytes: number,
-  unpack: Unpack,
-): Remembered {
-  const copies = versions.map(({ dot, timeMs, contentType, body }) => ({
-    dot,
-    timeMs,
-    contentType,
-    body: new Uint8Array(body),
-  }));
-  return { label, bodies: copies.map(({ body }) => body), plainBytes, parsed: parsed(copies, unpack) };
+  if (plainBytes < REMEMBERED_FROM_BYTES) return parsed(versions, unpack);
+  const label = versions.map(({ dot, timeMs, contentType }) => `${dotText(dot)} ${timeMs} ${contentType}`).join();
+  const bodies = versions.map(({ body }) => body);
+  return remembered.get(label, bodies, PARSED_GROWTH * plainBytes, () =>
+    parsed(
+      versions.map((version) => ({ ...version, body: new Uint8Array(version.body) })),
+      unpack,
+    ),
+  );
 }
 
 function parsed(versions: readonly StoredCollection[], unpack: Unpack): MembersBase | Unreadable {

@@ -43,6 +43,7 @@ export type Choose = (path: Path, rivals: readonly Rival[]) => Rival;
 
 const WINNER: Choose = (_path, rivals) => rivals[0] as Rival;
 const PUT_PARTY = '';
+const NONE: readonly RecordChange[] = [];
 
 /**
  * An object with the changes of its fields applied, by rule 7 of docs/internals/changes.md. A field depends only on the changes above, at
@@ -59,7 +60,7 @@ export class ShownObject {
     this.type = type;
     this.changes = changes;
     this.#put = put;
-    this.root = { path: rootOf(type), base, below: this.#below(rootOf(type)) };
+    this.root = { path: rootOf(type), base, below: new ChangesBelow(changes, rootOf(type)) };
   }
 
   /** What some members of an object show. */
@@ -67,7 +68,13 @@ export class ShownObject {
     const held = object.base.find(names);
     return names.map((name) => {
       const path = object.path + name;
-      return this.#field(path, held.get(name), this.changes.at(path), this.#below(path), WINNER);
+      return this.#field(
+        path,
+        held.get(name),
+        this.changes.at(path),
+        this.type === 'json' ? new ChangesBelow(this.changes, path) : NONE,
+        WINNER,
+      );
     });
   }
 
@@ -93,14 +100,10 @@ export class ShownObject {
     const held = base.find(members.map(({ name }) => name));
     for (const { name, here, deeper } of members) {
       const before = held.get(name);
-      const value = this.jsonOf(this.#field(path + name, before, here, deeper, choose), choose);
+      const value = this.jsonOf(this.#field(path + name, before, here, deeper ?? NONE, choose), choose);
       if (value !== before) changed.set(name, value);
     }
     return changed;
-  }
-
-  #below(path: Path): Iterable<RecordChange> {
-    return { [Symbol.iterator]: () => this.changes.below(path) };
   }
 
   /** Decides one field. `held` is what the base has there, `here` are the changes at its path, and `below` those further down. */
@@ -111,6 +114,11 @@ export class ShownObject {
     below: Iterable<RecordChange>,
     choose: Choose,
   ): FieldValue {
+    const [only] = here;
+    // Most fields have one change and no rival, or no change at all.
+    if (below === NONE && !only) return held;
+    if (below === NONE && here.length === 1 && only?.kind === 'field' && (!held || this.#hasSeenPut(only)))
+      return only.value ?? undefined;
     const value = this.#withoutCounts(path, held, here, below, choose);
     const counts = standingCounts(here);
     const [latest] = counts;
@@ -176,6 +184,20 @@ export class ShownObject {
   }
 }
 
+class ChangesBelow implements Iterable<RecordChange> {
+  readonly #changes: ChangeTable;
+  readonly #path: Path;
+
+  constructor(changes: ChangeTable, path: Path) {
+    this.#changes = changes;
+    this.#path = path;
+  }
+
+  [Symbol.iterator](): Iterator<RecordChange> {
+    return this.#changes.below(this.#path);
+  }
+}
+
 function rivalOf({ dot, timeMs }: RecordChange, value: FieldValue): Rival {
   return { value, party: dot.store, writer: dot.store, timeMs, dot };
 }
@@ -189,7 +211,7 @@ function firstWithValue(changes: Iterable<RecordChange>): RecordChange | undefin
 interface MemberGroup {
   readonly name: QuotedName;
   readonly here: RecordChange[];
-  readonly deeper: RecordChange[];
+  deeper: RecordChange[] | undefined;
   place: number;
 }
 
@@ -200,11 +222,13 @@ function* byMember(parent: Path, changes: Iterable<RecordChange>): Generator<Mem
   for (const change of changes) {
     if (!group || !change.path.startsWith(path)) {
       if (group) yield group;
-      group = { name: nameBelow(parent, change.path), here: [], deeper: [], place: Number.MAX_SAFE_INTEGER };
+      group = { name: nameBelow(parent, change.path), here: [], deeper: undefined, place: 0 };
       path = parent + group.name;
     }
-    (change.path.length === path.length ? group.here : group.deeper).push(change);
-    if ('place' in change && change.place > 0) group.place = Math.min(group.place, change.place);
+    if (change.path.length === path.length) group.here.push(change);
+    else if (group.deeper) group.deeper.push(change);
+    else group.deeper = [change];
+    if ('place' in change && change.place > 0) group.place = Math.min(group.place || change.place, change.place);
   }
   if (group) yield group;
 }

@@ -4,10 +4,10 @@ import { sameDot } from '../causality/dot.ts';
 import { isLive, type Sibling, type VersionedRecord } from '../causality/record.ts';
 import type { StoreId } from '../ids.ts';
 import { mediaOf, releasedCollectionOf } from '../objects/object-types.ts';
-import { namesIn, type Path } from '../objects/paths.ts';
-import type { Choose, Rival, ShownObject } from '../objects/shown-object.ts';
+import type { ShownObject } from '../objects/shown-object.ts';
 import { typeOfValue } from '../wire/packed-value.ts';
 import { isPlainRecord } from './key-parts.ts';
+import { writtenOut } from './object-versions.ts';
 import { type Showing, ShownKey, type ShownValue, type StoredValue } from './shown-key.ts';
 
 /** A value as clients get it. It may still be packed. Its dot tells it apart from the key's other values. */
@@ -17,9 +17,6 @@ export interface WholeValue extends StoredValue {
   /** The fields in which concurrent writes disagree. Only the winning version of an object has them. */
   readonly conflicts?: readonly (readonly string[])[] | undefined;
 }
-
-/** An answer names at most this many fields that are in conflict. The values show all of them. */
-export const CONFLICTS_NAMED_MAX = 1_000;
 
 /**
  * The values that a key shows, winner first. A tombstone does not hide values that were written concurrently with it, unless the last
@@ -40,7 +37,12 @@ export function isShown(record: VersionedRecord | undefined, showing: Showing): 
 
 /** All values of a key. An object whose fields are in conflict comes once more for each party that has lost. */
 export function wholeValuesOf({ values }: ShownKey): readonly WholeValue[] {
-  return values.flatMap(versionsOf);
+  const objects = values.filter(({ object, sources }) => object && sources.length > 0);
+  return values.flatMap((value) => {
+    // An edit changes all concurrent objects at once. They keep the time and the writer of their puts, which tell them apart.
+    const source = objects.length > 1 && objects.includes(value) ? value.sources[0] : undefined;
+    return versionsOf(source ? { ...value, timeMs: source.timeMs, writer: source.dot.store } : value);
+  });
 }
 
 /** The live values that readers do not get where the last writer wins, apart from those that are in the record's ledger already. */
@@ -60,9 +62,22 @@ export function hiddenSiblings(key: ShownKey): readonly WholeValue[] {
 }
 
 /** A value with the winner in each of its fields. */
-export function winnerOf(value: ShownValue, choose?: Choose): WholeValue {
+export function winnerOf(value: ShownValue): WholeValue {
+  return withBody(value, value.object ? writtenOut(value, value.object, false).winner : value.body);
+}
+
+function versionsOf(value: ShownValue): readonly WholeValue[] {
+  if (!value.object) return [winnerOf(value)];
+  const { winner, conflicts, losers } = writtenOut(value, value.object, true);
+  if (losers.length === 0) return [withBody(value, winner)];
+  return [
+    { ...withBody(value, winner), conflicts },
+    ...losers.map(({ body, ...write }) => ({ ...withBody(value, body), ...write })),
+  ];
+}
+
+function withBody(value: ShownValue, body: Uint8Array): WholeValue {
   const { dot, timeMs, expiresAtMs, session, writer, object } = value;
-  const body = object ? object.json(choose) : value.body;
   return {
     dot,
     timeMs,
@@ -72,24 +87,6 @@ export function winnerOf(value: ShownValue, choose?: Choose): WholeValue {
     session,
     writer,
   };
-}
-
-function versionsOf(value: ShownValue): readonly WholeValue[] {
-  const paths = new Set<Path>();
-  const parties = new Map<string, Rival>();
-  const winner = winnerOf(value, (path, [first, ...losers]) => {
-    if (paths.size < CONFLICTS_NAMED_MAX) paths.add(path);
-    for (const loser of losers)
-      if (loser.timeMs >= (parties.get(loser.party)?.timeMs ?? 0)) parties.set(loser.party, loser);
-    return first as Rival;
-  });
-  if (paths.size === 0) return [winner];
-  const losers = [...parties.values()].sort((one, other) => other.timeMs - one.timeMs);
-  const versions = losers.map(({ party, dot, timeMs, writer }) => {
-    const choose: Choose = (_path, rivals) => rivals.findLast((rival) => rival.party === party) ?? (rivals[0] as Rival);
-    return { ...winnerOf(value, choose), dot, timeMs, writer };
-  });
-  return [{ ...winner, conflicts: [...paths].sort().map(namesIn) }, ...versions];
 }
 
 function typeOfObject(value: ShownValue, { type }: ShownObject): string {

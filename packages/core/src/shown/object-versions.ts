@@ -1,0 +1,68 @@
+import { type Dot, dotText } from '../causality/dot.ts';
+import type { StoreId } from '../ids.ts';
+import { Memo } from '../objects/memo.ts';
+import { namesIn, type Path } from '../objects/paths.ts';
+import type { Choose, Rival, ShownObject } from '../objects/shown-object.ts';
+import { plainBytesOf } from '../wire/packed-value.ts';
+import type { ShownValue } from './shown-key.ts';
+
+/** An object with changes, written out as JSON. */
+export interface ObjectVersions {
+  /** The object with the winner in each field. */
+  readonly winner: Uint8Array;
+  /** The paths of the fields in which concurrent writes disagree. */
+  readonly conflicts: readonly (readonly string[])[];
+  /** The object once more for each party that has lost, with the fields that it has lost. The latest comes first. */
+  readonly losers: readonly {
+    readonly body: Uint8Array;
+    readonly dot: Dot;
+    readonly timeMs: number;
+    readonly writer: StoreId;
+  }[];
+}
+
+/** An answer names at most this many fields that are in conflict. The values show all of them. */
+export const CONFLICTS_NAMED_MAX = 1_000;
+
+/** Most objects are read more often than they are changed, so all but the smallest are remembered as they were written out. */
+const REMEMBERED_FROM_BYTES = 512;
+const remembered = new Memo<ObjectVersions>(16 * 1024 * 1024);
+
+/** Writes out the object of a value. Without `withLosers`, only the winner is set. */
+export function writtenOut({ sources }: ShownValue, object: ShownObject, withLosers: boolean): ObjectVersions {
+  const compute = (): ObjectVersions =>
+    withLosers ? versionsOf(object) : { winner: object.json(), conflicts: [], losers: [] };
+  const pages = object.changes.pagesOfFields(object.root.path).map(({ bytes }) => bytes);
+  const bytes = pages.reduce(
+    (sum, { length }) => sum + length,
+    sources.reduce((sum, source) => sum + plainBytesOf(source), 0),
+  );
+  if (bytes < REMEMBERED_FROM_BYTES) return compute();
+  const writes = [...sources, ...object.changes.ofKey.slice(0, 1)].map(
+    ({ dot, timeMs }) => `${dotText(dot)} ${timeMs}`,
+  );
+  const label = `${withLosers} ${object.type} ${sources.map(({ contentType }) => contentType).join()} ${writes.join()}`;
+  return remembered.get(label, [...sources.map(({ body }) => body), ...pages], bytes, () => {
+    const versions = compute();
+    return { ...versions, winner: new Uint8Array(versions.winner) };
+  });
+}
+
+function versionsOf(object: ShownObject): ObjectVersions {
+  const paths = new Set<Path>();
+  const parties = new Map<string, Rival>();
+  const winner = object.json((path, [first, ...others]) => {
+    if (paths.size < CONFLICTS_NAMED_MAX) paths.add(path);
+    for (const loser of others)
+      if (loser.timeMs >= (parties.get(loser.party)?.timeMs ?? 0)) parties.set(loser.party, loser);
+    return first as Rival;
+  });
+  const losers = [...parties.values()]
+    .sort((one, other) => other.timeMs - one.timeMs)
+    .map(({ party, dot, timeMs, writer }) => {
+      const choose: Choose = (_path, rivals) =>
+        rivals.findLast((rival) => rival.party === party) ?? (rivals[0] as Rival);
+      return { body: object.json(choose), dot, timeMs, writer };
+    });
+  return { winner, conflicts: [...paths].sort().map(namesIn), losers };
+}
