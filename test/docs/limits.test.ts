@@ -1,12 +1,17 @@
 import { readFileSync } from 'node:fs';
 import * as ledger from '@meridian/core/causality/ledger';
 import { SIBLINGS_MAX } from '@meridian/core/causality/update';
+import { OBJECT_CHANGES_MAX } from '@meridian/core/changes/record-writer';
 import { REQUEST_KEEP_MS, REQUESTS_MAX } from '@meridian/core/coordination/paxos/applied-requests';
+import { AMOUNT_DIGITS_MAX, AMOUNT_PLACES } from '@meridian/core/edits/amount';
+import { PLAN_PATHS_LENGTH_MAX } from '@meridian/core/edits/field-plan';
 import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '@meridian/core/edits/merge-json';
 import { JSON_DEPTH_MAX } from '@meridian/core/json/scanner';
 import { REPLICAS_PER_REGION_MAX } from '@meridian/core/placement/layout';
 import { PARTITIONS } from '@meridian/core/placement/partition';
 import { FIELD_ENTRIES_MAX } from '@meridian/core/released/field-map';
+import { CONTEXT_TALLIES_MAX } from '@meridian/core/shown/contexts';
+import { CONFLICTS_NAMED_MAX } from '@meridian/core/shown/object-versions';
 import { KEYS_KEPT_MS } from '@meridian/server/adapters/jwt/issuer-keys';
 import { TCP_LIMITS } from '@meridian/server/adapters/tcp/limits';
 import { KEY_BYTES_MAX } from '@meridian/server/front/check-key';
@@ -41,13 +46,19 @@ const constants = new Map([
   ...bounds,
   ...numbersIn({
     ...ledger,
+    AMOUNT_DIGITS_MAX,
+    AMOUNT_PLACES,
+    CONFLICTS_NAMED_MAX,
+    CONTEXT_TALLIES_MAX,
     FIELD_ENTRIES_MAX,
     JSON_DEPTH_MAX,
     KEYS_KEPT_MS,
     MERGE_BYTES_MAX,
+    OBJECT_CHANGES_MAX,
     PACKED_FROM_BYTES,
     PARTITIONS,
     PATCH_FIELDS_MAX,
+    PLAN_PATHS_LENGTH_MAX,
     REPLICAS_PER_REGION_MAX,
     REQUEST_KEEP_MS,
     REQUESTS_MAX,

@@ -36,7 +36,7 @@ function anchorsOf(prose: string): readonly string[] {
 }
 
 const FOLDERS =
-  /^(packages|test|docs|bin|examples|\.ci|ports|adapters|node|http|config|observability|cli|causality|placement|coordination|replication|wire)\//;
+  /^(packages|test|docs|bin|examples|\.ci|ports|adapters|node|http|config|observability|cli|causality|changes|edits|objects|shown|released|resp|placement|coordination|replication|wire)\//;
 const SOURCE = /^[\w.-]+\.(ts|mjs|cjs|md)$/;
 
 /** What stands in back-ticks and looks like a path of this repository; patterns with a `*` do not. */
