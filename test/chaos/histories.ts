@@ -5,6 +5,7 @@ import { checkAllLinearizable } from '../histories/check.ts';
 import { checkCounters } from '../histories/counters.ts';
 import type { Finding } from '../histories/finding.ts';
 import { historyText } from '../histories/history.ts';
+import { checkMerged } from '../histories/merged.ts';
 import { casRegisterModel, registerModel } from '../histories/model.ts';
 import { type Operation, operationsOf } from '../histories/operation.ts';
 import { Recorder } from '../histories/recorder.ts';
@@ -57,6 +58,9 @@ export class Histories {
   readonly sessions: Recorder;
   /** The final reads in every region, after all activity has ended. */
   readonly quiet: Recorder;
+  /** Changes of carts, hashes, sets and rate limiters, and the final reads of these. */
+  readonly merges: Recorder;
+  readonly merged: Recorder;
 
   readonly #disksLost: DiskLost[] = [];
   readonly #restarts: Restart[] = [];
@@ -69,6 +73,8 @@ export class Histories {
     this.sets = new Recorder(nowMs);
     this.sessions = new Recorder(nowMs);
     this.quiet = new Recorder(nowMs);
+    this.merges = new Recorder(nowMs);
+    this.merged = new Recorder(nowMs);
   }
 
   diskLost(node: string, atMs: number): void {
@@ -158,6 +164,8 @@ export class Histories {
       ['sets', this.sets],
       ['sessions', this.sessions],
       ['quiet', this.quiet],
+      ['merges', this.merges],
+      ['merged', this.merged],
     ];
   }
 
@@ -165,7 +173,9 @@ export class Histories {
    * Counts operations by their outcome. Leaves out counters and sets, whose requests are in the history of registers.
    */
   counts(): { readonly ok: number; readonly fail: number; readonly info: number } {
-    const events = [this.registers, this.plainRegisters, this.sessions].flatMap((recorder) => recorder.events);
+    const events = [this.registers, this.plainRegisters, this.sessions, this.merges].flatMap(
+      (recorder) => recorder.events,
+    );
     const count = (type: string) => events.filter((event) => event.type === type).length;
     return { ok: count('ok'), fail: count('fail'), info: count('info') };
   }
@@ -177,6 +187,16 @@ export class Histories {
         join(folder, `${name}.ndjson`),
         historyText({ comments: [`${name}: ${comments[0]}`, ...comments.slice(1)], events }),
       );
+  }
+
+  /** Also fails if no change of some kind was acknowledged, because the check would then hold without a reason. */
+  checkMerges(reads = this.merged): readonly Finding[] {
+    const changes = operationsOf(this.merges.events);
+    const kindOf = ({ f, key }: Operation) => `${f} in a ${key.split('-')[0]}`;
+    const untried = [...Map.groupBy(changes, kindOf)]
+      .filter(([, ofKind]) => ofKind.every(({ outcome }) => outcome !== 'ok'))
+      .map(([key, [first]]) => ({ check: 'merging', key, text: `was never acknowledged: ${first?.error}` }));
+    return [...untried, ...checkMerged(changes, operationsOf(reads.events))];
   }
 
   /** Runs all checks. Returns their names and findings. */

@@ -23,6 +23,8 @@ export interface Mix {
   readonly changesLayout?: boolean;
   /** Further clients send increments. */
   readonly hasIncrements?: boolean;
+  /** Further clients change carts, hashes, sets and rate limiters in place. */
+  readonly hasMerges?: boolean;
   /** All regions read the strong namespace by lease. */
   readonly hasLeases?: boolean;
   /** Nothing is broken: only a node that restarts may leave requests without an answer. */

@@ -149,6 +149,13 @@ export const MIXES: readonly Mix[] = [
     round: (nemesis) => mixOf(nemesis.random.pick(['kill', 'halves', 'restarts', 'wipe'])).round(nemesis),
   },
   {
+    name: 'merging',
+    description:
+      'change carts, hashes, sets and rate limiters in all regions, while these are killed, paused and cut off',
+    hasMerges: true,
+    round: (nemesis) => mixOf(nemesis.random.pick(['kill', 'pause', 'halves', 'alone', 'restarts'])).round(nemesis),
+  },
+  {
     name: 'leases',
     description: 'read by lease, while regions are paused, killed, cut off, and lose their disks',
     hasLeases: true,

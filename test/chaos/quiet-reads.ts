@@ -1,12 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Finding } from '../histories/finding.ts';
 import { operationsOf } from '../histories/operation.ts';
-import { Recorder } from '../histories/recorder.ts';
+import { type Completion, type Invocation, Recorder } from '../histories/recorder.ts';
 import { checkConverged } from '../histories/sessions.ts';
 import type { SeededRandom } from '../simulation/seeded-random.ts';
 import { COUNTER, readAccumulated, SET } from './accumulating-client.ts';
 import { readCounter } from './counting-client.ts';
 import type { Histories } from './histories.ts';
+import { readMerged } from './merging-client.ts';
 import { type Actor, RegisterOperations } from './register-operations.ts';
 import { SERVER_MS, send } from './request.ts';
 import { idsOf } from './session-client.ts';
@@ -72,6 +73,7 @@ export async function quietReads(
     await readAccumulated(histories.sets, histories.sets.newProcess(), registers, actor, SET, node);
   }
   await readConverged(workload, histories);
+  await readMergedKeys(workload, histories);
   return findings;
 }
 
@@ -106,6 +108,28 @@ async function readConverged(workload: Workload, histories: Histories): Promise<
     if (recorders.length > 1) return;
     if (reads.every(({ ids }) => ids) && checkConverged(sessions, operationsOf(attempt.events)).length === 0) {
       record([histories.quiet], reads);
+      return;
+    }
+    await sleep(RETRY_MS);
+  }
+}
+
+/** Like `readConverged`, for the keys that were changed in place. It also waits until the counts of rate limiters have ended. */
+async function readMergedKeys(workload: Workload, histories: Histories): Promise<void> {
+  const places = keysOf(histories.merges).flatMap((key) => workload.world.nodes.map((at) => ({ key, at })));
+  const deadlineMs = performance.now() + CONVERGENCE_MS_MAX;
+  for (;;) {
+    const reads: (readonly [Invocation, Completion])[] = [];
+    for (const { key, at } of places) {
+      const value = await readMerged(workload, at, key);
+      reads.push([{ f: 'read', key, at }, value ? { type: 'ok', value } : { type: 'fail', error: 'NOT_SERVED' }]);
+    }
+    const recordIn = (recorder: Recorder): Recorder => {
+      for (const [read, outcome] of reads) recorder.invoke(recorder.newProcess(), read)(outcome);
+      return recorder;
+    };
+    if (performance.now() > deadlineMs || histories.checkMerges(recordIn(new Recorder(() => 0))).length === 0) {
+      recordIn(histories.merged);
       return;
     }
     await sleep(RETRY_MS);

@@ -10,6 +10,7 @@ import { ask } from '../support/http.ts';
 import { runAccumulatingClient } from './accumulating-client.ts';
 import { runCountingClient } from './counting-client.ts';
 import { Histories } from './histories.ts';
+import { MergingClient } from './merging-client.ts';
 import type { Mix } from './mix.ts';
 import { quietReads } from './quiet-reads.ts';
 import { runPlainRegisterClient, runRegisterClient } from './register-client.ts';
@@ -74,12 +75,21 @@ export async function runMix(options: MixOptions): Promise<MixResult> {
     return notRun(mix, "it needs Debian's package faketime, which is not installed");
   if (mix.needsDatabases && shape !== 'mixed') return notRun(mix, 'it needs --shape mixed');
   const released = mix.release === undefined ? undefined : await releasedProgram(mix.release);
-  const world = await World.start({ shape, regions, rttMs, say, executable: released, canJoin: mix.changesLayout });
+  const world = await World.start({
+    shape,
+    regions,
+    rttMs,
+    say,
+    executable: released,
+    canJoin: mix.changesLayout,
+    hasRedisPorts: mix.hasMerges,
+  });
   try {
     const histories = await work(world, options, released);
     const recovery = await afterwards(world, histories, options);
     const found: readonly (readonly [string, readonly Finding[]])[] = [
       ...histories.check(),
+      ...(mix.hasMerges ? [['merging', histories.checkMerges()] as const] : []),
       ['recovery', recovery],
       ...(mix.isGentle ? [['failures elsewhere', histories.failuresElsewhere()] as const] : []),
     ];
@@ -125,7 +135,14 @@ async function work(world: World, options: MixOptions, released: string | undefi
   const counting = Array.from({ length: mix.hasIncrements ? clients : 0 }, () =>
     runCountingClient(histories.counters, workload, random.fork()),
   );
-  const working = Promise.all([startClients({ histories, workload, random: random.fork() }, clients), ...counting]);
+  const merging = Array.from({ length: mix.hasMerges ? clients : 0 }, (_none, at) =>
+    new MergingClient(histories.merges, workload, random.fork(), world.nodes[at % world.nodes.length] as string).run(),
+  );
+  const working = Promise.all([
+    startClients({ histories, workload, random: random.fork() }, clients),
+    ...counting,
+    ...merging,
+  ]);
   const endMs = seconds * 1_000;
   const nemesisRandom = random.fork();
   const isOver = () => sinceMs() >= endMs;

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Cluster, newCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { FakeClock } from '../support/fake-clock.ts';
+import { freeBasePort } from '../support/free-ports.ts';
 import { ask } from '../support/http.ts';
 import type { MeridianProcess } from '../support/meridian-process.ts';
 import type { CommitFault } from '../support/postgres-proxy.ts';
@@ -23,6 +24,8 @@ export interface WorldOptions {
   readonly executable?: string | undefined;
   /** Whether one more store can join the first region. */
   readonly canJoin?: boolean | undefined;
+  /** Whether the nodes take clients of Redis. */
+  readonly hasRedisPorts?: boolean | undefined;
 }
 
 const REQUEST_MS_MAX = 1_000;
@@ -66,6 +69,7 @@ export class World {
   faults = 0;
   /** Called with each node whose disk will be deleted. */
   onDiskLost: (node: string) => void = () => undefined;
+  #firstRedisPort: number | undefined;
   #cut: readonly RegionPair[] = [];
   #cutOneWay: readonly RegionPair[] = [];
 
@@ -91,7 +95,7 @@ export class World {
   }
 
   /** Starts all regions, and waits until they are connected. */
-  static async start({ shape, regions, rttMs, say, executable, canJoin }: WorldOptions): Promise<World> {
+  static async start({ shape, regions, rttMs, say, executable, canJoin, hasRedisPorts }: WorldOptions): Promise<World> {
     const shapes = regionsOf(shape, regions);
     const onPostgres = shapes.filter(({ engine }) => engine === 'postgres');
     const databases = new Map(
@@ -106,6 +110,7 @@ export class World {
     const world = new World(cluster, shapes, databases, say);
     for (const node of joining) world.joiningStore = await JoiningStore.of(cluster, node, say);
     for (const node of world.nodes) world.#executables.set(node, executable);
+    if (hasRedisPorts) world.#firstRedisPort = await freeBasePort(world.nodes.length);
     try {
       await Promise.all(world.nodes.map((node) => world.#start(node)));
       await world.#waitUntilHealthy();
@@ -122,6 +127,11 @@ export class World {
 
   url(node: string): string {
     return this.#cluster.url(node);
+  }
+
+  redisPort(node: string): number {
+    if (this.#firstRedisPort === undefined) throw new Error('The nodes take no clients of Redis.');
+    return this.#firstRedisPort + this.nodes.indexOf(node);
   }
 
   /** Kills nodes with SIGKILL. */
@@ -344,7 +354,11 @@ export class World {
 
   async #start(node: string): Promise<void> {
     const started = this.#cluster.start(node, {
-      args: ['--wan-lab', ...(this.joiningStore ? ['--cluster', this.joiningStore.fileWithout] : [])],
+      args: [
+        '--wan-lab',
+        ...(this.joiningStore ? ['--cluster', this.joiningStore.fileWithout] : []),
+        ...(this.#firstRedisPort === undefined ? [] : ['--redis-listen', `127.0.0.1:${this.redisPort(node)}`]),
+      ],
       executable: this.#executables.get(node),
       env: (this.hasFakeClocks && this.#clocks.get(node)?.env) || {},
     });
