@@ -13,6 +13,7 @@ import { growthPart } from './parts/growth.ts';
 import { lagPart } from './parts/lag.ts';
 import { layoutPart } from './parts/layout.ts';
 import { memoryPart } from './parts/memory.ts';
+import { mergingPart } from './parts/merging.ts';
 import { overloadPart } from './parts/overload.ts';
 import type { Part } from './parts/part.ts';
 import { postgresPart } from './parts/postgres.ts';
@@ -34,6 +35,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   put: putPart,
   release: releasePart,
   redis: redisPart,
+  merging: mergingPart,
   access: accessPart,
   tls: tlsPart,
   overload: overloadPart,

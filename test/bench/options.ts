@@ -5,6 +5,7 @@ export const PARTS = [
   'put',
   'release',
   'redis',
+  'merging',
   'access',
   'tls',
   'overload',

@@ -10,6 +10,7 @@ const FILL_IN_FLIGHT = 64;
 export const VALUE = 'v'.repeat(VALUE_BYTES - 2);
 export const ENVELOPE = JSON.stringify({ value: VALUE });
 const WITH_LIFETIME = JSON.stringify({ value: VALUE, ttl: 3600 });
+const INCREMENT = JSON.stringify({ increment: 1 });
 
 export function keyOf(at: number): string {
   return `key-${at}`;
@@ -23,6 +24,7 @@ export const LOAD_KINDS = [
   'quorum-get',
   'quorum-put',
   'lifetime-put',
+  'increment',
   'register-get',
   'register-put',
   'etcd-get',
@@ -34,7 +36,7 @@ export type LoadKind = (typeof LOAD_KINDS)[number];
 export const STRONG_NAMESPACE = 'bench';
 
 export interface LoadRequest {
-  readonly method: 'GET' | 'PUT' | 'POST';
+  readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH';
   readonly path: string;
   readonly body?: string;
 }
@@ -50,6 +52,7 @@ export function loadRequest(kind: LoadKind, at: number, keySet = ''): LoadReques
   if (kind === 'quorum-get') return keyRequest('get', `/kv/${key}?consistency=quorum`);
   if (kind === 'quorum-put') return keyRequest('put', `/kv/${key}?consistency=quorum`);
   if (kind === 'lifetime-put') return { method: 'PUT', path: `/kv/${key}`, body: WITH_LIFETIME };
+  if (kind === 'increment') return { method: 'PATCH', path: `/kv/${key}`, body: INCREMENT };
   if (kind === 'register-get') return keyRequest('get', `/namespaces/${STRONG_NAMESPACE}/kv/${key}`);
   if (kind === 'register-put') return keyRequest('put', `/namespaces/${STRONG_NAMESPACE}/kv/${key}`);
   const name = Buffer.from(key).toString('base64');

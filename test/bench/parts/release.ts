@@ -3,7 +3,7 @@ import { type Figure, figure } from '../figure.ts';
 import { type Server, startNode } from '../servers.ts';
 import { fillBy, type LoadKind, makeStrongNamespace } from '../workload.ts';
 import type { Part, PartContext } from './part.ts';
-import { fill, loadSides, type SideResult } from './throughput.ts';
+import { fill, loadSides, processorTimeOf } from './throughput.ts';
 
 const NOW = 'now';
 const CONNECTIONS = 64;
@@ -47,9 +47,9 @@ async function figuresOf(
     await context.load.run({ ...shape, urls: [url], seconds: context.options.warmUpSeconds });
   const sides = Object.fromEntries([...nodes].map(([name, node]) => [name, { ...shape, servers: [node] }]));
   const results = await loadSides(context, sides);
-  const own = timeOf(results[NOW] ?? []);
+  const own = processorTimeOf(results[NOW] ?? []);
   return RELEASES.map((release) => {
-    const others = timeOf(results[release] ?? []);
+    const others = processorTimeOf(results[release] ?? []);
     return figure({
       part: 'release',
       what: `${what}, mean processor time per request`,
@@ -60,16 +60,4 @@ async function figuresOf(
       note: `${own.range} in single rounds, ${others.range} for ${release}`,
     });
   });
-}
-
-/** A median would leave out the rounds in which a store sorts its files. */
-function timeOf(results: readonly SideResult[]): { readonly mean: number; readonly range: string } {
-  const micros = results.map(({ cpuMicrosPerRequest }) => {
-    if (cpuMicrosPerRequest === undefined) throw new Error('This system does not report processor time.');
-    return cpuMicrosPerRequest;
-  });
-  return {
-    mean: micros.reduce((sum, one) => sum + one, 0) / micros.length,
-    range: `${Math.min(...micros).toFixed(0)} to ${Math.max(...micros).toFixed(0)} µs`,
-  };
 }

@@ -69,6 +69,18 @@ function cpuNote([measured = 0, beside = 0]: readonly number[], what: string): s
   return `CPU time ${own} µs per request, ${others} µs for ${what}: ${(beside / measured).toFixed(2)} x`;
 }
 
+/** The mean processor time of a request. A median would leave out the rounds in which a store sorts its files. */
+export function processorTimeOf(results: readonly SideResult[]): { readonly mean: number; readonly range: string } {
+  const micros = results.map(({ cpuMicrosPerRequest }) => {
+    if (cpuMicrosPerRequest === undefined) throw new Error('This system does not report processor time.');
+    return cpuMicrosPerRequest;
+  });
+  return {
+    mean: micros.reduce((sum, one) => sum + one, 0) / micros.length,
+    range: `${Math.min(...micros).toFixed(0)} to ${Math.max(...micros).toFixed(0)} µs`,
+  };
+}
+
 function rateOf(results: readonly LoadResult[]): number {
   return median(results.map(({ requestsPerSecond }) => requestsPerSecond));
 }
