@@ -40,8 +40,6 @@ it('restores the backup of the stores of 6beaeba7, with counters, hashes, sets a
   const restore = ['backup', 'restore', './backup', '--all', '--yes', '--endpoint', cluster.url('eu-1')];
   const { code, err } = await runCommand(restore, { folder: cluster.folder });
   expect(code, err).toBe(0);
-  // Where the last writer wins, concurrent versions of a hash are in the ledger, which is not restored.
-  const [stored = ''] = releasedText('6beaeba7', 'redis-stored.txt').split('SELECT 2');
-  for (const session of [stored, releasedText('6beaeba7', 'redis-changes.txt')])
-    await playRedisSession(ports.get('eu-1') as number, session);
+  for (const file of ['redis-stored.txt', 'redis-changes.txt'])
+    await playRedisSession(ports.get('eu-1') as number, releasedText('6beaeba7', file));
 });

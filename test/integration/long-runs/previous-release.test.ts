@@ -52,6 +52,44 @@ describe(`a cluster in which some nodes still run ${NEWEST}`, () => {
       await expect.poll(() => redis(node, 'HLEN user => 4\nSCARD nodes => 4').then(() => true)).toBe(true);
   });
 
+  it.each([
+    { number: 1, region: 'us-east', mode: 'eventual' },
+    { number: 2, region: 'ap-northeast', mode: 'eventual' },
+    { number: 3, region: 'us-east', mode: 'strong' },
+    { number: 4, region: 'ap-northeast', mode: 'strong' },
+  ] as const)(
+    'passes edits on to $region, which alone holds their $mode namespace',
+    async ({ number, region, mode }) => {
+      const namespace = `default-${number}`;
+      await client('us-1').putNamespace(namespace, { mode, placement: { [region]: 1 } });
+      await client('us-1', namespace).put('cart', {});
+      for (const [at, node] of NODES.entries()) {
+        const count = at + 1;
+        const session = [
+          `SELECT ${number} => "+OK"`,
+          `INCR hits => ${count}`,
+          `INCRBYFLOAT price 0.5 => "${count / 2}"`,
+          `EXPIREAT hits ${4_000_000_000 + at} => 1`,
+          `HSET user ${node} here gone soon => 2`,
+          'HDEL user gone => 1',
+          `HINCRBY user visits 1 => ${count}`,
+          `HLEN user => ${count + 1}`,
+          `SADD nodes ${node} => 1`,
+          'RENAME nodes renamed => "+OK"',
+          'RENAME renamed nodes => "+OK"',
+          `SCARD nodes => ${count}`,
+          `PERSIST hits => 1`,
+        ];
+        await redis(node, session.join('\n'));
+        await client(node, namespace).merge('cart', { [node]: true });
+      }
+      for (const node of NODES)
+        expect(Object.keys((await client(node, namespace).get<object>('cart'))?.value ?? {}).sort()).toEqual(
+          NODES.toSorted(),
+        );
+    },
+  );
+
   it('removes deleted keys from every store', async () => {
     await writeEverywhere('deleted', async (writer, key) => {
       await writer.put(key, 1);
