@@ -6,20 +6,24 @@ import { playRedisSession } from '../released/redis-session.ts';
 import { releasedText } from '../released/releases.ts';
 import { newCluster } from '../support/cluster.ts';
 
-const ARCHIVE = join(import.meta.dirname, '../released/backups/format-1.tar.gz');
-
-it('restores an encrypted backup of format 1, with every kind of value', async () => {
+/** Restores the backup of this format into a new cluster of one node. */
+async function restored(format: number) {
   const cluster = await newCluster({ 'sa-east': ['sa-1'] });
   onTestFinished(() => cluster.remove());
-  expect(spawnSync('tar', ['-xzf', ARCHIVE, '-C', cluster.folder]).status).toBe(0);
-  await cluster.start('sa-1');
+  const archive = join(import.meta.dirname, `../released/backups/format-${format}.tar.gz`);
+  expect(spawnSync('tar', ['-xzf', archive, '-C', cluster.folder]).status).toBe(0);
+  const ports = await cluster.startAllWithRedis();
   for (const args of [['verify'], ['restore', '--all', '--yes', '--endpoint', cluster.url('sa-1')]]) {
     const { code, err } = await runCommand(['backup', ...args, './backup', '--key-file', 'backup.key'], {
       folder: cluster.folder,
     });
     expect(code, err).toBe(0);
   }
+  return { cluster, redisPort: ports.get('sa-1') as number };
+}
 
+it('restores an encrypted backup of format 1, with every kind of value', async () => {
+  const { cluster } = await restored(1);
   const client = cluster.client('sa-1');
   expect((await client.get('cart:größe'))?.value).toEqual({ tea: 2 });
   expect(await client.getRaw('logo')).toMatchObject({ bytes: Uint8Array.of(0, 255, 1), contentType: 'image/png' });
@@ -29,6 +33,27 @@ it('restores an encrypted backup of format 1, with every kind of value', async (
   expect(await client.get('deleted')).toBeUndefined();
   expect(await client.namespace('stock')).toMatchObject({ mode: 'strong' });
   expect((await cluster.client('sa-1', { namespace: 'stock' }).get('tea'))?.value).toBe(41);
+});
+
+// Two regions changed each key during a split.
+it('restores an encrypted backup of format 2, with every kind of change', async () => {
+  const { cluster, redisPort } = await restored(2);
+  const client = cluster.client('sa-1');
+  const cart = await client.get('cart');
+  expect([cart?.value, cart?.expiresAt]).toEqual([
+    { items: { tea: 3 }, note: 'ring' },
+    expect.stringMatching(/^2096-/),
+  ]);
+  expect((await client.get('draft'))?.siblings?.map(({ value }) => value)).toEqual([{ by: 'eu' }, { by: 'us' }]);
+  const session = [
+    'GET price => "0.75"',
+    'GET overwritten => "25"',
+    'HMGET user name gone visits => ["ada", null, "3"]',
+    'SMEMBERS tags => ["b"]',
+    'SELECT 1 => "+OK"',
+    'HGETALL account => ["balance", "5"]',
+  ];
+  await playRedisSession(redisPort, session.join('\n'));
 });
 
 it('restores the backup of the stores of 6beaeba7, with counters, hashes, sets and packed values', async () => {
