@@ -157,7 +157,7 @@ export class Upgrade implements UpgradeService {
     if (this.isOn(this.#newest) || this.#newest === PROTOCOL_VERSION_MIN) return;
     const others = this.#others();
     const { madeBy, needed } = this.#noted;
-    const oldest = Math.min(madeBy, ...others.map(({ versions }) => versions?.madeBy ?? madeBy));
+    const oldest = Math.min(madeBy, ...others.map((peer) => this.#surelyMadeBy(peer) ?? madeBy));
     const wanted = Math.min(Math.max(this.#madeBy(others), ...others.map(neededBy)), this.#newest);
     const neededByAll = Math.min(needed, ...others.map(neededBy), this.#newest);
     if (!this.isOn(neededByAll)) this.#change(() => this.#enable(neededByAll));
@@ -172,6 +172,14 @@ export class Upgrade implements UpgradeService {
    */
   #madeBy(others: readonly Peer[]): number {
     return Math.min(this.#noted.madeBy, ...others.map(({ versions }) => versions?.madeBy ?? 0));
+  }
+
+  /**
+   * Which version made a peer's store, unless it may be mistaken. A node that opens a new shared store just after another takes it for one
+   * of the first release, until that other node has noted its version.
+   */
+  #surelyMadeBy({ protocol = 0, versions }: Peer): number | undefined {
+    return versions && (versions.needed > 0 || protocol < this.#newest) ? versions.madeBy : undefined;
   }
 
   status(): UpgradeStatus {
