@@ -51,7 +51,9 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
       addCount(draft, path, step.by, { place, endMs: NEVER, session: EMPTY_VECTOR });
       continue;
     }
-    if (!step.value && step.before === undefined && others.length === 0) continue;
+    // A field that is missing already may still be in conflict, if a removal has won it.
+    const isUnknown = step.before === undefined && others.length === 0 && !here.some(({ kind }) => kind === 'field');
+    if (!step.value && isUnknown) continue;
     draft.drop(here);
     if (object.type === 'json') draft.drop(key.parts.table.below(path));
     const isSpare = !step.value && !stored.some((fields) => fields.has(path));
@@ -86,11 +88,13 @@ function placeAmong(changes: readonly RecordChange[]): number | undefined {
 
 /**
  * What a change notes of the field's former content. A new object in place of a removed field notes what was removed. Otherwise it would be
- * joined with the old object, if a concurrent put still has that.
+ * joined with the old object, if a concurrent put still has that. A repeated removal does the same.
  */
 function wasOf(object: ShownObject, { value, before }: SetStep, here: readonly RecordChange[]): number {
   if (before !== undefined) return digestOfJson(object.jsonOf(before));
-  return (value === EMPTY_OBJECT ? here.find((change) => change.kind === 'field')?.was : undefined) ?? NO_DIGEST;
+  return (
+    (value === EMPTY_OBJECT || !value ? here.find((change) => change.kind === 'field')?.was : undefined) ?? NO_DIGEST
+  );
 }
 
 /** Moves the versions of the object to the ledger if this edit is about to end one of their conflicts. */

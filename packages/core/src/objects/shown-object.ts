@@ -1,7 +1,8 @@
 import { compareDots, type Dot, sameDot } from '../causality/dot.ts';
 import type { ChangeTable } from '../changes/change-table.ts';
-import { givesValue, standingCounts, sumOf } from '../changes/counts.ts';
+import { standingCounts, sumOf } from '../changes/counts.ts';
 import { byPath, type FieldChange, type RecordChange } from '../changes/record-change.ts';
+import type { Amount } from '../edits/amount.ts';
 import { isObject } from '../edits/json-members.ts';
 import type { StoreId } from '../ids.ts';
 import { digestOfJson, NO_DIGEST } from './digests.ts';
@@ -124,10 +125,19 @@ export class ShownObject {
     const [latest] = counts;
     if (!latest) return value;
     const sum = sumOf(counts, here);
-    const start = value === undefined ? 0n : value instanceof Uint8Array ? amountInField(this.type, value) : undefined;
+    const start = this.#amountOf(value);
     if (start !== undefined) return fieldOfAmount(this.type, start + sum);
+    // Counts that were added to the winner have not lost, and must not take the place of a value that has.
+    if (choose !== WINNER && this.#amountOf(this.#withoutCounts(path, held, here, below, WINNER)) !== undefined)
+      return value;
     const counted = rivalOf(latest, fieldOfAmount(this.type, sum));
     return choose(path, [{ ...counted, party: PUT_PARTY, value }, counted]).value;
+  }
+
+  /** What counts are added to, or `undefined` if the field shows no number. */
+  #amountOf(value: FieldValue): Amount | undefined {
+    if (value === undefined) return 0n;
+    return value instanceof Uint8Array ? amountInField(this.type, value) : undefined;
   }
 
   #withoutCounts(
@@ -140,7 +150,8 @@ export class ShownObject {
     const fields = here.filter((change) => change.kind === 'field');
     const heldObject = held && isObject(held) ? { path, base: new JsonBase(held), below } : undefined;
     if (fields.length === 0 && heldObject) return heldObject;
-    const makesObject = fields.find(({ value }) => value && isObject(value)) ?? firstWithValue(below);
+    const hasRival = fields.length > 0 || held !== undefined;
+    const makesObject = fields.find(({ value }) => value && isObject(value)) ?? latestWithValue(below, hasRival);
     const latest = fields[0] ?? makesObject;
     if (!latest) return held;
 
@@ -202,10 +213,15 @@ function rivalOf({ dot, timeMs }: RecordChange, value: FieldValue): Rival {
   return { value, party: dot.store, writer: dot.store, timeMs, dot };
 }
 
-/** The latest change of the first path that has a value by its changes alone. */
-function firstWithValue(changes: Iterable<RecordChange>): RecordChange | undefined {
-  for (const group of byPath(changes)) if (givesValue(group)) return group.find(({ kind }) => kind !== 'mark');
-  return undefined;
+/** The latest of the changes that give a field a value. Unless its time matters (`isExact`), any will do, and fewer pages are read. */
+function latestWithValue(changes: Iterable<RecordChange>, isExact: boolean): RecordChange | undefined {
+  let latest: RecordChange | undefined;
+  for (const group of byPath(changes)) {
+    for (const change of [...group.filter((one) => one.kind === 'field' && one.value), ...standingCounts(group)])
+      if (!latest || (change.timeMs - latest.timeMs || compareDots(change.dot, latest.dot)) > 0) latest = change;
+    if (latest && !isExact) break;
+  }
+  return latest;
 }
 
 interface MemberGroup {

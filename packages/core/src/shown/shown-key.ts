@@ -2,7 +2,7 @@ import { compareDots, type Dot } from '../causality/dot.ts';
 import type { Sibling, VersionedRecord } from '../causality/record.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import { sumOf } from '../changes/counts.ts';
-import { type Count, expiryOfEnd } from '../changes/record-change.ts';
+import { type Count, endOfExpiry, expiryOfEnd } from '../changes/record-change.ts';
 import { type Amount, amountIn, bodyOfAmount, wholeAmountIn } from '../edits/amount.ts';
 import { EMPTY_OBJECT, isObject, isValidObject } from '../edits/json-members.ts';
 import type { StoreId } from '../ids.ts';
@@ -62,7 +62,7 @@ export class ShownKey {
     const isLive = ({ expiresAtMs }: ShownValue): boolean => expiresAtMs === null || expiresAtMs > nowMs;
     const live = held.filter((value) => isLive(value) && !this.#isEmptied(value));
     const values = [...this.#withCounts(live), ...this.#objectsWithoutValue(held, live).filter(isLive)];
-    this.values = values.length > 1 ? values.sort(compareValues) : values;
+    this.values = values.length > 1 ? values.sort((one, other) => this.#compare(one, other)) : values;
   }
 
   /** The fields of a value, if it is an object. */
@@ -78,6 +78,19 @@ export class ShownKey {
   amountOf({ body, object }: ShownValue, needsWhole = false): Amount | undefined {
     if (object) return undefined;
     return needsWhole ? wholeAmountIn(body) : amountIn(body);
+  }
+
+  /**
+   * The latest first. Values that one edit has changed together keep their order, so that the edit does not change the winner. Release
+   * 0.3.0 ordered the numbers under its counts by their dots.
+   */
+  #compare(left: ShownValue, right: ShownValue): number {
+    const [one, other] = [left, right].map(({ object, sources }) =>
+      object || !this.counts.every(isLifted) ? sources[0] : undefined,
+    );
+    return (
+      right.timeMs - left.timeMs || (one && other ? other.timeMs - one.timeMs : 0) || compareDots(right.dot, left.dot)
+    );
   }
 
   #jsonObjectOf(value: ShownValue): ShownObject | undefined {
@@ -135,13 +148,14 @@ export class ShownKey {
     if (!latest) return values;
     const sum = sumOf(counts, parts.changes);
     const endMs = Math.max(...counts.map((count) => parts.endOfCount(count, this.showing.isLww)));
-    const needsWhole = counts.every(isLifted);
+    const isReleased = counts.every(isLifted);
     let isAdded = false;
     const counted = values.map((value) => {
-      const amount = this.amountOf(value, needsWhole);
+      const amount = this.amountOf(value, isReleased);
       if (amount === undefined) return value;
       isAdded = true;
-      const expiresAtMs = value.expiresAtMs === null ? null : expiryOfEnd(Math.max(value.expiresAtMs, endMs));
+      // A number ends at its own time. Only release 0.3.0 has named the end of the counts instead, if that was later.
+      const expiresAtMs = isReleased ? expiryOfEnd(Math.max(endOfExpiry(value.expiresAtMs), endMs)) : value.expiresAtMs;
       return { ...value, body: bodyOfAmount(amount + sum), timeMs: Math.max(value.timeMs, latest.timeMs), expiresAtMs };
     });
     return isAdded ? counted : [...counted, madeBy(latest, bodyOfAmount(sum), JSON_MEDIA, endMs)];
@@ -181,12 +195,4 @@ function madeBy(
     writer: dot.store,
     sources: [],
   };
-}
-
-/** The latest first. Objects that one edit has changed together keep their order, so that the edit does not change the winner. */
-function compareValues(left: ShownValue, right: ShownValue): number {
-  const [one, other] = [left.object && left.sources[0], right.object && right.sources[0]];
-  return (
-    right.timeMs - left.timeMs || (one && other ? other.timeMs - one.timeMs : 0) || compareDots(right.dot, left.dot)
-  );
 }

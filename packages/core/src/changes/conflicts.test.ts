@@ -1,0 +1,53 @@
+// What edits do to a key that has several values already.
+
+import { describe, expect, it } from 'vitest';
+import { type Act, add, merge, put, Replicas } from './replicas.testing.ts';
+
+/** All replicas have `before`. Then each step is taken at its replica without the others, and they meet again. */
+function after(before: readonly Act[], ...steps: readonly (readonly [at: number, act: Act])[]): Replicas {
+  const replicas = new Replicas();
+  replicas.write(0, ...before);
+  replicas.heal();
+  for (const [at, act] of steps) replicas.write(at, act);
+  replicas.heal();
+  return replicas;
+}
+
+describe('an increment of concurrent numbers', () => {
+  it('leaves the winner the winner', () => {
+    const replicas = after([], [1, put(10)], [0, put(20)]);
+    expect(replicas.write(2, add(1))).toMatchObject({ counter: '21' });
+    expect(replicas.values(2)).toEqual([21, 11]);
+  });
+
+  it('leaves each its own end', () => {
+    const replicas = after([], [0, put(10, 500)], [1, put(20)]);
+    replicas.write(0, add(1));
+    expect(replicas.shown().map(({ expiresAtMs }) => expiresAtMs)).toEqual([null, 1_501]);
+  });
+});
+
+describe('a conflict in a field', () => {
+  it('ends if the removal that has won it is repeated', () => {
+    const replicas = after([put({ a: 1 })], [0, put({ a: 2 })], [1, merge({ a: null })]);
+    expect(replicas.values()).toEqual([{}, { a: 2 }]);
+    replicas.write(0, merge({ a: null }));
+    expect(replicas.values()).toEqual([{}]);
+  });
+
+  it('still shows a text that has lost after its store has counted in the winner', () => {
+    const replicas = after([put({})], [0, merge({ a: 'text' })], [1, merge({ a: 2 })]);
+    replicas.write(0, add({ a: 1 }));
+    expect(replicas.values()).toEqual([{ a: 3 }, { a: 'text' }]);
+  });
+
+  it('goes to an object over a put if any of its members was changed later', () => {
+    const replicas = after(
+      [put({ a: {} })],
+      [0, merge({ a: { x: 1 } })],
+      [1, put({ a: 0 })],
+      [0, merge({ a: { y: 2 } })],
+    );
+    expect(replicas.values()).toEqual([{ a: { x: 1, y: 2 } }, { a: 0 }]);
+  });
+});
