@@ -31,6 +31,8 @@ export class Faults {
   #salvaging: Promise<void> | undefined;
   /** Off where the layout changes, because a namespace with one replica could not be mended. */
   mayDamage = true;
+  /** Off where an oracle has to know when each value ends. */
+  mayJumpClocks = true;
   /** Up to this time passes without new faults after every few. Without it, the cluster is hardly ever whole. */
   restMs = 0;
 
@@ -348,6 +350,7 @@ export class Faults {
   }
 
   #clock(): void {
+    if (!this.mayJumpClocks) return;
     const member = this.#random.pick(this.#cluster.members);
     const offsetMs = this.#random.pick([0, 0, HOUR_MS, -HOUR_MS, 50, -50]);
     this.#tell(`clock of ${member.name} off by ${offsetMs} ms`);

@@ -3,9 +3,8 @@ import type { Layout, LayoutRegion } from '@meridian/core/placement/layout';
 import { CHANGE_PHASES, type LayoutPhase } from '@meridian/core/placement/layout-phases';
 import { continuedLayout } from '@meridian/core/placement/plan/continued-layout';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { Clients } from './clients.ts';
 import { LayoutFaults } from './layout-faults.ts';
-import { QuietKeys } from './layout-quiet-keys.ts';
+import type { KeysInChange } from './layout-quiet-keys.ts';
 import { steerAtRandom } from './layout-steering.ts';
 import type { Member } from './member.ts';
 import type { SeededRandom } from './seeded-random.ts';
@@ -22,7 +21,7 @@ export class LayoutChanges {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #tell: (line: string) => void;
-  readonly #quietKeys: QuietKeys;
+  readonly #quietKeys: KeysInChange;
   readonly #faults: LayoutFaults;
   /** Of stores that have left. */
   readonly #disksLeft = new Map<StoreName, SimulatedDisk>();
@@ -38,14 +37,14 @@ export class LayoutChanges {
   constructor(
     cluster: SimulatedCluster,
     random: SeededRandom,
-    clients: Clients,
+    quietKeysOf: (random: SeededRandom) => KeysInChange,
     tell: (line: string) => void,
     onWipe: (member: Member) => void,
   ) {
     this.#cluster = cluster;
     this.#random = random;
     this.#tell = tell;
-    this.#quietKeys = new QuietKeys(cluster, random.fork(), clients);
+    this.#quietKeys = quietKeysOf(random.fork());
     this.#faults = new LayoutFaults(cluster, random.fork(), tell, onWipe, this.#quietKeys);
   }
 

@@ -2,7 +2,7 @@ import type { NodeName, StoreName } from '@meridian/core/ids';
 import { CHANGE_PHASES, type LayoutPhase } from '@meridian/core/placement/layout-phases';
 import { CHANGES } from '@meridian/core/wire/messages';
 import { isAccept, isChosenNotice } from '@meridian/server/node/registers/register-messages.testing';
-import type { QuietKeys } from './layout-quiet-keys.ts';
+import type { KeysInChange } from './layout-quiet-keys.ts';
 import { isWhole, type Member } from './member.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
@@ -34,14 +34,14 @@ export class LayoutFaults {
   readonly #random: SeededRandom;
   readonly #tell: (line: string) => void;
   readonly #onWipe: (member: Member) => void;
-  readonly #quietKeys: QuietKeys;
+  readonly #quietKeys: KeysInChange;
 
   constructor(
     cluster: SimulatedCluster,
     random: SeededRandom,
     tell: (line: string) => void,
     onWipe: (member: Member) => void,
-    quietKeys: QuietKeys,
+    quietKeys: KeysInChange,
   ) {
     this.#cluster = cluster;
     this.#random = random;

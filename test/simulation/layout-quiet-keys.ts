@@ -10,6 +10,9 @@ const BUSY_KEYS = ['r0', 'r1', 'r2'];
 /** More often the one whose keys are on one store only. */
 const NAMESPACES = [...ALL_NAMESPACES, SINGLE_NAMESPACE, SINGLE_NAMESPACE, SINGLE_NAMESPACE];
 
+/** The requests that a change of the layout and its faults ask for. */
+export type KeysInChange = Pick<QuietKeys, 'run' | 'writeAt' | 'useBusyAt'>;
+
 /**
  * Writes keys while the layout changes that nobody uses again. The next request would repair what a change has lost of a busy key. At the
  * end of a run, the oracle looks for all writes.

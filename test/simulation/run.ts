@@ -1,11 +1,13 @@
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/causality/version-vector';
-import type { NodeName, RecordKey, RegionName, StoreName } from '@meridian/core/ids';
-import type { Layout, LayoutRegion } from '@meridian/core/placement/layout';
+import type { NodeName, RecordKey } from '@meridian/core/ids';
+import type { Layout } from '@meridian/core/placement/layout';
 import { partitionOf } from '@meridian/core/placement/partition';
 import { CHANGES, type Message } from '@meridian/core/wire/messages';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { Caches } from './caches.ts';
 import { Clients } from './clients.ts';
+import { runSeed as runCompanySeed } from './company/run.ts';
+import { COMPANY_SEEDS } from './company/seeds.ts';
 import { Counters } from './counters.ts';
 import { Drops } from './drops.ts';
 import { Faults, type FrequentFault } from './faults.ts';
@@ -13,6 +15,8 @@ import { InvariantBroken } from './invariant-broken.ts';
 import { checkLastWrite } from './last-write.ts';
 import { LayoutChanges } from './layout-changes.ts';
 import { LAYOUT_SEEDS } from './layout-mutations.ts';
+import { QuietKeys } from './layout-quiet-keys.ts';
+import { layoutOf, type RegionPlan } from './layouts.ts';
 import { checkLifetimes } from './lifetimes.ts';
 import type { Member } from './member.ts';
 import { MOVE_SEEDS, NamespaceMoves } from './namespace-moves.ts';
@@ -25,17 +29,15 @@ import { ALL_NAMESPACES, EVENTUAL_NAMESPACES, namespaceOf, SINGLE_NAMESPACE } fr
 import { Trace } from './trace.ts';
 import { Upgrades } from './upgrades.ts';
 import { EPOCH_MS, VirtualTime } from './virtual-time.ts';
+import { RECOVERY_MS, until, untilLagEnds } from './waits.ts';
 
 const SETUP_MS = 10_000;
-/** Everything must work again this long after the last fault (invariant 11). Time to detect failures, reconnect, and resume streams. */
-const RECOVERY_MS = 20_000;
 /** The others need time to remove deleted records without a retired store, before it comes back. */
 const RETIREMENT_MS = 35_000;
 /** Clients that use a single register, in every second seed. */
 const CONTENDERS = 10;
 /** Replicas must hold the same records within this time. Enough to compare the records of a replaced store, with one retry. */
 const COMPARED_MS = 45_000;
-const QUIET_MS = 1_500;
 /** How often nodes remove deleted and expired records. */
 const REMOVE_EVERY_MS = 250;
 /** In one of ten seeds, stores are compared all the time. Not in all: it would mend what other bugs have lost. */
@@ -87,43 +89,25 @@ export interface RunResult {
     | undefined;
 }
 
-/** `isShared`: all nodes use one store. */
-function region(name: string, nodes: number, isShared = false): LayoutRegion {
-  const regionName = name as RegionName;
-  const names = Array.from({ length: nodes }, (_none, at) => `${name}-${at + 1}`);
-  const stores = isShared ? names.slice(0, 1) : names;
-  return {
-    name: regionName,
-    latitude: 0,
-    longitude: 0,
-    stores: stores.map((store) => ({ name: store as StoreName, region: regionName, capacity: 1 })),
-    nodes: names.map((node) => ({
-      name: node as NodeName,
-      region: regionName,
-      store: (isShared ? names[0] : node) as StoreName,
-      http: '-',
-      peer: '-',
-    })),
-  };
-}
-
 /**
  * Every third seed has two nodes in its first region, so that requests also reach nodes that do not hold the key. Every fourth
  * has a shared store in its second region, with two nodes, or with three and a cache. Every fifth has five regions. Where the layout changes,
  * two regions have two stores, so that others gain keys when one leaves.
  */
 export function layoutFor(seed: number): Layout {
-  const more = seed % 5 === 0 ? [region('sa-east', 1), region('af-south', 1)] : [];
-  return {
-    version: 1,
-    cluster: 'simulated',
-    regions: [
-      region('us-east', seed % 3 === 0 || seed >= LAYOUT_SEEDS ? 2 : 1),
-      seed % 4 === 2 ? region('eu-central', seed % 8 === 2 ? 2 : 3, true) : region('eu-central', 1),
-      region('ap-northeast', seed >= LAYOUT_SEEDS ? 2 : 1),
-      ...more,
-    ],
-  };
+  const more: RegionPlan[] =
+    seed % 5 === 0
+      ? [
+          ['sa-east', 1],
+          ['af-south', 1],
+        ]
+      : [];
+  return layoutOf([
+    ['us-east', seed % 3 === 0 || seed >= LAYOUT_SEEDS ? 2 : 1],
+    seed % 4 === 2 ? ['eu-central', seed % 8 === 2 ? 2 : 3, 'shared'] : ['eu-central', 1],
+    ['ap-northeast', seed >= LAYOUT_SEEDS ? 2 : 1],
+    ...more,
+  ]);
 }
 
 /**
@@ -163,6 +147,7 @@ function hasLeases(seed: number): boolean {
 
 /** One run: starts a cluster, injects faults under load, ends them, waits, and checks. Depends on nothing but `seed`. */
 export async function runSeed(seed: number): Promise<RunResult> {
+  if (seed > COMPANY_SEEDS) return runCompanySeed(seed);
   const run = new Run(seed);
   const failure = await run.play().then(
     () => undefined,
@@ -223,7 +208,7 @@ class Run {
       this.#layouts = new LayoutChanges(
         this.#cluster,
         new SeededRandom(-seed),
-        this.#clients,
+        (random) => new QuietKeys(this.#cluster, random, this.#clients),
         (line) => this.#tell(line),
         (member) => this.#onWipe(member),
       );
@@ -323,18 +308,19 @@ class Run {
     await this.#drops?.stop();
     this.#layouts?.stop();
     if (this.#layouts) await this.#untilChanged(this.#layouts);
-    await this.#until(
+    await until(
+      this.#time,
       'clients to finish',
       RECOVERY_MS,
       () => this.#clients.areDone && this.#counters?.areDone !== false,
     );
-    await this.#untilLagEnds('lag to end');
+    await untilLagEnds(this.#cluster, 'lag to end');
     await this.#finishUpgrade();
     this.#clients.expectSuccess();
     await this.#everyoneServes();
     await this.#everyoneServesRegisters();
     await checkLifetimes(this.#cluster, this.#seed, this.#clients.options('quorum'));
-    await this.#untilLagEnds('lag to end again');
+    await untilLagEnds(this.#cluster, 'lag to end again');
     await this.#cluster.caches?.readAll();
     await this.#untilEqual();
     if (this.#seed % 5 === 2) await this.#playCalm();
@@ -347,7 +333,7 @@ class Run {
     for (let round = 0; round < 2; round++) {
       await this.#clients.strong.takeLocks();
       for (let step = 0; step < CALM_STEPS; step++) await this.#clients.calmStep();
-      await this.#untilLagEnds('lag to end in the calm');
+      await untilLagEnds(this.#cluster, 'lag to end in the calm');
       await this.#untilEqual();
     }
   }
@@ -360,7 +346,7 @@ class Run {
     else if (frequentFault === 'retirements')
       await checkReturnedStore(this.#cluster, (key) => this.#holdersOf(key), this.#clients.options('strong'));
     else return;
-    await this.#untilLagEnds('lag to end at last');
+    await untilLagEnds(this.#cluster, 'lag to end at last');
     await this.#untilEqual();
   }
 
@@ -368,7 +354,8 @@ class Run {
   async #untilEqual(): Promise<void> {
     // If a store was replaced, the others still compare what they have of the lost one.
     const difference = () => this.#oracle.difference((key) => this.#holdersOf(key));
-    await this.#until(
+    await until(
+      this.#time,
       'records to agree:',
       COMPARED_MS,
       () => !difference(),
@@ -377,7 +364,8 @@ class Run {
     );
     await this.#untilRemoved();
     const disagreement = () => this.#oracle.registers.disagreement();
-    await this.#until(
+    await until(
+      this.#time,
       'registers to agree:',
       RECOVERY_MS,
       () => !disagreement(),
@@ -391,7 +379,7 @@ class Run {
       this.#cluster.members
         .map(({ name, process }) => `${name} ${JSON.stringify(process?.node.figures().layout)}`)
         .join(', ');
-    await this.#until('the layout to be changed:', CHANGED_MS, () => layouts.isDone, progress);
+    await until(this.#time, 'the layout to be changed:', CHANGED_MS, () => layouts.isDone, progress);
     this.#tell(`${layouts.count} changes of the layout, and ${layouts.cancelled} cancelled`);
   }
 
@@ -400,7 +388,8 @@ class Run {
       ...this.#oracle.deadRecords((key) => this.#holdersOf(key), this.#claims()),
       ...this.#oracle.registers.deadRows(EPOCH_MS + this.#time.nowMs),
     ];
-    await this.#until(
+    await until(
+      this.#time,
       'deleted records to be removed:',
       REMOVED_MS,
       () => left().length === 0,
@@ -423,12 +412,12 @@ class Run {
     if (!upgrades) return;
     await upgrades.finish();
     const isFinished = () => upgrades.open.length === 0;
-    await this.#until('the upgrade to be finished at', RECOVERY_MS, isFinished, () => upgrades.open.join(', '));
+    await until(this.#time, 'the upgrade to be finished at', RECOVERY_MS, isFinished, () => upgrades.open.join(', '));
   }
 
   async #setUp(): Promise<void> {
     for (const member of this.#cluster.members) await this.#cluster.start(member);
-    await this.#until('all stores to be filled', SETUP_MS, () =>
+    await until(this.#time, 'all stores to be filled', SETUP_MS, () =>
       this.#cluster.members.every(({ process }) => process?.node.figures().isFilled),
     );
     const more = this.#layouts ? [SINGLE_NAMESPACE] : [];
@@ -439,44 +428,6 @@ class Run {
         this.#clients.options('quorum'),
       );
     }
-  }
-
-  async #until(
-    what: string,
-    limitMs: number,
-    isSo: () => boolean,
-    detail: () => string = () => '',
-    invariant = 11,
-  ): Promise<void> {
-    const deadlineMs = this.#time.nowMs + limitMs;
-    while (!isSo()) {
-      if (this.#time.nowMs > deadlineMs)
-        throw new InvariantBroken(invariant, `waited ${limitMs} ms for ${what} ${detail()}`);
-      await this.#time.sleep(50);
-    }
-  }
-
-  /** Waits until there is no lag for a while: a store may only just be about to find that it lacks something. */
-  #untilLagEnds(what: string): Promise<void> {
-    let laggedAtMs = this.#time.nowMs;
-    const isQuiet = (): boolean => {
-      if (this.#lagging().length > 0) laggedAtMs = this.#time.nowMs;
-      return this.#time.nowMs - laggedAtMs > QUIET_MS;
-    };
-    return this.#until(what, RECOVERY_MS, isQuiet, () => this.#lagging().join(', '));
-  }
-
-  #lagging(): string[] {
-    const lagging: string[] = [];
-    for (const { name, process } of this.#cluster.members) {
-      const figures = process?.node.figures();
-      if (!figures?.isFilled) lagging.push(`${name} is not filled`);
-      for (const peer of figures?.peers ?? [])
-        if (!peer.reachable || peer.lagMs !== 0) lagging.push(`${name} > ${peer.node}: ${peer.lagMs} ms`);
-      if ((figures?.unsettled ?? 0) > 0) lagging.push(`${name} has ${figures?.unsettled} unsettled registers`);
-      if ((figures?.stalenessMs ?? 10_000) > 3_000) lagging.push(`${name} is ${figures?.stalenessMs} ms behind`);
-    }
-    return lagging;
   }
 
   async #everyoneServes(): Promise<void> {

@@ -274,8 +274,8 @@ export class SimulatedCluster {
   /** Tells the watcher what is on the disk. Writes that were under way at a crash may be there, and nobody was told. */
   #witnessDisk(member: Member): void {
     for (const [key, record] of member.disk.durableRows()) {
-      if (isRegisterBytes(record)) this.#watcher.onRegisterDurable(member, key, decodeRegister(record));
-      else this.#watcher.onDurable(member, key, decodeRecord(record));
+      if (isRegisterBytes(record)) this.#watcher.onRegisterDurable?.(member, key, decodeRegister(record));
+      else this.#watcher.onDurable?.(member, key, decodeRecord(record));
     }
   }
 

@@ -4,21 +4,30 @@ import type { RecordKey } from '@meridian/core/ids';
 import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
-import type { Decide, RecordWrite, Store } from '@meridian/server/ports/store';
+import type { Decide, RecordWrite, Store, UpdateView } from '@meridian/server/ports/store';
 import type { Member } from './member.ts';
 
 /** Called with every write that a store decides, and again once it is durable. */
 export interface StoreWatcher {
-  onDecision(member: Member, key: RecordKey, before: VersionedRecord | undefined, after: VersionedRecord): void;
-  onDurable(member: Member, key: RecordKey, record: VersionedRecord): void;
+  onDecision?(member: Member, key: RecordKey, before: VersionedRecord | undefined, after: VersionedRecord): void;
+  onDurable?(member: Member, key: RecordKey, record: VersionedRecord): void;
   /** A store decides to remove a record. */
-  onRemoval(member: Member, key: RecordKey, before: VersionedRecord): void;
+  onRemoval?(member: Member, key: RecordKey, before: VersionedRecord): void;
   /** The record was removed. */
-  onRemoved(key: RecordKey, before: VersionedRecord): void;
-  onRegisterDurable(member: Member, key: RecordKey, state: RegisterState): void;
+  onRemoved?(key: RecordKey, before: VersionedRecord): void;
+  onRegisterDurable?(member: Member, key: RecordKey, state: RegisterState): void;
   /** Whether a new layout has other replicas for the key, so that its removal from this store means nothing. */
   hasMovedAway?(member: Member, key: RecordKey, held: Uint8Array | undefined): boolean;
-  onRegisterRemoved(member: Member, key: RecordKey, before: RegisterState): void;
+  onRegisterRemoved?(member: Member, key: RecordKey, before: RegisterState): void;
+  /** For a watcher that has to know which decisions were committed, and what a store held when it wrote nothing. */
+  onUpdate?(member: Member, keys: readonly RecordKey[]): UpdateWatcher;
+}
+
+/** Follows one update of a store. A shared store may decide it several times, and only the last decision counts. */
+export interface UpdateWatcher {
+  onView(view: UpdateView): void;
+  onWrite(view: UpdateView, write: RecordWrite): void;
+  onCommitted(): void;
 }
 
 const NOTHING = new Uint8Array();
@@ -37,14 +46,17 @@ function undamaged(record: Uint8Array): VersionedRecord | undefined {
 export function watchedStore(store: Store, member: Member, watcher: StoreWatcher): Store {
   store.onCommit(({ rows }) => {
     for (const { key, record } of rows)
-      if (!isRegisterBytes(record)) watcher.onDurable(member, key, decodeRecord(record));
+      if (!isRegisterBytes(record)) watcher.onDurable?.(member, key, decodeRecord(record));
   });
   const update = async <Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result> => {
     let registers: RecordWrite[] = [];
     const removed = new Map<RecordKey, VersionedRecord>();
     const removedRegisters = new Map<RecordKey, RegisterState>();
+    const following = watcher.onUpdate?.(member, keys);
     const result = await store.update(keys, (view) => {
+      following?.onView(view);
       const decision = decide(view);
+      for (const write of decision.writes) following?.onWrite(view, write);
       registers = decision.writes.filter(({ record }) => record !== null && isRegisterBytes(record));
       removed.clear();
       removedRegisters.clear();
@@ -56,18 +68,20 @@ export function watchedStore(store: Store, member: Member, watcher: StoreWatcher
           continue;
         }
         const before = held && undamaged(held);
-        if (record) watcher.onDecision(member, key, before, decodeRecord(record));
+        if (record) watcher.onDecision?.(member, key, before, decodeRecord(record));
         else if (before) {
-          watcher.onRemoval(member, key, before);
+          watcher.onRemoval?.(member, key, before);
           removed.set(key, before);
         }
       }
       return decision;
     });
-    for (const [key, before] of removed) watcher.onRemoved(key, before);
-    for (const [key, before] of removedRegisters) watcher.onRegisterRemoved(member, key, before);
+    following?.onCommitted();
+    for (const [key, before] of removed) watcher.onRemoved?.(key, before);
+    for (const [key, before] of removedRegisters) watcher.onRegisterRemoved?.(member, key, before);
     // Not from the rows of a commit: if one commit holds two acceptances of a register, its row shows only the second.
-    for (const { key, record } of registers) if (record) watcher.onRegisterDurable(member, key, decodeRegister(record));
+    for (const { key, record } of registers)
+      if (record) watcher.onRegisterDurable?.(member, key, decodeRegister(record));
     return result;
   };
   return new Proxy(store, {

@@ -1,0 +1,72 @@
+import { guardedService } from '@meridian/server/node/access/guarded-service';
+import { GROUPS } from '@meridian/server/resp/commands/table';
+import { describe, expect, it } from 'vitest';
+import { runSeed } from './run.ts';
+import { COMPANY_SEEDS } from './seeds.ts';
+
+const SEEDS = [1, 2, 3, 6].map((seed) => COMPANY_SEEDS + seed);
+
+/** Why this run does not make a call of the service, or any call of one of its parts. */
+const CALLS_LEFT_OUT: Readonly<Record<string, string>> = {
+  access: 'Tokens and roles are no keys. `http/denial.test.ts` tries every call with narrow rights.',
+  status: 'It only reports.',
+  slowRequests: 'It only reports.',
+  namespaces: 'It changes no key. The run creates its namespaces with it, and `namespace-moves.ts` changes them.',
+  drops: 'It hides whole namespaces, whatever their keys hold. `drops.ts` does that.',
+  layout: 'It moves whole records. `layout-changes.ts` and `retirement.ts` do that in some seeds of this run.',
+  storeComparison: 'It merges whole records. Nodes do the same by themselves after a lost disk.',
+  upgrade: 'Nodes write the released forms until it is finished. `upgrades.ts` does that.',
+  'backupRestore.prepare': 'It only creates an empty namespace.',
+};
+
+/** The same for a Redis command, or for a group of the table. */
+const COMMANDS_LEFT_OUT: Readonly<Record<string, string>> = {
+  connection: 'These commands touch no key.',
+  server: 'These commands touch no key.',
+  scripts: 'A known script is an increment, a touch or an update. `test/redis-clients` runs them with their libraries.',
+  discard: 'It touches no key.',
+  watch: 'It needs a second client on a strong key. `resp/commands/transactions.test.ts` has one.',
+  unwatch: 'It touches no key.',
+};
+
+/** Every call that has an access rule, which no call compiles without. */
+function callsOfService(): readonly (readonly [part: string, call: string])[] {
+  const client = { name: '', roles: [], isAuthenticated: false, permissions: {} as never };
+  return Object.entries(guardedService({} as never, client, 'log', {} as never)).flatMap(([part, calls]) =>
+    typeof calls === 'object' ? Object.keys(calls).map((call) => [part, `${part}.${call}`] as const) : [],
+  );
+}
+
+function commandsOfRedis(): readonly (readonly [group: string, command: string])[] {
+  return Object.entries(GROUPS).flatMap(([group, commands]) =>
+    Object.keys(commands).map((name) => [group, name] as const),
+  );
+}
+
+describe('a simulated cluster in which every operation meets all others', () => {
+  const runs = new Map<number, ReturnType<typeof runSeed>>();
+  const runOf = (seed: number) => {
+    const run = runs.get(seed) ?? runSeed(seed);
+    runs.set(seed, run);
+    return run;
+  };
+
+  it.each(SEEDS)('shows what the oracle says in seed %i', async (seed) => {
+    const { failure, acknowledged, judgedShare } = await runOf(seed);
+    expect(failure && `${failure.message}\n  again: make sim SEED=${seed}`).toBeUndefined();
+    expect(acknowledged).toBeGreaterThan(200);
+    expect(judgedShare).toBeGreaterThan(0.8);
+  });
+
+  it.each([
+    ['call of the service', callsOfService(), CALLS_LEFT_OUT],
+    ['Redis command', commandsOfRedis(), COMMANDS_LEFT_OUT],
+  ])('makes every %s that has no reason to be left out', async (_what, offered, leftOut) => {
+    const made = new Set<string>();
+    for (const seed of SEEDS) for (const name of (await runOf(seed)).made) made.add(name);
+    const missing = offered.filter(([group, name]) => !made.has(name) && !(group in leftOut) && !(name in leftOut));
+    expect(missing, 'Add these to the operations in test/simulation/company, or give a reason here.').toEqual([]);
+    const needless = Object.keys(leftOut).filter((name) => made.has(name) || !offered.flat().includes(name));
+    expect(needless, 'These need no reason any more.').toEqual([]);
+  });
+});

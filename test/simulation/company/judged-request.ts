@@ -1,0 +1,332 @@
+import { hasSeen } from '@meridian/core/causality/context';
+import type { Dot } from '@meridian/core/causality/dot';
+import type { VersionedRecord } from '@meridian/core/causality/record';
+import {
+  covers,
+  descends,
+  EMPTY_VECTOR,
+  sequenceIn,
+  type VersionVector,
+} from '@meridian/core/causality/version-vector';
+import type { ListAnswer, ReadAnswer, WriteAnswer } from '@meridian/server/node/service/key-values';
+import { contextIn } from '../requests.ts';
+import { type Route, UNKNOWN } from './front.ts';
+import { describeShown, describeVector, type KeyHistory, type KnownWrite, SHOWN } from './key-history.ts';
+import { defaultTtlMsOf } from './namespaces.ts';
+import { describeReply, type Expected, isFailure, matches, type Operation, type Reply, replyOf } from './operation.ts';
+import { Draft, type Step } from './oracle/draft.ts';
+import { effectOf } from './oracle/effect.ts';
+import type { Seen } from './oracle/facts.ts';
+import { describe, NEVER, withoutEmptyObjects } from './oracle/values.ts';
+import { checkRead, keepContext, keepContextsOf, type Moment, seenIn } from './reads.ts';
+import type { Extent, Listener } from './spy.ts';
+
+/** A store decides a write of its own. */
+export interface Decision {
+  readonly dot: Dot;
+  readonly nowMs: number;
+  readonly before: VersionedRecord | undefined;
+  readonly after: VersionedRecord;
+}
+
+/** What one request has had to do with one key. */
+interface Contact {
+  readonly history: KeyHistory;
+  /** The writes that a majority had confirmed when the request began. */
+  readonly confirmed: readonly KnownWrite[];
+  /** Its last read. */
+  read: Moment | undefined;
+  /** What stores held when they updated the key during the request. If it wrote nothing, one of these has decided its reply. */
+  readonly glimpses: Moment[];
+  readonly writes: { readonly write: KnownWrite; readonly moment: Moment }[];
+}
+
+/** One request to an eventual namespace. It follows the request through reads and writes, and judges them and the reply. */
+export class JudgedRequest implements Listener {
+  readonly operation: Operation;
+  readonly route: Route;
+  /** The session token of its last read or put. */
+  session: string | undefined;
+  readonly #contacts = new Map<string, Contact>();
+  readonly #nowMs: () => number;
+  readonly #guarded: (check: () => void) => void;
+  #update: { readonly result: unknown } | undefined;
+
+  /** `guarded` runs a check inside a node, which would catch its error. */
+  constructor(
+    operation: Operation,
+    route: Route,
+    histories: readonly KeyHistory[],
+    nowMs: () => number,
+    guarded: (check: () => void) => void,
+  ) {
+    this.operation = operation;
+    this.route = route;
+    this.#nowMs = nowMs;
+    this.#guarded = guarded;
+    const asksMajority = !operation.isRedis && (route.level === 'quorum' || route.level === 'strong');
+    for (const history of histories) {
+      const confirmed = asksMajority ? history.writes.filter(({ told }) => told === 'done-by-majority') : [];
+      this.#contacts.set(history.name, { history, confirmed, read: undefined, glimpses: [], writes: [] });
+    }
+  }
+
+  #contact(key: string): Contact {
+    return this.#contacts.get(key) as Contact;
+  }
+
+  /** Whether no write of it can follow. */
+  get hasWritten(): boolean {
+    return !this.operation.isStepwise && [...this.#contacts.values()].every((contact) => committed(contact).length > 0);
+  }
+
+  onRead(key: string, { head, values }: ReadAnswer, extent: Extent, startedAtMs: number): void {
+    this.session = head.session;
+    this.#guarded(() => {
+      const read = this.#onShown(key, { context: head.context, values }, extent, startedAtMs);
+      const { history } = this.#contact(key);
+      if (extent === 'all' && history.isJudged) keepContextsOf(history, read, head.context, values);
+    });
+  }
+
+  onListed({ items }: ListAnswer, extent: Extent, startedAtMs: number): void {
+    this.#guarded(() => {
+      for (const item of items) this.#onShown(item.key, item, extent, startedAtMs);
+    });
+  }
+
+  #onShown(key: string, shown: Parameters<typeof checkRead>[1], extent: Extent, startedAtMs: number): Moment {
+    const contact = this.#contact(key);
+    const times = { startedAtMs, nowMs: this.#nowMs() };
+    contact.read = checkRead(contact.history, shown, extent, times, this.route.member.name);
+    if (contact.read.vector.size > 0) this.#checkMajority(contact, contact.read.vector);
+    return contact.read;
+  }
+
+  onUpdateDecided(result: unknown): void {
+    this.#update = { result };
+  }
+
+  /** The context of a PUT's answer covers what its client had seen and its own value, and no more. */
+  onPut(key: string, { head }: WriteAnswer): void {
+    this.session = head.session;
+    const contact = this.#contact(key);
+    const { history } = contact;
+    const [last] = committed(contact);
+    if (!last || this.operation.isRedis || !history.isJudged) return;
+    const context = contextIn(history.key, head.context);
+    const allowed = new Set([...last.write.replaces, ...last.write.facts.slice(-1)]);
+    const covered = new Set(history.writes.flatMap(({ dot, facts }) => (hasSeen(context, dot) ? facts : [])));
+    const own = context.own ? last.write.facts.slice(-1) : [];
+    const facts = new Set(
+      [...allowed].filter((fact) => fact.kind === 'count' || covered.has(fact) || own.includes(fact)),
+    );
+    keepContext(history, {
+      token: head.context,
+      seen: { facts },
+      text: `with the context of the put ${last.write.dot.sequence}`,
+    });
+  }
+
+  onGlimpse(key: string, moment: Moment): void {
+    this.#contact(key).glimpses.push(moment);
+  }
+
+  /** Adds the write to the history of its key. */
+  onDecision(key: string, { dot, nowMs, before, after }: Decision): KnownWrite {
+    const contact = this.#contact(key);
+    const { history, read } = contact;
+    const moment = { vector: before?.vector ?? EMPTY_VECTOR, nowMs };
+    const earlier = committed(contact);
+    const decidedOn = earlier[0]?.moment ?? read ?? moment;
+    const { drafts, reply } = this.#play(new Map([[key, decidedOn]]));
+    const draft = drafts.get(key) as Draft;
+    let steps = this.operation.isStepwise ? draft.steps.slice(earlier.length, earlier.length + 1) : draft.steps;
+    if (this.operation.hasLooseEnd) steps = steps.map((step) => withEndOf(after, step));
+    if (steps.some((step) => hasSeenFieldCountsBeyond(step, read, history, moment.vector))) history.isJudged = false;
+    // The value may come from another key.
+    if (!this.operation.isListing)
+      history.isJudged &&= [...this.#contacts.values()].every((one) => one.history.isJudged);
+    history.tell(nowMs, `  ${dot.store}:${dot.sequence} writes it on ${describeVector(moment.vector)}`);
+    if (history.isJudged) {
+      if (steps.length === 0 || (earlier.length > 0 && !this.operation.isStepwise))
+        throw history.broken(
+          SHOWN,
+          `is written by "${this.operation.text}", which should only answer ${describeReply(reply)}`,
+        );
+      if (this.#update && read) this.#checkCondition(history, read, moment, dot);
+      if (before && !read && steps.some(({ kind }) => kind === 'merge' || kind === 'touch'))
+        this.#checkMajority(contact, before.vector);
+    }
+    // Without a record, the store has removed what the new vector covers.
+    const removed = before ? [] : history.writesIn(after.vector).flatMap(({ facts }) => facts);
+    const known = new Set(history.writesIn(after.vector).flatMap(({ facts }) => facts));
+    const effect = effectOf(history.isJudged ? steps : [], history.factsIn(moment.vector), {
+      store: dot.store,
+      nowMs,
+      isLww: history.isLww,
+      defaultTtlMs: defaultTtlMsOf(history.namespace),
+      hasChanges: before?.changes !== undefined,
+      nextOrder: history.nextOrder,
+      read: read && seenIn(history, read.vector),
+      knows: (fact) => known.has(fact),
+    });
+    const replaces = [...effect.replaces, ...removed];
+    const write: KnownWrite = { ...effect, replaces, dot, state: 'decided', told: 'nothing', mayBeLost: false };
+    history.writes.push(write);
+    contact.writes.push({ write, moment: decidedOn });
+    if (history.isJudged && !read && !this.operation.isStepwise)
+      checkSequential(history, draft, steps, after.vector, nowMs);
+    return write;
+  }
+
+  /** An update writes only if its store has not written the key since the read, and the key still has or lacks a value. */
+  #checkCondition(history: KeyHistory, read: Moment, write: Moment, { store }: Dot): void {
+    const isOvertaken = history
+      .writesIn(write.vector)
+      .some(
+        ({ dot }) =>
+          dot.store === store && dot.sequence > sequenceIn(read.vector, store) && !covers(history.removed, dot),
+      );
+    const [wasThere, isThere] = [read, write].map(({ vector, nowMs }) => history.shownIn(vector, nowMs).length > 0);
+    if (isOvertaken || wasThere !== isThere)
+      throw history.broken(
+        SHOWN,
+        `has changed at ${store} since "${this.operation.text}" has read it, and is still written`,
+      );
+  }
+
+  #checkMajority({ history, confirmed }: Contact, vector: VersionVector): void {
+    const missed = lacking(history, confirmed, vector);
+    if (missed && history.isJudged)
+      throw history.broken(
+        8,
+        `lacks ${missed.store}:${missed.sequence} for "${this.operation.text}", though a majority had it`,
+      );
+  }
+
+  /** Plays the operation in the model. Keys without a moment in `given` are as the request has read them. */
+  #play(given: ReadonlyMap<string, Moment>, told = this.#update?.result) {
+    const drafts = new Map<string, Draft>();
+    for (const [key, { history, read }] of this.#contacts) {
+      const { vector, nowMs, spellings } = given.get(key) ?? read ?? { vector: EMPTY_VECTOR, nowMs: this.#nowMs() };
+      const values = history
+        .shownIn(vector, nowMs)
+        .slice(0, spellings?.length)
+        .map((value, at) => ({ ...value, spelling: spellings?.[at] }));
+      drafts.set(key, new Draft(values, nowMs, defaultTtlMsOf(history.namespace)));
+    }
+    const reply: Expected = replyOf(() => this.operation.play((key) => drafts.get(key) as Draft, told));
+    return { drafts, reply };
+  }
+
+  onReply(reply: Reply): void {
+    const contacts = [...this.#contacts.values()];
+    const writes = contacts.flatMap((contact) => contact.writes.map(({ write }) => write));
+    if (isFailure(reply)) {
+      const isOneWrite = contacts.length === 1 && !this.operation.isStepwise;
+      if (isOneWrite && !JSON.stringify(reply).includes(UNKNOWN)) for (const write of writes) write.told = 'refused';
+      return;
+    }
+    const isByMajority = !this.operation.isRedis && (this.route.level === 'quorum' || this.route.level === 'strong');
+    for (const write of writes)
+      if (write.state === 'committed') write.told = isByMajority ? 'done-by-majority' : 'done';
+    if (reply === '-WRONG_TYPE' && this.#update && contacts.some(hasChangedSinceRead)) return;
+    if (contacts.every(({ history }) => history.isJudged)) this.#checkReply(reply);
+  }
+
+  #checkReply(reply: Reply): void {
+    let choices: ReadonlyMap<string, Moment>[] = [new Map()];
+    for (const [key, contact] of this.#contacts) {
+      const known = committed(contact)[0]?.moment ?? contact.read;
+      const { history, confirmed, glimpses } = contact;
+      const possible = glimpses.filter(({ vector }) => vector.size === 0 || !lacking(history, confirmed, vector));
+      const moments = known ? [known] : this.operation.isListing ? [] : possible;
+      if (moments.length > 0)
+        choices = choices.flatMap((choice) => moments.map((one) => new Map(choice).set(key, one)));
+    }
+    const plays = choices.map((choice) => this.#play(choice, reply));
+    const fitting = plays.filter((play) => matches(play.reply, reply));
+    const { history } = this.#contact(this.operation.keys[0] as string);
+    const answers = `answers ${describeReply(reply)} to "${this.operation.text}" at ${this.route.member.name}`;
+    if (fitting.length === 0)
+      throw history.broken(
+        SHOWN,
+        `${answers}, and not ${[...new Set(plays.map((play) => describeReply(play.reply)))].join(' or ')}`,
+      );
+    if (!fitting.some(({ drafts }) => [...drafts].every(([key, draft]) => isCarriedOut(this.#contact(key), draft))))
+      throw history.broken(1, `${answers}, and has not written it`);
+  }
+}
+
+function committed({ writes }: Contact): Contact['writes'] {
+  return writes.filter(({ write }) => write.state === 'committed');
+}
+
+/**
+ * A context knows the paths of counts only by their digests. So a store that cannot get those counts before it writes leaves no marks, and
+ * they count again if their stores have counted on (rule 4). The oracle has no totals, and cannot follow that.
+ */
+function hasSeenFieldCountsBeyond(
+  step: Step,
+  read: Moment | undefined,
+  history: KeyHistory,
+  held: VersionVector,
+): boolean {
+  const context = 'context' in step ? step.context : undefined;
+  const seen = context === 'read' ? read && seenIn(history, read.vector) : context;
+  return history.writes.some(
+    ({ dot, facts }) =>
+      !covers(held, dot) &&
+      !covers(history.removed, dot) &&
+      facts.some((fact) => fact.kind === 'count' && fact.path.length > 0 && seen?.facts.has(fact)),
+  );
+}
+
+/** Writes of other stores do not make an update begin again. Its edits then meet those, and may find another type. */
+function hasChangedSinceRead({ read, glimpses, writes }: Contact): boolean {
+  return writes.length === 0 && glimpses.some(({ vector }) => read && !descends(read.vector, vector));
+}
+
+/** One of these writes that the vector does not cover, and that has not been removed. */
+function lacking(history: KeyHistory, writes: readonly KnownWrite[], vector: VersionVector): Dot | undefined {
+  return writes.find(({ dot, mayBeLost }) => !mayBeLost && !covers(vector, dot) && !covers(history.removed, dot))?.dot;
+}
+
+/** Steps need a write, unless they leave no value where there is none. */
+function isCarriedOut(contact: Contact, { steps, winner, before }: Draft): boolean {
+  if (steps.length === 0 || committed(contact).length > 0) return true;
+  // A delete of one value writes nothing if the key no longer shows that value.
+  if (steps.every((step) => step.kind === 'delete' && typeof step.context === 'object' && step.context.named))
+    return true;
+  const wasAbsent = contact.glimpses.some(({ vector, nowMs }) => contact.history.shownIn(vector, nowMs).length === 0);
+  return !winner && (before.length === 0 || wasAbsent);
+}
+
+function withEndOf({ siblings: [written] }: VersionedRecord, step: Step): Step {
+  const endMs = written?.expiresAtMs ?? NEVER;
+  const isNear = step.kind === 'put' && endMs >= step.endMs - 1 && endMs < step.endMs + 10_000;
+  return isNear ? { ...step, endMs } : step;
+}
+
+/** A check of the rules themselves: where a key has one value, a write does at its own store what it would do in a single place. */
+function checkSequential(
+  history: KeyHistory,
+  draft: Draft,
+  steps: readonly Step[],
+  vector: VersionVector,
+  nowMs: number,
+): void {
+  const hasContext = (step: Step) =>
+    'context' in step && typeof (step.context as Seen | string | undefined) === 'object';
+  if (draft.before.length > 1 || draft.before[0]?.conflicts?.length || steps.some(hasContext)) return;
+  const [shown] = history.shownIn(vector, nowMs);
+  const wanted = draft.winner && draft.winner.endMs > nowMs ? draft.winner : undefined;
+  // An object that exists only through its members goes with the last of them.
+  const [got, due] = [shown, wanted].map((one) => one && describe(withoutEmptyObjects(one.value)));
+  if (history.isLww || got === due) return;
+  throw history.broken(
+    SHOWN,
+    `is ${describeShown(shown ? [shown] : [])} by the rules, but ${describeShown(wanted ? [wanted] : [])} in a single place`,
+  );
+}

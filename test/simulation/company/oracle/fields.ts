@@ -1,0 +1,120 @@
+import type { ObjectType } from '@meridian/core/objects/object-types';
+import { type Count, type FieldChange, latestFirst, ofKind, sumOf, type Written } from './facts.ts';
+import { counted, type Fields, isObject, isSame, type Json, type Path, withField } from './values.ts';
+
+type Change = FieldChange | Count;
+
+/** Somebody who wants a field to hold `to`: a store by its changes, or the PUT. */
+interface Rival {
+  readonly party: string;
+  readonly order: number;
+  readonly to: Json | undefined;
+}
+
+/** Picks one of the rivals for a field. They have different values, and the winner comes first. */
+type Pick = (rivals: readonly [Rival, ...Rival[]], path: Path) => Rival;
+
+export interface DecidedObject {
+  /** The object that wins, and then one more for each party that has lost a field. */
+  readonly versions: readonly Fields[];
+  readonly conflicts: readonly string[];
+}
+
+const PUT = 'the PUT';
+const WINNER: Pick = ([winner]) => winner;
+
+/** Rule 7: applies the changes of fields, the latest first, to a value or to nothing. */
+export function decideObject(type: ObjectType, put: Written | undefined, changes: readonly Change[]): DecidedObject {
+  const object = new ChangedObject(type, put);
+  const version = (pick: Pick) =>
+    object.members([], put && 'fields' in put.value ? put.value.fields : {}, changes, pick);
+  const conflicts = new Set<string>();
+  const losers: Rival[] = [];
+  const winner = version(([first, ...others], path) => {
+    conflicts.add(path.join('.'));
+    losers.push(...others);
+    return first;
+  });
+  const parties = new Set(losers.sort(latestFirst).map(({ party }) => party));
+  const lost = [...parties].map((party) =>
+    version((rivals) => rivals.findLast((one) => one.party === party) ?? rivals[0]),
+  );
+  return { versions: [winner, ...lost], conflicts: [...conflicts].sort() };
+}
+
+class ChangedObject {
+  readonly #type: ObjectType;
+  readonly #put: Written | undefined;
+
+  constructor(type: ObjectType, put: Written | undefined) {
+    this.#type = type;
+    this.#put = put;
+  }
+
+  members(path: Path, held: Fields, below: readonly Change[], pick: Pick): Fields {
+    let fields = held;
+    for (const name of new Set(below.map((change) => change.path[path.length] as string))) {
+      const within = below.filter((change) => change.path[path.length] === name);
+      fields = withField(fields, [name], this.#field([...path, name], fields[name], within, pick));
+    }
+    return fields;
+  }
+
+  #field(path: Path, held: Json | undefined, within: readonly Change[], pick: Pick): Json | undefined {
+    const here = within.filter((change) => change.path.length === path.length);
+    const below = within.filter((change) => change.path.length > path.length);
+    const whole = (to: Json | undefined, how: Pick) => (isObject(to) ? this.members(path, to, below, how) : to);
+    const all = this.#rivals(path, held, ofKind(here, 'field'), below);
+    const rivals = all.filter(
+      (rival) => rival === all.find(({ to }) => isSame(whole(to, WINNER), whole(rival.to, WINNER))),
+    );
+    const [first, second] = rivals as [Rival, ...Rival[]];
+    const value = whole((second ? pick([first, ...rivals.slice(1)], path) : first).to, pick);
+
+    const counts = ofKind(here, 'count');
+    const [latest] = counts;
+    if (!latest) return value;
+    const sum = sumOf(counts);
+    const isLoser = counted(this.#type, first.to, sum) === undefined;
+    const alone = { party: latest.store, order: latest.order, to: counted(this.#type, undefined, sum) };
+    return (
+      counted(this.#type, value, sum) ?? (isLoser ? pick([{ ...first, party: PUT, to: value }, alone], path).to : value)
+    );
+  }
+
+  /** The winner comes first. Objects are without the changes below them. */
+  #rivals(
+    path: Path,
+    held: Json | undefined,
+    sets: readonly FieldChange[],
+    below: readonly Change[],
+  ): readonly Rival[] {
+    const rivalOf = ({ store, order }: Change, to: Json | undefined): Rival => ({ party: store, order, to });
+    const ofPut = { party: PUT, order: this.#put?.order ?? 0, to: held };
+    const makesObject = sets.find(({ to }) => isObject(to)) ?? below.find(givesValue);
+    const latest = sets[0] ?? makesObject;
+    if (!latest || (sets.length === 0 && isObject(held))) return [ofPut];
+
+    const hasPutChanged = held !== undefined && !this.#isAccepted(path, held, sets, below);
+    const areJoined =
+      hasPutChanged && isObject(held) && sets.some(({ to, found }) => isObject(to) && found === undefined);
+    const rivals = [
+      ...(makesObject ? [rivalOf(makesObject, areJoined ? held : {})] : []),
+      ...sets.filter(({ to }) => to !== undefined && !isObject(to)).map((set) => rivalOf(set, set.to)),
+    ];
+    if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));
+    if (!hasPutChanged || areJoined) return rivals;
+    return ofPut.order > latest.order ? [ofPut, ...rivals] : [...rivals, ofPut];
+  }
+
+  /** Whether one of these changes had seen the PUT, or has found or left in the field what the PUT has there. */
+  #isAccepted(path: Path, held: Json, sets: readonly FieldChange[], below: readonly Change[]): boolean {
+    const sawPut = ({ saw }: FieldChange) => saw.has(this.#put as Written);
+    const now = isObject(held) ? this.members(path, held, ofKind(below, 'field').filter(sawPut), WINNER) : held;
+    return sets.some((set) => sawPut(set) || isSame(now, set.found) || isSame(now, set.to));
+  }
+}
+
+export function givesValue(change: Change): boolean {
+  return change.kind === 'count' || change.to !== undefined;
+}

@@ -1,0 +1,45 @@
+import type { ObjectType } from '@meridian/core/objects/object-types';
+import type { Draft, FieldStep, Step } from './draft.ts';
+import type { Fields, Json } from './values.ts';
+
+/**
+ * The steps that a Redis transaction writes: its net effect. Nothing before its last put or delete is written, a put takes the last
+ * lifetime as its own, and a field that is set and then counted in is just set.
+ */
+export function netSteps({ steps, before, winner, defaultEndMs }: Draft): readonly Step[] {
+  const deletion: Step[] = before.length > 0 ? [{ kind: 'delete', context: 'read' }] : [];
+  if (!winner) return deletion;
+  const from = steps.findLastIndex(({ kind }) => kind === 'put' || kind === 'delete');
+  const [first, later] = [steps[from], steps.slice(from + 1)];
+  const increments = later.filter(({ kind }) => kind === 'increment');
+  if (first?.kind === 'put') return [{ ...first, endMs: winner.endMs }, ...increments];
+  const { value, endMs } = winner;
+  const untouchedEndMs = (first ? undefined : before[0]?.endMs) ?? defaultEndMs;
+  return [
+    ...(first ? deletion : []),
+    ...('fields' in value
+      ? netFieldSteps(
+          later.filter((step) => 'patch' in step),
+          value.type,
+          value.fields,
+        )
+      : increments),
+    ...(endMs === untouchedEndMs ? [] : [{ kind: 'touch', endMs } as const]),
+  ];
+}
+
+function netFieldSteps(steps: readonly FieldStep[], type: ObjectType, result: Fields): readonly FieldStep[] {
+  const [sets, counts, removals]: [Record<string, Json>, Record<string, Json>, Record<string, Json>] = [{}, {}, {}];
+  for (const name of new Set(steps.flatMap(({ patch }) => Object.keys(patch)))) {
+    const own = steps.filter(({ patch }) => name in patch);
+    if (!(name in result)) removals[name] = null;
+    else if (own.some(({ kind }) => kind === 'merge')) sets[name] = result[name] as Json;
+    else counts[name] = own.reduce((sum, { patch }) => sum + Number(patch[name]), 0);
+  }
+  const all: readonly FieldStep[] = [
+    { kind: 'merge', type, patch: sets, creates: true },
+    { kind: 'count', type, patch: counts, creates: true },
+    { kind: 'merge', type, patch: removals, creates: false },
+  ];
+  return all.filter(({ patch }) => Object.keys(patch).length > 0);
+}

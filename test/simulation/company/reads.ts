@@ -1,0 +1,91 @@
+import type { VersionVector } from '@meridian/core/causality/version-vector';
+import type { SeenValue } from '@meridian/server/node/service/key-values';
+import { contextIn } from '../requests.ts';
+import { describeShown, describeVector, type KeyHistory, SHOWN } from './key-history.ts';
+import type { KeptContext } from './operation.ts';
+import type { Seen } from './oracle/facts.ts';
+import { fromBody, NEVER, type Shown, text } from './oracle/values.ts';
+import type { Extent } from './spy.ts';
+
+/** Older ones are forgotten. */
+const CONTEXTS_KEPT = 12;
+
+/** A key as somebody has seen it. */
+export interface Moment {
+  readonly vector: VersionVector;
+  readonly nowMs: number;
+  /** The bodies of its values, if it was read. */
+  readonly spellings?: readonly string[];
+}
+
+export function shownOf(value: SeenValue): Shown {
+  const conflicts = value.conflicts?.map((path) => path.join('.')).sort();
+  return {
+    value: fromBody(typeof value.fields === 'object' && 'whole' in value.fields ? value.fields.whole() : value),
+    endMs: value.expiresAtMs ?? NEVER,
+    conflicts,
+    spelling: Buffer.from(value.body).toString(),
+  };
+}
+
+/** The values of an answer must be those that the writes in its context make, at some time during the read. */
+export function checkRead(
+  history: KeyHistory,
+  { context, values }: { readonly context: string; readonly values: readonly SeenValue[] },
+  extent: Extent,
+  { startedAtMs, nowMs }: { readonly startedAtMs: number; readonly nowMs: number },
+  node: string,
+): Moment {
+  const { vector } = contextIn(history.key, context);
+  const got = values.map(shownOf);
+  const moment = { vector, nowMs, spellings: got.map(({ spelling = '' }) => spelling) };
+  if (!history.isJudged) return moment;
+  const writes = history.writesIn(vector);
+  const refused = writes.find(({ told }) => told === 'refused')?.dot;
+  if (refused) throw history.broken(8, `has the write ${refused.store}:${refused.sequence}, whose client was refused`);
+  const describe = (shown: readonly Shown[]) => describeShown(within(extent, shown));
+  const ends = writes.flatMap(({ facts }) => facts.flatMap((fact) => ('endMs' in fact ? fact.endMs - 1 : [])));
+  const times = [nowMs, ...ends.filter((endMs) => endMs >= startedAtMs && endMs < nowMs)];
+  const line = describe(got);
+  const atMs = times.find((one) => describe(history.shownIn(vector, one)) === line);
+  history.tell(nowMs, `  ${node} reads ${line} on ${describeVector(vector)}`);
+  if (atMs !== undefined) return { ...moment, nowMs: atMs };
+  throw history.broken(SHOWN, `shows ${line} at ${node}, and not ${describe(history.shownIn(vector, nowMs))}`);
+}
+
+function within(extent: Extent, values: readonly Shown[]): readonly Shown[] {
+  if (extent === 'winner') return values.slice(0, 1).map(({ value, endMs }) => ({ value, endMs }));
+  return extent === 'ends' ? values.map(({ endMs }) => ({ value: text(''), endMs })) : values;
+}
+
+export function seenIn(history: KeyHistory, vector: VersionVector): Seen {
+  return { facts: new Set(history.writesIn(vector).flatMap(({ facts }) => facts)) };
+}
+
+export function keepContext({ contexts, key }: KeyHistory, { token, seen, text }: KeptContext): void {
+  if (contexts.at(-1)?.token === token) return;
+  contexts.push({ token, text, seen: { ...seen, hasTotals: Boolean(contextIn(key, token).totals?.size) } });
+  if (contexts.length > CONTEXTS_KEPT) contexts.shift();
+}
+
+/** Keeps the context of each value of a read, and then that of the whole read. */
+export function keepContextsOf(
+  history: KeyHistory,
+  { vector, nowMs }: Moment,
+  token: string,
+  values: readonly SeenValue[],
+): void {
+  const where = describeVector(vector);
+  for (const [at, whole] of history.shownIn(vector, nowMs).entries()) {
+    const { value, base, changes } = whole;
+    const own = values[at]?.context;
+    if (!own) continue;
+    // In a key whose fields were changed, every value is named by its content.
+    const isNamed = history.factsIn(vector).some(({ kind }) => kind === 'stamp');
+    const seen = isNamed
+      ? { facts: new Set<never>(), named: value }
+      : { facts: new Set([...(base ? [base] : []), ...changes]) };
+    keepContext(history, { token: own, seen, text: `with the context of ${describeShown([whole])} in ${where}` });
+  }
+  keepContext(history, { token, seen: seenIn(history, vector), text: `with the context ${where}` });
+}

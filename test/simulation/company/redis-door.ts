@@ -1,0 +1,98 @@
+import type { Steps } from '@meridian/core/steps';
+import { Pauses } from '@meridian/server/front/pauses';
+import type { MeridianNode } from '@meridian/server/node/node';
+import type { RequestOptions } from '@meridian/server/node/service/request';
+import type { Log } from '@meridian/server/ports/log';
+import type { Random } from '@meridian/server/ports/random';
+import { Allowance } from '@meridian/server/resp/allowance';
+import { Client } from '@meridian/server/resp/client';
+import { dispatch } from '@meridian/server/resp/dispatch';
+import { RESP_LIMITS } from '@meridian/server/resp/limits';
+import { Output } from '@meridian/server/resp/output';
+import { Remembered } from '@meridian/server/resp/remembered';
+import { encodeReply, type Single } from '@meridian/server/resp/replies';
+import { attempt } from '@meridian/server/resp/work';
+import type { Reply } from './operation.ts';
+
+const SETTINGS = { valueBytesMax: 1024 * 1024, connectionsMax: 1, connectionsPerAddressMax: 1, queueMsMax: 0 };
+
+/** Only connections look at it, and there are none here. */
+const NO_PAUSES = new Pauses(0);
+NO_PAUSES.close();
+
+/** Takes the place of a client's `WorkQueue`, which shares the processor by the real clock. */
+const AT_ONCE = {
+  isBusy: false,
+  call: (task: () => unknown) => task(),
+  run: (work: Steps<unknown>) => {
+    for (;;) {
+      const next = work.next();
+      if (next.done) return next.value;
+    }
+  },
+};
+
+const THROWING: Log = {
+  debug: () => undefined,
+  info: () => undefined,
+  warn: () => undefined,
+  error: (fields) => {
+    throw 'err' in fields ? fields.err : new Error(JSON.stringify(fields));
+  },
+};
+
+/** Sends commands through the real table of commands, as a new connection would but without a socket. Returns the last reply. */
+export async function sendToRedis(
+  node: MeridianNode,
+  random: Random,
+  namespace: string,
+  { requestId, timeoutMs }: RequestOptions,
+  commands: readonly (readonly string[])[],
+): Promise<Reply> {
+  const limits = { ...RESP_LIMITS, ...SETTINGS, operationTimeoutMs: timeoutMs };
+  const door = {
+    access: node.access,
+    requestLimits: undefined,
+    clock: node.clusterClock,
+    random,
+    log: THROWING,
+    version: 'simulated',
+    limits,
+    pauses: NO_PAUSES,
+    memory: new Allowance(limits.workingBytesMax),
+    cursors: new Remembered(limits.cursorsMax),
+    scripts: new Remembered(limits.scriptsMax),
+    refused: new Map(),
+    refusedForLoad: 0,
+  };
+  const client = new Client(door, 1, { requestId });
+  Object.assign(client.budget, { queue: AT_ONCE });
+  client.logIn(namespace, '');
+  await client.identify();
+  let reply: Single = null;
+  for (const command of commands) reply = await attempt(client, await dispatch(client, command, false));
+  return parse(linesOf(reply));
+}
+
+/** No value of the simulator has a line break. */
+function linesOf(reply: Single): string[] {
+  const output = new Output();
+  encodeReply(reply, 2, output);
+  let sent = '';
+  while (output.bytes > 0) {
+    const part = output.take();
+    sent += typeof part === 'string' ? part : Buffer.from(part).toString('latin1');
+  }
+  return sent.split('\r\n');
+}
+
+/** Errors get the codes of the service. Those that only Redis has are all `-ERR`. */
+function parse(lines: string[]): Reply {
+  const line = lines.shift() ?? '';
+  if (line === '$-1' || line === '*-1') return null;
+  if (line.startsWith('$')) return lines.shift() ?? '';
+  if (line.startsWith(':')) return Number(line.slice(1));
+  if (line.startsWith('*')) return Array.from({ length: Number(line.slice(1)) }, () => parse(lines));
+  if (line.startsWith('-WRONGTYPE')) return '-WRONG_TYPE';
+  return line.startsWith('-') ? `-${/^-\w+ ([A-Z_]+):/.exec(line)?.[1] ?? 'ERR'}` : line;
+}

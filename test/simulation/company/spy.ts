@@ -1,0 +1,63 @@
+import type { MeridianNode } from '@meridian/server/node/node';
+import type { ListAnswer, ReadAnswer, WriteAnswer } from '@meridian/server/node/service/key-values';
+import type { RequestOptions } from '@meridian/server/node/service/request';
+
+/** How much of a key an answer shows: all its values, only the first, or only when they end. */
+export type Extent = 'all' | 'winner' | 'ends';
+
+/** Hears what the service answers within one request. A Redis reply does not say which writes it has seen, and these answers do. */
+export interface Listener {
+  onRead(key: string, answer: ReadAnswer, extent: Extent, startedAtMs: number): void;
+  onListed(answer: ListAnswer, extent: Extent, startedAtMs: number): void;
+  /** An `update` has decided on the last read, and will return `result` if its write succeeds. */
+  onUpdateDecided(result: unknown): void;
+  onPut(key: string, answer: WriteAnswer): void;
+}
+
+/** Listens to the service of each node, and changes nothing in what it does. */
+export class Spy {
+  /** By the id of their request. */
+  readonly listeners = new Map<string, Listener>();
+  readonly #nodes = new WeakSet<MeridianNode>();
+
+  attach(node: MeridianNode): void {
+    if (this.#nodes.has(node)) return;
+    this.#nodes.add(node);
+    const { keyValues, listing } = node.service;
+    const [get, put, update] = [
+      keyValues.get.bind(keyValues),
+      keyValues.put.bind(keyValues),
+      keyValues.update.bind(keyValues),
+    ];
+    const list = listing.list.bind(listing);
+    const listener = ({ requestId }: RequestOptions) => this.listeners.get(requestId);
+    keyValues.get = (namespace, key, options) => {
+      const startedAtMs = node.clusterClock.wallMs();
+      const heard = (answer: ReadAnswer): ReadAnswer => {
+        listener(options)?.onRead(key, answer, options.takesFields ? 'winner' : 'all', startedAtMs);
+        return answer;
+      };
+      const answer = get(namespace, key, options);
+      return answer instanceof Promise ? answer.then(heard) : heard(answer);
+    };
+    keyValues.put = async (namespace, key, value, context, options) => {
+      const answer = await put(namespace, key, value, context, options);
+      listener(options)?.onPut(key, answer);
+      return answer;
+    };
+    keyValues.update = (namespace, key, updater, options) => {
+      const decide: typeof updater.decide = async (...found) => {
+        const updated = await updater.decide(...found);
+        listener(options)?.onUpdateDecided(updated.result);
+        return updated;
+      };
+      return update(namespace, key, { ...updater, decide }, options);
+    };
+    listing.list = async (namespace, range, options) => {
+      const startedAtMs = node.clusterClock.wallMs();
+      const answer = await list(namespace, range, options);
+      listener(options)?.onListed(answer, range.withBodies === false ? 'ends' : 'all', startedAtMs);
+      return answer;
+    };
+  }
+}

@@ -1,0 +1,44 @@
+import type { Operations } from './operation.ts';
+import { REDIS_OPERATIONS } from './redis-operations.ts';
+import { SERVICE_OPERATIONS } from './service-operations.ts';
+
+export const OPERATIONS: Operations = { ...SERVICE_OPERATIONS, ...REDIS_OPERATIONS };
+
+/** They take several requests. See `errands.ts`. */
+export const ERRANDS = ['ledger', 'import', 'twins'] as const;
+
+/** Names of operations and errands, each as often as its weight says. */
+export type Theme = readonly string[];
+
+function theme(weights: Readonly<Record<string, number>>): Theme {
+  return Object.entries(weights).flatMap(([name, weight]) => Array<string>(weight).fill(name));
+}
+
+export const EVERYTHING: Theme = [...Object.keys(OPERATIONS), ...ERRANDS];
+
+const ENDINGS = { touch: 2, EXPIRE: 2, PERSIST: 1, delete: 1, 'delete-with-context': 1, ledger: 1 };
+const OBJECT_EDITS = { merge: 8, 'merge-or-create': 5, 'increment-fields': 6 };
+
+/**
+ * What is mostly done to one pair of keys. If all operations were equally likely, most edits would find the wrong type. Some operations
+ * always come from `EVERYTHING`.
+ */
+export const THEMES: readonly Theme[] = [
+  theme({ ...ENDINGS, ...OBJECT_EDITS, 'put-object': 2, 'put-object-with-context': 3, update: 2, 'create-object': 1 }),
+  theme({ ...OBJECT_EDITS, 'put-object': 2, 'put-object-with-context': 4, update: 3, ledger: 1 }),
+  theme({
+    ...ENDINGS,
+    increment: 5,
+    'increment-by-fraction': 1,
+    INCR: 4,
+    INCRBYFLOAT: 1,
+    'MULTI-counter': 2,
+    'put-number': 1,
+    'put-number-with-context': 3,
+    GET: 1,
+  }),
+  theme({ ...ENDINGS, HSET: 7, HSETNX: 1, HDEL: 5, HINCRBY: 5, HGET: 3, 'MULTI-hash': 2, RENAME: 1, twins: 2 }),
+  theme({ ...ENDINGS, SADD: 8, SREM: 5, SPOP: 2, SMEMBERS: 3, 'MULTI-set': 2, SUNION: 1, twins: 2 }),
+  theme({ ...ENDINGS, SET: 6, GETDEL: 1, GETEX: 2, APPEND: 3, SETRANGE: 1, GET: 2, TTL: 1, INCR: 2, twins: 3 }),
+  EVERYTHING,
+];
