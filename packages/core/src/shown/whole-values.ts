@@ -100,7 +100,8 @@ function isAsStored(record: VersionedRecord): boolean {
   return true;
 }
 
-function liveSiblings({ siblings }: VersionedRecord, { nowMs, isLww }: Showing): readonly StoredValue[] {
+/** The live values of a record without changes, as they are stored. */
+export function liveSiblings({ siblings }: VersionedRecord, { nowMs, isLww }: Showing): readonly StoredValue[] {
   const values = isLww && siblings.length > 1 ? siblings.slice(0, 1) : siblings;
   const isShown = (value: Sibling): boolean => isLive(value, nowMs);
   return (values.every(isShown) ? values : values.filter(isShown)) as readonly StoredValue[];

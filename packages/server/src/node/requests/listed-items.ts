@@ -16,7 +16,7 @@ import { damagedRecord } from '../store/store-errors.ts';
 import type { KeyValues } from './key-values.ts';
 import type { MergedPages } from './listing-pages.ts';
 import type { ListingProgress } from './listing-progress.ts';
-import { seenValues, showingOf } from './seen-values.ts';
+import { seenValues, showingOf, winnerWithoutBody } from './seen-values.ts';
 import type { Tokens } from './tokens.ts';
 
 export interface ListedItem {
@@ -25,6 +25,8 @@ export interface ListedItem {
   readonly values: readonly SeenValue[];
   /** The writes that a client has seen by reading this item. They are added to its session token. */
   readonly seen: SessionToken;
+  /** The size of the record's changes. Applying them takes far longer than passing on a value of that size. */
+  readonly changeBytes: number;
 }
 
 /**
@@ -46,8 +48,8 @@ export class ListedItems {
     this.#tokens = tokens;
   }
 
-  *merged(namespace: Namespace, rows: MergedPages['rows']): Generator<readonly [RecordKey, ListedItem]> {
-    for (const [key, shown] of rows) yield [key, this.#itemOf(namespace, key, this.#combined(key, shown))];
+  *merged(progress: ListingProgress, rows: MergedPages['rows']): Generator<readonly [RecordKey, ListedItem]> {
+    for (const [key, shown] of rows) yield [key, this.#itemOf(progress, key, this.#combined(key, shown))];
   }
 
   /**
@@ -85,14 +87,13 @@ export class ListedItems {
     rows: MergedPages['rows'],
     proofs: readonly (Proven | undefined)[],
   ): AsyncGenerator<readonly [RecordKey, ListedItem]> {
-    const { namespace } = progress;
     const unproven = rows.flatMap(([key], at) => (proofs[at] ? [] : [key]));
     let batch: readonly PromiseSettledResult<ListedItem>[] = [];
     let read = 0;
     for (const [at, [key]] of rows.entries()) {
       const proof = proofs[at];
       if (proof) {
-        yield [key, this.#itemOf(namespace, key, proof.record ?? EMPTY_RECORD)];
+        yield [key, this.#itemOf(progress, key, proof.record ?? EMPTY_RECORD)];
         continue;
       }
       if (read % READS_AT_ONCE === 0) batch = await this.#read(progress, unproven.slice(read, read + READS_AT_ONCE));
@@ -112,14 +113,18 @@ export class ListedItems {
     return items.map((item) => ({ ...item, values: item.values.map(() => plain[next++] as SeenValue) }));
   }
 
-  #itemOf(namespace: Namespace, key: RecordKey, record: VersionedRecord): ListedItem {
+  #itemOf({ namespace, withConflicts }: ListingProgress, key: RecordKey, record: VersionedRecord): ListedItem {
+    const showing = showingOf(this.#context, namespace, record);
     // Keep a strong key's vector out of the session token: it holds the key's version number, whereas a token holds sequences of stores.
     // The token gains only the writes that the value's writer had seen.
     const read = namespace.mode === 'strong' ? { ...record, vector: EMPTY_VECTOR } : record;
     return {
       context: this.#tokens.context(key, contextOfAll(record)),
       version: namespace.mode === 'strong' ? versionOf(record) : undefined,
-      values: seenValues(this.#context, this.#tokens, key, record, showingOf(this.#context, namespace, record)),
+      values: withConflicts
+        ? seenValues(this.#context, this.#tokens, key, record, showing)
+        : winnerWithoutBody(this.#context, record, showing),
+      changeBytes: record.changes?.bytes ?? 0,
       seen: tokenAfterRead(EMPTY_VECTOR, read),
     };
   }
@@ -150,7 +155,13 @@ export class ListedItems {
       keys.map(async (key): Promise<ListedItem> => {
         const { head, values } = await this.#keyValues.get(namespace.name, plainKeyOf(key), strong);
         rounds = Math.max(rounds, head.receipt.rounds);
-        return { context: head.context, version: head.version, values, seen: this.#tokens.openSession(head.session) };
+        return {
+          context: head.context,
+          version: head.version,
+          values,
+          seen: this.#tokens.openSession(head.session),
+          changeBytes: 0,
+        };
       }),
     );
     progress.rounds += rounds;

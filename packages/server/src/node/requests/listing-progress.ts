@@ -16,6 +16,7 @@ export interface ListingProgress {
   readonly start: RecordKey;
   readonly limit: number;
   readonly withBodies: boolean;
+  readonly withConflicts: boolean;
   readonly options: RunningRequest;
   readonly isStrong: boolean;
   readonly token: SessionToken;

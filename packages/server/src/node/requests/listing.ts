@@ -34,6 +34,8 @@ import type { Tokens } from './tokens.ts';
  * yields only a few items.
  */
 const ROWS_GROWTH = 4;
+/** Applying this many bytes of changes to their objects takes a few milliseconds. */
+const CHANGE_BYTES_AT_ONCE = 64 * 1024;
 const ROWS_MAX = 4_096;
 /**
  * The most rows per page if a listing reads only this node's embedded store. Larger pages would save no round trips there, and would only
@@ -101,7 +103,7 @@ export class Listing implements ListingService {
   }
 
   async deletePage(namespace: string, range: KeyRange, options: RequestOptions): Promise<DeletedPage> {
-    const page = await this.list(namespace, { ...range, withBodies: false }, options);
+    const page = await this.list(namespace, { ...range, withBodies: false, withConflicts: false }, options);
     // In a strong namespace a delete with a context is refused if the key has changed, so a busy counter would never go. Without one, the
     // delete simply comes after that change.
     const results = await Promise.allSettled(
@@ -134,6 +136,7 @@ export class Listing implements ListingService {
       start,
       limit: range.limit,
       withBodies: range.withBodies ?? true,
+      withConflicts: range.withConflicts ?? true,
       options,
       isStrong,
       token,
@@ -244,10 +247,15 @@ export class Listing implements ListingService {
         if (add(progress, key, item)) break;
       }
     } else {
-      // This loop is synchronous, because an `await` for each item would cost more than the rest of the work.
-      for (const [key, item] of this.#items.merged(progress.namespace, rows)) {
+      // This loop pauses only after many changes, because an `await` for each item would cost more than the rest of the work.
+      let changeBytes = 0;
+      for (const [key, item] of this.#items.merged(progress, rows)) {
         taken += 1;
         if (add(progress, key, item)) break;
+        changeBytes += item.changeBytes;
+        if (changeBytes < CHANGE_BYTES_AT_ONCE) continue;
+        changeBytes = 0;
+        await new Promise<void>((resolve) => this.#context.clock.soon(resolve));
       }
     }
     if (taken < rows.length) return;

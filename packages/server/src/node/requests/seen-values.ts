@@ -6,7 +6,7 @@ import type { Namespace } from '@meridian/core/placement/namespace';
 import { contextOfValue } from '@meridian/core/shown/contexts';
 import { isPlainRecord } from '@meridian/core/shown/key-parts';
 import { type Showing, ShownKey } from '@meridian/core/shown/shown-key';
-import { shownValues, winnerOf } from '@meridian/core/shown/whole-values';
+import { liveSiblings, shownValues, winnerOf } from '@meridian/core/shown/whole-values';
 import { packedIn, plainBytesOf, typeOfValue } from '@meridian/core/wire/packed-value';
 import type { NodeContext } from '../context.ts';
 import type { SeenValue } from '../service/key-values.ts';
@@ -70,6 +70,21 @@ export function seenWithFields(
   };
   const fields = typeof object === 'string' ? object : new CollectionFields(object, source);
   return [{ ...seenValue(reader, { ...winner, body: EMPTY_BODY, contentType: mediaOf(type) }, winner.writer), fields }];
+}
+
+/** The type, the time and the lifetime of a record's winning value. Nothing is written out for that. */
+export function winnerWithoutBody(reader: Reader, record: VersionedRecord, showing: Showing): readonly SeenValue[] {
+  const [winner] = isPlainRecord(record) ? liveSiblings(record, showing) : new ShownKey(record, showing).values;
+  if (!winner) return [];
+  const type = collectionOf(typeOfValue(winner));
+  const { timeMs, expiresAtMs, dot } = winner;
+  return [
+    seenValue(
+      reader,
+      { body: EMPTY_BODY, contentType: type ? mediaOf(type) : typeOfValue(winner), timeMs, expiresAtMs },
+      dot.store,
+    ),
+  ];
 }
 
 /** Converts a stored value to the form that clients see. A compressed value must still go through `Packer.unpack`. */

@@ -255,6 +255,8 @@ export interface KeyRange {
   readonly cursor?: string | undefined;
   /** `false` leaves out the bodies of the values, which then do not count toward the size of the page. */
   readonly withBodies?: boolean | undefined;
+  /** `false` lists only the winner of each key, without its body. The changes of large objects then need not be applied. */
+  readonly withConflicts?: boolean | undefined;
 }
 
 export interface ListItem {

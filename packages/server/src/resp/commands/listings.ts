@@ -82,7 +82,13 @@ async function scan(space: Keyspace, cursor: string, { pattern, count, type }: S
     throw new RedisError(
       'ERR invalid cursor: this node has not issued it, or has forgotten it. Begin again with 0, and ask one node.',
     );
-  const range = { prefix: glob.prefix, start, limit: Math.min(count, PAGE_KEYS), withBodies: false };
+  const range = {
+    prefix: glob.prefix,
+    start,
+    limit: Math.min(count, PAGE_KEYS),
+    withBodies: false,
+    withConflicts: false,
+  };
   let page = await service.listing.list(name, range, options);
   // Its time has run out among deleted keys.
   while (page.items.length === 0 && page.cursor !== undefined)
@@ -121,7 +127,11 @@ async function* pagesOf(client: Client, prefix: string): AsyncGenerator<readonly
   let cursor: string | undefined;
   do {
     const { service, name, options } = await stillThere(client);
-    const page = await service.listing.list(name, { prefix, cursor, limit: PAGE_KEYS, withBodies: false }, options);
+    const page = await service.listing.list(
+      name,
+      { prefix, cursor, limit: PAGE_KEYS, withBodies: false, withConflicts: false },
+      options,
+    );
     yield page.items;
     cursor = page.cursor;
   } while (cursor !== undefined);
