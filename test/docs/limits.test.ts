@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import * as ledger from '@meridian/core/causality/ledger';
 import { SIBLINGS_MAX } from '@meridian/core/causality/update';
-import { OBJECT_CHANGES_MAX } from '@meridian/core/changes/record-writer';
+import { CHANGES_BYTES_MAX, SCANNED_BYTES_MAX } from '@meridian/core/changes/edit-record';
 import { REQUEST_KEEP_MS, REQUESTS_MAX } from '@meridian/core/coordination/paxos/applied-requests';
 import { AMOUNT_DIGITS_MAX, AMOUNT_PLACES } from '@meridian/core/edits/amount';
 import { PLAN_PATHS_LENGTH_MAX } from '@meridian/core/edits/field-plan';
@@ -54,7 +54,8 @@ const constants = new Map([
     JSON_DEPTH_MAX,
     KEYS_KEPT_MS,
     MERGE_BYTES_MAX,
-    OBJECT_CHANGES_MAX,
+    CHANGES_BYTES_MAX,
+    SCANNED_BYTES_MAX,
     PACKED_FROM_BYTES,
     PARTITIONS,
     PATCH_FIELDS_MAX,

@@ -222,8 +222,8 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/store/next-record.ts`,
-        find: "context: contextAfter(record, change.kind === 'edit' ? undefined : context, { store, sequence }),",
-        replacement: 'context: record,',
+        find: 'contextAfter(record, context, { store, sequence }),',
+        replacement: 'record,',
       },
     ],
     seedsMax: 60,

@@ -43,6 +43,11 @@ export function valueIn<Value>(change: Change<Value>): Value | undefined {
   return change.kind === 'put' || change.kind === 'create' ? change.value : undefined;
 }
 
+/** All edits of a write, in order. */
+export function editsOf(change: Change<unknown>, update: UpdateSteps | undefined): readonly Edit[] {
+  return [...(change.kind === 'edit' ? [change.edit] : []), ...(update?.edits ?? [])];
+}
+
 /**
  * Whether the change takes effect only if the key has a value (delete, touch, a merge that does not create), or only if it has none
  * (create). Puts and the edits that create a key apply in both cases.

@@ -64,11 +64,16 @@ export function ledgerOf(entries: readonly LedgerEntry[], lastTimeMs: number | u
   return kept;
 }
 
-/** Combines two ledger entries for the same write. Keeps the times of the earlier one, and the better form of the value. */
+/**
+ * Chooses between two ledger entries for the same write. The earlier one stays: a later version of an object may lack a field that this
+ * write had lost.
+ */
 function oneOf(one: LedgerEntry, other: LedgerEntry): LedgerEntry {
-  const isOtherEarlier = (other.hiddenAtMs - one.hiddenAtMs || other.keepUntilMs - one.keepUntilMs) < 0;
-  const [earlier, later] = isOtherEarlier ? [other, one] : [one, other];
-  return compareForms(later.sibling, earlier.sibling) < 0 ? { ...earlier, sibling: later.sibling } : earlier;
+  const order =
+    other.hiddenAtMs - one.hiddenAtMs ||
+    other.keepUntilMs - one.keepUntilMs ||
+    compareForms(other.sibling, one.sibling);
+  return order < 0 ? other : one;
 }
 
 /** Merges two ledgers. Returns `local` itself if nothing changes, so that callers can compare by identity. */

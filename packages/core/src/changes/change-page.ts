@@ -27,7 +27,7 @@ export interface PageSummary {
  * changes have equal bytes.
  *
  * The bytes are: the summary, the first path, the ids of the stores that the changes name, the other paths as one text, and the changes.
- * Every member throws `MalformedBytes` if they are damaged.
+ * Each getter throws `MalformedBytes` if they are damaged.
  */
 export class ChangePage {
   readonly bytes: Uint8Array;

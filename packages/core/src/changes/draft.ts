@@ -65,7 +65,7 @@ export class Draft {
   }
 
   /** What every change of this write has. */
-  stampAt(path: Path): { readonly path: Path; readonly dot: Dot; readonly timeMs: number } {
+  writtenAt(path: Path): { readonly path: Path; readonly dot: Dot; readonly timeMs: number } {
     return { path, dot: this.writing.dot, timeMs: this.timeMs };
   }
 
@@ -101,7 +101,7 @@ export class Draft {
     const former = this.at(path).filter((one) => one.kind === 'mark' && one.of === of);
     if ((lastMarkOf(of, made ? [made, ...former] : former)?.upTo ?? 0) >= upTo) return;
     for (const mark of former) this.#remove(mark);
-    this.#marks.set(name, { kind: 'mark', ...this.stampAt(path), of, upTo, total });
+    this.#marks.set(name, { kind: 'mark', ...this.writtenAt(path), of, upTo, total });
   }
 
   /** Moves values that readers never saw to the ledger, if the namespace has one. */
@@ -140,7 +140,9 @@ export class Draft {
       ...this.#addedFields,
     ]);
     const vector = withDot(join(record.vector, seen), dot);
-    const ledger = mergeLedgers(record.ledger, this.#hidden, this.timeMs);
+    // A value that stays is still listed as hidden, and a record must not have its dot twice.
+    const hidden = this.#hidden.filter((entry) => !siblings.some((one) => sameDot(one.dot, entry.sibling.dot)));
+    const ledger = mergeLedgers(record.ledger, hidden, this.timeMs);
     return withChanges({ vector, siblings, ledger }, withoutFinished(changes, dot.store));
   }
 

@@ -15,10 +15,17 @@ import { isLifted, nameOf } from '../shown/key-parts.ts';
 import { ShownKey, type ShownValue } from '../shown/shown-key.ts';
 import { plainBytesOf } from '../wire/packed-value.ts';
 import { addCount } from './add-count.ts';
-import { ChangeTable } from './change-table.ts';
+import { ChangeTable, totalOf } from './change-table.ts';
 import { Draft, type WriteRules } from './draft.ts';
 import { writeFields } from './field-writes.ts';
 import { endOfExpiry, type Stamp } from './record-change.ts';
+
+/** The most room that the changes of an object may take. Only very long paths get here before `MERGE_BYTES_MAX` is reached. */
+export const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
+/** To show a change, a reader scans the stored value once for each level above it. This limits the value's size times that depth. */
+export const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
+/** A change takes at least so many more bytes in its page than in the JSON that shows it. */
+const UNSHOWN_BYTES_MIN = 12;
 
 /** A record after an edit, with what the client is told. */
 export interface EditedRecord {
@@ -65,6 +72,7 @@ function editFields(draft: Draft, edit: Merge | FieldIncrement): EditedRecord | 
   if (typeof object !== 'object') return 'no-object';
   const plan = planFields(object, edit);
   if (typeof plan === 'string') return plan;
+  if (winner && plan.depth * plainBytesOf(winner) > SCANNED_BYTES_MAX) return 'too-deep';
   const expiresAtMs = applyLifetime(draft, edit, winner);
   writeFields(draft, object, plan.steps);
   addStamp(draft, {
@@ -73,7 +81,7 @@ function editFields(draft: Draft, edit: Merge | FieldIncrement): EditedRecord | 
     endMs: endOfExpiry(expiresAtMs),
   });
   const record = draft.result();
-  return !edit.type && hasOutgrown(key, object, record)
+  return !edit.type && plan.mayGrow && hasOutgrown(key, record)
     ? 'too-large'
     : { record, expiresAtMs, counter: counterOf(plan) };
 }
@@ -86,7 +94,7 @@ function addStamp(draft: Draft, stamp: Pick<Stamp, 'kind' | 'type' | 'endMs'>): 
   );
   draft.drop(replaced);
   const session = replaced.reduce((seen, one) => join(seen, one.session), draft.writing.session);
-  draft.add({ ...stamp, ...draft.stampAt(KEY_PATH), session });
+  draft.add({ ...stamp, ...draft.writtenAt(KEY_PATH), session });
 }
 
 /** Writes a lifetime if the edit names one, or an implied one if it creates the key. Returns when `edited` expires afterwards. */
@@ -104,7 +112,7 @@ function applyLifetime(draft: Draft, edit: Edit, edited: ShownValue | undefined)
   const session = edit.kind === 'touch' ? writing.session : EMPTY_VECTOR;
   draft.add({
     kind: 'lifetime',
-    ...draft.stampAt(KEY_PATH),
+    ...draft.writtenAt(KEY_PATH),
     endMs: endOfExpiry(expiresAtMs),
     isImplied: !isNamed,
     over,
@@ -113,10 +121,14 @@ function applyLifetime(draft: Draft, edit: Edit, edited: ShownValue | undefined)
   return expiresAtMs;
 }
 
-/** Whether an edit has made an object longer than a merge may. Changes take more room than what they show, so few need to be written out. */
-function hasOutgrown(key: ShownKey, before: ShownObject, after: VersionedRecord): boolean {
-  const storedBytes = after.siblings.reduce((sum, sibling) => sum + plainBytesOf(sibling), after.changes?.bytes ?? 0);
-  if (storedBytes <= MERGE_BYTES_MAX) return false;
-  const length = new ShownKey(after, key.showing).values[0]?.object?.json().length ?? 0;
-  return length > MERGE_BYTES_MAX && length > before.json().length;
+/** Whether an object is longer than a merge may make it, or its changes take too much room. Few have to be written out to see that. */
+function hasOutgrown(key: ShownKey, after: VersionedRecord): boolean {
+  const { siblings, changes = ChangeTable.EMPTY } = after;
+  const changeBytes = changes.bytes;
+  if (changeBytes > CHANGES_BYTES_MAX) return true;
+  const storedBytes = Math.max(0, ...siblings.map(plainBytesOf));
+  if (storedBytes + changeBytes <= MERGE_BYTES_MAX) return false;
+  if (storedBytes + changeBytes - UNSHOWN_BYTES_MIN * totalOf(changes.pages, 'changes') <= MERGE_BYTES_MAX)
+    return false;
+  return (new ShownKey(after, key.showing).values[0]?.object?.json().length ?? 0) > MERGE_BYTES_MAX;
 }

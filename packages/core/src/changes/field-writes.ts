@@ -5,8 +5,8 @@ import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import type { FieldStep } from '../edits/field-plan.ts';
 import { EMPTY_OBJECT } from '../edits/json-members.ts';
 import { digestOfJson, NO_DIGEST } from '../objects/digests.ts';
-import { releasedCollectionOf } from '../objects/object-types.ts';
-import type { Path } from '../objects/paths.ts';
+import { type ObjectType, releasedCollectionOf } from '../objects/object-types.ts';
+import { type Path, pathOf } from '../objects/paths.ts';
 import type { ShownObject } from '../objects/shown-object.ts';
 import { blanked, storedAt } from '../objects/stored-fields.ts';
 import { isPlain } from '../released/sibling-kinds.ts';
@@ -19,12 +19,15 @@ import { changesIn, totalOf } from './change-table.ts';
 import type { Draft } from './draft.ts';
 import { type FieldChange, NEVER, type RecordChange } from './record-change.ts';
 
-/** A record keeps the latest `SPARE_REMOVALS_KEPT` removals of fields that no value has, and drops the rest when it has twice as many. */
-export const SPARE_REMOVALS_KEPT = 32;
+/**
+ * A record keeps so many of the latest removals of fields that no value has, and drops the rest when it has twice as many. They matter only
+ * to a concurrent put, which is rare for a hash or set.
+ */
+export const SPARE_REMOVALS_KEPT: Readonly<Record<ObjectType, number>> = { json: 256, hash: 32, set: 32 };
 /** An overwritten field is blanked in the stored value from this size on. For a smaller one, rewriting the value costs more than it saves. */
 const BLANKED_FROM_BYTES = 256;
-/** A loser whose field is written again goes to the ledger as a whole object, but only up to this size: every write carries the ledger. */
-export const LEDGER_OBJECT_BYTES_MAX = 16 * 1024;
+/** A loser whose field is written again goes to the ledger as a whole object, but not from a larger record: every write carries the ledger. */
+const LEDGER_RECORD_BYTES_MAX = 32 * 1024;
 
 type SetStep = Extract<FieldStep, { kind: 'set' }>;
 
@@ -33,13 +36,14 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
   const { key } = draft;
   const others = key.values.slice(1).flatMap((value) => {
     const other = key.objectOf(value);
-    return typeof other === 'object' && other.type === object.type ? other : [];
+    return typeof other === 'object' && other.type === object.type ? { object: other, dot: value.dot } : [];
   });
+  const objects = [object, ...others.map((other) => other.object)];
   const sets = steps.filter((step): step is SetStep => step.kind === 'set');
   const hiding = sets.filter(({ value, before }) => !value || isLarge(before)).map(({ path }) => path);
-  const stored = [object, ...others].map((one) => storedAt(one, hiding));
+  const stored = objects.map((one) => storedAt(one, hiding));
   const over = key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot));
-  if (key.showing.isLww && sets.length > 0) hideLosersAt(draft, sets);
+  if (key.showing.isLww && sets.length > 0) hideLosersAt(draft, object.type, sets);
 
   let lastPlace = key.parts.table.pagesOfFields().reduce((last, { summary }) => Math.max(last, summary.lastPlace), 0);
   const spare: FieldChange[] = [];
@@ -55,7 +59,9 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
     const isUnknown = step.before === undefined && others.length === 0 && !here.some(({ kind }) => kind === 'field');
     if (!step.value && isUnknown) continue;
     draft.drop(here);
-    if (object.type === 'json') draft.drop(key.parts.table.below(path));
+    // The winner has no object in this field, but another value may. That object must keep its members, so the change ignores that value.
+    const keeping = step.value === EMPTY_OBJECT ? others.filter((other) => other.object.hasObjectAt(path)) : [];
+    if (object.type === 'json' && keeping.length === 0) draft.drop(key.parts.table.below(path));
     const isSpare = !step.value && !stored.some((fields) => fields.has(path));
     const change: FieldChange = {
       kind: 'field',
@@ -64,15 +70,16 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
       timeMs: draft.timeMs,
       value: step.value,
       place,
-      was: wasOf(object, step, here),
-      over,
+      was: keeping.length > 0 ? NO_DIGEST : wasOf(object, step, here),
+      over: keeping.length > 0 ? over.filter((dot) => !keeping.some((other) => sameDot(other.dot, dot))) : over,
       isSpare,
     };
     if (isSpare) spare.push(change);
     else draft.add(change);
   }
-  for (const change of spare.slice(-SPARE_REMOVALS_KEPT)) draft.add(change);
-  if (spare.length > 0) dropSpareRemovals(draft, [object, ...others], Math.min(spare.length, SPARE_REMOVALS_KEPT));
+  const kept = spare.slice(-SPARE_REMOVALS_KEPT[object.type]);
+  for (const change of kept) draft.add(change);
+  if (kept.length > 0) dropSpareRemovals(draft, objects, kept.length);
   blankStored(draft, object, stored[0] as ReadonlyMap<Path, Uint8Array>);
 }
 
@@ -87,44 +94,37 @@ function placeAmong(changes: readonly RecordChange[]): number | undefined {
 }
 
 /**
- * What a change notes of the field's former content. A new object in place of a removed field notes what was removed. Otherwise it would be
- * joined with the old object, if a concurrent put still has that. A repeated removal does the same.
+ * What a change notes of the field's former content. It takes that over from the change that it replaces in two cases:
+ * - It writes the same again, as a retry does. Otherwise a concurrent put that has left the field alone would seem to have changed it.
+ * - It makes a new object in place of a removed field. Otherwise that would be joined with the old object, if a concurrent put has it.
  */
 function wasOf(object: ShownObject, { value, before }: SetStep, here: readonly RecordChange[]): number {
-  if (before !== undefined) return digestOfJson(object.jsonOf(before));
-  return (
-    (value === EMPTY_OBJECT || !value ? here.find((change) => change.kind === 'field')?.was : undefined) ?? NO_DIGEST
-  );
+  const shown = digestOfJson(object.jsonOf(before));
+  const isRepeat =
+    before === undefined
+      ? value === EMPTY_OBJECT || !value
+      : here.length === 1 && shown === digestOfJson(value ?? undefined);
+  return (isRepeat ? here.find((change) => change.kind === 'field')?.was : undefined) ?? shown;
 }
 
 /** Moves the versions of the object to the ledger if this edit is about to end one of their conflicts. */
-function hideLosersAt(draft: Draft, sets: readonly SetStep[]): void {
+function hideLosersAt(draft: Draft, type: ObjectType, sets: readonly SetStep[]): void {
   const { record, parts } = draft.key;
-  if (parts.stamps.length === 0 || plainBytesIn({ ...record, ledger: [] }) > LEDGER_OBJECT_BYTES_MAX) return;
+  if (parts.stamps.length === 0 || plainBytesIn({ ...record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX) return;
   const [winner, ...losers] = wholeValuesOf(draft.key);
-  const paths = (winner?.conflicts ?? []).map((names) => names.map((name) => JSON.stringify(name)).join(''));
-  if (paths.some((path) => sets.some((set) => path.startsWith(set.path.slice(1)))))
-    draft.hide(losers.filter(({ dot }) => !isSibling(draft, dot)));
-}
-
-function isSibling({ siblings }: Draft, dot: RecordChange['dot']): boolean {
-  return siblings.some((sibling) => sameDot(sibling.dot, dot));
+  const paths = (winner?.conflicts ?? []).map((names) => pathOf(type, names));
+  if (paths.some((path) => sets.some((set) => path.startsWith(set.path)))) draft.hide(losers);
 }
 
 /** Drops the oldest spare removals. One that hides a field of a value that has arrived since stays, or that field would come back. */
 function dropSpareRemovals(draft: Draft, objects: readonly ShownObject[], added: number): void {
-  const pages = draft.key.parts.table
-    .pagesOfFields(objects[0]?.root.path)
-    .filter(({ summary }) => summary.spareRemovals > 0);
-  if (totalOf(pages, 'spareRemovals') + added <= 2 * SPARE_REMOVALS_KEPT) return;
+  const { type, root } = objects[0] as ShownObject;
+  const pages = draft.key.parts.table.pagesOfFields(root.path).filter(({ summary }) => summary.spareRemovals > 0);
+  if (totalOf(pages, 'spareRemovals') + added <= 2 * SPARE_REMOVALS_KEPT[type]) return;
   const spare = changesIn(pages).filter((change) => change.kind === 'field' && change.isSpare);
-  const oldest = spare.sort((one, other) => other.timeMs - one.timeMs).slice(SPARE_REMOVALS_KEPT - added);
-  const stored = objects.map((object) =>
-    storedAt(
-      object,
-      oldest.map(({ path }) => path),
-    ),
-  );
+  const oldest = spare.sort((one, other) => other.timeMs - one.timeMs).slice(SPARE_REMOVALS_KEPT[type] - added);
+  const paths = oldest.map(({ path }) => path);
+  const stored = objects.map((object) => storedAt(object, paths));
   draft.drop(oldest.filter(({ path }) => !stored.some((fields) => fields.has(path))));
 }
 

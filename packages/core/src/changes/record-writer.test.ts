@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import type { VersionedRecord } from '../causality/record.ts';
 import { RELEASED_COLLECTION_MEDIA } from '../objects/object-types.ts';
-import { CONTEXT_TALLIES_MAX, contextOfValue } from '../shown/contexts.ts';
+import { CONTEXT_TALLIES_MAX, contextOfAll, contextOfValue } from '../shown/contexts.ts';
 import type { WholeValue } from '../shown/whole-values.ts';
 import { BACKWARDS, NO_PACKING } from '../wire/packed-value.testing.ts';
 import { recordDeadFromMs } from '../wire/record-codec.ts';
 import { totalOf } from './change-table.ts';
 import { SPARE_REMOVALS_KEPT } from './field-writes.ts';
-import { OBJECT_CHANGES_MAX } from './record-writer.ts';
 import { add, hset, merge, put, Replicas, remove, sadd, srem, touch } from './replicas.testing.ts';
 
 const fieldChanges = (replicas: Replicas) => totalOf(replicas.record()?.changes?.pagesOfFields() ?? [], 'changes');
 const fields = (count: number, value: unknown, prefix = 'f') =>
   Object.fromEntries(Array.from({ length: count }, (_none, at) => [`${prefix}${at}`, value]));
+const nested = (depth: number, leaf: unknown): unknown => (depth === 0 ? leaf : { a: nested(depth - 1, leaf) });
 const textOf = (replicas: Replicas) => Buffer.from(replicas.shown()[0]?.body ?? []).toString();
 
 function withConflict(isLww = false): Replicas {
@@ -95,12 +95,50 @@ describe('a conflict in a field', () => {
   });
 });
 
+describe('an edit of concurrent values', () => {
+  it.each([
+    [merge({ items: { milk: 1 } }), { milk: 1 }, { tea: 5, milk: 1 }],
+    [add({ items: { tea: 1 } }), { tea: 1 }, { tea: 6 }],
+  ])('keeps an object that only the loser has', (act, ofWinner, ofLoser) => {
+    const replicas = new Replicas();
+    replicas.write(0, put({ items: { tea: 5 } }));
+    replicas.write(1, put({ user: 'ada' }));
+    replicas.heal();
+    replicas.write(0, act);
+    expect(replicas.values()).toEqual([{ user: 'ada', items: ofWinner }, { items: ofLoser }]);
+  });
+
+  it('keeps the whole loser in the ledger while its fields are written again one by one', () => {
+    const replicas = new Replicas(true);
+    replicas.write(0, merge({ a: 'precious', b: 0 }, { create: true }));
+    replicas.write(1, merge({ a: 1, b: 1 }, { create: true }));
+    replicas.heal();
+    replicas.write(0, merge({ a: 2 }), merge({ b: 2 }));
+    expect(replicas.hidden()).toEqual([{ a: 'precious', b: 0 }]);
+  });
+});
+
+describe('a context for a client that may not read', () => {
+  it('has no amounts of fields', () => {
+    const replicas = new Replicas();
+    const amounts = () =>
+      [...(contextOfAll(replicas.record(), false).fieldTotals?.values() ?? [])].flatMap((totals) => [
+        ...totals.values(),
+      ]);
+    replicas.write(1, add({ salary: 5_000 }));
+    replicas.heal();
+    expect(amounts()).toEqual([]);
+    replicas.write(0, put({}));
+    expect(amounts()).toEqual([{ sequence: 1, total: 0n }]);
+  });
+});
+
 describe('the changes of a record', () => {
   it('stay few while members come and go in a region that is cut off', () => {
     const replicas = new Replicas();
     replicas.write(0, sadd('stays'));
     for (let at = 0; at < 500; at++) replicas.write(0, sadd(`job${at}`), srem(`job${at}`));
-    expect(fieldChanges(replicas)).toBeLessThanOrEqual(1 + 2 * SPARE_REMOVALS_KEPT);
+    expect(fieldChanges(replicas)).toBeLessThanOrEqual(1 + 2 * SPARE_REMOVALS_KEPT.set);
     expect(replicas.values()).toEqual([{ stays: true }]);
   });
 
@@ -123,18 +161,8 @@ describe('the changes of a record', () => {
     replicas.write(0, merge({ secret: null }));
     replicas.write(1, put({ secret: 1, other: 1 }));
     replicas.heal();
-    for (let at = 0; at < 200; at++) replicas.write(0, merge({ [at]: 1 }), merge({ [at]: null }));
+    for (let at = 0; at < 600; at++) replicas.write(0, merge({ [at]: 1 }), merge({ [at]: null }));
     expect(replicas.values()).toEqual([{ other: 1 }]);
-  });
-
-  it('become a plain value when they are too many', () => {
-    const replicas = new Replicas();
-    for (const prefix of ['a', 'b', 'c'])
-      replicas.write(0, merge(fields(OBJECT_CHANGES_MAX / 3, 1, prefix), { create: true }));
-    replicas.write(0, merge({ last: 1 }, { ttlMs: 5_000 }));
-    expect(replicas.record()?.changes).toBeUndefined();
-    expect(Object.keys(replicas.values()[0] as object)).toHaveLength(OBJECT_CHANGES_MAX + 1);
-    expect(replicas.shown()[0]?.expiresAtMs).toBe(replicas.nowMs + 5_000);
   });
 
   it('are dead when the last entry of a set has gone', () => {
@@ -179,6 +207,7 @@ describe('an edit that does not fit', () => {
     ['out-of-range', put({}), add({ a: 1e30 })],
     ['too-many-entries', hset(fields(10_000, '')), merge({ more: '' })],
     ['too-large', merge({ a: 'x'.repeat(600_000) }, { create: true }), merge({ b: 'x'.repeat(600_000) })],
+    ['too-deep', put(nested(20, 'x'.repeat(900_000))), merge(nested(20, 1))],
     ['too-large', put({}), merge({ ['x'.repeat(100_000)]: fields(100, 1) })],
   ])('is refused as %s', (refusal, first, act) => {
     const replicas = new Replicas();
@@ -190,6 +219,19 @@ describe('an edit that does not fit', () => {
 });
 
 describe('a record of release 0.3.0', () => {
+  it('keeps a hidden subtotal out of the ledger while it is a sibling', () => {
+    const replicas = new Replicas(true);
+    replicas.mayWriteChanges = false;
+    replicas.write(0, add(1));
+    replicas.write(1, put({ a: 0 }));
+    replicas.heal();
+    replicas.mayWriteChanges = true;
+    for (const at of [0, 1]) replicas.write(at, merge({ a: at + 1 }));
+    replicas.heal();
+    replicas.write(0, merge({ a: 3 }));
+    expect([replicas.values(), replicas.hidden()]).toEqual([[{ a: 3 }], [1, { a: 1 }]]);
+  });
+
   it('counts on from its subtotals, and keeps the lifetime that it had', () => {
     const replicas = new Replicas();
     replicas.mayWriteChanges = false;

@@ -6,7 +6,6 @@ import type { VersionVector } from '../causality/version-vector.ts';
 import { type Edit, isReleasedEdit } from '../edits/edit.ts';
 import type { EditRefusal } from '../edits/edit-refusals.ts';
 import type { Sequence } from '../ids.ts';
-import { rootOf } from '../objects/paths.ts';
 import { overwriteCounter } from '../released/counter.ts';
 import { editReleasedRecord } from '../released/edit-record.ts';
 import { digestOfValue } from '../shown/contexts.ts';
@@ -14,14 +13,9 @@ import { isPlainRecord } from '../shown/key-parts.ts';
 import { type Showing, ShownKey } from '../shown/shown-key.ts';
 import { isShown, type WholeValue, wholeValuesOf } from '../shown/whole-values.ts';
 import { PACKED } from '../wire/packed-value.ts';
-import { totalOf } from './change-table.ts';
 import type { WriteRules } from './draft.ts';
 import { type EditedRecord, editRecord } from './edit-record.ts';
 import { hasSeenUnknownPart, overwrite } from './overwrite.ts';
-
-/** A JSON object is written out as a plain value when it has more changes than this, or when they take more bytes. */
-export const OBJECT_CHANGES_MAX = 30_000;
-export const OBJECT_CHANGES_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface WriteSetting extends WriteRules {
   /** The dot of the first step. Each further step takes the next sequence. */
@@ -89,7 +83,6 @@ export class RecordWriter {
     const edited = apply(this.#shown, edit, this.#nextWriting(), this.#setting);
     if (typeof edited === 'string') return edited;
     this.#advance(edited.record);
-    if (edit.kind !== 'increment' && hasTooManyChanges(edited.record)) this.#writeOut(wholeValuesOf(this.#shown));
     return edited;
   }
 
@@ -113,18 +106,14 @@ export class RecordWriter {
 
   /** Rule 8 of docs/internals/changes.md: makes plain values of `kept`, and writes the client's value beside them. */
   #writeBeside(kept: readonly WholeValue[], value: NewValue): void {
-    this.#writeOut(kept);
+    // The winner is written last, so that it is the latest.
+    for (const [at, { body, contentType, expiresAtMs }] of kept.toReversed().entries()) {
+      const stored = contentType === PACKED ? { body, contentType } : this.#setting.packing.pack({ body, contentType });
+      const plain = { body: stored.body, contentType: stored.contentType, expiresAtMs, session: this.#setting.session };
+      this.#replace(at === 0 ? undefined : NOTHING_SEEN, plain);
+    }
     if (kept.length === 0) this.#replace(undefined, value);
     else if (value.body) this.#replace(NOTHING_SEEN, value);
-  }
-
-  /** Replaces all that the record holds by these values. The winner is written last, so that it is the latest. */
-  #writeOut(values: readonly WholeValue[]): void {
-    for (const [at, { body, contentType, expiresAtMs }] of values.toReversed().entries()) {
-      const stored = contentType === PACKED ? { body, contentType } : this.#setting.packing.pack({ body, contentType });
-      const value = { body: stored.body, contentType: stored.contentType, expiresAtMs, session: this.#setting.session };
-      this.#replace(at === 0 ? undefined : NOTHING_SEEN, value);
-    }
   }
 
   #nextWriting(): Writing {
@@ -139,14 +128,4 @@ export class RecordWriter {
     this.#key = undefined;
     this.#steps += 1;
   }
-}
-
-/** Marks do not count, because writing the object out would not remove them. */
-function hasTooManyChanges({ changes }: VersionedRecord): boolean {
-  const pages =
-    changes?.pagesOfFields(rootOf('json')).filter(({ summary }) => summary.names > 0 || summary.tallies === 0) ?? [];
-  return (
-    totalOf(pages, 'changes') > OBJECT_CHANGES_MAX ||
-    pages.reduce((sum, { bytes }) => sum + bytes.length, 0) > OBJECT_CHANGES_BYTES_MAX
-  );
 }

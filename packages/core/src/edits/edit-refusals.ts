@@ -13,6 +13,7 @@ export const COLLECTION_ENTRIES_MAX = 10_000;
  * - `out-of-bounds`: the result of an increment would be outside the requested bounds.
  * - `out-of-range`: the step or the result of an increment has too many digits.
  * - `too-large`: a merge exceeds `MERGE_BYTES_MAX` or `PATCH_FIELDS_MAX`.
+ * - `too-deep`: a field lies too deep in a large value (`SCANNED_BYTES_MAX`).
  * - `too-many-entries`: a hash or set would exceed `COLLECTION_ENTRIES_MAX`.
  */
 const EDIT_REFUSALS = [
@@ -23,6 +24,7 @@ const EDIT_REFUSALS = [
   'out-of-bounds',
   'out-of-range',
   'too-large',
+  'too-deep',
   'too-many-entries',
 ] as const;
 export type EditRefusal = (typeof EDIT_REFUSALS)[number];
@@ -61,6 +63,11 @@ export function refusedEdit(refusal: EditRefusal, key: string, value?: string): 
     case 'too-large': {
       const detail = `Fields can be changed in values of up to ${MERGE_BYTES_MAX / 1024 ** 2} MiB, before and after the change, and up to ${PATCH_FIELDS_MAX} at once. Nothing was written. Write the whole value.`;
       return new MeridianError('VALUE_TOO_LARGE', detail, { key, bytesMax: MERGE_BYTES_MAX });
+    }
+    case 'too-deep': {
+      const detail =
+        'The field is nested too deeply for a value of this size. Nothing was written. Write the whole value.';
+      return new MeridianError('VALUE_TOO_LARGE', detail, { key });
     }
     case 'too-many-entries': {
       const detail = `A hash or a set may have at most ${COLLECTION_ENTRIES_MAX} entries. Nothing was written. Spread them over several keys.`;

@@ -23,6 +23,10 @@ export interface FieldPlan {
   readonly patch: FieldPatch;
   /** Parents come before their members. No path occurs twice. */
   readonly steps: readonly FieldStep[];
+  /** How many levels of objects the patch has. */
+  readonly depth: number;
+  /** Whether the object may be longer afterwards, by more than the digits that a count gains. */
+  readonly mayGrow: boolean;
 }
 
 const QUOTE = 0x22;
@@ -41,7 +45,7 @@ export function planFields(object: ShownObject, edit: Merge | FieldIncrement): F
     const patch = readFieldPatch(json, edit.type ? undefined : PATCH_FIELDS_MAX);
     const planner = new Planner(object, edit.kind === 'increment-fields');
     const refusal = planner.add(object.root, patch) ?? (edit.type ? undefined : planner.refusalOfSize());
-    return refusal ?? { patch, steps: planner.steps };
+    return refusal ?? { patch, steps: planner.steps, depth: depthOf(patch), mayGrow: planner.mayGrow };
   } catch (error) {
     if (error instanceof RangeError) return 'too-large';
     throw error;
@@ -53,8 +57,15 @@ export function sumsOf({ steps }: FieldPlan): readonly Amount[] {
   return steps.flatMap((step) => (step.kind === 'count' ? step.sum : []));
 }
 
+function depthOf(patch: FieldPatch): number {
+  let deepest = 0;
+  for (const member of patch.values()) if (member instanceof Map) deepest = Math.max(deepest, depthOf(member));
+  return deepest + 1;
+}
+
 class Planner {
   readonly steps: FieldStep[] = [];
+  mayGrow = false;
   readonly #object: ShownObject;
   readonly #isCounting: boolean;
   #pathsLength = 0;
@@ -91,12 +102,15 @@ class Planner {
     const inner = this.#object.objectAt(path, before);
     if (inner) return this.add(inner, patch);
     if (this.#isCounting && before !== undefined) return 'no-number';
+    this.mayGrow = true;
     this.#push({ kind: 'set', path, value: EMPTY_OBJECT, before });
     return this.add({ path, base: MembersBase.EMPTY, below: [] }, patch);
   }
 
   #addLeaf(path: Path, value: Uint8Array | null, before: FieldValue): EditRefusal | undefined {
     const { type } = this.#object;
+    if (value && !(before instanceof Uint8Array && (this.#isCounting || value.length <= before.length)))
+      this.mayGrow = true;
     this.#growth += Number(value !== null) - Number(before !== undefined);
     if (this.#isCounting) return type === 'set' ? 'no-entry' : this.#addCount(path, value, before);
     if (value && type !== 'json' && value[0] !== (type === 'hash' ? QUOTE : LETTER_T)) return 'no-entry';

@@ -22,9 +22,14 @@ export type Unreadable = 'damaged' | 'too-large';
 
 /** Parsing a collection takes a hundred times as long as comparing its bytes, so large ones are remembered. */
 const REMEMBERED_FROM_BYTES = 4 * 1024;
-/** A parsed collection of short entries takes about so many times its length. */
-const PARSED_GROWTH = 8;
-const remembered = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024);
+/** What an entry of a parsed collection takes in memory besides its bytes, about. */
+const MEMBER_BYTES = 160;
+const remembered = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024, (base) => {
+  let bytes = 0;
+  for (const [name, value] of typeof base === 'string' ? [] : base.members)
+    bytes += MEMBER_BYTES + 2 * name.length + value.length;
+  return bytes;
+});
 
 /** Parses a collection. Only one in the format of 0.3.0 can have several `versions`, which are then merged field by field. */
 export function collectionBaseOf(versions: readonly StoredCollection[], unpack: Unpack): MembersBase | Unreadable {
@@ -32,7 +37,7 @@ export function collectionBaseOf(versions: readonly StoredCollection[], unpack: 
   if (plainBytes < REMEMBERED_FROM_BYTES) return parsed(versions, unpack);
   const label = versions.map(({ dot, timeMs, contentType }) => `${dotText(dot)} ${timeMs} ${contentType}`).join();
   const bodies = versions.map(({ body }) => body);
-  return remembered.get(label, bodies, PARSED_GROWTH * plainBytes, () =>
+  return remembered.get(label, bodies, () =>
     parsed(
       versions.map((version) => ({ ...version, body: new Uint8Array(version.body) })),
       unpack,

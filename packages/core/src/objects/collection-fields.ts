@@ -44,6 +44,11 @@ export class CollectionFields {
     return this.#source.versions.reduce((sum, version) => sum + plainBytesOf(version), this.#object.changes.bytes);
   }
 
+  /** Whether the record has changes. That proves that the upgrade from release 0.3.0 is finished, even if this node has not heard so yet. */
+  get hasChanges(): boolean {
+    return !this.#object.changes.isEmpty;
+  }
+
   has(name: string): boolean {
     return this.#json(name) !== undefined;
   }
@@ -63,7 +68,7 @@ export class CollectionFields {
     return { body: this.#object.json(), contentType: mediaOf(this.type) };
   }
 
-  /** The collection as release 0.3.0 would have read it, to write its next version before the upgrade from that release is finished. */
+  /** A collection without changes as release 0.3.0 reads it, to write its next version before the upgrade from that release is finished. */
   toFieldMap(): FieldMap {
     const { versions, vector, unpack } = this.#source;
     const [first] = versions;

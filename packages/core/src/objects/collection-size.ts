@@ -14,12 +14,14 @@ export function sizeOf(collection: ShownObject): number {
   return size;
 }
 
-/** Whether `sizeOf` is above `count`. It decodes no change unless the two are close. */
+/** Whether `sizeOf` is above `count`. The summaries give bounds on the size, and changes are decoded only if `count` lies between them. */
 export function hasMoreThan(collection: ShownObject, count: number): boolean {
   const { path, base } = collection.root;
   const held = (base as MembersBase).members.size;
   const pages = collection.changes.pagesOfFields(path);
-  if (held === 0 && count === 0) return pages.some(({ summary }) => summary.names > 0);
-  if (held + totalOf(pages, 'names') <= count) return false;
-  return held - totalOf(pages, 'changes') > count || sizeOf(collection) > count;
+  if (count === 0 && pages.some(({ summary }) => summary.names > 0)) return true;
+  const names = totalOf(pages, 'names');
+  if (held + names <= count) return false;
+  const removalsMax = totalOf(pages, 'changes') - names;
+  return Math.max(names, held - removalsMax) > count || sizeOf(collection) > count;
 }

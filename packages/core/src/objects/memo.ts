@@ -17,23 +17,25 @@ export class Memo<Result> {
   /** In the order of their last use. */
   readonly #entries = new Map<string, Entry<Result>>();
   readonly #bytesMax: number;
+  readonly #bytesOf: (result: Result) => number;
   #bytes = 0;
 
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, bytesOf: (result: Result) => number) {
+    this.#bytesOf = bytesOf;
     this.#bytesMax = bytesMax;
   }
 
   /**
    * `label` must hold all that the result depends on besides `inputs`, and should differ for inputs that are in use at the same time.
-   * `bytes` is the size of the result. It must not be a view into anything larger, which it would keep in memory.
+   * The result must not be a view into anything larger, which it would keep in memory.
    */
-  get(label: string, inputs: readonly Uint8Array[], bytes: number, compute: () => Result): Result {
-    if (bytes > this.#bytesMax / 2) return compute();
+  get(label: string, inputs: readonly Uint8Array[], compute: () => Result): Result {
     const known = this.#entries.get(label);
     const isSame =
       known?.inputs.length === inputs.length &&
       inputs.every((input, at) => sameBytes(input, known.inputs[at] as Uint8Array));
-    const entry = isSame ? known : entryOf(inputs, bytes, compute());
+    const entry = isSame ? known : entryOf(inputs, compute(), this.#bytesOf);
+    if (entry.bytes > this.#bytesMax / 2) return entry.result;
     this.#entries.delete(label);
     this.#entries.set(label, entry);
     this.#bytes += entry.bytes - (known?.bytes ?? 0);
@@ -47,7 +49,15 @@ export class Memo<Result> {
 }
 
 /** The inputs are copied, because a view would keep its whole record or message in memory. */
-function entryOf<Result>(inputs: readonly Uint8Array[], bytes: number, result: Result): Entry<Result> {
+function entryOf<Result>(
+  inputs: readonly Uint8Array[],
+  result: Result,
+  bytesOf: (result: Result) => number,
+): Entry<Result> {
   const copies = inputs.map((input) => new Uint8Array(input));
-  return { inputs: copies, bytes: copies.reduce((sum, { length }) => sum + length, bytes + ENTRY_BYTES), result };
+  return {
+    inputs: copies,
+    bytes: copies.reduce((sum, { length }) => sum + length, bytesOf(result) + ENTRY_BYTES),
+    result,
+  };
 }

@@ -42,13 +42,17 @@ export function namesIn(path: Path): readonly string[] {
   return names;
 }
 
+export function pathOf(type: ObjectType, names: readonly string[]): Path {
+  return ROOTS[type] + names.map((name) => JSON.stringify(name)).join('');
+}
+
 /** Whether `path` is the one that Meridian would write for some field. */
 export function isFieldPath(path: Path): boolean {
   const type = OBJECT_TYPES.find((one) => path.startsWith(ROOTS[one]));
   try {
     const names = namesIn(path);
     if (!type || names.length === 0 || (type !== 'json' && names.length > 1)) return false;
-    return path.slice(1) === names.map((name) => JSON.stringify(String(name))).join('');
+    return path === pathOf(type, names.map(String));
   } catch {
     return false;
   }

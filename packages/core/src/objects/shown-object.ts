@@ -85,6 +85,16 @@ export class ShownObject {
     return isObject(value) ? { path, base: new JsonBase(value), below: [] } : undefined;
   }
 
+  /** Whether the field at this path shows an object. */
+  hasObjectAt(path: Path): boolean {
+    let object: ObjectNode | undefined = this.root;
+    while (object && object.path !== path) {
+      const name = nameBelow(object.path, path);
+      object = this.objectAt(object.path + name, this.members(object, [name])[0]);
+    }
+    return object !== undefined;
+  }
+
   jsonOf(value: FieldValue, choose = WINNER): Uint8Array | undefined {
     return value === undefined || value instanceof Uint8Array ? value : this.json(choose, value);
   }

@@ -1,4 +1,4 @@
-import { decodeRecord } from '../wire/record-codec.ts';
+import { decodeInFull } from '../wire/record-codec.ts';
 import { decodeRegister, encodeRegisterValue, isRegisterBytes } from '../wire/register-codec.ts';
 
 /** Unsigned 64-bit hashes, equal on every node (xxh3-64). */
@@ -19,7 +19,7 @@ export function agreedBytes(stored: Uint8Array): Uint8Array | undefined {
     const value = decodeRegister(stored).accepted?.value;
     return value ? encodeRegisterValue(value) : undefined;
   }
-  decodeRecord(stored);
+  decodeInFull(stored);
   return stored;
 }
 

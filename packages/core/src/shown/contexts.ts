@@ -17,19 +17,24 @@ import type { WholeValue } from './whole-values.ts';
 /** The most counts and marks of fields whose totals a context carries. Each takes about 40 characters of a header. */
 export const CONTEXT_TALLIES_MAX = 48;
 
-/** The context of a client that was shown the whole record. Few clients ask for it, so its totals are computed when they are read. */
-export function contextOfAll(record: VersionedRecord | undefined): Context {
+/**
+ * The context of a client that was shown the whole record. Anybody can read a context, so it has the totals of fields only for a client
+ * that `mayRead` the key. Few clients ask for it, so its totals are computed when they are read.
+ */
+export function contextOfAll(record: VersionedRecord | undefined, mayRead = true): Context {
   if (!record) return NOTHING_SEEN;
-  return isPlainRecord(record) ? record : new ContextOfChanges(record);
+  return isPlainRecord(record) ? record : new ContextOfChanges(record, mayRead);
 }
 
 class ContextOfChanges implements Context {
   readonly vector: Context['vector'];
   readonly #record: VersionedRecord;
+  readonly #mayRead: boolean;
 
-  constructor(record: VersionedRecord) {
+  constructor(record: VersionedRecord, mayRead: boolean) {
     this.vector = record.vector;
     this.#record = record;
+    this.#mayRead = mayRead;
   }
 
   get totals(): Totals {
@@ -37,7 +42,7 @@ class ContextOfChanges implements Context {
   }
 
   get fieldTotals(): Context['fieldTotals'] {
-    return this.#record.changes && fieldTotalsIn(this.#record.changes);
+    return this.#record.changes && fieldTotalsIn(this.#record.changes, this.#mayRead);
   }
 }
 
@@ -64,7 +69,7 @@ export function digestOfValue(value: WholeValue, unpack: Unpack): number {
  */
 export function contextAfter(record: VersionedRecord, before: Context | undefined, dot: Dot): Context {
   const hasOthers = record.siblings.length > 1 || record.changes?.ofKey.some(({ kind }) => kind !== 'mark');
-  if (!before || !hasOthers) return contextOfAll(record);
+  if (!before || !hasOthers) return contextOfAll(record, false);
   return {
     vector: meet(before.vector, record.vector),
     own: dot,
@@ -91,14 +96,18 @@ function totalsOf(changes: readonly RecordChange[]): Totals {
   return totals;
 }
 
-function fieldTotalsIn(changes: ChangeTable): Context['fieldTotals'] {
+/** Without `withAmounts`, counts are left out, and marks say only how far they reach. A store that has the marks needs no more. */
+function fieldTotalsIn(changes: ChangeTable, withAmounts: boolean): Context['fieldTotals'] {
   const pages = changes.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
   if (pages.length === 0) return undefined;
   const byDigest = new Map<number, Totals>();
   if (totalOf(pages, 'tallies') > CONTEXT_TALLIES_MAX) return byDigest;
   for (const group of byPath(changesIn(pages))) {
-    const totals = totalsOf(group);
-    if (totals.size > 0) byDigest.set(digestOfText((group[0] as RecordChange).path), totals);
+    const totals = totalsOf(
+      withAmounts ? group : group.flatMap((one) => (one.kind === 'mark' ? { ...one, total: 0n } : [])),
+    );
+    if (totals.size > 0 && (withAmounts || !group.some(({ kind }) => kind === 'count')))
+      byDigest.set(digestOfText((group[0] as RecordChange).path), totals);
   }
   return byDigest;
 }

@@ -42,7 +42,10 @@ export class KeyParts {
   readonly changes: readonly RecordChange[];
   readonly counts: readonly Count[];
   readonly stamps: readonly Stamp[];
+  /** The lifetimes that clients have named. */
   readonly #lifetimes: readonly Lifetime[];
+  /** If there are only implied ones: the time of the last edit that created the key. */
+  readonly #createdAtMs: number | undefined;
   /** The end of the longest lifetime that counts, if there is one. */
   readonly #lifeEndMs: number | undefined;
 
@@ -57,13 +60,19 @@ export class KeyParts {
     this.stamps = changes.filter((change) => 'type' in change);
     const lifetimes = changes.filter((change) => change.kind === 'lifetime');
     const named = lifetimes.filter(({ isImplied }) => !isImplied);
-    this.#lifetimes = named.length > 0 ? named : lifetimes;
-    this.#lifeEndMs = lifetimes.length > 0 ? lastEnd(this.#lifetimes) : undefined;
+    this.#lifetimes = named;
+    this.#createdAtMs = named.length > 0 ? undefined : lifetimes[0]?.timeMs;
+    this.#lifeEndMs = lifetimes.length > 0 ? lastEnd(named.length > 0 ? named : lifetimes) : undefined;
   }
 
-  /** The values that count, expired or not. Where the last writer wins, that is only the latest sibling, and none if it is a tombstone. */
+  /**
+   * The values that count, expired or not. Where the last writer wins, that is only the latest sibling, and none if it is a tombstone. A
+   * value that had ended before a concurrent edit created the key is no part of it.
+   */
   values(isLww: boolean): readonly Sibling[] {
-    return (isLww ? this.siblings.slice(0, 1) : this.siblings).filter(({ body }) => body !== null);
+    const counts = ({ body, expiresAtMs }: Sibling): boolean =>
+      body !== null && endOfExpiry(expiresAtMs) > (this.#createdAtMs ?? -1);
+    return (isLww ? this.siblings.slice(0, 1) : this.siblings).filter(counts);
   }
 
   endOfValue({ dot, expiresAtMs }: Sibling): number {
@@ -95,22 +104,17 @@ export class KeyParts {
   /** All times at which something that the record holds ends, in a namespace with either rule for conflicts. */
   get ends(): readonly number[] {
     const ends = this.values(false).map((value) => this.endOfValue(value));
-    const { counts, creations } = this;
+    const { counts, stamps } = this;
+    const byType = stamps.length === 0 ? [] : [...Map.groupBy(this.creations, ({ type }) => type).values()];
     for (const isLww of this.siblings.length > 1 ? [false, true] : [false]) {
       for (const count of counts) ends.push(this.endOfCount(count, isLww));
-      for (const { type } of creations)
-        ends.push(
-          this.endOfChanges(
-            creations.filter((one) => one.type === type),
-            isLww,
-          ),
-        );
+      for (const ofType of byType) ends.push(this.endOfChanges(ofType, isLww));
     }
     return ends;
   }
 
   #withLifetime(name: Dot, ownEndMs: number): number {
-    if (this.#lifeEndMs === undefined) return ownEndMs;
+    if (this.#lifeEndMs === undefined || this.#lifetimes.length === 0) return ownEndMs;
     const isSeen = this.#lifetimes.some(({ over }) => over.some((dot) => sameDot(dot, name)));
     return isSeen ? this.#lifeEndMs : Math.max(ownEndMs, this.#lifeEndMs);
   }

@@ -26,7 +26,10 @@ export const CONFLICTS_NAMED_MAX = 1_000;
 
 /** Most objects are read more often than they are changed, so all but the smallest are remembered as they were written out. */
 const REMEMBERED_FROM_BYTES = 512;
-const remembered = new Memo<ObjectVersions>(16 * 1024 * 1024);
+const remembered = new Memo<ObjectVersions>(
+  16 * 1024 * 1024,
+  ({ winner, losers }) => winner.length * (1 + losers.length),
+);
 
 /** Writes out the object of a value. Without `withLosers`, only the winner is set. */
 export function writtenOut({ sources }: ShownValue, object: ShownObject, withLosers: boolean): ObjectVersions {
@@ -42,7 +45,7 @@ export function writtenOut({ sources }: ShownValue, object: ShownObject, withLos
     ({ dot, timeMs }) => `${dotText(dot)} ${timeMs}`,
   );
   const label = `${withLosers} ${object.type} ${sources.map(({ contentType }) => contentType).join()} ${writes.join()}`;
-  return remembered.get(label, [...sources.map(({ body }) => body), ...pages], bytes, () => {
+  return remembered.get(label, [...sources.map(({ body }) => body), ...pages], () => {
     const versions = compute();
     return { ...versions, winner: new Uint8Array(versions.winner) };
   });

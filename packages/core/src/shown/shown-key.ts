@@ -172,6 +172,7 @@ export class ShownKey {
       const own = creations.filter((creation) => creation.type === type);
       const hasFields = (): boolean => table.pagesOfFields(rootOf(type)).some(({ summary }) => summary.names > 0);
       if (own.length === 0 && !(live.length > 0 && hasFields())) return [];
+      // Without a creation it gets the earliest time, so that it never wins over the value that has replaced the object.
       const written = own.length > 0 ? stamp : { dot: stamp.dot, timeMs: 0 };
       const value = madeBy(written, EMPTY_OBJECT, mediaOf(type), parts.endOfChanges(own, this.showing.isLww));
       return { ...value, object: new ShownObject(type, MembersBase.EMPTY, undefined, table) };

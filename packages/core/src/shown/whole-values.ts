@@ -10,7 +10,7 @@ import { isPlainRecord } from './key-parts.ts';
 import { writtenOut } from './object-versions.ts';
 import { type Showing, ShownKey, type ShownValue, type StoredValue } from './shown-key.ts';
 
-/** A value as clients get it. It may still be packed. Its dot tells it apart from the key's other values. */
+/** A value as clients get it. It may still be packed. Its dot is its id in the ledger. */
 export interface WholeValue extends StoredValue {
   /** The store that has last changed it, if that is not the store of its dot. */
   readonly writer?: StoreId | undefined;

@@ -1,4 +1,4 @@
-import { type Change, DELETE, type UpdateSteps, valueIn } from '../change.ts';
+import { type Change, DELETE, editsOf, type UpdateSteps, valueIn } from '../change.ts';
 import { detailedEditEntries, detailedEditOf, editEntries, editOf } from './edit-entries.ts';
 import { EXTRA, type Extras, type ExtraTag, extraOf, sentDetails, sentEdit } from './extra-fields.ts';
 import type { Request } from './messages.ts';
@@ -25,7 +25,7 @@ export function changeEntries(
   peers: PeersKnow,
 ): ChangeEntries & { readonly extras: Extras } {
   const { body = null, contentType = '', ttlMs = null, expiresAtMs = null } = valueIn(change) ?? {};
-  const edits = [...(change.kind === 'edit' ? [change.edit] : []), ...(update?.edits ?? [])];
+  const edits = editsOf(change, update);
   const extras: [ExtraTag, unknown][] = [];
   if (change.kind === 'edit' && peers !== 'details') extras.push([EXTRA.edit, editEntries(change.edit)]);
   if (peers !== 'no-extras' && (expiresAtMs !== null || edits.length > 0 || update))

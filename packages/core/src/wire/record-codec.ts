@@ -3,9 +3,10 @@ import { compareEntries } from '../causality/ledger.ts';
 import { compareSiblings, type LedgerEntry, type Sibling, type VersionedRecord } from '../causality/record.ts';
 import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
 import { ChangePage } from '../changes/change-page.ts';
-import { ChangeTable } from '../changes/change-table.ts';
+import { ChangeTable, changesIn } from '../changes/change-table.ts';
 import { expiryOfEnd } from '../changes/record-change.ts';
 import type { Sequence, StoreId } from '../ids.ts';
+import { invariant } from '../invariant.ts';
 import { checkKind, LIFETIME, OVERWRITE, SUBTOTAL } from '../released/sibling-kinds.ts';
 import { lastEndOf } from '../shown/key-parts.ts';
 import { ByteReader, ByteWriter, MalformedBytes } from './bytes.ts';
@@ -51,6 +52,10 @@ const writer = new ByteWriter();
  * @throws RangeError if a time, sequence or text is out of range, or the vector does not include a dot
  */
 export function encodeRecord(record: VersionedRecord): Uint8Array {
+  invariant(
+    record.ledger.length === 0 || !hasRepeatedDots(record.siblings, record.ledger),
+    'a record has each write once',
+  );
   writer.uint8(record.changes ? FORMAT_WITH_CHANGES : RECORD_FORMAT);
   const stores = writeVector(writer, record.vector);
   writer.varint(record.siblings.length);
@@ -135,16 +140,25 @@ export function decodeRecord(bytes: Uint8Array): VersionedRecord {
   }
   const changes = hasChanges ? readChanges(reader, vector) : undefined;
   if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the record');
-  if (siblings.length + ledger.length > 1) refuseRepeatedDots(siblings, ledger);
+  if (siblings.length + ledger.length > 1 && hasRepeatedDots(siblings, ledger))
+    throw new MalformedBytes('the record has the same write twice');
   return changes ? { vector, siblings, ledger, changes } : { vector, siblings, ledger };
 }
 
-/** Refuses a record that has the same dot twice. Checking the sort order is not enough, because the two entries may differ in time. */
-function refuseRepeatedDots(siblings: readonly Sibling[], ledger: readonly LedgerEntry[]): void {
+/** Like `decodeRecord`, but also decodes all changes, and so finds damage in any of them. @throws MalformedBytes */
+export function decodeInFull(bytes: Uint8Array): VersionedRecord {
+  const record = decodeRecord(bytes);
+  if (!changesIn(record.changes?.pages ?? []).every(({ dot }) => covers(record.vector, dot)))
+    throw new MalformedBytes("the record's vector does not include its changes");
+  return record;
+}
+
+/** Whether a record has the same dot twice. Checking the sort order is not enough, because the two entries may differ in time. */
+function hasRepeatedDots(siblings: readonly Sibling[], ledger: readonly LedgerEntry[]): boolean {
   const dots = new Set<string>();
   for (const { dot } of siblings) dots.add(dotText(dot));
   for (const { sibling } of ledger) dots.add(dotText(sibling.dot));
-  if (dots.size < siblings.length + ledger.length) throw new MalformedBytes('the record has the same write twice');
+  return dots.size < siblings.length + ledger.length;
 }
 
 function readSibling(reader: ByteReader, stores: readonly StoreId[], vector: VersionVector): Sibling {

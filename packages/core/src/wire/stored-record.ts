@@ -6,7 +6,7 @@ import { registerRecord } from '../coordination/paxos/register.ts';
 import { plainOf } from '../released/sibling-kinds.ts';
 import { MalformedBytes } from './bytes.ts';
 import { plainBytesOf } from './packed-value.ts';
-import { decodeRecord, mayHaveKinds, recordDeadFromMs } from './record-codec.ts';
+import { decodeInFull, decodeRecord, mayHaveKinds, recordDeadFromMs } from './record-codec.ts';
 import { decodeRegister, isRegisterBytes, registerDeadFromMs, registerRemembersUntilMs } from './register-codec.ts';
 
 /**
@@ -20,7 +20,8 @@ export function decodeStored(bytes: Uint8Array): VersionedRecord | undefined {
 /** Whether a stored row can be decoded. A row that cannot was damaged on the disk. */
 export function isReadable(bytes: Uint8Array): boolean {
   try {
-    decodeStored(bytes);
+    if (isRegisterBytes(bytes)) decodeRegister(bytes);
+    else decodeInFull(bytes);
     return true;
   } catch (error) {
     if (error instanceof MalformedBytes) return false;

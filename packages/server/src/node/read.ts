@@ -3,6 +3,7 @@ import { type SessionToken, tokenAfterRead } from '@meridian/core/coordination/s
 import { type RecordKey, recordKey } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { contextOfAll } from '@meridian/core/shown/contexts';
+import { MalformedBytes } from '@meridian/core/wire/bytes';
 import type { NodeContext } from './context.ts';
 import type { RunningRequest } from './deadline.ts';
 import type { RecordReads } from './eventual/record-reads.ts';
@@ -13,6 +14,7 @@ import { seenValues, seenWithFields, showingOf } from './requests/seen-values.ts
 import type { StrongKeyValues } from './requests/strong-key-values.ts';
 import type { Tokens } from './requests/tokens.ts';
 import type { ReadAnswer, SeenValue } from './service/key-values.ts';
+import { damagedRecord } from './store/store-errors.ts';
 
 export interface ReadParts {
   readonly namespaces: Namespaces;
@@ -99,9 +101,16 @@ export class Reads {
     request: RunningRequest,
   ): readonly SeenValue[] {
     const showing = showingOf(this.#context, namespace, record);
-    return request.takesFields
-      ? seenWithFields(this.#context, namespace, record, showing, request.onUnpacking)
-      : seenValues(this.#context, this.#parts.tokens, key, record, showing);
+    try {
+      return request.takesFields
+        ? seenWithFields(this.#context, namespace, record, showing, request.onUnpacking)
+        : seenValues(this.#context, this.#parts.tokens, key, record, showing);
+    } catch (error) {
+      // The changes of fields are decoded only now.
+      if (!(error instanceof MalformedBytes)) throw error;
+      this.#context.localStore.onDamaged(key);
+      throw damagedRecord(key);
+    }
   }
 
   #unpack(answer: ReadAnswer, { takesPacked, onUnpacking }: RunningRequest): ReadAnswer | Promise<ReadAnswer> {

@@ -1,5 +1,5 @@
 import { EMPTY_VECTOR, join, withDot } from '@meridian/core/causality/version-vector';
-import { type Change, type UpdateSteps, valueIn } from '@meridian/core/change';
+import { type Change, editsOf, type UpdateSteps, valueIn } from '@meridian/core/change';
 import type { SessionToken } from '@meridian/core/coordination/session';
 import { type Edit, isReleasedEdit } from '@meridian/core/edits/edit';
 import { addedBytesMax } from '@meridian/core/edits/edit-value';
@@ -69,7 +69,8 @@ export class Writes {
     const { deadline } = request;
 
     if (!catalogWatch.isFresh(deadline.startedAtMs)) await catalogWatch.untilFresh(deadline);
-    if (asked.kind === 'edit' && !upgrade.isOn(MERGING_SINCE)) await this.#ensurePossible(asked.edit, request);
+    if (!upgrade.isOn(MERGING_SINCE))
+      for (const edit of editsOf(asked, update)) await this.#ensurePossible(edit, request);
     const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
     const key = recordKey(namespace.id, plainKey);
 
@@ -118,7 +119,7 @@ export class Writes {
     request: RunningRequest,
     update: UpdateSteps | undefined,
   ): Promise<MeridianError | undefined> {
-    const edits = [...(asked.kind === 'edit' ? [asked.edit] : []), ...(update?.edits ?? [])];
+    const edits = editsOf(asked, update);
     if (asked.kind === 'delete' && edits.length === 0) return undefined;
     const valueBytes = edits.reduce((sum, edit) => sum + addedBytesMax(edit), valueIn(asked)?.body.length ?? 0);
     const context = this.#parts.tokens.openContext(key, contextText);

@@ -183,7 +183,6 @@ export class Slot {
   *ensureRoomForFields(type: Collection, names: readonly string[]): Steps<void> {
     const fields = this.fields(type);
     const { fieldsMax } = this.#limits;
-    if (!fields.hasMoreThan(fieldsMax - names.length)) return;
     const added = new Set<string>();
     yield* eachInSteps(names, (name) => added.size > fieldsMax || fields.has(name) || added.add(name));
     if (added.size > 0 && fields.hasMoreThan(fieldsMax - added.size))

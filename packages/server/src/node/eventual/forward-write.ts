@@ -53,7 +53,7 @@ export async function writeElsewhere(
   const [store, sequence, known, timeMs, expiresAtMs, existed, asked, answered, rounds, seen, counted] = result;
   const [counter, totals] = counted ?? [null, null];
   const { vector, own } = contextOf(known);
-  // The result has no room for the totals of fields. Without them the client's next write may leave a sibling, but loses nothing.
+  // The result has no room for the totals of fields. A write with this context then acts as for too many counts (changes.md, rule 8).
   const fieldTotals = own && seenBefore?.fieldTotals;
   return {
     served: { store, node: hop.node, region: hop.region, asked, answered, hops: [hop], rounds: rounds + 1 },

@@ -99,7 +99,8 @@ export class KeyUpdates {
     const write = (one: Change<PutValue>, context?: string, steps?: UpdateSteps) =>
       this.#calls.write(namespace.name, key, one, context, options, steps);
     const hadValue = found !== undefined;
-    const isMerging = this.#context.upgrade.isOn(MERGING_SINCE);
+    const isMerging =
+      this.#context.upgrade.isOn(MERGING_SINCE) || (typeof found?.fields === 'object' && found.fields.hasChanges);
     if (namespace.mode === 'strong' || (!isMerging && !edits.every(isKnownToRelease))) {
       await write(wholeChangeOf(this.#context, { namespace, key, found }, updated), head.context, {
         hadValue,

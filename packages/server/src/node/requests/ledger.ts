@@ -97,10 +97,9 @@ export class Ledger implements LedgerService {
       keepUntilMs: TIME_MS_MAX,
     }));
     // A version of an object can be both: kept in the ledger since one of its fields was written again, and still losing in another field.
-    const entries = [
-      ...hiddenNow,
-      ...kept.filter((entry) => !hiddenNow.some(({ sibling }) => sameDot(sibling.dot, entry.sibling.dot))),
-    ];
+    // The kept one has all that it had lost.
+    const isKept = ({ sibling }: LedgerEntry): boolean => kept.some((entry) => sameDot(sibling.dot, entry.sibling.dot));
+    const entries = [...hiddenNow.filter((entry) => !isKept(entry)), ...kept];
     const after = kept.reduce((seen, { sibling }) => join(seen, sibling.session), tokenAfterRead(token, record));
     return { entries, token: after };
   }

@@ -113,13 +113,18 @@ export class ListedItems {
     return items.map((item) => ({ ...item, values: item.values.map(() => plain[next++] as SeenValue) }));
   }
 
-  #itemOf({ namespace, withConflicts }: ListingProgress, key: RecordKey, record: VersionedRecord): ListedItem {
+  #itemOf(
+    { namespace, withBodies, withConflicts }: ListingProgress,
+    key: RecordKey,
+    record: VersionedRecord,
+  ): ListedItem {
     const showing = showingOf(this.#context, namespace, record);
     // Keep a strong key's vector out of the session token: it holds the key's version number, whereas a token holds sequences of stores.
     // The token gains only the writes that the value's writer had seen.
     const read = namespace.mode === 'strong' ? { ...record, vector: EMPTY_VECTOR } : record;
     return {
-      context: this.#tokens.context(key, contextOfAll(record)),
+      // A listing without bodies needs no right to read. The contexts of one without conflicts stay inside the node.
+      context: this.#tokens.context(key, contextOfAll(record, withBodies || !withConflicts)),
       version: namespace.mode === 'strong' ? versionOf(record) : undefined,
       values: withConflicts
         ? seenValues(this.#context, this.#tokens, key, record, showing)

@@ -255,7 +255,10 @@ export interface KeyRange {
   readonly cursor?: string | undefined;
   /** `false` leaves out the bodies of the values, which then do not count toward the size of the page. */
   readonly withBodies?: boolean | undefined;
-  /** `false` lists only the winner of each key, without its body. The changes of large objects then need not be applied. */
+  /**
+   * `false` lists only the winner of each key, without its body, so the changes of large objects need not be applied. The contexts of such
+   * a listing show counters, and must not be passed on to clients.
+   */
   readonly withConflicts?: boolean | undefined;
 }
 

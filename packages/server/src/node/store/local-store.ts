@@ -11,7 +11,7 @@ import { isPlainRecord } from '@meridian/core/shown/key-parts';
 import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { Packing } from '@meridian/core/wire/packed-value';
-import { decodeRecord } from '@meridian/core/wire/record-codec';
+import { decodeInFull, decodeRecord } from '@meridian/core/wire/record-codec';
 import { decodeStored } from '@meridian/core/wire/stored-record';
 import type { WallClock } from '../../ports/clock.ts';
 import type { RecordWrite, UpdateView } from '../../ports/store.ts';
@@ -267,7 +267,7 @@ export class LocalStore {
     const wallMs =
       held && (hasEdits(write) || !isPlainRecord(held)) ? timeOfEdit(held, clockMs, notedPromise(view)) : clockMs;
     const stored = { bytes, held, current: held ?? recordBefore(this.removedNotes.of(view, namespaceIdOf(key))?.seen) };
-    const decision = nextRecord(write, stored, clockMs, {
+    const decision = this.#nextRecord(write, stored, clockMs, {
       firstDot,
       wallMs,
       session,
@@ -280,6 +280,17 @@ export class LocalStore {
     return decision;
   }
 
+  #nextRecord(...[write, ...more]: Parameters<typeof nextRecord>): UpdateDecision<LocalWriteResult> {
+    try {
+      return nextRecord(write, ...more);
+    } catch (error) {
+      // The changes of fields are decoded only when the write needs them.
+      if (!(error instanceof MalformedBytes)) throw error;
+      this.onDamaged(write.key);
+      throw damagedRecord(write.key);
+    }
+  }
+
   /**
    * Decodes the stored record before a write. Returns `undefined` if the record is damaged but may be overwritten. That is allowed only for
    * a put or a delete, and only if the key has no other replica that could repair the record.
@@ -287,7 +298,7 @@ export class LocalStore {
    */
   #decoded(key: RecordKey, bytes: Uint8Array, { kind }: Change): VersionedRecord | undefined {
     try {
-      return decodeRecord(bytes);
+      return kind === 'edit' ? decodeRecord(bytes) : decodeInFull(bytes);
     } catch (error) {
       if (!(error instanceof MalformedBytes)) throw error;
       this.onDamaged(key);
