@@ -7,6 +7,7 @@ import {
   type Fields,
   fieldAt,
   isObject,
+  isSame,
   isWithin,
   type Json,
   NEVER,
@@ -141,6 +142,7 @@ class Write {
       kind: 'lifetime',
       endMs,
       isImplied: namedMs === undefined,
+      writtenAtMs: Math.floor(this.#writer.nowMs),
       saw: new Set(ofKind(this.#standing, 'value')),
     });
     return endMs;
@@ -180,9 +182,23 @@ class Write {
     if (to === undefined && shown === undefined && !earlier && !hasOthers) return;
     if (this.#writer.isLww && winner?.conflicts?.some((conflict) => isWithin(conflict.split('.'), path)))
       this.ledger.push(...values.slice(1).filter(({ base, value }) => base === winner.base && value.type === type));
-    // What an earlier removal has found is still what a concurrent PUT may have left alone.
-    const found = shown ?? (to === undefined || isObject(to) ? earlier?.found : undefined);
-    this.#replace(isInside);
-    this.#state({ kind: 'field', type, path, found, to, saw: new Set(ofKind(this.#standing, 'value')) });
+    // What an earlier removal or the same change has found is still what a concurrent PUT may have left alone.
+    const isAlone =
+      this.#standing.filter((fact) => isInside(fact) && 'path' in fact && fact.path.length === path.length).length ===
+      1;
+    const isRepeat = shown === undefined ? to === undefined || isObject(to) : isAlone && isSame(shown, to);
+    const found = isRepeat && earlier ? earlier.found : shown;
+    // Another value that has an object in this field keeps its members.
+    const keeping = values
+      .filter((one) => one.base !== winner?.base && one === values.find(({ base }) => base === one.base))
+      .filter(
+        ({ value }) =>
+          isObject(to) && value.type === type && 'fields' in value && isObject(fieldAt(value.fields, path)),
+      );
+    const saw = ofKind(this.#standing, 'value').filter((value) => !keeping.some(({ base }) => base === value));
+    this.#replace(
+      (fact) => isInside(fact) && (keeping.length === 0 || ('path' in fact && fact.path.length === path.length)),
+    );
+    this.#state({ kind: 'field', type, path, found: keeping.length > 0 ? undefined : found, to, saw: new Set(saw) });
   }
 }

@@ -49,6 +49,7 @@ export interface Lifetime extends Stated {
   readonly kind: 'lifetime';
   readonly endMs: number;
   readonly isImplied: boolean;
+  readonly writtenAtMs: number;
   readonly saw: ReadonlySet<Fact>;
 }
 

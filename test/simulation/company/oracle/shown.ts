@@ -16,9 +16,15 @@ interface Group {
 
 const LAST = -1;
 
-/** The values that count. Where the last writer wins, that is the first sibling, unless it is a tombstone. */
+/**
+ * The values that count. Where the last writer wins, that is the first sibling, unless it is a tombstone. A value that had ended before the
+ * key was created anew does not count.
+ */
 function heldValues(facts: readonly Fact[], isLww: boolean): readonly Written[] {
-  return ofKind(ofKind(facts, 'value', 'tombstone').slice(0, isLww ? 1 : undefined), 'value');
+  const [latest] = lifetimesThatCount(facts);
+  const createdAtMs = latest?.isImplied ? latest.writtenAtMs : 0;
+  const values = ofKind(ofKind(facts, 'value', 'tombstone').slice(0, isLww ? 1 : undefined), 'value');
+  return values.filter(({ endMs }) => endMs > createdAtMs);
 }
 
 function lifetimesThatCount(facts: readonly Fact[]) {
@@ -33,7 +39,7 @@ function longest(facts: readonly { readonly endMs: number }[]): number {
 
 /** Rule 6 for a value. */
 function endOfValue(value: Written, facts: readonly Fact[]): number {
-  const lifetimes = lifetimesThatCount(facts);
+  const lifetimes = ofKind(facts, 'lifetime').filter(({ isImplied }) => !isImplied);
   return longest(lifetimes.some(({ saw }) => saw.has(value)) ? lifetimes : [value, ...lifetimes]);
 }
 
