@@ -33,12 +33,19 @@ const FILTER: Advice[number] = [
 const REFUSED_BY_WRITES: Advice = [
   KEY_SPACE,
   [/^(?:nx|ifnotexists|onlyifnew)$/, 'Use `create`, which fails with KEY_EXISTS if the key has a value.'],
+  [
+    /^(?:merge|mergefields)$/,
+    'Use `merge`, which changes only the fields that it names. `{ create: true }` lets it create the key.',
+  ],
   [/^(?:xx|ifexists)$/, "Use `ifMatch: '*'`, in a namespace of mode strong."],
   [/^(?:keepttl|get)$/, 'Use `update`, which passes the old value to a function and keeps its lifetime.'],
   [CONDITION, 'A write of one key takes `ifMatch` with the `head.etag` of a read, in a namespace of mode strong.'],
   [/^idempotencykey$/, 'Only writes of one key take it, such as `put` and `increment`, in a namespace of mode strong.'],
   [/^dry(?:run)?$/, 'Only `deletePrefix` can be tried out, with `dryRun`. For a layout, use `planLayout`.'],
-  [LIFETIME, 'Use `ttlSeconds`, the lifetime from now on, in a call that stores a value or creates a token.'],
+  [
+    LIFETIME,
+    'Use `ttlSeconds`, the lifetime from now on. The calls that store or change a value take it, and those that create a token.',
+  ],
 ];
 
 /** Advice for options of other clients that can be ignored. */

@@ -55,6 +55,7 @@ export function checkRead(
 
 function within(extent: Extent, values: readonly Shown[]): readonly Shown[] {
   if (extent === 'winner') return values.slice(0, 1).map(({ value, endMs }) => ({ value, endMs }));
+  if (extent === 'end of winner') return within('ends', values.slice(0, 1));
   return extent === 'ends' ? values.map(({ endMs }) => ({ value: text(''), endMs })) : values;
 }
 

@@ -3,7 +3,7 @@ import type { ListAnswer, ReadAnswer, WriteAnswer } from '@meridian/server/node/
 import type { RequestOptions } from '@meridian/server/node/service/request';
 
 /** How much of a key an answer shows: all its values, only the first, or only when they end. */
-export type Extent = 'all' | 'winner' | 'ends';
+export type Extent = 'all' | 'winner' | 'ends' | 'end of winner';
 
 /** Hears what the service answers within one request. A Redis reply does not say which writes it has seen, and these answers do. */
 export interface Listener {
@@ -56,7 +56,11 @@ export class Spy {
     listing.list = async (namespace, range, options) => {
       const startedAtMs = node.clusterClock.wallMs();
       const answer = await list(namespace, range, options);
-      listener(options)?.onListed(answer, range.withBodies === false ? 'ends' : 'all', startedAtMs);
+      listener(options)?.onListed(
+        answer,
+        range.withConflicts === false ? 'end of winner' : range.withBodies === false ? 'ends' : 'all',
+        startedAtMs,
+      );
       return answer;
     };
   }

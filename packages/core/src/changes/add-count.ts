@@ -6,11 +6,20 @@ import { standingCounts } from './counts.ts';
 import type { Draft } from './draft.ts';
 import type { Count } from './record-change.ts';
 
+/** With these, a write still replaces exactly what its client has read if the store has counted so many times since. */
+const EARLIER_TOTALS_MAX = 8;
+
 /**
  * Adds to the count that the writing store has at a path, or starts one. The record must have that store's last count: otherwise the new
- * one starts at zero, and replaces the earlier increments on other replicas.
+ * one starts at zero, and replaces the earlier increments on other replicas. With `keepsEarlier`, the count remembers its last totals.
  */
-export function addCount(draft: Draft, path: Path, by: Amount, rest: Pick<Count, 'place' | 'endMs' | 'session'>): void {
+export function addCount(
+  draft: Draft,
+  path: Path,
+  by: Amount,
+  rest: Pick<Count, 'place' | 'endMs' | 'session'>,
+  keepsEarlier = false,
+): void {
   const { dot } = draft.writing;
   const own = standingCounts(draft.at(path)).find((count) => count.dot.store === dot.store && !isLifted(count));
   if (own) draft.drop([own]);
@@ -21,6 +30,10 @@ export function addCount(draft: Draft, path: Path, by: Amount, rest: Pick<Count,
     timeMs: draft.timeMs,
     start: own?.start ?? dot.sequence,
     total: (own?.total ?? 0n) + by,
+    earlier:
+      own && keepsEarlier
+        ? [...own.earlier, { sequence: own.dot.sequence, total: own.total }].slice(-EARLIER_TOTALS_MAX)
+        : [],
     place: rest.place,
     endMs: rest.endMs,
     session: own ? join(own.session, rest.session) : rest.session,

@@ -78,7 +78,7 @@ const HAS_SESSION = 64;
 const NEW_PATH = 128;
 
 const NO_STORES: readonly StoreId[] = [];
-const NO_DOTS: readonly Dot[] = [];
+const NONE: readonly never[] = [];
 const writer = new ByteWriter();
 
 function encodePage(changes: readonly RecordChange[]): Uint8Array {
@@ -168,6 +168,7 @@ function storesIn(changes: readonly RecordChange[]): readonly StoreId[] {
     add(change.dot.store);
     if (change.kind === 'mark') add(change.of);
     else if ('over' in change) for (const { store } of change.over) add(store);
+    if (change.kind === 'field') for (const { dot } of change.earlier) add(dot.store);
   }
   return stores;
 }
@@ -178,11 +179,7 @@ function writeStores(stores: readonly StoreId[]): void {
 }
 
 function readStores(reader: ByteReader): readonly StoreId[] {
-  const count = reader.count();
-  if (count === 0) return NO_STORES;
-  const stores: StoreId[] = [];
-  while (stores.length < count) stores.push(reader.shortText() as StoreId);
-  return stores;
+  return readList(reader, () => reader.shortText() as StoreId);
 }
 
 function writeText(text: string): void {
@@ -220,11 +217,21 @@ function writeChange(change: RecordChange, isNewPath: boolean, stores: readonly 
       if (change.value) writer.blob(change.value);
       writer.varint(change.place);
       writer.varint(change.was);
+      writer.varint(change.earlier.length);
+      for (const { dot, was } of change.earlier) {
+        writeDot(dot, stores);
+        writer.varint(was);
+      }
       writeDots(change.over, stores);
       break;
     case 'count':
       writer.varint(change.start);
       writeAmount(writer, change.total);
+      writer.varint(change.earlier.length);
+      for (const { sequence, total } of change.earlier) {
+        writer.varint(sequence);
+        writeAmount(writer, total);
+      }
       writer.varint(change.place);
       break;
     case 'mark':
@@ -250,11 +257,14 @@ function readChange(reader: ByteReader, flags: number, path: Path, stores: reado
     case 'field': {
       const value = flags & REMOVES ? null : reader.blob();
       const [place, was] = [reader.varint(), reader.varint()];
-      return { kind, path, dot, timeMs, value, place, was, over: readDots(reader, stores), isSpare: isWeak };
+      const earlier = readList(reader, () => ({ dot: readDot(reader, stores), was: reader.varint() }));
+      return { kind, path, dot, timeMs, value, place, was, earlier, over: readDots(reader, stores), isSpare: isWeak };
     }
     case 'count': {
       const start = reader.varint() as Sequence;
-      return { kind, path, dot, timeMs, start, total: readAmount(reader), place: reader.varint(), endMs, session };
+      const total = readAmount(reader);
+      const earlier = readList(reader, () => ({ sequence: reader.varint() as Sequence, total: readAmount(reader) }));
+      return { kind, path, dot, timeMs, start, total, earlier, place: reader.varint(), endMs, session };
     }
     case 'mark': {
       const { store: of, sequence: upTo } = readDot(reader, stores);
@@ -288,9 +298,13 @@ function writeDots(dots: readonly Dot[], stores: readonly StoreId[]): void {
 }
 
 function readDots(reader: ByteReader, stores: readonly StoreId[]): readonly Dot[] {
+  return readList(reader, () => readDot(reader, stores));
+}
+
+function readList<Item>(reader: ByteReader, readItem: () => Item): readonly Item[] {
   const count = reader.count();
-  if (count === 0) return NO_DOTS;
-  const dots: Dot[] = [];
-  while (dots.length < count) dots.push(readDot(reader, stores));
-  return dots;
+  if (count === 0) return NONE;
+  const items: Item[] = [];
+  while (items.length < count) items.push(readItem());
+  return items;
 }

@@ -10,6 +10,7 @@ import { type Path, pathOf } from '../objects/paths.ts';
 import type { ShownObject } from '../objects/shown-object.ts';
 import { blanked, storedAt } from '../objects/stored-fields.ts';
 import { isPlain } from '../released/sibling-kinds.ts';
+import { CONTEXT_TALLIES_MAX } from '../shown/contexts.ts';
 import { plainBytesIn } from '../shown/key-parts.ts';
 import type { StoredValue } from '../shown/shown-key.ts';
 import { wholeValuesOf } from '../shown/whole-values.ts';
@@ -24,6 +25,13 @@ import { type FieldChange, NEVER, type RecordChange } from './record-change.ts';
  * to a concurrent put, which is rare for a hash or set.
  */
 export const SPARE_REMOVALS_KEPT: Readonly<Record<ObjectType, number>> = { json: 256, hash: 32, set: 32 };
+/**
+ * How many earlier changes a field of a JSON object remembers, at about ten bytes each. They tell whether a put has left the field alone. If
+ * the changes of the object take `SMALL_TABLE_BYTES` or more, it remembers fewer.
+ */
+const EARLIER_MAX = 64;
+const EARLIER_MAX_IF_LARGE = 3;
+const SMALL_TABLE_BYTES = 16 * 1024;
 /** An overwritten field is blanked in the stored value from this size on. For a smaller one, rewriting the value costs more than it saves. */
 const BLANKED_FROM_BYTES = 256;
 /** A loser whose field is written again goes to the ledger as a whole object, but not from a larger record: every write carries the ledger. */
@@ -45,14 +53,18 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
   const over = key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot));
   if (key.showing.isLww && sets.length > 0) hideLosersAt(draft, object.type, sets);
 
-  let lastPlace = key.parts.table.pagesOfFields().reduce((last, { summary }) => Math.max(last, summary.lastPlace), 0);
+  const pages = key.parts.table.pagesOfFields();
+  const hasManyTallies = totalOf(pages, 'tallies') > CONTEXT_TALLIES_MAX;
+  const earlierMax =
+    object.type !== 'json' ? 0 : key.parts.table.bytes < SMALL_TABLE_BYTES ? EARLIER_MAX : EARLIER_MAX_IF_LARGE;
+  let lastPlace = pages.reduce((last, { summary }) => Math.max(last, summary.lastPlace), 0);
   const spare: FieldChange[] = [];
   for (const step of steps) {
     const { path } = step;
     const here = draft.at(path);
     const place = step.kind === 'set' && !step.value ? 0 : (placeAmong(here) ?? ++lastPlace);
     if (step.kind === 'count') {
-      addCount(draft, path, step.by, { place, endMs: NEVER, session: EMPTY_VECTOR });
+      addCount(draft, path, step.by, { place, endMs: NEVER, session: EMPTY_VECTOR }, hasManyTallies);
       continue;
     }
     // A field that is missing already may still be in conflict, if a removal has won it.
@@ -71,6 +83,7 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
       value: step.value,
       place,
       was: keeping.length > 0 ? NO_DIGEST : wasOf(object, step, here),
+      earlier: earlierOf(here, earlierMax),
       over: keeping.length > 0 ? over.filter((dot) => !keeping.some((other) => sameDot(other.dot, dot))) : over,
       isSpare,
     };
@@ -85,6 +98,14 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
 
 function isLarge(before: SetStep['before']): boolean {
   return before !== undefined && (!(before instanceof Uint8Array) || before.length >= BLANKED_FROM_BYTES);
+}
+
+/** The first change of a field is always among the earlier ones: it has found what the stored value has. */
+function earlierOf(here: readonly RecordChange[], countMax: number): FieldChange['earlier'] {
+  const last = here.find((change) => change.kind === 'field');
+  if (!last || countMax === 0) return [];
+  const all = [...last.earlier, { dot: last.dot, was: last.was }];
+  return all.length > countMax ? all.toSpliced(1, all.length - countMax) : all;
 }
 
 /** A field keeps its place when it is written again. */

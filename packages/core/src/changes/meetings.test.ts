@@ -124,6 +124,15 @@ const MEETINGS: Meeting[] = [
     [[merge({ paid: true }), merge({ paid: true })], [put({ paid: false, a: 1 })]],
     [{ paid: true, a: 1 }],
   ],
+  [
+    'several merges and a later put that is out of date',
+    [put({ a: 0 })],
+    [[merge({ a: 1 }), merge({ a: 2 })], [put({ a: 0, b: 1 })]],
+    [
+      { a: 2, b: 1 },
+      { a: 0, b: 1 },
+    ],
+  ],
   ['two touches', [put(1, SHORT)], [[touch(LONG)], [touch(3_000)]], [1], LONG],
   ['a touch and a put', [put({ a: 1 }, SHORT)], [[touch(LONG)], [put({ a: 2 }, SHORT)]], [{ a: 2 }], LONG],
   ['a shorter life and a merge', [put({ a: 1 })], [[touch(SHORT)], [merge({ a: 2 }, create)]], [{ a: 2 }], SHORT],

@@ -2,6 +2,7 @@
 
 import { type Context, hasSeen, vectorBeyond } from '../causality/context.ts';
 import type { VersionedRecord } from '../causality/record.ts';
+import type { Total } from '../causality/totals.ts';
 import { type NewValue, seenOf, type Writing } from '../causality/update.ts';
 import { covers, descends } from '../causality/version-vector.ts';
 import { digestOfText } from '../objects/digests.ts';
@@ -12,6 +13,7 @@ import type { ShownKey } from '../shown/shown-key.ts';
 import { wholeValuesOf } from '../shown/whole-values.ts';
 import { changesIn } from './change-table.ts';
 import { Draft, type WriteRules } from './draft.ts';
+import { withUnseenFields } from './left-alone.ts';
 import { byPath, type Count, expiryOfEnd, type RecordChange } from './record-change.ts';
 
 /** Writes a value or a tombstone in place of the values and changes that `context` has seen, or of all if there is none. */
@@ -35,7 +37,11 @@ export function overwrite(
     (sibling) => !hasSeen(seen, sibling.dot) && (sibling.contentType === LIFETIME || plainOf(sibling).body !== null),
   );
   const expiresAtMs = value.body ? value.expiresAtMs : formerExpiryOf(key);
-  draft.siblings = [{ dot: writing.dot, timeMs: draft.timeMs, ...value, expiresAtMs }, ...kept];
+  const written =
+    context && key.values.some(({ object }) => object)
+      ? withUnseenFields(value, seen, key.parts.table, rules.packing)
+      : value;
+  draft.siblings = [{ dot: writing.dot, timeMs: draft.timeMs, ...written, expiresAtMs }, ...kept];
   return draft.result(seen.vector);
 }
 
@@ -53,12 +59,24 @@ function replaceAt(draft: Draft, path: Path, changes: readonly RecordChange[], s
   draft.drop(changes.filter(isReplaced));
   if (path !== KEY_PATH && changes.every(({ kind }) => kind === 'field')) return;
   for (const [store, total] of totalsAt(path, seen) ?? []) draft.mark(path, store, total);
+  for (const change of changes) {
+    const total = change.kind === 'count' && !isReplaced(change) ? seenTotalOf(change, seen) : undefined;
+    if (total) draft.mark(path, change.dot.store, total);
+  }
 }
 
 /** A count is replaced as a whole if the context has its present total, or has seen its start and has no total for it. */
 function isTakenWhole(count: Count, context: Context): boolean {
-  const total = totalsAt(count.path, context)?.get(count.dot.store);
+  const total = seenTotalOf(count, context);
   return total ? total.sequence >= count.dot.sequence : covers(context.vector, nameOf(count));
+}
+
+/** How much of a count the client has seen, if its context says so, or the count remembers it. */
+function seenTotalOf({ path, dot, earlier }: Count, context: Context): Total | undefined {
+  return (
+    totalsAt(path, context)?.get(dot.store) ??
+    earlier.findLast(({ sequence }) => covers(context.vector, { store: dot.store, sequence }))
+  );
 }
 
 function totalsAt(path: Path, { totals, fieldTotals }: Context): Context['totals'] {

@@ -2,6 +2,7 @@
 // 1970, or `NEVER`.
 
 import { compareDots, type Dot } from '../causality/dot.ts';
+import type { Total } from '../causality/totals.ts';
 import type { VersionVector } from '../causality/version-vector.ts';
 import type { Amount } from '../edits/amount.ts';
 import type { Sequence, StoreId } from '../ids.ts';
@@ -25,6 +26,8 @@ export interface FieldChange extends Written {
   readonly place: number;
   /** The digest of what the writer saw in the field. If a concurrent put has the same there, that put has left the field alone. */
   readonly was: number;
+  /** The changes that this field had before, each with its `was`, the oldest first. A put may have read the field before any of them. */
+  readonly earlier: readonly { readonly dot: Dot; readonly was: number }[];
   /** The values that the writer had seen. */
   readonly over: readonly Dot[];
   /** Whether this removes a field that none of those values has. It then matters only to a concurrent put, and is not kept for long. */
@@ -38,6 +41,8 @@ export interface Count extends Written {
   readonly start: Sequence;
   /** The sum of the store's increments since `start`. */
   readonly total: Amount;
+  /** The totals before the last few increments, the oldest first. Only an object with more counts than a context can carry has them. */
+  readonly earlier: readonly Total[];
   readonly place: number;
   /** When the key would have ended as the writer saw it. Only a count of the key itself has an end and a session. */
   readonly endMs: number;

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import type { Context } from '../causality/context.ts';
 import type { VersionedRecord } from '../causality/record.ts';
 import { RELEASED_COLLECTION_MEDIA } from '../objects/object-types.ts';
 import { CONTEXT_TALLIES_MAX, contextOfAll, contextOfValue } from '../shown/contexts.ts';
@@ -7,7 +8,7 @@ import { BACKWARDS, NO_PACKING } from '../wire/packed-value.testing.ts';
 import { recordDeadFromMs } from '../wire/record-codec.ts';
 import { totalOf } from './change-table.ts';
 import { SPARE_REMOVALS_KEPT } from './field-writes.ts';
-import { add, hset, merge, put, Replicas, remove, sadd, srem, touch } from './replicas.testing.ts';
+import { type Act, add, hset, merge, put, Replicas, remove, sadd, srem, touch } from './replicas.testing.ts';
 
 const fieldChanges = (replicas: Replicas) => totalOf(replicas.record()?.changes?.pagesOfFields() ?? [], 'changes');
 const fields = (count: number, value: unknown, prefix = 'f') =>
@@ -47,15 +48,42 @@ describe('a write with an old context', () => {
     }
   });
 
-  it('stays beside the object if it cannot say how much of a count it has seen', () => {
-    const replicas = new Replicas();
-    const counts = fields(CONTEXT_TALLIES_MAX + 1, 1);
-    replicas.write(0, add(counts));
+  it.each([
+    [[merge({ status: 'paid' }), merge({ status: 'shipped' })], { status: 'shipped' }],
+    [[merge({ status: 'paid' }), merge({ status: null })], {}],
+    [[merge({ status: null }), merge({ status: 'paid' })], { status: 'paid' }],
+    [Array.from({ length: 200 }, (_none, status) => merge({ status })), { status: 199 }],
+  ])('leaves a field alone that others have changed several times', (acts, left) => {
+    const replicas = new Replicas(false, BACKWARDS);
+    replicas.write(0, put({ status: 'new' }));
     const context = replicas.context();
-    replicas.write(0, add({ f0: 1 }), put({ ...counts, paid: true }, undefined, context));
-    expect(replicas.values()).toEqual([
+    replicas.write(0, ...acts, put({ status: 'new', note: 1 }, undefined, context));
+    expect(replicas.values()).toEqual([{ ...left, note: 1 }]);
+  });
+
+  it('is a conflict if it sets a field back that others have changed', () => {
+    const replicas = new Replicas();
+    replicas.write(0, put({ status: 'new' }), merge({ status: 'paid' }));
+    const context = replicas.context();
+    replicas.write(0, merge({ status: 'shipped' }), put({ status: 'new' }, undefined, context));
+    expect(replicas.values()).toEqual([{ status: 'shipped' }, { status: 'new' }]);
+  });
+
+  it('keeps a few unseen increments of many counts, and stays beside the object after more', () => {
+    const counts = fields(CONTEXT_TALLIES_MAX + 1, 1);
+    const afterIncrements = (count: number, act: (context: Context) => Act) => {
+      const replicas = new Replicas();
+      replicas.write(0, add(counts));
+      const context = replicas.context();
+      replicas.write(0, ...Array<Act>(count).fill(add({ f0: 1 })), act(context));
+      return replicas.values();
+    };
+    const pay = (context: Context) => put({ ...counts, paid: true }, undefined, context);
+    expect(afterIncrements(8, remove)).toEqual([{ f0: 8 }]);
+    expect(afterIncrements(8, pay)).toEqual([{ ...counts, f0: 9, paid: true }]);
+    expect(afterIncrements(9, pay)).toEqual([
       { ...counts, paid: true },
-      { ...counts, f0: 2 },
+      { ...counts, f0: 10 },
     ]);
   });
 });

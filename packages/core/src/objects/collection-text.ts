@@ -48,6 +48,8 @@ function binaryOfText(text: string): string {
   return BEYOND_ASCII.test(text) ? binaryOfBytes(utf8BytesOf(text)) : text;
 }
 
+/** Only the URL that Meridian would write stands for bytes. Any other is just text, so that no two names stand for the same entry. */
 function decodedUrl(text: string): string | undefined {
-  return text.startsWith(PREFIX) ? binaryOfBase64(text.slice(PREFIX.length)) : undefined;
+  const binary = text.startsWith(PREFIX) ? binaryOfBase64(text.slice(PREFIX.length)) : undefined;
+  return binary !== undefined && quotedOfBinary(binary) === `"${text}"` ? binary : undefined;
 }

@@ -165,7 +165,9 @@ export class ShownObject {
     const latest = fields[0] ?? makesObject;
     if (!latest) return held;
 
-    const isPutChanged = held !== undefined && !this.#isAccepted(fields, held, heldObject);
+    const putDigest =
+      held && !fields.some((field) => this.#hasSeenPut(field)) ? this.#digestOfPut(held, heldObject) : undefined;
+    const isPutChanged = putDigest !== undefined && !fields.some((field) => hasFoundOrLeft(field, putDigest));
     // A merge and a put that each made an object where there was none have no quarrel: the object has the members of both.
     const isShared =
       isPutChanged && heldObject && fields.some(({ value, was }) => value && isObject(value) && was === NO_DIGEST);
@@ -178,19 +180,18 @@ export class ShownObject {
     if (isPutChanged && !isShared) {
       const { dot, timeMs } = this.#put as BaseWrite;
       const put = { value: heldObject ?? held, party: PUT_PARTY, writer: dot.store, timeMs, dot: latest.dot };
-      const isPutLater = (timeMs - latest.timeMs || compareDots(dot, latest.dot)) > 0;
-      rivals.splice(isPutLater ? 0 : rivals.length, 0, put);
+      // If the put has what the field held some changes ago, it has probably left the field alone. So it does not win, however late it is.
+      const isStale = fields.some(({ earlier }) => earlier.some(({ was }) => was === putDigest));
+      const putWins = !isStale && (timeMs - latest.timeMs || compareDots(dot, latest.dot)) > 0;
+      rivals.splice(putWins ? 0 : rivals.length, 0, put);
     }
     return this.#chosen(path, rivals, choose);
   }
 
-  /** Whether the writer of one of these changes had seen what the put has in the field, or has written the same. */
-  #isAccepted(fields: readonly FieldChange[], held: Uint8Array, heldObject: ObjectNode | undefined): boolean {
-    if (fields.some((field) => this.#hasSeenPut(field))) return true;
+  #digestOfPut(held: Uint8Array, heldObject: ObjectNode | undefined): number {
     // Changes that had seen the put may have blanked members of its object, on some replicas only. Applying them makes all forms equal.
     const after = heldObject && [...heldObject.below].filter((one) => one.kind === 'field' && this.#hasSeenPut(one));
-    const digest = digestOfJson(after ? this.json(WINNER, { ...heldObject, below: after }) : held);
-    return fields.some(({ was, value }) => was === digest || (value !== null && digestOfJson(value) === digest));
+    return digestOfJson(after ? this.json(WINNER, { ...heldObject, below: after }) : held);
   }
 
   #hasSeenPut({ over }: FieldChange): boolean {
@@ -217,6 +218,10 @@ class ChangesBelow implements Iterable<RecordChange> {
   [Symbol.iterator](): Iterator<RecordChange> {
     return this.#changes.below(this.#path);
   }
+}
+
+function hasFoundOrLeft({ was, value }: FieldChange, digest: number): boolean {
+  return was === digest || (value !== null && digestOfJson(value) === digest);
 }
 
 function rivalOf({ dot, timeMs }: RecordChange, value: FieldValue): Rival {

@@ -3,13 +3,17 @@
 import { isObject } from '../edits/json-members.ts';
 import { JsonBase, type ObjectBase } from './object-base.ts';
 import { nameBelow, type Path, type QuotedName } from './paths.ts';
-import type { ShownObject } from './shown-object.ts';
+
+/** An object, as far as these functions need it. */
+interface Rooted {
+  readonly root: { readonly path: Path; readonly base: ObjectBase };
+}
 
 /** What stands in the place of a blanked field. The name stays, so that a removal still knows that it hides something. */
 const BLANK = Uint8Array.of(0x30);
 
 /** The stored JSON at those of `paths` that the stored value has. */
-export function storedAt({ root }: ShownObject, paths: readonly Path[]): ReadonlyMap<Path, Uint8Array> {
+export function storedAt({ root }: Rooted, paths: readonly Path[]): ReadonlyMap<Path, Uint8Array> {
   const found = new Map<Path, Uint8Array>();
   const search = (base: ObjectBase, parent: Path, wanted: readonly Path[]): void => {
     for (const { path, held, deeper } of membersAlong(base, parent, wanted)) {
@@ -22,17 +26,22 @@ export function storedAt({ root }: ShownObject, paths: readonly Path[]): Readonl
 }
 
 /** The stored value with `fields` blanked, which come from `storedAt`. `undefined` if that would make it no shorter. */
-export function blanked({ root }: ShownObject, fields: ReadonlyMap<Path, Uint8Array>): Uint8Array | undefined {
+export function blanked(object: Rooted, fields: ReadonlyMap<Path, Uint8Array>): Uint8Array | undefined {
+  // The members of a set have no bytes worth taking out.
+  const blanks = [...fields].flatMap(([path, held]) => (held.length > 'true'.length ? [[path, BLANK] as const] : []));
+  return blanks.length > 0 ? withStored(object, new Map(blanks)) : undefined;
+}
+
+/** The stored value with some of its fields replaced, or removed by `undefined`. It must have all of them. */
+export function withStored({ root }: Rooted, fields: ReadonlyMap<Path, Uint8Array | undefined>): Uint8Array {
   const rewritten = (base: ObjectBase, parent: Path, paths: readonly Path[]): Uint8Array => {
     const members = membersAlong(base, parent, paths).map(
       ({ name, path, held, deeper }) =>
-        [name, deeper.includes(path) ? BLANK : rewritten(new JsonBase(held), path, deeper)] as const,
+        [name, fields.has(path) ? fields.get(path) : rewritten(new JsonBase(held), path, deeper)] as const,
     );
     return base.with(new Map(members));
   };
-  // The members of a set have no bytes worth taking out.
-  const paths = [...fields].flatMap(([path, held]) => (held.length > 'true'.length ? path : []));
-  return paths.length > 0 ? rewritten(root.base, root.path, paths) : undefined;
+  return rewritten(root.base, root.path, [...fields.keys()]);
 }
 
 interface MemberAlong {

@@ -143,6 +143,7 @@ function lifted(record: VersionedRecord, ofKey: readonly RecordChange[]): Pick<K
         dot,
         timeMs,
         ...subtotal,
+        earlier: [],
         place: 0,
         endMs,
         session,

@@ -89,7 +89,8 @@ export class Reads {
     const values = record ? this.#valuesOf(namespace, key, record, request) : [];
     // The ETag must change when a value expires. It is derived from the context, which stays the same then, so add the number of live
     // values to it.
-    const etagSuffix = record && (record.changes || values.length < record.siblings.length) ? `.${values.length}` : '';
+    const etagSuffix =
+      record && values.length !== (record.changes ? 1 : record.siblings.length) ? `.${values.length}` : '';
     const seen = { key, context: contextOfAll(record), token: tokenAfterRead(token, record), stalenessMs, etagSuffix };
     return { head: headOf(tokens, seen, outcome, request.level, request.deadline), values };
   }

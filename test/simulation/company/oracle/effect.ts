@@ -14,6 +14,7 @@ import {
   type Path,
   type Shown,
   type Value,
+  withField,
 } from './values.ts';
 
 /** Where and when a write is made. */
@@ -117,8 +118,28 @@ class Write {
     this.replaces.push(...[...(seen?.facts ?? [])].filter((fact) => fact.kind === 'count' || knows(fact)));
     this.#replace(isReplaced);
     this.#state(
-      step.kind === 'put' ? { kind: 'value', value: step.value, endMs: step.endMs } : { kind: 'tombstone', endMs },
+      step.kind === 'put'
+        ? { kind: 'value', value: this.#upToDate(step.value, seen), endMs: step.endMs }
+        : { kind: 'tombstone', endMs },
     );
+  }
+
+  /** A PUT that has in a field what one of several unseen changes found there has left that field alone. */
+  #upToDate(value: Value, seen: Seen | undefined): Value {
+    if (!seen || value.type !== 'json') return value;
+    const changes = ofKind(this.#standing, 'field').filter(({ type }) => type === 'json');
+    let { fields } = value;
+    for (const change of changes) {
+      const held = fieldAt(fields, change.path);
+      const hasRival = changes.some((other) => other !== change && other.path.join() === change.path.join());
+      if (
+        !hasRival &&
+        held !== undefined &&
+        change.earlier.some((one) => !seen.facts.has(one) && isSame(one.found, held))
+      )
+        fields = withField(fields, change.path, change.to);
+    }
+    return { ...value, fields };
   }
 
   #writeOut(step: Overwrite, named: Value): void {
@@ -199,6 +220,15 @@ class Write {
     this.#replace(
       (fact) => isInside(fact) && (keeping.length === 0 || ('path' in fact && fact.path.length === path.length)),
     );
-    this.#state({ kind: 'field', type, path, found: keeping.length > 0 ? undefined : found, to, saw: new Set(saw) });
+    const before = earlier && type === 'json' ? [...earlier.earlier, earlier] : [];
+    this.#state({
+      kind: 'field',
+      type,
+      path,
+      earlier: before,
+      found: keeping.length > 0 ? undefined : found,
+      to,
+      saw: new Set(saw),
+    });
   }
 }

@@ -32,6 +32,8 @@ export interface FieldChange extends Stated {
   /** `undefined` removes the field, and `{}` makes it an object. */
   readonly to: Json | undefined;
   readonly found: Json | undefined;
+  /** The changes that this field of a JSON object had before. */
+  readonly earlier: readonly FieldChange[];
   readonly saw: ReadonlySet<Fact>;
 }
 

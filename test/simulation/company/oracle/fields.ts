@@ -104,14 +104,32 @@ class ChangedObject {
     ];
     if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));
     if (!hasPutChanged || areJoined) return rivals;
-    return ofPut.order > latest.order ? [ofPut, ...rivals] : [...rivals, ofPut];
+    const isStale = sets.some(({ earlier }) =>
+      earlier.some(({ found }) => isSame(found, this.#ofPut(path, held, below))),
+    );
+    return ofPut.order > latest.order && !isStale ? [ofPut, ...rivals] : [...rivals, ofPut];
   }
 
   /** Whether one of these changes had seen the PUT, or has found or left in the field what the PUT has there. */
   #isAccepted(path: Path, held: Json, sets: readonly FieldChange[], below: readonly Change[]): boolean {
-    const sawPut = ({ saw }: FieldChange) => saw.has(this.#put as Written);
-    const now = isObject(held) ? this.members(path, held, ofKind(below, 'field').filter(sawPut), WINNER) : held;
-    return sets.some((set) => sawPut(set) || isSame(now, set.found) || isSame(now, set.to));
+    const now = this.#ofPut(path, held, below);
+    return sets.some((set) => this.#sawPut(set) || isSame(now, set.found) || isSame(now, set.to));
+  }
+
+  /** What the PUT has in a field, with the changes below it that had seen the PUT. */
+  #ofPut(path: Path, held: Json | undefined, below: readonly Change[]): Json | undefined {
+    return isObject(held)
+      ? this.members(
+          path,
+          held,
+          ofKind(below, 'field').filter((set) => this.#sawPut(set)),
+          WINNER,
+        )
+      : held;
+  }
+
+  #sawPut({ saw }: FieldChange): boolean {
+    return saw.has(this.#put as Written);
   }
 }
 

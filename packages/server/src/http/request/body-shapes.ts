@@ -38,7 +38,7 @@ const VALUE_MEMBERS = new Map<string, Shape>([
   ['session', VECTOR],
 ]);
 const RECORD = new Map<string, Shape>([
-  ...plain('namespace', 'key'),
+  ...plain('namespace', 'key', 'stored'),
   ['vector', VECTOR],
   ['siblings', { items: { members: VALUE_MEMBERS }, max: SIBLINGS_MAX }],
   ['ledger', { items: { members: VALUE_MEMBERS }, max: LEDGER_ENTRIES_MAX }],

@@ -1,4 +1,5 @@
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import type { PortableRecord } from '../../node/service/replication.ts';
 import { TWO_REGIONS } from '../../node/simulated-node.testing.ts';
 import { JSON_HEADERS, type Opened, openHttp } from '../http.testing.ts';
 
@@ -91,6 +92,17 @@ describe('POST /replicate/', () => {
     [5, '"records.1" must be a JSON object.'],
   ])('says what is wrong in %j', async (bad, detail) => {
     expect((await post('/replicate/', { records: [record, bad] })).json().detail).toBe(detail);
+  });
+
+  it('accepts a record that was changed in place, unless it is damaged', async () => {
+    const { upTo: since } = (await opened.call('GET', '/replicate/changes')).json();
+    await opened.call('PATCH', '/kv/cart', { headers: JSON_HEADERS, payload: '{"increment":{"tea":2}}' });
+    const { changes } = (await opened.call('GET', `/replicate/changes?since=${since}`)).json();
+    const listed = changes.at(-1)?.record as PortableRecord;
+    expect(listed.siblings.map(({ body }) => atob(body ?? ''))).toEqual(['{"tea":2}']);
+    expect((await post('/replicate/', { records: [listed] })).json()).toMatchObject({ ignored: 1 });
+    const damaged = { ...listed, stored: btoa(atob(listed.stored ?? '').replace('j"tea"', 'j"tea,')) };
+    expect((await post('/replicate/', { records: [damaged] })).json()).toMatchObject({ code: 'INVALID_BODY' });
   });
 
   it('accepts at most 1,000 records', async () => {

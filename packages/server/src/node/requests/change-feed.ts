@@ -11,6 +11,8 @@ import { asMeridianError, damagedRecord } from '../store/store-errors.ts';
 import { toPortable } from './portable-record.ts';
 
 const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
+/** Applying changes to their object takes as long as listing about so many times their bytes. */
+const CHANGES_COST = 16;
 /**
  * How many readers of the change feed are remembered, each by the sequence that it has reached. A forgotten reader may have to start again
  * from sequence 0.
@@ -104,7 +106,7 @@ export class ChangeFeed implements ChangeService {
       const shown = decodeStored(record);
       if (!shown) continue;
       // A record with changes is listed twice: as it is stored, and with the changes applied.
-      bytes += plainBytesIn(shown) * (shown.changes ? 2 : 1);
+      bytes += shown.changes ? 2 * plainBytesIn(shown) + CHANGES_COST * shown.changes.bytes : plainBytesIn(shown);
       changes.push({ sequence, record: toPortable(name, plainKeyOf(key), shown, packer.atOnce.unpack) });
     }
     return { changes, read: rows.length };

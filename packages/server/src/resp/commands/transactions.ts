@@ -132,15 +132,17 @@ function* executing(client: Client, works: readonly Work[], watched: Client['wat
       throw new RedisError('EXECABORT Transaction discarded, because WATCH has failed, or was for another database.');
     if (key === undefined) return runAll(client, works);
     const isOneWrite = isOneKey && works.every(({ onSlot }) => onSlot);
+    let hasRead = false;
     const write = () =>
-      space.update<Reply>(key, (slot, { version }) =>
-        watched && watched.version !== version ? NO_LIST : runOn(client, works, slot),
-      );
+      space.update<Reply>(key, (slot, { version }) => {
+        hasRead = true;
+        return watched && watched.version !== version ? NO_LIST : runOn(client, works, slot);
+      });
     if ((await space.namespace()).mode !== 'strong') {
       if (!isOneWrite || named.length === 1) return runAll(client, works);
-      // One write needs the right to read. A client that lacks a right gets the refusals command by command.
+      // One write needs the right to read. The commands of a client that may only write run one by one.
       return write().catch((thrown: unknown) =>
-        hasCode(thrown, 'FORBIDDEN') ? runAll(client, works) : Promise.reject(thrown),
+        hasCode(thrown, 'FORBIDDEN') && !hasRead ? runAll(client, works) : Promise.reject(thrown),
       );
     }
     if (isOneWrite) return write();
