@@ -1,4 +1,5 @@
 import { BACKUP_MUTATIONS } from './backup-mutations.ts';
+import { COMPANY_MUTATIONS } from './company/mutations.ts';
 import { COUNTER_MUTATIONS } from './counter-mutations.ts';
 import { LAYOUT_MUTATIONS } from './layout-mutations.ts';
 import { LEASE_MUTATIONS } from './lease-mutations.ts';
@@ -11,6 +12,7 @@ const SIMULATED = 'test/simulation';
 
 export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...BACKUP_MUTATIONS,
+  ...COMPANY_MUTATIONS,
   ...COUNTER_MUTATIONS,
   ...LEASE_MUTATIONS,
   ...LAYOUT_MUTATIONS,

@@ -4,7 +4,8 @@ import { deadFromMs } from '@meridian/core/wire/stored-record';
 import type { CompanyClient } from './company-client.ts';
 import type { EventualJudge } from './eventual-judge.ts';
 import type { Front } from './front.ts';
-import { describeShown, describeVector, type KeyHistory } from './key-history.ts';
+import { describeShown, type KeyHistory } from './key-history.ts';
+import { describeRecord } from './record-shape.ts';
 import { get, list } from './service-operations.ts';
 
 /** The records of a key at its replicas. One that may be removed counts as absent. */
@@ -22,7 +23,7 @@ export function difference(judge: EventualJudge, nowMs: number): Error | undefin
     if (new Set(held.map((bytes) => bytes?.toBase64())).size <= 1) continue;
     const told = judge.holdersOf(history).map(({ name }, at) => {
       const bytes = held[at];
-      return `${name} ${bytes ? `${bytes.length} bytes ${describeVector(decodeVector(bytes))}` : 'none'}`;
+      return `${name} ${bytes ? describeRecord(bytes) : 'none'}`;
     });
     return history.broken(2, `differs between its replicas: ${told.join(' | ')}`);
   }

@@ -1,5 +1,8 @@
+import { dotText } from '@meridian/core/causality/dot';
 import type { VersionedRecord } from '@meridian/core/causality/record';
 import { changesIn } from '@meridian/core/changes/change-table';
+import { decodeRecord } from '@meridian/core/wire/record-codec';
+import { describeVector } from './key-history.ts';
 
 /**
  * The fields bound the changes of a record: for one path, each store has at most one of a kind, and one mark for the count of each store.
@@ -14,4 +17,14 @@ export function surplusIn({ changes }: VersionedRecord): string | undefined {
     names.add(name);
   }
   return undefined;
+}
+
+export function describeRecord(bytes: Uint8Array): string {
+  const { vector, siblings, ledger, changes } = decodeRecord(bytes);
+  const parts = [
+    ...siblings.map(({ dot, body }) => `${body ? 'value' : 'tombstone'} ${dotText(dot)}`),
+    ...changesIn(changes?.pages ?? []).map(({ kind, path, dot }) => `${kind}${path} ${dotText(dot)}`),
+    ...ledger.map(({ sibling }) => `ledger ${dotText(sibling.dot)}`),
+  ];
+  return `${bytes.length} bytes with ${parts.join(', ')} under ${describeVector(vector)}`;
 }

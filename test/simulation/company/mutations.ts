@@ -1,0 +1,184 @@
+import type { Mutation } from '../mutation.ts';
+import { COMPANY_SEEDS } from './seeds.ts';
+
+const CORE = 'packages/core/src';
+const NODE = 'packages/server/src/node';
+const SEEDS_MAX = 30;
+
+/** `knownSeed` counts from `COMPANY_SEEDS`. */
+function bug(rule: string, file: string, find: string, replacement: string, knownSeed = 1): Mutation {
+  return {
+    rule,
+    edits: [{ file, find, replacement }],
+    firstSeed: COMPANY_SEEDS + 1,
+    seedsMax: COMPANY_SEEDS + SEEDS_MAX,
+    knownSeed: COMPANY_SEEDS + knownSeed,
+  };
+}
+
+/** Bugs against the rules of docs/internals/changes.md, in their order, and in the way that edits take through a node. */
+export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'replaced-change-returns': bug(
+    'a merge drops a change that the other side has seen and replaced',
+    `${CORE}/changes/merge-changes.ts`,
+    '(own && theirs) || !(own ? incoming : local).hasSeen(change.dot)',
+    "(own && theirs) || !(own ? incoming : local).hasSeen(change.dot) || change.kind === 'lifetime'",
+  ),
+  'ended-changes-stay': bug(
+    'a write drops the changes that the key no longer shows',
+    `${CORE}/changes/draft.ts`,
+    '    this.#dropEndedChanges();',
+    '',
+  ),
+  'ended-values-stay': bug(
+    'a write drops the values that the key no longer shows',
+    `${CORE}/changes/draft.ts`,
+    '    this.#dropEndedValues();',
+    '',
+  ),
+  'hidden-value-not-in-ledger': bug(
+    'an edit moves the values that have lost to the ledger',
+    `${CORE}/changes/draft.ts`,
+    'if (key.showing.isLww) this.hide(hiddenSiblings(key));',
+    '',
+  ),
+  'field-loser-not-in-ledger': bug(
+    'the losers of a field go to the ledger when it is written again',
+    `${CORE}/changes/field-writes.ts`,
+    'hideLosersAt(draft, sets);',
+    'void 0;',
+  ),
+  'members-outlive-their-object': bug(
+    'setting a field replaces the changes below it',
+    `${CORE}/changes/field-writes.ts`,
+    'draft.drop(key.parts.table.below(path));',
+    'void 0;',
+  ),
+  'put-replaces-unseen-changes': bug(
+    'a put replaces only the changes that its context has seen',
+    `${CORE}/changes/overwrite.ts`,
+    'covers(seen.vector, change.dot) || (',
+    "covers(seen.vector, change.dot) || change.kind === 'field' || (",
+  ),
+  'count-replaced-without-mark': bug(
+    'whoever replaces the count of another store leaves a mark',
+    `${CORE}/changes/draft.ts`,
+    "change.kind === 'count' && store !== this.writing.dot.store",
+    'false',
+  ),
+  'totals-of-context-ignored': bug(
+    'a write replaces the part of a count that its context has seen',
+    `${CORE}/changes/overwrite.ts`,
+    'draft.mark(path, store, total);',
+    'void 0;',
+  ),
+  'mark-of-earlier-count': bug(
+    'a mark is subtracted only from the count that it has seen',
+    `${CORE}/changes/counts.ts`,
+    'mark && mark.upTo >= start ?',
+    'mark ?',
+  ),
+  'merge-outlives-delete': bug(
+    'a delete wins over a plain merge',
+    `${CORE}/changes/edit-record.ts`,
+    "createsKey(edit) ? 'creation' : 'stamp'",
+    "'creation'",
+  ),
+  'creation-only-of-missing-key': bug(
+    'an edit that may create a key outlives a delete, even if the key was there',
+    `${CORE}/changes/edit-record.ts`,
+    "createsKey(edit) ? 'creation' : 'stamp'",
+    "winner ? 'stamp' : 'creation'",
+  ),
+  'latest-lifetime-wins': bug(
+    'of concurrent lifetimes the longest counts',
+    `${CORE}/shown/key-parts.ts`,
+    'lastEnd(this.#lifetimes)',
+    'lastEnd(this.#lifetimes.slice(0, 1))',
+  ),
+  'implied-lifetime-competes': bug(
+    'an implied lifetime gives way to any other',
+    `${CORE}/shown/key-parts.ts`,
+    'named.length > 0 ? named : lifetimes',
+    'lifetimes',
+  ),
+  'lifetime-shortens-unseen-value': bug(
+    'a lifetime does not shorten the life of a value that it has not seen',
+    `${CORE}/shown/key-parts.ts`,
+    'Math.max(ownEndMs, this.#lifeEndMs)',
+    'this.#lifeEndMs',
+  ),
+  'delete-forgets-end': bug(
+    'what outlives a delete ends when the deleted key would have ended',
+    `${CORE}/changes/overwrite.ts`,
+    'value.body ? value.expiresAtMs : formerExpiryOf(key)',
+    'value.expiresAtMs',
+  ),
+  'later-removal-wins': bug(
+    'a set wins over a concurrent removal',
+    `${CORE}/objects/shown-object.ts`,
+    'if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));',
+    'if (rivals.length === 0 || fields[0]?.value === null) rivals.unshift(rivalOf(latest, undefined));',
+  ),
+  'untouched-field-competes': bug(
+    'a put competes only for the fields that it has changed',
+    `${CORE}/objects/shown-object.ts`,
+    'was === digest || ',
+    '',
+  ),
+  'put-never-competes': bug(
+    'a put that has changed a field competes with a concurrent change of it',
+    `${CORE}/objects/shown-object.ts`,
+    'if (isPutChanged && !isShared) {',
+    'if (isPutChanged && !isShared && fields.length === 0) {',
+  ),
+  'one-version-replaces-all': bug(
+    'a write with the context of one version keeps the others',
+    `${CORE}/changes/record-writer.ts`,
+    '(_one, index) => index !== at',
+    '() => false',
+  ),
+  'winner-written-out-first': bug(
+    'values that are written out keep their order',
+    `${CORE}/changes/record-writer.ts`,
+    'values.toReversed().entries()',
+    'values.entries()',
+  ),
+  'creations-pile-up': bug(
+    'the fields bound the changes of a record',
+    `${CORE}/changes/edit-record.ts`,
+    "(one.kind === 'stamp' || stamp.kind === 'creation')",
+    "one.kind === 'stamp'",
+  ),
+  'update-after-another-write': bug(
+    'an update writes only if its store has not written the key since the read',
+    `${NODE}/store/next-record.ts`,
+    ' || hasWrittenSince(held, context, store)',
+    '',
+    2,
+  ),
+  'update-of-vanished-value': bug(
+    'an update writes only if the key still has or lacks a value',
+    `${NODE}/store/next-record.ts`,
+    'hadValue !== update.hadValue || ',
+    '',
+  ),
+  'edit-without-majority': bug(
+    'an edit at level quorum first merges what a majority has',
+    `${NODE}/eventual/read-before-write.ts`,
+    "change.kind !== 'put')",
+    "change.kind !== 'put' && change.kind !== 'edit')",
+  ),
+  'forwarded-put-ends-later': bug(
+    'a value that is written back keeps its end when the write is forwarded',
+    `${CORE}/wire/change-entries.ts`,
+    'expiresAtMs: expiresAtMs ?? undefined',
+    'expiresAtMs: undefined',
+  ),
+  'forwarded-touch-ends-later': bug(
+    'a touch that names an end keeps it when it is forwarded',
+    `${CORE}/wire/edit-entries.ts`,
+    'expiresAtMs: expiresAtMs ?? undefined',
+    'expiresAtMs: undefined',
+  ),
+};
