@@ -48,11 +48,14 @@ export function mergeRecords(
     if (kept) keptLocal.push(kept);
     if (kept !== sibling) isLocalKept = false;
   }
+  // A write on a dead record keeps its marks, and an edit its tombstones too. They show nothing, so a store that has removed that record
+  // takes them back with the write. Otherwise the replicas would hold different bytes under one vector.
+  const takesTraces = !local && hasChanges && !descends(applied, incoming.vector);
   const taken = incoming.siblings.filter(
-    (sibling) => !covers(before.vector, sibling.dot) && !covers(applied, sibling.dot),
+    ({ dot, body }) => !covers(before.vector, dot) && (!covers(applied, dot) || (takesTraces && body === null)),
   );
   const siblings = taken.length === 0 ? keptLocal : [...keptLocal, ...taken].sort(compareSiblings);
-  const ofChanges = hasChanges ? mergedChangesOf(before, incoming, applied) : NO_CHANGES;
+  const ofChanges = hasChanges ? mergedChangesOf(before, incoming, applied, takesTraces) : NO_CHANGES;
   const { changes, hasRivals } = ofChanges;
   const ledger = mergeLedgers(before.ledger, incoming.ledger, lastTimeOf({ siblings, changes }));
   const vector = join(before.vector, incoming.vector);
@@ -69,10 +72,19 @@ export function mergeRecords(
   };
 }
 
-function mergedChangesOf(local: VersionedRecord, incoming: VersionedRecord, applied: VersionVector): MergedChanges {
+function mergedChangesOf(
+  local: VersionedRecord,
+  incoming: VersionedRecord,
+  applied: VersionVector,
+  takesMarks: boolean,
+): MergedChanges {
   return mergeChanges(
-    { changes: local.changes, hasSeen: (dot) => covers(local.vector, dot) || covers(applied, dot) },
-    { changes: incoming.changes, hasSeen: (dot) => covers(incoming.vector, dot) },
+    {
+      changes: local.changes,
+      hasSeen: ({ dot, kind }) =>
+        covers(local.vector, dot) || (covers(applied, dot) && !(takesMarks && kind === 'mark')),
+    },
+    { changes: incoming.changes, hasSeen: ({ dot }) => covers(incoming.vector, dot) },
   );
 }
 

@@ -1,7 +1,11 @@
-// What edits do to a key that has several values already.
+// What edits do to a key that has several values already, or traces of former ones.
 
 import { describe, expect, it } from 'vitest';
-import { type Act, add, merge, put, Replicas } from './replicas.testing.ts';
+import { mergeRecords } from '../causality/merge.ts';
+import type { VersionedRecord } from '../causality/record.ts';
+import { withoutRemoved } from '../replication/removal.ts';
+import { encodeRecord } from '../wire/record-codec.ts';
+import { type Act, add, merge, put, Replicas, remove } from './replicas.testing.ts';
 
 /** All replicas have `before`. Then each step is taken at its replica without the others, and they meet again. */
 function after(before: readonly Act[], ...steps: readonly (readonly [at: number, act: Act])[]): Replicas {
@@ -49,5 +53,20 @@ describe('a conflict in a field', () => {
       [0, merge({ a: { y: 2 } })],
     );
     expect(replicas.values()).toEqual([{ a: { x: 1, y: 2 } }, { a: 0 }]);
+  });
+});
+
+describe('a write on a deleted record that another store has removed', () => {
+  it.each([
+    ['a put, which keeps marks', put(1)],
+    ['an edit, which keeps tombstones too', add(1)],
+  ])('leaves the same bytes at both stores after %s', (_name, act) => {
+    const replicas = after([add({ a: 1 })], [1, remove()]);
+    const deleted = replicas.record(2) as VersionedRecord;
+    replicas.write(2, act);
+    const written = replicas.record(2) as VersionedRecord;
+    expect(encodeRecord(mergeRecords(undefined, written, deleted.vector).record)).toEqual(encodeRecord(written));
+    expect(withoutRemoved(written, deleted.vector)).toBe(written);
+    expect(mergeRecords(undefined, deleted, deleted.vector).changed).toBe(false);
   });
 });

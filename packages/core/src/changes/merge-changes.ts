@@ -1,4 +1,3 @@
-import type { Dot } from '../causality/dot.ts';
 import { sameBytes } from '../wire/bytes.ts';
 import type { ChangePage } from './change-page.ts';
 import { ChangeTable, changesIn, type Piece } from './change-table.ts';
@@ -7,8 +6,8 @@ import { compareChanges, type RecordChange } from './record-change.ts';
 /** One side of a merge. */
 export interface MergeSide {
   readonly changes: ChangeTable | undefined;
-  /** Whether this side has seen a write. If it lacks a change of that write, the change was replaced. */
-  readonly hasSeen: (dot: Dot) => boolean;
+  /** Whether this side has seen the write that made a change. If it lacks the change then, that was replaced. */
+  readonly hasSeen: (change: RecordChange) => boolean;
 }
 
 export interface MergedChanges {
@@ -28,7 +27,7 @@ export function mergeChanges(local: MergeSide, incoming: MergeSide): MergedChang
     const merged: RecordChange[] = [];
     for (const [own, theirs] of paired(changesIn(stretch.own), changesIn(stretch.theirs))) {
       const change = (own ?? theirs) as RecordChange;
-      const stays = (own && theirs) || !(own ? incoming : local).hasSeen(change.dot);
+      const stays = (own && theirs) || !(own ? incoming : local).hasSeen(change);
       if (Boolean(stays) !== Boolean(own)) outcome.isLocal = false;
       if (Boolean(stays) !== Boolean(theirs)) outcome.isIncoming = false;
       if (!stays) continue;

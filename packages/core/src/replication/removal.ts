@@ -79,8 +79,9 @@ export function recordBefore(removed: VersionVector | undefined): VersionedRecor
  */
 export function withoutRemoved(record: VersionedRecord, claims: VersionVector): VersionedRecord | undefined {
   if (descends(claims, record.vector)) return undefined;
-  const siblings = record.siblings.filter(({ dot }) => !covers(claims, dot));
-  const changes = record.changes?.filter(({ dot }) => !covers(claims, dot));
+  // The peer takes marks, and the tombstones beside changes, back with the writes that it lacks (see `mergeRecords`).
+  const changes = record.changes?.filter(({ dot, kind }) => !covers(claims, dot) || kind === 'mark');
+  const siblings = record.siblings.filter(({ dot, body }) => !covers(claims, dot) || (changes && body === null));
   if (siblings.length === record.siblings.length && changes === record.changes) return record;
   const ledger = record.ledger.filter(({ sibling }) => !covers(claims, sibling.dot));
   return withChanges({ vector: record.vector, siblings, ledger }, changes);
