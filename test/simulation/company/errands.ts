@@ -10,7 +10,8 @@ import type { Front, Route } from './front.ts';
 import { describeShown, type KeyHistory, SHOWN } from './key-history.ts';
 import { isFailure, type Operation } from './operation.ts';
 import { hiddenValues, wholeValues } from './oracle/shown.ts';
-import { describe } from './oracle/values.ts';
+import type { Loser } from './oracle/effect.ts';
+import { describe, fieldOf, isSame, type Shown } from './oracle/values.ts';
 import { shownOf } from './reads.ts';
 
 /** So many of a store's latest changes are exported. */
@@ -41,9 +42,8 @@ export async function checkLedger(
   const facts = history.factsIn(vector);
   const moved = history.writesIn(vector).flatMap(({ dot, ledger }) => (covers(history.removed, dot) ? [] : ledger));
   const listed = items.map(({ value }) => shownOf(value));
-  const missing = [...wholeValues(facts, nowMs, true).slice(1), ...hiddenValues(facts, nowMs), ...moved].find(
-    ({ value, endMs }) => endMs > nowMs && !listed.some((one) => describe(one.value) === describe(value)),
-  );
+  const losers: readonly Loser[] = [...wholeValues(facts, nowMs, true).slice(1), ...hiddenValues(facts, nowMs), ...moved];
+  const missing = losers.find((loser) => loser.endMs > nowMs && !isListed(loser, listed));
   if (missing)
     throw history.broken(
       SHOWN,
@@ -69,6 +69,11 @@ export async function checkLedger(
       return 'done';
     },
   };
+}
+
+function isListed({ value, lostAt }: Loser, listed: readonly Shown[]): boolean {
+  if (!lostAt) return listed.some((one) => describe(one.value) === describe(value));
+  return lostAt.every((path) => listed.some((one) => isSame(fieldOf(one.value, path), fieldOf(value, path))));
 }
 
 /** Reads the latest records of a namespace from the change feed of one node, and imports them at another. That adds no write. */

@@ -21,8 +21,8 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'replaced-change-returns': bug(
     'a merge drops a change that the other side has seen and replaced',
     `${CORE}/changes/merge-changes.ts`,
-    '(own && theirs) || !(own ? incoming : local).hasSeen(change.dot)',
-    "(own && theirs) || !(own ? incoming : local).hasSeen(change.dot) || change.kind === 'lifetime'",
+    '(own && theirs) || !(own ? incoming : local).hasSeen(change)',
+    "(own && theirs) || !(own ? incoming : local).hasSeen(change) || change.kind === 'lifetime'",
   ),
   'ended-changes-stay': bug(
     'a write drops the changes that the key no longer shows',

@@ -13,6 +13,8 @@ import {
   NEVER,
   type Path,
   type Shown,
+  isSame,
+  fieldOf,
   type Value,
   withField,
 } from './values.ts';
@@ -32,9 +34,14 @@ export interface Writer {
   readonly knows: (fact: Fact) => boolean;
 }
 
+/** A value that belongs in the ledger. Of a version of an object, only the fields that it has lost matter. */
+export interface Loser extends Shown {
+  readonly lostAt?: readonly Path[];
+}
+
 export interface WriteEffect extends Effect {
   /** The values that the write moves to the ledger. */
-  readonly ledger: readonly Shown[];
+  readonly ledger: readonly Loser[];
 }
 
 type Overwrite = Extract<Step, { kind: 'put' | 'delete' }>;
@@ -47,10 +54,18 @@ export function effectOf(steps: readonly Step[], facts: readonly Fact[], writer:
   return { facts: write.facts, replaces: write.replaces, ledger: write.ledger };
 }
 
+function losersAmong([winner, ...others]: readonly Whole[]): readonly (Whole & Loser)[] {
+  const paths = winner?.conflicts?.map((conflict) => conflict.split('.')) ?? [];
+  return others.map((loser) => {
+    if (!winner || loser.changes !== winner.changes) return loser;
+    return { ...loser, lostAt: paths.filter((path) => !isSame(fieldOf(loser.value, path), fieldOf(winner.value, path))) };
+  });
+}
+
 class Write {
   readonly facts: Fact[] = [];
   readonly replaces: Fact[] = [];
-  readonly ledger: Shown[] = [];
+  readonly ledger: Loser[] = [];
   readonly #writer: Writer;
   #standing: readonly Fact[];
 
@@ -113,7 +128,7 @@ class Write {
     const isReplaced = (fact: Fact) =>
       !seen || fact.kind === 'tombstone' || seen.facts.has(fact) || this.facts.includes(fact);
     if (hasChanges) this.#dropUnshown();
-    if (isLww && this.#standing.every(isReplaced)) this.ledger.push(...values.slice(1));
+    if (isLww && this.#standing.every(isReplaced)) this.ledger.push(...losersAmong(values));
     // A context replaces the increments that it has seen even at a store that has yet to get them.
     this.replaces.push(...[...(seen?.facts ?? [])].filter((fact) => fact.kind === 'count' || knows(fact)));
     this.#replace(isReplaced);
@@ -202,7 +217,7 @@ class Write {
     // There is nothing to remove.
     if (to === undefined && shown === undefined && !earlier && !hasOthers) return;
     if (this.#writer.isLww && winner?.conflicts?.some((conflict) => isWithin(conflict.split('.'), path)))
-      this.ledger.push(...values.slice(1).filter(({ base, value }) => base === winner.base && value.type === type));
+      this.ledger.push(...losersAmong(values).filter(({ base, value }) => base === winner.base && value.type === type));
     // What an earlier removal or the same change has found is still what a concurrent PUT may have left alone.
     const isAlone =
       this.#standing.filter((fact) => isInside(fact) && 'path' in fact && fact.path.length === path.length).length ===

@@ -47,6 +47,10 @@ export function fieldAt(json: Json | undefined, path: Path): Json | undefined {
   return path.reduce<Json | undefined>((inner, name) => (isObject(inner) ? inner[name] : undefined), json);
 }
 
+export function fieldOf(value: Value, path: Path): Json | undefined {
+  return 'fields' in value ? fieldAt(value.fields, path) : undefined;
+}
+
 /** A copy with another value in one field, or without that field. Parents are made as needed. */
 export function withField(json: Json | undefined, [name = '', ...rest]: Path, to: Json | undefined): Fields {
   const { [name]: inner, ...others } = isObject(json) ? json : {};
