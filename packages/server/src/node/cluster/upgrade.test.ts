@@ -147,6 +147,18 @@ describe('a node with a new disk, while another store is lost,', () => {
       expect(isOn(cluster)('eu-1')).toBe(true);
     }));
 
+  it('writes no set in the old format before it has heard from the others', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      cluster.wipe('eu-1');
+      const { name } = cluster.member('eu-1');
+      for (const other of cluster.simulated.members) cluster.simulated.network.cut(other.name, name);
+      await cluster.start('eu-1');
+      const edits = [{ kind: 'merge', patch: Buffer.from('{"a":true}'), create: true, type: 'set' }] as const;
+      const { keyValues } = cluster.node('eu-1').service;
+      const adding = keyValues.update('default', 's', { decide: () => ({ result: 1, edits }) }, optionsOf());
+      expect(await codeOf(adding)).toBe('UPGRADE_NOT_READY');
+    }));
+
   it('uses no feature that the others do not use yet', () =>
     onReleased(FOUR_REGIONS, async (cluster) => {
       for (const node of NODES) await restart(cluster, node, PROTOCOL_VERSION);

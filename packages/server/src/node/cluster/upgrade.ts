@@ -134,8 +134,11 @@ export class Upgrade implements UpgradeService {
     );
   }
 
+  /** The peers whose versions are known. One that runs this program tells them with its first ping, a moment after it has connected. */
   #met(): readonly Peer[] {
-    return [...this.#parts.peers.all()].filter(({ protocol }) => protocol !== undefined);
+    return [...this.#parts.peers.all()].filter(
+      ({ protocol, versions }) => protocol !== undefined && (versions !== undefined || protocol < this.#newest),
+    );
   }
 
   /** The versions of this program and its store, which every ping reports to the peers. */

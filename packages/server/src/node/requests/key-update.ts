@@ -99,8 +99,11 @@ export class KeyUpdates {
     const write = (one: Change<PutValue>, context?: string, steps?: UpdateSteps) =>
       this.#calls.write(namespace.name, key, one, context, options, steps);
     const hadValue = found !== undefined;
-    const isMerging =
-      this.#context.upgrade.isOn(MERGING_SINCE) || (typeof found?.fields === 'object' && found.fields.hasChanges);
+    const { upgrade, filling } = this.#context;
+    // A new disk that has met no old node must not write a whole hash in the old format: that would be a put beside the real one.
+    if (edits.length > 0 && !upgrade.isOn(MERGING_SINCE) && !filling.isFilled() && upgrade.status().isFinished)
+      await upgrade.ensureOn(MERGING_SINCE, 'Values can be changed in place', options);
+    const isMerging = upgrade.isOn(MERGING_SINCE) || (typeof found?.fields === 'object' && found.fields.hasChanges);
     if (namespace.mode === 'strong' || (!isMerging && !edits.every(isKnownToRelease))) {
       await write(wholeChangeOf(this.#context, { namespace, key, found }, updated), head.context, {
         hadValue,
