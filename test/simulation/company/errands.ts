@@ -9,8 +9,8 @@ import type { EventualJudge } from './eventual-judge.ts';
 import type { Front, Route } from './front.ts';
 import { describeShown, type KeyHistory, SHOWN } from './key-history.ts';
 import { isFailure, type Operation } from './operation.ts';
-import { hiddenValues, wholeValues } from './oracle/shown.ts';
 import type { Loser } from './oracle/effect.ts';
+import { hiddenValues, wholeValues } from './oracle/shown.ts';
 import { describe, fieldOf, isSame, type Shown } from './oracle/values.ts';
 import { shownOf } from './reads.ts';
 
@@ -42,7 +42,11 @@ export async function checkLedger(
   const facts = history.factsIn(vector);
   const moved = history.writesIn(vector).flatMap(({ dot, ledger }) => (covers(history.removed, dot) ? [] : ledger));
   const listed = items.map(({ value }) => shownOf(value));
-  const losers: readonly Loser[] = [...wholeValues(facts, nowMs, true).slice(1), ...hiddenValues(facts, nowMs), ...moved];
+  const losers: readonly Loser[] = [
+    ...wholeValues(facts, nowMs, true).slice(1),
+    ...hiddenValues(facts, nowMs),
+    ...moved,
+  ];
   const missing = losers.find((loser) => loser.endMs > nowMs && !isListed(loser, listed));
   if (missing)
     throw history.broken(

@@ -6,6 +6,7 @@ import {
   describe,
   type Fields,
   fieldAt,
+  fieldOf,
   isObject,
   isSame,
   isWithin,
@@ -13,8 +14,6 @@ import {
   NEVER,
   type Path,
   type Shown,
-  isSame,
-  fieldOf,
   type Value,
   withField,
 } from './values.ts';
@@ -58,7 +57,10 @@ function losersAmong([winner, ...others]: readonly Whole[]): readonly (Whole & L
   const paths = winner?.conflicts?.map((conflict) => conflict.split('.')) ?? [];
   return others.map((loser) => {
     if (!winner || loser.changes !== winner.changes) return loser;
-    return { ...loser, lostAt: paths.filter((path) => !isSame(fieldOf(loser.value, path), fieldOf(winner.value, path))) };
+    return {
+      ...loser,
+      lostAt: paths.filter((path) => !isSame(fieldOf(loser.value, path), fieldOf(winner.value, path))),
+    };
   });
 }
 
