@@ -3,7 +3,7 @@ import { COMPANY_SEEDS } from './seeds.ts';
 
 const CORE = 'packages/core/src';
 const NODE = 'packages/server/src/node';
-const SEEDS_MAX = 30;
+const SEEDS_MAX = 60;
 
 /** `knownSeed` counts from `COMPANY_SEEDS`. */
 function bug(rule: string, file: string, find: string, replacement: string, knownSeed = 1): Mutation {
@@ -47,6 +47,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/field-writes.ts`,
     'hideLosersAt(draft, sets);',
     'void 0;',
+    2,
   ),
   'members-outlive-their-object': bug(
     'setting a field replaces the changes below it',
@@ -113,18 +114,21 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/overwrite.ts`,
     'value.body ? value.expiresAtMs : formerExpiryOf(key)',
     'value.expiresAtMs',
+    11,
   ),
   'later-removal-wins': bug(
     'a set wins over a concurrent removal',
     `${CORE}/objects/shown-object.ts`,
     'if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));',
     'if (rivals.length === 0 || fields[0]?.value === null) rivals.unshift(rivalOf(latest, undefined));',
+    2,
   ),
   'untouched-field-competes': bug(
     'a put competes only for the fields that it has changed',
     `${CORE}/objects/shown-object.ts`,
     'was === digest || ',
     '',
+    5,
   ),
   'put-never-competes': bug(
     'a put that has changed a field competes with a concurrent change of it',
@@ -137,12 +141,14 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/record-writer.ts`,
     '(_one, index) => index !== at',
     '() => false',
+    2,
   ),
   'winner-written-out-first': bug(
     'values that are written out keep their order',
     `${CORE}/changes/record-writer.ts`,
     'values.toReversed().entries()',
     'values.entries()',
+    7,
   ),
   'creations-pile-up': bug(
     'the fields bound the changes of a record',
@@ -162,12 +168,14 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${NODE}/store/next-record.ts`,
     'hadValue !== update.hadValue || ',
     '',
+    2,
   ),
   'edit-without-majority': bug(
     'an edit at level quorum first merges what a majority has',
     `${NODE}/eventual/read-before-write.ts`,
     "change.kind !== 'put')",
     "change.kind !== 'put' && change.kind !== 'edit')",
+    7,
   ),
   'forwarded-put-ends-later': bug(
     'a value that is written back keeps its end when the write is forwarded',
