@@ -17,6 +17,7 @@ import { wholeValuesOf } from '../shown/whole-values.ts';
 import { plainBytesOf, typeOfValue } from '../wire/packed-value.ts';
 import { addCount } from './add-count.ts';
 import { changesIn, totalOf } from './change-table.ts';
+import { standingCounts } from './counts.ts';
 import type { Draft } from './draft.ts';
 import { type FieldChange, NEVER, type RecordChange } from './record-change.ts';
 
@@ -124,7 +125,8 @@ function wasOf(object: ShownObject, { value, before }: SetStep, here: readonly R
   const isRepeat =
     before === undefined
       ? value === EMPTY_OBJECT || !value
-      : here.length === 1 && shown === digestOfJson(value ?? undefined);
+      : here.filter(({ kind }) => kind === 'field').length + standingCounts(here).length === 1 &&
+        shown === digestOfJson(value ?? undefined);
   return (isRepeat ? here.find((change) => change.kind === 'field')?.was : undefined) ?? shown;
 }
 
