@@ -45,7 +45,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'field-loser-not-in-ledger': bug(
     'the losers of a field go to the ledger when it is written again',
     `${CORE}/changes/field-writes.ts`,
-    'hideLosersAt(draft, sets);',
+    'hideLosersAt(draft, object.type, sets);',
     'void 0;',
     2,
   ),
@@ -94,8 +94,8 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'latest-lifetime-wins': bug(
     'of concurrent lifetimes the longest counts',
     `${CORE}/shown/key-parts.ts`,
-    'lastEnd(this.#lifetimes)',
-    'lastEnd(this.#lifetimes.slice(0, 1))',
+    'lastEnd(named.length > 0 ? named : lifetimes)',
+    'lastEnd(named.length > 0 ? named.slice(0, 1) : lifetimes)',
   ),
   'implied-lifetime-competes': bug(
     'an implied lifetime gives way to any other',
@@ -136,6 +136,12 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'if (isPutChanged && !isShared) {',
     'if (isPutChanged && !isShared && fields.length === 0) {',
   ),
+  'old-field-of-put-competes': bug(
+    'a put gets the present value in a field that it has left alone while others changed it several times',
+    `${CORE}/changes/left-alone.ts`,
+    'if (repeated.length === 0) return value;',
+    'if (repeated.length >= 0) return value;',
+  ),
   'one-version-replaces-all': bug(
     'a write with the context of one version keeps the others',
     `${CORE}/changes/record-writer.ts`,
@@ -146,8 +152,8 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'winner-written-out-first': bug(
     'values that are written out keep their order',
     `${CORE}/changes/record-writer.ts`,
-    'values.toReversed().entries()',
-    'values.entries()',
+    'kept.toReversed().entries()',
+    'kept.entries()',
     7,
   ),
   'creations-pile-up': bug(
