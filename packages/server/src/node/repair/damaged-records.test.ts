@@ -3,13 +3,17 @@ import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { onStrongCluster } from '../registers/strong-cluster.testing.ts';
 
-/** Cuts off the last byte of a record on the disk of eu-1. */
-async function damage(cluster: TestCluster, key: string): Promise<void> {
+/** Damages a record on the disk of eu-1. By default it cuts off the last byte. */
+async function damage(
+  cluster: TestCluster,
+  key: string,
+  damaged = (record: Uint8Array) => record.slice(0, -1),
+): Promise<void> {
   const store = cluster.member('eu-1').process?.store;
   const found = [...cluster.disk('eu-1').durableRows()].find(([stored]) => plainKeyOf(stored) === key);
   if (!store || !found) throw new Error(`${key} is not on the disk`);
   const [stored, record] = found;
-  await store.update([stored], () => ({ writes: [{ key: stored, record: record.slice(0, -1) }], result: undefined }));
+  await store.update([stored], () => ({ writes: [{ key: stored, record: damaged(record) }], result: undefined }));
 }
 
 const figuresOf = (cluster: TestCluster) => {
@@ -18,6 +22,18 @@ const figuresOf = (cluster: TestCluster) => {
 };
 
 describe('a damaged record', () => {
+  it('is replaced if only the changes of its fields are damaged, which a read decodes late', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      const merge = { kind: 'merge', patch: Buffer.from('{"a":1}'), create: true } as const;
+      await cluster.node('us-1').service.keyValues.edit('default', 'key', merge, optionsOf());
+      await cluster.settle();
+      await damage(cluster, 'key', (record) => record.with(-1, 0x7f));
+      expect(await codeOf(cluster.get('eu-1', 'key'))).toBe('REPLICA_UNAVAILABLE');
+      await cluster.time.sleep(30_000);
+      expect(await cluster.get('eu-1', 'key')).toEqual(['{"a":1}']);
+      expect(figuresOf(cluster)).toEqual([1, 1]);
+    }));
+
   it('holds up nothing else, and is replaced once all other replicas can be reached', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('us-1', 'key', 'value');

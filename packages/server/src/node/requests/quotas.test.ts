@@ -24,6 +24,21 @@ async function fill(cluster: TestCluster, node: string): Promise<number> {
 }
 
 describe.each(['eventual', 'strong'] as const)('a full namespace of mode %s', (mode) => {
+  it('lets entries of a hash be removed, and takes no new ones', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      const { keyValues, namespaces } = cluster.node('us-1').service;
+      const change = (patch: string) => {
+        const edits = [{ kind: 'merge', patch: Buffer.from(patch), create: true, type: 'hash' }] as const;
+        return codeOf(keyValues.update('small', 'hash', { decide: () => ({ result: 0, edits }) }, optionsOf()));
+      };
+      await create(cluster, { mode });
+      expect(await change('{"a":"1","b":"2"}')).toBe('no error');
+      await fill(cluster, 'us-1');
+      await namespaces.put('small', { mode, quotaBytes: 50 * KIB }, optionsOf());
+      await cluster.time.sleep(2_000);
+      expect([await change('{"a":null}'), await change('{"c":"3"}')]).toEqual(['no error', 'QUOTA_EXCEEDED']);
+    }));
+
   it('refuses writes in every region, but no deletes and no values that are not larger', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await create(cluster, { mode });
