@@ -172,7 +172,7 @@ const MEETINGS: Meeting[] = [
 ];
 
 describe.each([false, true])('where the last writer wins: %s', (isLww) => {
-  it.each(MEETINGS)('%s', (_name, before, apart, values, livesMs = undefined) => {
+  it.each(MEETINGS)('%s', (_name, before, apart, values, livesMs?: number) => {
     const replicas = new Replicas(isLww);
     replicas.write(0, ...before);
     replicas.heal();

@@ -16,6 +16,7 @@ import type { QuotedName } from './paths.ts';
 const PREFIX = 'data:;base64,';
 const BEYOND_ASCII = /[\u0080-\uffff]/;
 /** JSON would write each of these control characters as six. */
+// oxlint-disable-next-line no-control-regex -- finding these is the purpose
 const UNREADABLE = /[\x00-\x08\x0b\x0c\x0e-\x1f]/;
 const QUOTE = 0x22;
 

@@ -36,7 +36,7 @@ describe('a transaction on one key of an eventual namespace', () => {
       'EXEC',
       'HLEN h',
     );
-    expect(String(replies.at(-2))).toContain('NOPERM');
+    expect(JSON.stringify(replies.at(-2))).toContain('NOPERM');
     expect(replies.at(-1)).toBe(1);
   });
 
