@@ -144,6 +144,7 @@ export class JudgedRequest implements Listener {
     let steps = this.operation.isStepwise ? draft.steps.slice(earlier.length, earlier.length + 1) : draft.steps;
     if (this.operation.hasLooseEnd) steps = steps.map((step) => withEndOf(after, step));
     if (steps.some((step) => hasSeenFieldCountsBeyond(step, read, history, moment.vector))) history.isJudged = false;
+    if (steps.some((step) => namesOneOfEqualValues(step, history, moment))) history.isJudged = false;
     // The value may come from another key.
     if (!this.operation.isListing)
       history.isJudged &&= [...this.#contacts.values()].every((one) => one.history.isJudged);
@@ -280,6 +281,14 @@ function hasSeenFieldCountsBeyond(
       !covers(held, dot) &&
       !covers(history.removed, dot) &&
       facts.some((fact) => fact.kind === 'count' && fact.path.length > 0 && seen?.facts.has(fact)),
+  );
+}
+
+/** A context names a value by its bytes. The oracle cannot tell objects apart that differ only in the order of their members. */
+function namesOneOfEqualValues(step: Step, history: KeyHistory, { vector, nowMs }: Moment): boolean {
+  const named = 'context' in step && typeof step.context === 'object' && step.context.named;
+  return (
+    !!named && history.shownIn(vector, nowMs).filter(({ value }) => describe(value) === describe(named)).length > 1
   );
 }
 

@@ -68,10 +68,10 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'false',
   ),
   'totals-of-context-ignored': bug(
-    'a write replaces the part of a count that its context has seen',
+    'a write replaces just the part of a count that its context has seen',
     `${CORE}/changes/overwrite.ts`,
-    'draft.mark(path, store, total);',
-    'void 0;',
+    'path === KEY_PATH ? totals :',
+    'path === KEY_PATH ? undefined :',
   ),
   'mark-of-earlier-count': bug(
     'a mark is subtracted only from the count that it has seen',
@@ -121,7 +121,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/objects/shown-object.ts`,
     'if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));',
     'if (rivals.length === 0 || fields[0]?.value === null) rivals.unshift(rivalOf(latest, undefined));',
-    2,
+    5,
   ),
   'untouched-field-competes': bug(
     'a put competes only for the fields that it has changed',
@@ -141,6 +141,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/left-alone.ts`,
     'if (repeated.length === 0) return value;',
     'if (repeated.length >= 0) return value;',
+    7,
   ),
   'one-version-replaces-all': bug(
     'a write with the context of one version keeps the others',

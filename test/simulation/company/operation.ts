@@ -5,6 +5,7 @@ import type { SeededRandom } from '../seeded-random.ts';
 import type { CompanyNamespace } from './namespaces.ts';
 import { type Draft, Refusal } from './oracle/draft.ts';
 import type { Seen } from './oracle/facts.ts';
+import type { Value } from './oracle/values.ts';
 
 /** A reply as plain data. An error is a text that begins with `-`, followed by its code. */
 export type Reply = string | number | boolean | null | readonly Reply[];
@@ -45,6 +46,8 @@ export interface Operation {
 export interface KeptContext {
   readonly token: string;
   readonly seen: Seen;
+  /** The winner that its client has read. */
+  readonly winner?: Value | undefined;
   readonly text: string;
 }
 

@@ -63,9 +63,9 @@ export function seenIn(history: KeyHistory, vector: VersionVector): Seen {
   return { facts: new Set(history.writesIn(vector).flatMap(({ facts }) => facts)) };
 }
 
-export function keepContext({ contexts, key }: KeyHistory, { token, seen, text }: KeptContext): void {
+export function keepContext({ contexts, key }: KeyHistory, { token, seen, ...rest }: KeptContext): void {
   if (contexts.at(-1)?.token === token) return;
-  contexts.push({ token, text, seen: { ...seen, hasTotals: Boolean(contextIn(key, token).totals?.size) } });
+  contexts.push({ ...rest, token, seen: { ...seen, hasTotals: Boolean(contextIn(key, token).totals?.size) } });
   if (contexts.length > CONTEXTS_KEPT) contexts.shift();
 }
 
@@ -88,5 +88,10 @@ export function keepContextsOf(
       : { facts: new Set([...(base ? [base] : []), ...changes]) };
     keepContext(history, { token: own, seen, text: `with the context of ${describeShown([whole])} in ${where}` });
   }
-  keepContext(history, { token, seen: seenIn(history, vector), text: `with the context ${where}` });
+  keepContext(history, {
+    token,
+    seen: seenIn(history, vector),
+    winner: values[0] && fromBody(values[0]),
+    text: `with the context ${where}`,
+  });
 }

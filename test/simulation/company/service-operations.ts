@@ -96,6 +96,14 @@ function put(choice: Choice, value: Value, context?: KeptContext): Operation {
   );
 }
 
+/** Writes back an object that was read some time ago, with a few other fields. */
+function writeBack(choice: Choice): Operation {
+  const [changed, context] = [VALUES.object(choice), someContext(choice)];
+  const read = context?.winner;
+  if (read?.type !== 'json' || changed.type !== 'json') return put(choice, changed, context);
+  return put(choice, { type: 'json', fields: { ...read.fields, ...changed.fields } }, context);
+}
+
 function create(choice: Choice, value: Value): Operation {
   const { random, namespace, key } = choice;
   const ttlMs = someTtl(random);
@@ -309,7 +317,7 @@ export const SERVICE_OPERATIONS: Operations = {
   'put-object': (choice) => put(choice, VALUES.object(choice)),
   'put-number': (choice) => put(choice, VALUES.number(choice)),
   'put-text': (choice) => put(choice, VALUES.text(choice)),
-  'put-object-with-context': (choice) => put(choice, VALUES.object(choice), someContext(choice)),
+  'put-object-with-context': writeBack,
   'put-number-with-context': (choice) => put(choice, VALUES.number(choice), someContext(choice)),
   'create-object': (choice) => create(choice, VALUES.object(choice)),
   delete: (choice) => remove(choice),
