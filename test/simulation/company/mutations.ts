@@ -148,7 +148,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/record-writer.ts`,
     '(_one, index) => index !== at',
     '() => false',
-    2,
+    7,
   ),
   'winner-written-out-first': bug(
     'values that are written out keep their order',
