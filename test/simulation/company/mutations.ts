@@ -155,7 +155,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/record-writer.ts`,
     'kept.toReversed().entries()',
     'kept.entries()',
-    7,
+    6,
   ),
   'creations-pile-up': bug(
     'the fields bound the changes of a record',
