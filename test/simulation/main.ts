@@ -46,7 +46,8 @@ if (values.seed !== undefined) {
   const seed = Number(values.seed);
   const first = await runSeed(seed);
   const second = await runSeed(seed);
-  if (first.failure) console.log(first.failure.story.join('\n'));
+  // The models of the core tell no story.
+  if (first.failure?.story) console.log(first.failure.story.join('\n'));
   console.log(`seed ${seed}: ${first.failure?.message ?? 'all invariants hold'}`);
   console.log(
     `${first.events} events, ${first.messages} messages, ${first.acknowledged} acknowledged writes, ${first.reads} reads, ${first.removed} removed records, ${Math.round(first.virtualMs / 1000)} s of virtual time`,

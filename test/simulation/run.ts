@@ -23,6 +23,7 @@ import { MOVE_SEEDS, NamespaceMoves } from './namespace-moves.ts';
 import { Oracle } from './oracle.ts';
 import { Requests } from './requests.ts';
 import { checkReturnedStore } from './returned-store.ts';
+import type { RunResult } from './run-result.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { ALL_NAMESPACES, EVENTUAL_NAMESPACES, namespaceOf, SINGLE_NAMESPACE } from './targets.ts';
@@ -71,23 +72,6 @@ export const LEASE_SEEDS = 500_000;
 
 /** In runs that count. */
 const COUNTING_CLIENTS = 4;
-
-export interface RunResult {
-  readonly seed: number;
-  readonly hash: string;
-  readonly events: number;
-  readonly messages: number;
-  readonly acknowledged: number;
-  readonly reads: number;
-  /** Records that stores have removed. */
-  readonly removed: number;
-  /** Changes of the layout. */
-  readonly changes: number | undefined;
-  readonly virtualMs: number;
-  readonly failure:
-    | { readonly invariant: number; readonly message: string; readonly story: readonly string[] }
-    | undefined;
-}
 
 /**
  * Every third seed has two nodes in its first region, so that requests also reach nodes that do not hold the key. Every fourth

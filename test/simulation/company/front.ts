@@ -80,7 +80,10 @@ export class Front {
     if (reply === undefined) reply = UNKNOWN;
     this.#trace.add(`${this.cluster.time.nowMs} ${member.name} ${JSON.stringify(reply)}`);
     if (this.mustSucceed && isFailure(reply))
-      throw new InvariantBroken(11, `${member.name} answers ${reply} for ${namespace} in a healthy cluster`);
+      throw new InvariantBroken(
+        11,
+        `${member.name} answers ${JSON.stringify(reply)} for ${namespace} in a healthy cluster`,
+      );
     return reply;
   }
 

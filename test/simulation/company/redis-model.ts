@@ -94,7 +94,7 @@ function increment(draft: Draft, by: number, needsWhole: boolean): number {
 }
 
 function incrementField(draft: Draft, name: string, by: number, needsWhole: boolean): number {
-  const number = numberIn(text(String(entriesIn(draft, 'hash')[name] ?? 0)));
+  const number = numberIn(text(String((entriesIn(draft, 'hash')[name] as string | number | undefined) ?? 0)));
   if (number === undefined || (needsWhole && !Number.isInteger(number))) throw new Refusal('ERR');
   draft.take({ kind: 'count', type: 'hash', patch: { [name]: by }, creates: true });
   return number + by;

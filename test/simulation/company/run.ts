@@ -1,3 +1,4 @@
+import { inspect } from 'node:util';
 import type { Layout } from '@meridian/core/placement/layout';
 import { Caches } from '../caches.ts';
 import { Faults, type FrequentFault } from '../faults.ts';
@@ -5,7 +6,7 @@ import { InvariantBroken } from '../invariant-broken.ts';
 import { LayoutChanges } from '../layout-changes.ts';
 import { layoutOf } from '../layouts.ts';
 import type { Member } from '../member.ts';
-import type { RunResult } from '../run.ts';
+import type { RunResult } from '../run-result.ts';
 import { SeededRandom } from '../seeded-random.ts';
 import { SimulatedCluster } from '../simulated-cluster.ts';
 import { Trace } from '../trace.ts';
@@ -152,7 +153,7 @@ class CompanyRun {
       ...(error instanceof KeyBroken ? ['', ...error.story] : this.#cluster.log.slice(-30)),
     ];
     if (error instanceof InvariantBroken) return { invariant: error.invariant, message: error.message, story };
-    return { invariant: 0, message: String(error instanceof Error ? error.stack : error), story };
+    return { invariant: 0, message: inspect(error), story };
   }
 
   async #script(): Promise<void> {
@@ -191,7 +192,7 @@ class CompanyRun {
       members.every(({ process }) => process?.node.figures().isFilled),
     );
     const options = { requestId: 'setup', level: 'quorum', timeoutMs: SETUP_MS } as const;
-    const namespaces = members[0]?.process?.node.service.namespaces;
-    await Promise.all(NAMESPACES.slice(1).map(({ name, ...settings }) => namespaces?.put(name, settings, options)));
+    const { namespaces } = members[0]!.process!.node.service;
+    await Promise.all(NAMESPACES.slice(1).map(({ name, ...settings }) => namespaces.put(name, settings, options)));
   }
 }

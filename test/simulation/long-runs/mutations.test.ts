@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, it } from 'vitest';
 import { MutatedProcess } from '../mutated-process.ts';
 import { MUTATIONS, seedsOf } from '../mutations.ts';
-import type { RunResult } from '../run.ts';
+import type { RunResult } from '../run-result.ts';
 
 describe('the simulator finds the mutation', () => {
   const mutated = new MutatedProcess();
