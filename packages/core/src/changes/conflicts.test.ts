@@ -1,6 +1,7 @@
 // What edits do to a key that has several values already, or traces of former ones.
 
 import { describe, expect, it } from 'vitest';
+import { NOTHING_SEEN } from '../causality/context.ts';
 import { mergeRecords } from '../causality/merge.ts';
 import type { VersionedRecord } from '../causality/record.ts';
 import { withoutRemoved } from '../replication/removal.ts';
@@ -43,6 +44,12 @@ describe('a conflict in a field', () => {
     const replicas = after([put({})], [0, merge({ a: 'text' })], [1, merge({ a: 2 })]);
     replicas.write(0, add({ a: 1 }));
     expect(replicas.values()).toEqual([{ a: 3 }, { a: 'text' }]);
+  });
+
+  it('never shows the blank that stands for an overwritten field of another value', () => {
+    const replicas = after([put({ n: { x: 3 } }), merge({ n: 'text' }), merge({ n: { x: 1 } })]);
+    replicas.write(0, put({ n: 5 }, undefined, NOTHING_SEEN), merge({ n: {} }));
+    expect(replicas.values()).toEqual([{ n: { x: 1 } }, { n: { x: 1 } }]);
   });
 
   it('goes to an object over a put if any of its members was changed later', () => {

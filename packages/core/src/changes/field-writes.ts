@@ -85,7 +85,10 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
       place,
       was: keeping.length > 0 ? NO_DIGEST : wasOf(object, step, here),
       earlier: earlierOf(here, earlierMax),
-      over: keeping.length > 0 ? over.filter((dot) => !keeping.some((other) => sameDot(other.dot, dot))) : over,
+      over:
+        keeping.length > 0
+          ? over.filter((dot) => wasReplaced(dot, here) || !keeping.some((other) => sameDot(other.dot, dot)))
+          : over,
       isSpare,
     };
     if (isSpare) spare.push(change);
@@ -95,6 +98,11 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
   for (const change of kept) draft.add(change);
   if (kept.length > 0) dropSpareRemovals(draft, objects, kept.length);
   blankStored(draft, object, stored[0] as ReadonlyMap<Path, Uint8Array>);
+}
+
+/** Whether a change has replaced what a stored value has in this field. That may be blanked, so it must never show again. */
+function wasReplaced(value: RecordChange['dot'], here: readonly RecordChange[]): boolean {
+  return here.some((change) => change.kind === 'field' && change.over.some((dot) => sameDot(dot, value)));
 }
 
 function isLarge(before: SetStep['before']): boolean {
