@@ -65,7 +65,6 @@ function expire(draft: Draft, endMs: number, condition?: string): number {
   if (heldMs === undefined) return 0;
   const holds = { NX: heldMs === NEVER, XX: heldMs !== NEVER, GT: endMs > heldMs, LT: endMs < heldMs };
   if (condition && !holds[condition as keyof typeof holds]) return 0;
-  if (endMs <= draft.nowMs) return remove(draft);
   draft.take({ kind: 'touch', endMs });
   return 1;
 }

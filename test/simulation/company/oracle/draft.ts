@@ -93,7 +93,7 @@ export class Draft {
     if (step.kind === 'delete') return undefined;
     if (step.kind === 'touch') {
       if (!winner) throw new Refusal('KEY_NOT_FOUND');
-      return { ...winner, endMs: step.endMs };
+      return step.endMs > this.nowMs ? { ...winner, endMs: step.endMs } : undefined;
     }
     if (step.kind === 'increment') {
       const counter = this.counter(step.needsWhole);

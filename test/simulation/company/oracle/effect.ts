@@ -233,7 +233,13 @@ class Write {
         ({ value }) =>
           isObject(to) && value.type === type && 'fields' in value && isObject(fieldAt(value.fields, path)),
       );
-    const saw = ofKind(this.#standing, 'value').filter((value) => !keeping.some(({ base }) => base === value));
+    const wasSeen = (value: Fact) =>
+      ofKind(this.#standing, 'field').some(
+        (one) => isInside(one) && one.path.length === path.length && one.saw.has(value),
+      );
+    const saw = ofKind(this.#standing, 'value').filter(
+      (value) => wasSeen(value) || !keeping.some(({ base }) => base === value),
+    );
     this.#replace(
       (fact) => isInside(fact) && (keeping.length === 0 || ('path' in fact && fact.path.length === path.length)),
     );

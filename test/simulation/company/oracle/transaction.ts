@@ -6,10 +6,12 @@ import type { Fields, Json } from './values.ts';
  * The steps that a Redis transaction writes: its net effect. Nothing before its last put or delete is written, a put takes the last
  * lifetime as its own, and a field that is set and then counted in is just set.
  */
-export function netSteps({ steps, before, winner, defaultEndMs }: Draft): readonly Step[] {
+export function netSteps({ steps, before, winner, nowMs, defaultEndMs }: Draft): readonly Step[] {
   const deletion: Step[] = before.length > 0 ? [{ kind: 'delete', context: 'read' }] : [];
   if (!winner) return deletion;
-  const from = steps.findLastIndex(({ kind }) => kind === 'put' || kind === 'delete');
+  const from = steps.findLastIndex(
+    (step) => step.kind === 'put' || step.kind === 'delete' || (step.kind === 'touch' && step.endMs <= nowMs),
+  );
   const [first, later] = [steps[from], steps.slice(from + 1)];
   const increments = later.filter(({ kind }) => kind === 'increment');
   if (first?.kind === 'put') return [{ ...first, endMs: winner.endMs }, ...increments];
