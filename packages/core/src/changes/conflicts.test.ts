@@ -52,6 +52,14 @@ describe('a conflict in a field', () => {
     expect(replicas.values()).toEqual([{ n: { x: 1 } }, { n: { x: 1 } }]);
   });
 
+  it.each([
+    ['does not come from the order of members', { y: [1, { p: 1, q: '},' }], x: 1 }, 1],
+    ['comes from the order of an array', { x: 1, y: [{ q: '},', p: 1 }, 1] }, 2],
+  ])('%s', (_name, a, count) => {
+    const before = put({ a: { x: 1, y: [1, { q: '},', p: 1 }] } });
+    expect(after([before], [0, merge({ a: 5 })], [1, put({ a })]).values()).toHaveLength(count);
+  });
+
   it('goes to an object over a put if any of its members was changed later', () => {
     const replicas = after(
       [put({ a: {} })],

@@ -9,6 +9,11 @@ export const NO_DIGEST = 0;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const SPACE = 0x20;
+const COMMA = 0x2c;
+const OPEN_ARRAY = 0x5b;
+const CLOSE_ARRAY = 0x5d;
+const OPEN_OBJECT = 0x7b;
+const CLOSE_OBJECT = 0x7d;
 
 /** Two 32-bit hashes with different multipliers, of which the digest keeps 42 bits. */
 class Digest {
@@ -35,17 +40,36 @@ export function digestOfText(text: string): number {
   return digestOfBytes(utf8BytesOf(text));
 }
 
-/** The digest of a JSON value, whatever white space it has between its tokens. Clients rarely keep that when they write a value back. */
+/**
+ * The digest of a JSON value, whatever white space it has between its tokens, and in whatever order the members of its objects are. Clients
+ * rarely keep either when they write a value back.
+ */
 export function digestOfJson(json: Uint8Array | undefined): number {
   if (!json) return NO_DIGEST;
-  const digest = new Digest();
+  let digest = new Digest();
+  /** For each open object, the digest around it and the sum of those of its members. An open array has `undefined`. */
+  const open: ({ readonly outer: Digest; sum: number } | undefined)[] = [];
   let isInString = false;
   for (let at = 0; at < json.length; at++) {
     const byte = json[at] as number;
     if (byte <= SPACE && !isInString) continue;
+    const object = !isInString && (byte === COMMA || byte === CLOSE_OBJECT) ? open.at(-1) : undefined;
+    if (object) {
+      object.sum = (object.sum + digest.value) % 2 ** 48;
+      digest = byte === COMMA ? new Digest() : object.outer;
+      if (byte === COMMA) continue;
+      for (let left = object.sum; left > 0; left = Math.floor(left / 256)) digest.add(left % 256);
+    }
     digest.add(byte);
     if (byte === BACKSLASH) digest.add(json[++at] ?? 0);
     else if (byte === QUOTE) isInString = !isInString;
+    else if (isInString) continue;
+    else if (byte === CLOSE_OBJECT || byte === CLOSE_ARRAY) open.pop();
+    else if (byte === OPEN_ARRAY) open.push(undefined);
+    else if (byte === OPEN_OBJECT) {
+      open.push({ outer: digest, sum: 0 });
+      digest = new Digest();
+    }
   }
   return digest.value;
 }
