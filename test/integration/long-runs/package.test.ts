@@ -83,8 +83,10 @@ describe('the packages, installed outside of the checkout', () => {
       await compile(client, main, 'typed.ts', 'client.ts', 'recipes.ts');
       const printed = async (page: string) => (await runProgram(client, process.execPath, [`${page}.ts`])).split('\n');
       const nodes = expect.stringMatching(/^http:/) as string;
-      expect(await printed('client')).toEqual(['3', 'cart:7', nodes, "{ name: 'Ada' }", '']);
+      expect(await printed('client')).toEqual(['3', 'cart:7', '2 7.9', nodes, "{ name: 'Ada' }", '']);
       expect(await printed('recipes')).toEqual([
+        '1',
+        "{ items: { tea: 1 }, coupon: 'SPRING' }",
         "{ user: 'ada', theme: 'dark' }",
         'undefined',
         'true',
