@@ -135,7 +135,8 @@ it(`an expired value is removed by release ${LAST_WITH_LMDB} if a cluster goes b
   };
   try {
     const old = { executable: await releasedProgram(LAST_WITH_LMDB) };
-    for (const program of [{}, old, {}]) {
+    // A cluster that this release begins has the newest schema at once, and cannot go back.
+    for (const program of [old, {}, old, {}]) {
       const node = await cluster.start('us-1', { ...program, args: ['--stop-delay-ms', '0'] });
       // What the program before has written.
       await expect.poll(rows).toEqual([]);
