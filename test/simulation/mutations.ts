@@ -229,7 +229,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 60,
-    knownSeed: 5,
+    knownSeed: 10,
   },
   'unbounded-window': {
     rule: 'what is sent ahead to a slow follower is bounded',
@@ -368,7 +368,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 200,
-    knownSeed: 1,
+    knownSeed: 16,
   },
   'write-has-not-seen-removed': {
     rule: 'a write to a key without a record has seen what was removed there',
@@ -392,7 +392,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 400,
-    knownSeed: 19,
+    knownSeed: 209,
     // Stores are retired in these.
     step: 19,
   },

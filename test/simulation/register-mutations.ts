@@ -79,7 +79,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 60,
-    knownSeed: 1,
+    knownSeed: 5,
   },
   'store-counted-twice': {
     rule: 'a quorum consists of distinct stores',
