@@ -133,6 +133,7 @@ const BackupTarget = Type.Object(
     name: Name,
     url: Text,
     endpoint: Type.Optional(Text),
+    addressing: Type.Optional(Type.Enum(['path', 'host'])),
     region: Type.Optional(Name),
     publicKey: Type.Optional(Type.String({ pattern: PUBLIC_KEY_PATTERN })),
     credentialsFile: Type.Optional(Text),

@@ -1,5 +1,7 @@
 import { type ExecFileException, execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { BackupTargetError } from '../../ports/backup-target.ts';
 
@@ -14,7 +16,7 @@ export interface AwsCredentialSources {
   readonly credentialsCommand?: string;
   /** A file in the format of `~/.aws/credentials`. */
   readonly credentialsFile?: string;
-  /** The section of the file. Without it, `default`. */
+  /** The section of the file. Without it, that of AWS_PROFILE, or else `default`. */
   readonly profile?: string;
 }
 
@@ -25,16 +27,19 @@ const RENEWED_BEFORE_MS = 5 * 60_000;
 const KEPT_MS_MAX = 10 * 60_000;
 
 /**
- * Returns a function that gives valid credentials, which may change with time. Without a source, they come from the
- * environment. Nothing asks a metadata service. @throws BackupTargetError INVALID, without any secret
+ * Returns a function that gives valid credentials, which may change with time. Without a source, they come from the environment,
+ * or from the profile that it names. Nothing asks a metadata service. @throws BackupTargetError INVALID, without any secret
  */
 export function awsCredentials(
-  { credentialsCommand, credentialsFile, profile = 'default' }: AwsCredentialSources,
+  { credentialsCommand, credentialsFile, profile: named }: AwsCredentialSources,
   environment: NodeJS.ProcessEnv,
 ): () => Promise<AwsCredentials> {
+  const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_PROFILE } = environment;
+  const profile = named ?? (AWS_PROFILE || 'default');
   if (credentialsCommand !== undefined) return fromCommand(credentialsCommand);
   if (credentialsFile !== undefined) return () => fromFile(credentialsFile, profile);
-  const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN } = environment;
+  if (AWS_PROFILE && !AWS_ACCESS_KEY_ID)
+    return () => fromFile(environment.AWS_SHARED_CREDENTIALS_FILE || join(homedir(), '.aws', 'credentials'), profile);
   const source = 'The environment (AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)';
   return async () => checked(source, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN);
 }
@@ -61,17 +66,26 @@ function fromCommand(commandLine: string): () => Promise<AwsCredentials> {
   const [program = '', ...args] = [...commandLine.matchAll(/"([^"]*)"|(\S+)/g)].map(
     ([, quoted, word]) => quoted ?? word!,
   );
-  let last: { readonly credentials: AwsCredentials; readonly untilMs: number } | undefined;
-  return async () => {
-    if (last && Date.now() < last.untilMs) return last.credentials;
-    const answer = parsed(await outputOf(program, args));
-    if (answer.Version !== 1)
-      throw new BackupTargetError('INVALID', 'The credentials command did not print JSON with "Version": 1.');
-    const { AccessKeyId, SecretAccessKey, SessionToken, Expiration } = answer;
-    const credentials = checked('The credentials command', AccessKeyId, SecretAccessKey, SessionToken);
-    const expiresMs = typeof Expiration === 'string' ? Date.parse(Expiration) : Number.POSITIVE_INFINITY;
-    last = { credentials, untilMs: Math.min(expiresMs - RENEWED_BEFORE_MS, Date.now() + KEPT_MS_MAX) };
-    return credentials;
+  let last: { readonly credentials: Promise<AwsCredentials>; untilMs: number } | undefined;
+  const run = async (): Promise<AwsCredentials> => {
+    let untilMs = 0;
+    try {
+      const answer = parsed(await outputOf(program, args));
+      if (answer.Version !== 1)
+        throw new BackupTargetError('INVALID', 'The credentials command did not print JSON with "Version": 1.');
+      const { AccessKeyId, SecretAccessKey, SessionToken, Expiration } = answer;
+      const credentials = checked('The credentials command', AccessKeyId, SecretAccessKey, SessionToken);
+      const expiresMs = typeof Expiration === 'string' ? Date.parse(Expiration) : Number.POSITIVE_INFINITY;
+      untilMs = Math.min(expiresMs - RENEWED_BEFORE_MS, Date.now() + KEPT_MS_MAX);
+      return credentials;
+    } finally {
+      if (last) last.untilMs = untilMs;
+    }
+  };
+  return () => {
+    // Requests that come while the command runs wait for that run.
+    if (!last || !(Date.now() < last.untilMs)) last = { credentials: run(), untilMs: Number.POSITIVE_INFINITY };
+    return last.credentials;
   };
 }
 

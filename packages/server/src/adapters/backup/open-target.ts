@@ -4,10 +4,11 @@ import { fileURLToPath } from 'node:url';
 import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 import { type AwsCredentialSources, awsCredentials } from './aws-credentials.ts';
 import { openFolderTarget } from './folder-target.ts';
+import { REGION, type S3Place } from './s3-bucket.ts';
 import { S3Target } from './s3-target.ts';
 
-export interface BackupTargetOptions extends AwsCredentialSources {
-  /** Of S3-compatible storage, like `https://minio.example.com`. Without it, AWS_ENDPOINT_URL, then AWS. */
+export interface BackupTargetOptions extends AwsCredentialSources, Pick<S3Place, 'addressing'> {
+  /** Of S3-compatible storage, like `https://minio.example.com`. Without it, that of the environment, then AWS. */
   readonly endpoint?: string;
   readonly environment?: NodeJS.ProcessEnv;
   /** Whether it is only read. Then a folder that is missing is not created. */
@@ -39,13 +40,13 @@ export async function openBackupTarget(url: string, options: BackupTargetOptions
   const place = placeOf(url);
   if ('folder' in place) return openFolderTarget(place.folder, options.isRead);
   const { environment = process.env } = options;
-  const endpoint = options.endpoint ?? environment.AWS_ENDPOINT_URL;
-  const region = environment.AWS_REGION || 'us-east-1';
-  // It becomes a part of the host name.
-  if (!/^[\w-]+$/.test(region)) throw new BackupTargetError('INVALID', 'AWS_REGION is no region. Example: eu-west-1.');
+  const endpoint = options.endpoint ?? (environment.AWS_ENDPOINT_URL_S3 || environment.AWS_ENDPOINT_URL);
+  const region = environment.AWS_REGION || environment.AWS_DEFAULT_REGION || 'us-east-1';
+  if (!REGION.test(region)) throw new BackupTargetError('INVALID', 'AWS_REGION is no region. Example: eu-west-1.');
   const bucket = new S3Target({
     ...place,
     region,
+    addressing: options.addressing,
     credentials: awsCredentials(options, environment),
     ...(endpoint ? { endpoint: parse(endpoint, /^https?:/i, NO_ENDPOINT) } : {}),
   });

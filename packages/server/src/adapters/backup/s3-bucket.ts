@@ -12,9 +12,12 @@ export interface S3Place {
   readonly bucket: string;
   /** Empty, or ends with a slash. */
   readonly prefix: string;
+  /** The region to try first. The bucket names its own if this is wrong. */
   readonly region: string;
   /** Of S3-compatible storage. Without it, AWS. */
   readonly endpoint?: URL;
+  /** How URLs of an `endpoint` name the bucket: in their path, which is the default, or in the host. */
+  readonly addressing?: 'path' | 'host' | undefined;
   readonly credentials: () => Promise<AwsCredentials>;
   readonly answerMsMax?: number;
 }
@@ -47,17 +50,14 @@ const PASSING = /^(BadDigest|XAmzContentSHA256Mismatch|RequestTimeout|Conditiona
 /** Sends requests to a bucket of S3, or of storage with the same API. */
 export class S3Bucket {
   readonly #place: S3Place;
-  readonly #url: string;
+  #region: string;
   /** For error messages. */
   readonly #label: string;
 
   constructor(place: S3Place) {
     this.#place = place;
     const { bucket, prefix, endpoint, region } = place;
-    const aws = `s3.${region}.amazonaws.com`;
-    // A dot in the name of the bucket would not fit the certificate.
-    const ownUrl = bucket.includes('.') ? `https://${aws}/${bucket}` : `https://${bucket}.${aws}`;
-    this.#url = endpoint ? `${endpoint.origin}${endpoint.pathname.replace(/\/$/, '')}/${bucket}` : ownUrl;
+    this.#region = region;
     this.#label = `s3://${bucket}/${prefix}${endpoint ? ` at ${endpoint.origin}` : ''}`;
   }
 
@@ -67,11 +67,14 @@ export class S3Bucket {
    */
   async send(request: S3Request, alsoGood: readonly number[] = []): Promise<Answer> {
     for (let tries = 1; ; tries++) {
-      const outcome = await this.#try(request).catch((error: Error) => error);
+      const region = this.#region;
+      const outcome = await this.#try(request, region).catch((error: Error) => error);
       if (outcome instanceof BackupTargetError) throw outcome;
       if (!(outcome instanceof Error) && (outcome.status < 300 || alsoGood.includes(outcome.status))) return outcome;
-      if (tries === TRIES_MAX || !isPassing(outcome)) throw this.#failure(request, outcome);
-      await sleep(backoffMs(tries, PAUSE_MS_MIN, PAUSE_MS_MAX, systemRandom));
+      const named = outcome instanceof Error ? region : (regionIn(outcome) ?? region);
+      if (tries === TRIES_MAX || (named === region && !isPassing(outcome))) throw this.#failure(request, outcome);
+      if (named !== region) this.#region = named;
+      else await sleep(backoffMs(tries, PAUSE_MS_MIN, PAUSE_MS_MAX, systemRandom));
     }
   }
 
@@ -80,11 +83,11 @@ export class S3Bucket {
     return new BackupTargetError('INVALID', `${this.#label} does not answer like S3. Check the endpoint.`);
   }
 
-  async #try({ method, name, query = {}, headers = {}, body }: S3Request): Promise<Answer> {
-    const { region, prefix, credentials, answerMsMax = ANSWER_MS_MAX } = this.#place;
-    const key = name === undefined ? '' : `/${(prefix + name).split('/').map(encodeURIComponent).join('/')}`;
-    const search = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join('='));
-    const url = `${this.#url}${key}?${search.join('&')}`;
+  async #try({ method, name, query = {}, headers = {}, body }: S3Request, region: string): Promise<Answer> {
+    const { prefix, credentials, answerMsMax = ANSWER_MS_MAX } = this.#place;
+    const key = name === undefined ? '' : `/${(prefix + name).split('/').map(encoded).join('/')}`;
+    const search = Object.entries(query).map((pair) => pair.map(encoded).join('='));
+    const url = `${urlOf(this.#place, region)}${key}?${search.join('&')}`;
     const signer = new AwsV4Signer({ method, url, headers, service: 's3', region, ...(await credentials()) });
     const signed = await signer.sign();
     // `fetch` would copy the body several times, and delay live requests meanwhile.
@@ -128,20 +131,42 @@ export class S3Bucket {
       const reason = (outcome as NodeJS.ErrnoException).code ?? outcome.message;
       return new BackupTargetError('UNREACHABLE', `Cannot reach ${this.#label} (${reason}).`, { cause: outcome });
     }
-    const [problem, text] = meaningOf(outcome, name, this.#place.region);
+    const [problem, text] = meaningOf(outcome, name);
     const said = `${outcome.status} ${errorCode(outcome)}`.trim();
     return new BackupTargetError(problem, `${this.#label} ${text} (${said}).`);
   }
 }
 
-function meaningOf(answer: Answer, name: string | undefined, region: string): readonly [BackupTargetProblem, string] {
-  const { status, headers } = answer;
+function urlOf({ bucket, endpoint, addressing }: S3Place, region: string): string {
+  const aws = `s3.${region}.amazonaws.com`;
+  // A dot in the name of the bucket would not fit the certificate.
+  if (!endpoint) return bucket.includes('.') ? `https://${aws}/${bucket}` : `https://${bucket}.${aws}`;
+  const path = endpoint.pathname.replace(/\/$/, '');
+  return addressing === 'host'
+    ? `${endpoint.protocol}//${bucket}.${endpoint.host}${path}`
+    : `${endpoint.origin}${path}/${bucket}`;
+}
+
+/** Encodes text as it is signed. Some servers check the signature against the URL as it was sent. */
+function encoded(text: string): string {
+  return encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
+}
+
+/** A region becomes a part of a host name. */
+export const REGION = /^[\w-]{1,64}$/;
+
+/** The bucket's region, if a refusal names it. */
+function regionIn({ headers, bytes }: Answer): string | undefined {
+  const named = headers['x-amz-bucket-region'] ?? /<Region>([^<]*)</.exec(bytes.toString('latin1', 0, 4_096))?.[1];
+  return typeof named === 'string' && REGION.test(named) ? named : undefined;
+}
+
+function meaningOf(answer: Answer, name: string | undefined): readonly [BackupTargetProblem, string] {
+  const { status } = answer;
   const code = errorCode(answer);
-  const bucketRegion = String(headers['x-amz-bucket-region'] ?? region);
   if (code === 'NoSuchBucket') return ['INVALID', 'does not exist'];
   // Only with this code: another server would also answer 404.
   if (code === 'NoSuchKey') return ['NOT_FOUND', `has no object ${name}`];
-  if (bucketRegion !== region) return ['INVALID', `is in another region: set AWS_REGION=${bucketRegion}`];
   if (status === 507 || /Quota|StorageFull/.test(code)) return ['FULL', 'is full'];
   if (code === 'RequestTimeTooSkewed') return ['DENIED', 'refuses requests because the clock of this machine is wrong'];
   if (status === 401 || status === 403 || /Token/.test(code))

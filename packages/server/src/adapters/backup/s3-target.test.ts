@@ -20,7 +20,7 @@ async function answering(answer: (request: IncomingMessage, response: ServerResp
   return connect();
 }
 
-function connect(options: { readonly answerMsMax?: number } = {}): S3Target {
+function connect(options: { readonly answerMsMax?: number; readonly prefix?: string } = {}): S3Target {
   return new S3Target({
     bucket: 'bucket',
     prefix: 'a/',
@@ -96,19 +96,32 @@ it('refuses an endless answer', async () => {
   await expect(target.read('b')).rejects.toMatchObject({ problem: 'INVALID' });
 });
 
-it('follows no redirect, and names the region of the bucket', async () => {
-  const urls: (string | undefined)[] = [];
-  const target = await answering((request, response) => {
-    urls.push(request.url);
-    response
-      .writeHead(301, { location: '/elsewhere', 'x-amz-bucket-region': 'eu-west-1' })
-      .end(failure('PermanentRedirect'));
+it('follows no redirect, but signs for the region that the bucket names', async () => {
+  const asked: string[] = [];
+  const target = await answering(({ url, headers }, response) => {
+    const region = /\/([\w-]+)\/s3\//.exec(headers.authorization ?? '')?.[1];
+    asked.push(`${region} ${url}`);
+    if (region === 'eu-west-1') response.end('content');
+    else
+      response
+        .writeHead(301, { location: '/elsewhere', 'x-amz-bucket-region': 'eu-west-1' })
+        .end(failure('PermanentRedirect'));
   });
-  await expect(target.check()).rejects.toMatchObject({
-    problem: 'INVALID',
-    message: expect.stringContaining('is in another region: set AWS_REGION=eu-west-1 (301 PermanentRedirect).'),
+  await target.read('b');
+  await target.read('c');
+  expect(asked).toEqual(['us-east-1 /bucket/a/b', 'eu-west-1 /bucket/a/b', 'eu-west-1 /bucket/a/c']);
+});
+
+it('sends a prefix as it is signed', async () => {
+  const asked: unknown[] = [];
+  await answering(({ url }, response) => {
+    asked.push(url);
+    response.end(page(''));
   });
-  expect(urls).toEqual(['/bucket?list-type=2&prefix=a%2F&max-keys=1']);
+  const target = connect({ prefix: "(it's)!*/" });
+  await target.read('b');
+  await listed(target);
+  expect(asked).toEqual(['/bucket/%28it%27s%29%21%2A/b', '/bucket?list-type=2&prefix=%28it%27s%29%21%2A%2F']);
 });
 
 it('takes no other page for an empty list', async () => {
