@@ -22,6 +22,7 @@ const CLIENT = '^packages/client/src';
 const CONSOLE = '^packages/console/src';
 /** Functions from bytes to bytes: there is nothing to choose. */
 const CODINGS = `${S}/adapters/compression/codings`;
+const TAR = 'node_modules/nanotar/';
 /** Each folder of node/ imports only those before it. */
 const NODE_FOLDERS = [
   'service',
@@ -54,8 +55,8 @@ module.exports = {
     only(
       'node-imports-ports-and-core',
       `${S}/node`,
-      { folders: [CORE, `${S}/(ports|node)`] },
-      'the simulator runs this code, so it uses no libraries and no Node modules',
+      { folders: [CORE, `${S}/(ports|node)`, TAR] },
+      'the simulator runs this code, so it uses no Node modules, and no libraries that could reach outside',
     ),
     ...NODE_FOLDERS.slice(0, -1).map((folder, at) =>
       never(
@@ -135,7 +136,13 @@ module.exports = {
       'backup-reads-backups',
       `${S}/backup`,
       {
-        folders: [CORE, `${CLIENT}/types`, `${S}/(ports|backup|bulk)/`, `${S}/node/backup/segment`, CODINGS],
+        folders: [
+          CORE,
+          `${CLIENT}/types`,
+          `${S}/(ports|backup|bulk)/`,
+          `${S}/node/backup/(segment|listing|pack-file|side-by-side|copy-notes)`,
+          CODINGS,
+        ],
         libraries: true,
       },
       'backup/ reads a target without a node, and reaches a cluster only through the interfaces that its caller fills',

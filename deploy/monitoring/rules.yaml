@@ -46,11 +46,11 @@ groups:
           summary: "the disk of {{ $labels.node }} is full soon"
       - alert: MeridianBackupTooOld
         # Those made by hand have URLs. Only the cluster file gives names.
-        expr: time() - max by (target) (meridian_backup_covered_until_seconds{target!~".*[:/].*"}) > 6 * 3600
-        for: 5m
+        expr: time() - min by (target) (meridian_backup_covered_until_seconds{target!~".*[:/].*"}) > 6 * 3600
+        for: 1h
         labels: { severity: page }
         annotations:
-          summary: "the backup {{ $labels.target }} has taken nothing for {{ $value | humanizeDuration }}"
+          summary: "the backup {{ $labels.target }} has had nothing of a store for six hours"
       - alert: MeridianNotMonitored
         # The Prometheus operator puts the namespace of a PodMonitor before the name of its job.
         expr: absent(meridian_store_writable) or up{job=~"(.+/)?meridian"} == 0

@@ -20,7 +20,7 @@ interface Rule {
 const alerts = parse(readFileSync(RULES, 'utf8')).groups[0].rules as readonly [Rule, ...Rule[]];
 const MS = { m: 60_000, h: 3_600_000 };
 /** Prometheus knows how old the backup is, and who does not answer it. */
-const OWN_WORDS = ['MeridianBackupTooOld', 'MeridianNotMonitored'];
+const OWN_WORDS = ['MeridianNotMonitored'];
 
 describe('the alerts', () => {
   it('have a section each that says what to do', () => {

@@ -62,15 +62,15 @@ tests:
     promql_expr_test:
       - { expr: 'count(ALERTS{alertname="MeridianDiskFullSoon",alertstate="firing",node="full"})', eval_time: 6h, exp_samples: [{ labels: '{}', value: 1 }] }
       - { expr: 'count(ALERTS{alertname="MeridianDiskFullSoon",node="roomy"})', eval_time: 6h, exp_samples: [] }
-  - name: a backup stops
+  - name: one store of a backup stops
     interval: 1m
     input_series:
       - { series: 'meridian_backup_covered_until_seconds{node="eu-1",target="eu"}', values: '0+60x60 3600x600' }
-      - { series: 'meridian_backup_covered_until_seconds{node="us-1",target="eu"}', values: '0x660' }
+      - { series: 'meridian_backup_covered_until_seconds{node="us-1",target="eu"}', values: '0+60x660' }
       - { series: 'meridian_backup_covered_until_seconds{node="us-1",target="file:///made/by/hand"}', values: '0x660' }
     promql_expr_test:
       - { expr: 'count(ALERTS{alertname="MeridianBackupTooOld",alertstate="firing"})', eval_time: 2h, exp_samples: [] }
-      - { expr: 'count(ALERTS{alertname="MeridianBackupTooOld",alertstate="firing"})', eval_time: 8h, exp_samples: [{ labels: '{}', value: 1 }] }
+      - { expr: 'count(ALERTS{alertname="MeridianBackupTooOld",alertstate="firing"})', eval_time: 9h, exp_samples: [{ labels: '{}', value: 1 }] }
   - name: deleted keys come and go, and one store never sees that they are gone
     interval: 5m
     input_series:

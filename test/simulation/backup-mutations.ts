@@ -60,6 +60,28 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: COPY, find: 'await writing;\n    ensureGoingOn();', replacement: 'ensureGoingOn();' }],
     ...seeds(1),
   },
+  'pack-is-not-confirmed': {
+    rule: 'segments go only once their pack is in the target',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/tidy-backup.ts',
+        find: 'if (await writePack(target, run))',
+        replacement: 'if (await writePack(target, run).catch(() => true))',
+      },
+    ],
+    ...seeds(4),
+  },
+  'restore-stops-at-damage': {
+    rule: 'a restore goes on past a damaged object',
+    edits: [
+      {
+        file: 'packages/server/src/backup/merged-rows.ts',
+        find: 'if (!found) merged.brokenStores.add(storeNameOf(segment.store));',
+        replacement: 'if (!found) break;',
+      },
+    ],
+    ...seeds(1),
+  },
   'copy-ends-too-early': {
     rule: 'a copy has what the store held when it was asked for, even if it was under way',
     edits: [

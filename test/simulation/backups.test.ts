@@ -5,10 +5,11 @@ import { MutatedProcess } from './mutated-process.ts';
 
 describe('backups of a simulated cluster under faults', () => {
   it.each([1, 2, 3, 4])('have all that was acknowledged, and no deleted key: seed %i', async (seed) => {
-    const { failure, written, moments } = await runSeed(seed);
+    const { failure, written, moments, packs } = await runSeed(seed);
     expect(failure?.message).toBeUndefined();
     expect(written).toBeGreaterThan(20);
     expect(moments).toBeGreaterThan(20);
+    expect(packs > 0).toBe(seed % 2 === 0);
   });
 
   describe('are wrong without the rule', () => {

@@ -1,9 +1,9 @@
-import { tmpdir } from 'node:os';
 import { type RecordKey, recordKey, type StoreName, storeNameOf } from '@meridian/core/ids';
 import { parseSegmentName, type SegmentName } from '@meridian/core/wire/backup-names';
 import { deadFromMs } from '@meridian/core/wire/stored-record';
-import { MergedRows } from '@meridian/server/backup/merged-rows';
-import { pointAt, type StorePoint, segmentsIn } from '@meridian/server/backup/restore-point';
+import { openedAt, pointAt, type StorePoint } from '@meridian/server/backup/restore-point';
+import { listBackup } from '@meridian/server/node/backup/listing';
+import { type StoredSegment, segmentsOfPack } from '@meridian/server/node/backup/pack-file';
 import { segmentRows } from '@meridian/server/node/backup/segment';
 import { BackupTargetError } from '@meridian/server/ports/backup-target';
 import { InvariantBroken } from './invariant-broken.ts';
@@ -12,6 +12,7 @@ import { Requests } from './requests.ts';
 import { layoutFor } from './run.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
+import { inVirtualTime, readSimulated, restoreSimulated } from './simulated-restore.ts';
 import { ALL_NAMESPACES, EVENTUAL_NAMESPACES, keyIn, type SimulatedNamespace } from './targets.ts';
 import { Trace } from './trace.ts';
 import { EPOCH_MS, VirtualTime } from './virtual-time.ts';
@@ -35,6 +36,8 @@ const COPIED_MS = 30_000;
 const SLACK_MS = 5;
 /** Moments of a run that are restored at its end. */
 const MOMENTS = 6;
+/** A run has some twenty hours, and five days. */
+const PERIODS = { shortMs: 2_000, longMs: 8_000 };
 
 /** A key that is written once, and deleted once or never. Times are those of the answers, unless they say otherwise. */
 interface Fate {
@@ -61,12 +64,14 @@ export interface BackupResult {
   readonly written: number;
   /** Complete states of stores that the target got. */
   readonly moments: number;
+  /** The packs that the target has in the end. */
+  readonly packs: number;
 }
 
 /**
  * Backs a cluster up under load and faults, to a target that is slow and fails. Every complete copy must have just what the store held, and a
- * restore of any moment must have what was acknowledged before it, and no deleted key. Every second seed copies all the time, the others on
- * demand.
+ * restore of any moment must have what was acknowledged before it, and no deleted key. In the end an object is lost or damaged, and the
+ * latest backup is restored: reads must answer as before. Every second seed copies and packs all the time, the others copy on demand.
  */
 export async function runSeed(seed: number): Promise<BackupResult> {
   const run = new BackupRun(seed);
@@ -87,7 +92,8 @@ class BackupRun {
   readonly #isScheduled: boolean;
   readonly #fates: Fate[] = [];
   readonly #seen = new Map<RecordKey, string>();
-  readonly counts = { written: 0, moments: 0 };
+  readonly #opened = new WeakMap<Uint8Array, readonly StoredSegment[]>();
+  readonly counts = { written: 0, moments: 0, packs: 0 };
   #isOver = false;
   #isTargetWell = true;
   /** How long the target takes for each object. 0: it differs. */
@@ -102,6 +108,7 @@ class BackupRun {
     this.#cluster.removeEveryMs = 250;
     this.#cluster.tombstonesKeptMs = 1_000;
     if (this.#isScheduled) this.#cluster.backupSchedules = [{ name: TARGET, everyMs: 400, keepMs: 3_600_000 }];
+    this.#cluster.packPeriods = PERIODS;
     this.#cluster.backups.onWrite = (name, _bytes, store) => this.#onWrite(name, store);
     this.#requests = new Requests(this.#cluster, trace);
   }
@@ -123,7 +130,49 @@ class BackupRun {
     const isShared = this.#cluster.members.length > this.#cluster.onePerStore().length;
     if (this.#isScheduled && !isShared && afresh > AFRESH_MAX)
       throw new InvariantBroken(11, `stores that are copied all the time were copied afresh ${afresh} times`);
+    this.counts.packs = [...this.#cluster.backups.objects.keys()].filter((name) => name.endsWith('.tar')).length;
     await this.#checkMoments();
+    await this.#checkRestore();
+  }
+
+  /** One object of the latest backup fails. The other stores have all keys of the namespaces that are in every region. */
+  async #checkRestore(): Promise<void> {
+    const { backups } = this.#cluster;
+    const { segments } = this.#random.pick(pointAt((await listBackup(backups)).segments, Number.MAX_SAFE_INTEGER));
+    const { object, pack } = this.#random.pick(segments.slice(0, Math.max(1, segments.length - 1)));
+    if (pack || (segments.length > 1 && this.#random.chance(0.5))) backups.objects.delete(object.name);
+    else backups.damaged.add(object.name);
+    const namespaces = ALL_NAMESPACES.filter(({ placement }) => placement === 'all');
+    const before = await inVirtualTime(this.#cluster, this.#answersOf(namespaces));
+    await restoreSimulated(
+      this.#cluster,
+      this.#requests,
+      namespaces.map(({ name }) => name),
+    );
+    const after = await inVirtualTime(this.#cluster, this.#answersOf(namespaces));
+    for (const [key, answer] of before)
+      if (after.get(key) !== answer)
+        throw new InvariantBroken(1, `${key} was ${answer}, and is ${after.get(key)} after a restore`);
+  }
+
+  /** What reads answer, with the winner first. */
+  async #answersOf(namespaces: readonly SimulatedNamespace[]): Promise<ReadonlyMap<string, string>> {
+    const answers = new Map<string, string>();
+    const common = Array.from({ length: COMMON_KEYS }, (_none, at) => `k${at}`);
+    await this.#time.sleep(SPREAD_MS);
+    const reads = namespaces.flatMap((namespace) => {
+      const own = this.#fates.filter((fate) => fate.namespace === namespace).map(({ key }) => key);
+      return [...common, ...own].map(async (key) => {
+        const told = await this.#requests.ask(this.#cluster.members[0] as Member, async (node) =>
+          node.service.keyValues.get(namespace.name, key, this.#requests.options('quorum')),
+        );
+        if (told.kind !== 'answered') throw new InvariantBroken(11, 'a quiet cluster cannot be read');
+        const { values } = told.answer;
+        answers.set(`${namespace.name}/${key}`, `[${textOf(values.slice(0, 1))}] of [${textOf(values)}]`);
+      });
+    });
+    await Promise.all(reads);
+    return answers;
   }
 
   async #script(): Promise<void> {
@@ -335,11 +384,13 @@ class BackupRun {
       );
   }
 
-  #segments(): (SegmentName & { readonly bytes: Uint8Array })[] {
-    return [...this.#cluster.backups.objects].flatMap(([name, bytes]) => {
-      const segment = parseSegmentName(name);
-      return segment ? [{ ...segment, bytes }] : [];
+  /** All segments, whether they were packed or not. */
+  #segments(): StoredSegment[] {
+    const all = [...this.#cluster.backups.objects].flatMap(([name, stored]) => {
+      if (!this.#opened.has(stored)) this.#opened.set(stored, segmentsOf(name, stored));
+      return this.#opened.get(stored) ?? [];
     });
+    return [...new Map(all.map((segment) => [segment.object.name, segment])).values()];
   }
 
   async #onWrite(name: string, store: () => void): Promise<void> {
@@ -349,7 +400,7 @@ class BackupRun {
     if (!fails || this.#random.chance(0.5)) {
       store();
       const segment = parseSegmentName(name);
-      if (segment?.isEnd)
+      if (segment?.isEnd && !segment.pack)
         try {
           this.#checkState(segment);
         } catch (error) {
@@ -391,8 +442,8 @@ class BackupRun {
       ({ store, copy, upTo }) => store === end.store && copy === end.copy && upTo <= end.upTo,
     );
     // Two nodes of a shared store may copy at once, while they do not reach each other.
-    for (const { bytes } of segments.sort((a, b) => a.upTo - b.upTo || a.atMs - b.atMs))
-      for (const { key, record } of segmentRows(bytes)) rows.set(key, record);
+    for (const { stored } of segments.sort((a, b) => a.upTo - b.upTo || a.atMs - b.atMs))
+      for (const { key, record } of segmentRows(stored)) rows.set(key, record);
     return rows;
   }
 
@@ -403,21 +454,26 @@ class BackupRun {
   }
 
   async #checkMoments(): Promise<void> {
-    const segments = await segmentsIn(this.#cluster.backups);
+    const segments = (await listBackup(this.#cluster.backups)).segments;
     const times = this.#segments().flatMap(({ isEnd, atMs }) => (isEnd ? [atMs] : []));
     const moments = Array.from({ length: this.#isScheduled ? MOMENTS : 0 }, () => this.#random.pick(times));
     const lastMs = Math.max(...times);
     for (const timeMs of [...moments, lastMs]) {
-      const point = pointAt(segments, timeMs);
-      if (point.length === this.#cluster.onePerStore().length) await this.#checkMoment(point, timeMs === lastMs);
+      const point = pointAt(await openedAt(this.#cluster.backups, segments, timeMs), timeMs);
+      if (!point.some(({ atMs }) => atMs === timeMs))
+        throw new InvariantBroken(1, `the moment ${timeMs} cannot be restored`);
+      if (point.length === this.#cluster.onePerStore().length)
+        await this.#checkMoment(point, timeMs, timeMs === lastMs);
     }
   }
 
-  async #checkMoment(point: readonly StorePoint[], isLast: boolean): Promise<void> {
+  async #checkMoment(point: readonly StorePoint[], timeMs: number, isLast: boolean): Promise<void> {
     const times = point.map(({ atMs }) => atMs - EPOCH_MS);
     const [fromMs, toMs] = [Math.min(...times) - SLACK_MS, Math.max(...times) + SLACK_MS];
-    const merged = await MergedRows.read(this.#cluster.backups, point, () => true, tmpdir());
+    const { rows: merged } = await readSimulated(this.#cluster, timeMs);
     try {
+      if (merged.brokenStores.size > 0)
+        throw new InvariantBroken(1, `the copy of ${[...merged.brokenStores].join()} has a gap`);
       const present = new Map<RecordKey, string>();
       for (const namespace of await merged.namespaces())
         for await (const { key, values } of merged.keys(namespace))
@@ -440,6 +496,13 @@ class BackupRun {
       await merged.close();
     }
   }
+}
+
+function segmentsOf(name: string, stored: Uint8Array): readonly StoredSegment[] {
+  const parsed = parseSegmentName(name);
+  if (!parsed) return [];
+  const segment = { ...parsed, object: { name, bytes: stored.length }, stored };
+  return parsed.pack ? segmentsOfPack(segment) : [segment];
 }
 
 const textOf = (values: readonly { readonly body: Uint8Array | null }[]): string =>

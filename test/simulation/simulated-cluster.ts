@@ -11,6 +11,7 @@ import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store
 import { keyedSeal } from '@meridian/server/adapters/system/keyed-seal';
 import { sha256 } from '@meridian/server/adapters/system/sha256';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
+import type { PackPeriods } from '@meridian/server/node/backup/pack-segments';
 import {
   COMPARE_EVERY_MS,
   DROP_RETENTION_MS,
@@ -83,6 +84,7 @@ export class SimulatedCluster {
   readonly backups = new SimulatedTarget();
   /** For nodes that start later. */
   backupSchedules: readonly BackupSchedule[] = [];
+  packPeriods: PackPeriods | undefined;
   /** An old program that cannot open its store any more is replaced by the new one. */
   installsNeededProgram = false;
   /** The change of the layout that is under way may be cancelled. */
@@ -218,7 +220,7 @@ export class SimulatedCluster {
       compressor: simulatedCompressor(clock, 1 + 3 * (this.members.indexOf(member) % 3)),
       openBackupTarget: async () => this.backups,
       backupSchedules: this.backupSchedules,
-      segmentLimits: SEGMENT_LIMITS,
+      segmentLimits: { ...SEGMENT_LIMITS, ...(this.packPeriods && { periods: this.packPeriods }) },
       accessRules: this.accessRules,
       rateLimits: this.rateLimits,
       log: this.#logOf(member),

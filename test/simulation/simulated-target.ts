@@ -1,11 +1,24 @@
-import { type BackupTarget, BackupTargetError } from '@meridian/server/ports/backup-target';
+import { type Backup, type BackupTarget, BackupTargetError } from '@meridian/server/ports/backup-target';
 
-/** Keeps backups in memory. */
-export class SimulatedTarget implements BackupTarget {
+/** Keeps backups in memory, neither compressed nor encrypted. */
+export class SimulatedTarget implements BackupTarget, Backup {
+  readonly target: BackupTarget = this;
   readonly objects = new Map<string, Uint8Array>();
   /** Called with each object that is written. May delay `store`, or fail before or after it. */
   onWrite: (name: string, bytes: Uint8Array, store: () => void) => Promise<void> = async (_name, _bytes, store) =>
     store();
+
+  /** Objects that a disk has damaged. The checksum of a real segment shows that. */
+  readonly damaged = new Set<string>();
+
+  async encode(segment: Uint8Array): Promise<Uint8Array> {
+    return segment;
+  }
+
+  async decode(name: string, stored: Uint8Array): Promise<Uint8Array> {
+    if (this.damaged.has(name)) throw new BackupTargetError('DAMAGED', `${name} cannot be read.`);
+    return stored;
+  }
 
   async write(name: string, bytes: Uint8Array): Promise<void> {
     await this.onWrite(name, bytes, () => {

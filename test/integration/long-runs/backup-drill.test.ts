@@ -5,8 +5,8 @@ import { pathToFileURL } from 'node:url';
 import { dot, record, sibling } from '@meridian/core/causality/record.testing';
 import type { Sequence } from '@meridian/core/ids';
 import { BACKUP_MARKER } from '@meridian/core/wire/backup-names';
+import { CodedBackup } from '@meridian/server/adapters/backup/coded-backup';
 import { openFolderTarget } from '@meridian/server/adapters/backup/folder-target';
-import { PackedTarget } from '@meridian/server/adapters/backup/packed-target';
 import { writeSegment } from '@meridian/server/backup/segments.testing';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { startNode } from '@meridian/server/serve/assemble-node';
@@ -36,7 +36,7 @@ async function copy(expiresAtMs: number | null = null): Promise<void> {
         expiresAtMs: key === 'b' ? expiresAtMs : null,
       }),
     );
-  const target = new PackedTarget(await openFolderTarget(join(folder, 'backups')), {});
+  const target = new CodedBackup(await openFolderTarget(join(folder, 'backups')), {});
   await writeSegment(
     target,
     { copy: COPY_MS, after: at as Sequence, upTo: (at + 1) as Sequence, atMs: COPY_MS + at },

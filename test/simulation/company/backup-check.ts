@@ -3,7 +3,8 @@ import { EMPTY_VECTOR, join } from '@meridian/core/causality/version-vector';
 import { recordKey } from '@meridian/core/ids';
 import { decodeVector } from '@meridian/core/wire/record-codec';
 import { MergedRows } from '@meridian/server/backup/merged-rows';
-import { pointAt, segmentsIn } from '@meridian/server/backup/restore-point';
+import { pointAt } from '@meridian/server/backup/restore-point';
+import { listBackup } from '@meridian/server/node/backup/listing';
 import { InvariantBroken } from '../invariant-broken.ts';
 import type { Member } from '../member.ts';
 import type { EventualJudge } from './eventual-judge.ts';
@@ -32,7 +33,7 @@ export async function takeBackup(front: Front): Promise<void> {
 
 /** A restore must find each key as its history says. This uses a real folder, so it runs after virtual time has stopped. */
 export async function checkBackup({ cluster }: Front, judge: EventualJudge): Promise<void> {
-  const point = pointAt(await segmentsIn(cluster.backups), NEVER);
+  const point = pointAt((await listBackup(cluster.backups)).segments, NEVER);
   const merged = await MergedRows.read(cluster.backups, point, () => true, tmpdir());
   try {
     const found = new Map<string, string>();

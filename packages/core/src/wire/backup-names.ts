@@ -5,6 +5,10 @@ import { type Sequence, type StoreId, storeNameOf } from '../ids.ts';
  * says which rows it has, so a list of the names is enough to know what can be restored:
  *
  * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time>-<end | part | keys>`
+ *
+ * A pack is a tar file of consecutive segments of the kind `end`. It stands in the list like one long segment:
+ *
+ * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time of the last>-<time of the first>-<number of segments>.tar`
  */
 export const BACKUP_FORMAT = 2;
 
@@ -42,6 +46,8 @@ export interface SegmentName {
    * then has all rows up to that segment's `upTo`.
    */
   readonly isByKey?: true;
+  /** Set if this is a pack. `fromMs` is the time of its first segment, and `atMs` that of its last. */
+  readonly pack?: { readonly fromMs: number; readonly segments: number };
 }
 
 const SEQUENCE_DIGITS = 16;
@@ -52,18 +58,35 @@ export function segmentsOf(store: StoreId): string {
   return `stores/${store}/`;
 }
 
-export function segmentName({ store, copy, epoch, after, upTo, atMs, isEnd, isByKey }: SegmentName): string {
-  const range = `${sequenceText(after)}-${sequenceText(upTo)}`;
-  return `${segmentsOf(store)}${copy}.${epoch}/${range}-${atMs}-${isEnd ? 'end' : isByKey ? 'keys' : 'part'}`;
+/** The folder that has the objects of one copy, with a slash at its end. */
+export function folderOf({ store, copy, epoch }: Pick<SegmentName, 'store' | 'copy' | 'epoch'>): string {
+  return `${segmentsOf(store)}${copy}.${epoch}/`;
+}
+
+export function segmentName(segment: SegmentName): string {
+  const { after, upTo, atMs, isEnd, isByKey, pack } = segment;
+  const kind = pack ? `${pack.fromMs}-${pack.segments}.tar` : isEnd ? 'end' : isByKey ? 'keys' : 'part';
+  return `${folderOf(segment)}${sequenceText(after)}-${sequenceText(upTo)}-${atMs}-${kind}`;
+}
+
+/** The time of the first segment of a pack, or that of a single segment. */
+export const firstMsOf = ({ pack, atMs }: SegmentName): number => pack?.fromMs ?? atMs;
+
+/** Whether all that `inner` has lies within the sequences and times of `outer`, which is of the same copy. */
+export function covers(outer: SegmentName, inner: SegmentName): boolean {
+  const hasSequences = outer.after <= inner.after && inner.upTo <= outer.upTo;
+  return hasSequences && firstMsOf(outer) <= firstMsOf(inner) && inner.atMs <= outer.atMs;
 }
 
 /** Matches a time in milliseconds since 1970. With 13 digits, names sort by time until the year 2286. */
 const TIME = '(\\d{13})';
-const NAME = new RegExp(`^stores/([^/]+)/${TIME}\\.(\\d+)/(\\d{16})-(\\d{16})-${TIME}-(end|part|keys)$`);
+const NAME = new RegExp(
+  `^stores/([^/]+)/${TIME}\\.(\\d+)/(\\d{16})-(\\d{16})-${TIME}-(end|part|keys|${TIME}-(\\d+)\\.tar)$`,
+);
 
 /** Parses a name made by `segmentName`. Returns `undefined` if the object is not a segment. */
 export function parseSegmentName(name: string): SegmentName | undefined {
-  const [, store, copy, epoch, after, upTo, at, kind] = NAME.exec(name) ?? [];
+  const [, store, copy, epoch, after, upTo, at, kind, from, segments] = NAME.exec(name) ?? [];
   if (store === undefined || copy === undefined || at === undefined) return undefined;
   return {
     store: store as StoreId,
@@ -72,8 +95,9 @@ export function parseSegmentName(name: string): SegmentName | undefined {
     after: Number(after) as Sequence,
     upTo: Number(upTo) as Sequence,
     atMs: Number(at),
-    isEnd: kind === 'end',
+    isEnd: kind === 'end' || from !== undefined,
     ...(kind === 'keys' && { isByKey: true }),
+    ...(from !== undefined && { pack: { fromMs: Number(from), segments: Number(segments) } }),
   };
 }
 

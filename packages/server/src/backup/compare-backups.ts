@@ -27,7 +27,8 @@ export async function compareBackups(before: MergedRows, after: MergedRows): Pro
   return { isEqual: true, keys };
 }
 
-/** Concurrent values are compared as a set, because a restore by release 0.3.0 changes which of them is the winner. */
-function textsOf(values: BackupKey['values']): ReadonlySet<string> {
-  return new Set(values.map(({ body, contentType }) => `${contentType} ${Buffer.from(body ?? []).toString('base64')}`));
+/** The winner, and all concurrent values. */
+function textsOf(values: BackupKey['values']): readonly [string | undefined, ReadonlySet<string>] {
+  const texts = values.map(({ body, contentType }) => `${contentType} ${Buffer.from(body ?? []).toString('base64')}`);
+  return [texts[0], new Set(texts)];
 }

@@ -7,8 +7,9 @@ import { amountOfWhole } from '@meridian/core/edits/amount';
 import { incrementRecord } from '@meridian/core/released/counter';
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../test/simulation/simulated-target.ts';
+import { listBackup } from '../node/backup/listing.ts';
 import { MergedRows } from './merged-rows.ts';
-import { pointAt, segmentsIn } from './restore-point.ts';
+import { pointAt } from './restore-point.ts';
 import { writeSegment } from './segments.testing.ts';
 
 const AT_MS = 1_767_225_600_000;
@@ -18,7 +19,7 @@ const DEFAULT = { id: namespaceIdFor('default', 1), definition: DEFAULT_DEFINITI
 async function restored(records: Readonly<Record<string, VersionedRecord>>): Promise<Readonly<Record<string, string>>> {
   const target = new SimulatedTarget();
   await writeSegment(target, { atMs: AT_MS }, records);
-  const point = pointAt(await segmentsIn(target), AT_MS);
+  const point = pointAt((await listBackup(target)).segments, AT_MS);
   const rows = await MergedRows.read(target, point, () => true, tmpdir());
   const found: Record<string, string> = {};
   for await (const { key, values } of rows.keys(DEFAULT))

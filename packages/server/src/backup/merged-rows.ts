@@ -4,10 +4,12 @@ import { mergeRecords } from '@meridian/core/causality/merge';
 import type { Sibling } from '@meridian/core/causality/record';
 import { compareBallots } from '@meridian/core/coordination/paxos/ballot';
 import { registerRecord } from '@meridian/core/coordination/paxos/register';
+import { LAYOUT_NAME, type LayoutDefinition, placedIn } from '@meridian/core/definitions/layout-definition';
 import {
   CATALOG_NAMESPACE,
   DEFAULT_DEFINITION,
   type Definition,
+  definitionKey,
   isNamespaceKey,
   namespaceIdFor,
   namespaceNameOf,
@@ -19,6 +21,8 @@ import {
   plainKeyOf,
   type RecordKey,
   recordKey,
+  type StoreName,
+  storeNameOf,
 } from '@meridian/core/ids';
 import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
 import { shownValues } from '@meridian/core/shown/whole-values';
@@ -28,12 +32,15 @@ import { decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-co
 import { isReadable } from '@meridian/core/wire/stored-record';
 import { ClassicLevel, type Iterator } from 'classic-level';
 import { unpack } from '../adapters/compression/codings.ts';
-import { type BackupRow, segmentRows } from '../node/backup/segment.ts';
-import type { BackupTarget } from '../ports/backup-target.ts';
-import type { StorePoint } from './restore-point.ts';
+import type { BackupRow } from '../node/backup/segment.ts';
+import type { Backup } from '../ports/backup-target.ts';
+import { readSegments } from './read-segments.ts';
+import { isWhole, type StorePoint } from './restore-point.ts';
 
 const ROWS_AT_ONCE = 2_000;
 const BYTES_AT_ONCE = 1024 * 1024;
+/** The rows of many small segments are merged in one step. */
+const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 /** With larger buffers and files than by default, LevelDB writes each row fewer times. */
 const LEVEL_OPTIONS = {
   keyEncoding: 'utf8',
@@ -71,10 +78,13 @@ export class MergedRows {
   readonly earliestAtMs: number;
   /** How many rows a disk had damaged before they were copied. They are left out. */
   damaged = 0;
+  /** The stores of which an object is missing or damaged. Their other objects were read. */
+  readonly brokenStores: Set<StoreName>;
 
   private constructor(folder: string, rows: Rows, point: readonly StorePoint[]) {
     this.#folder = folder;
     this.#rows = rows;
+    this.brokenStores = new Set(point.filter((store) => !isWhole(store)).map(({ store }) => store));
     const times = point.map(({ atMs }) => atMs);
     this.atMs = Math.max(...times);
     this.earliestAtMs = Math.min(...times);
@@ -83,10 +93,10 @@ export class MergedRows {
   /**
    * Reads the segments of `point`, and keeps the keys that `wants` selects. The definitions of namespaces are always kept.
    * `onRead` gets the size of each object that was read.
-   * @throws BackupTargetError, MalformedBytes, UnknownSegmentFormat
+   * @throws BackupTargetError, UnknownSegmentFormat
    */
   static async read(
-    target: BackupTarget,
+    backup: Backup,
     point: readonly StorePoint[],
     wants: (namespace: string, key: string) => boolean,
     parentFolder: string,
@@ -97,18 +107,27 @@ export class MergedRows {
     const merged = new MergedRows(folder, rows, point);
     try {
       await rows.open();
-      for (const { object } of point.flatMap(({ segments }) => segments)) {
-        const wanted: BackupRow[] = [];
-        for (const row of segmentRows(await target.read(object.name))) {
+      const wanted: BackupRow[] = [];
+      let wantedBytes = 0;
+      const listed = point.flatMap(({ segments }) => segments);
+      for await (const { segment, rows: found, bytes } of readSegments(backup, listed)) {
+        if (!found) merged.brokenStores.add(storeNameOf(segment.store));
+        const before = wanted.length;
+        for (const row of found ?? []) {
           const id = namespaceIdOf(row.key);
           if (id !== CATALOG_NAMESPACE && !wants(namespaceNameOf(id), plainKeyOf(row.key))) continue;
           if (isReadable(row.record)) wanted.push(row);
           else merged.damaged += 1;
-          if (wanted.length >= ROWS_AT_ONCE) await merged.#add(wanted.splice(0));
         }
-        await merged.#add(wanted);
-        onRead(object.bytes);
+        // A row keeps its whole segment in memory.
+        if (wanted.length > before) wantedBytes += wanted.at(-1)?.record.buffer.byteLength ?? 0;
+        if (wanted.length >= ROWS_AT_ONCE || wantedBytes >= WAITING_BYTES_MAX) {
+          await merged.#addAll(wanted.splice(0));
+          wantedBytes = 0;
+        }
+        onRead(bytes);
       }
+      await merged.#addAll(wanted);
       return merged;
     } catch (error) {
       await merged.close();
@@ -116,16 +135,29 @@ export class MergedRows {
     }
   }
 
+  async #addAll(rows: readonly BackupRow[]): Promise<void> {
+    for (let at = 0; at < rows.length; at += ROWS_AT_ONCE) await this.#add(rows.slice(at, at + ROWS_AT_ONCE));
+  }
+
   async #add(rows: readonly BackupRow[]): Promise<void> {
-    // Two rows of one key in this batch need no merging: both are of one store, so the later includes the earlier.
     const found = await this.#rows.getMany(rows.map(({ key }) => key));
-    const batch = this.#rows.batch();
+    const changed = new Map<RecordKey, Uint8Array>();
     for (const [at, { key, record }] of rows.entries()) {
-      const merged = mergedBytes(found[at], record);
+      const before = changed.get(key) ?? found[at];
+      const merged = mergedBytes(before, record);
       // Replicas mostly hold the same rows, so most rows of a further store need not be written again.
-      if (merged !== found[at]) batch.put(key, merged);
+      if (merged !== before) changed.set(key, merged);
     }
+    const batch = this.#rows.batch();
+    for (const [key, bytes] of changed) batch.put(key, bytes);
     await batch.write();
+  }
+
+  /** The layout that the cluster had agreed on. The first releases have not stored one. */
+  async layout(): Promise<LayoutDefinition | undefined> {
+    const bytes = await this.#rows.get(definitionKey(LAYOUT_NAME));
+    const body = bytes && this.#valuesOf(bytes)[0]?.body;
+    return body ? (JSON.parse(Buffer.from(body).toString('utf8')) as LayoutDefinition) : undefined;
   }
 
   /** The namespaces that existed at that moment, without the dropped ones. */
@@ -135,9 +167,15 @@ export class MergedRows {
       const body = isNamespaceKey(key) ? this.#valuesOf(bytes)[0]?.body : undefined;
       if (body) found.set(plainKeyOf(key), JSON.parse(Buffer.from(body).toString('utf8')) as Definition);
     }
+    const running = (await this.layout())?.running;
     return [...found]
       .filter(([, { isDropped }]) => !isDropped)
-      .map(([name, definition]) => ({ name, id: namespaceIdFor(name, definition.generation), definition }));
+      .map(([name, defined]) => {
+        const id = namespaceIdFor(name, defined.generation);
+        // The layout has the placement of a namespace that was moved.
+        const { placement } = running ? placedIn(running, id, defined.placement) : defined;
+        return { name, id, definition: { ...defined, placement } };
+      });
   }
 
   /** The keys of a namespace that had a value, in order. */

@@ -1,66 +1,144 @@
-import type { BackupTarget } from '../ports/backup-target.ts';
-import { MergedRows } from './merged-rows.ts';
+import { retirementOf } from '@meridian/core/definitions/layout-definition';
+import { storeNameOf } from '@meridian/core/ids';
+import { isCovered, settingsOf } from '../node/backup/copy-notes.ts';
+import { type Listing, listBackup, type Segment } from '../node/backup/listing.ts';
+import type { Backup } from '../ports/backup-target.ts';
+import { hasEveryKey } from './coverage.ts';
+import { type BackupNamespace, MergedRows } from './merged-rows.ts';
 import { RestoreRefused } from './restore-errors.ts';
-import { absentFrom, isWhole, pointAt, type Segment, type StorePoint, segmentsIn } from './restore-point.ts';
+import { absentFrom, momentsIn, openedAt, pointAt, type StorePoint } from './restore-point.ts';
 import type { Observer, Warning } from './surroundings.ts';
 
 /** The last copies of stores that are backed up continuously are closer together than this. */
 const BEHIND_MS_MAX = 60_000;
+/** An object that is dated further ahead than this was written by a node with a wrong clock. It would hide all later ones. */
+const AHEAD_MS_MAX = 5 * 60_000;
 
-/** A backup, and the moment at which it is to be read. */
+/** A backup, and what is to be read of it. */
 export interface BackupSource {
-  readonly target: BackupTarget;
-  /** Gives the moment in milliseconds since 1970. It is asked after the listing, so "15 minutes ago" counts from then. */
-  readonly momentMs: () => number;
+  readonly backup: Backup;
+  readonly nowMs: number;
+  /** The moment, in milliseconds since 1970. `undefined`: the latest. */
+  readonly atMs?: number | undefined;
+  /** The names of stores that are not read. */
+  readonly withoutStores?: readonly string[] | undefined;
+  /** Whether stores are read that the cluster had retired. They may bring deleted keys back. */
+  readonly withRetired?: boolean | undefined;
+  /** Whether a namespace may be read although damage may have taken keys of it. */
+  readonly allowsMissing?: boolean | undefined;
   /** The merged rows are kept in a new folder inside this one. */
   readonly scratchFolder: string;
+}
+
+export interface ReadBackup {
+  /** The caller closes them. */
+  readonly rows: MergedRows;
+  /** Whether the target was meant to get this namespace. One with a region gets only some. */
+  readonly isHeld: (namespace: BackupNamespace) => boolean;
+  /**
+   * Whether each key of the namespace was in a store that could be read whole.
+   * @throws RestoreRefused if it was never held, or if damage is the reason and the source does not allow that
+   */
+  readonly check: (namespace: BackupNamespace) => boolean;
 }
 
 type Wants = (namespace: string, key: string) => boolean;
 
 /**
- * Reads the keys that `wants` selects, as they were at the moment of the source. `restore-point.ts` chooses the segments
- * of each store, and `merged-rows.ts` merges their rows. The caller closes the result.
- * @throws RestoreRefused, BackupTargetError, MalformedBytes, UnknownSegmentFormat
+ * Reads the keys that `wants` selects, as they were at the moment of the source. `restore-point.ts` chooses the segments of each store,
+ * and `merged-rows.ts` merges their rows. @throws RestoreRefused, BackupTargetError, UnknownSegmentFormat
  */
-export async function readBackup(source: BackupSource, wants: Wants, observer: Observer): Promise<MergedRows> {
-  const segments = await segmentsIn(source.target);
-  const point = wholePointAt(segments, source.momentMs());
-  for (const warning of warningsAbout(point, segments)) await observer.warn(warning);
-  const rows = await merge(source, point, wants, observer);
-  try {
-    if (rows.damaged > 0) await observer.warn({ kind: 'records-damaged', records: rows.damaged });
-    return rows;
-  } catch (error) {
+export async function readBackup(source: BackupSource, wants: Wants, observer: Observer): Promise<ReadBackup> {
+  const listing = await listBackup(source.backup.target);
+  let segments = await chosenSegments(source, listing, observer);
+  for (;;) {
+    const point = pointIn(segments, source);
+    const rows = await merge(source, point, wants, observer);
+    try {
+      // Which stores were retired is known only now, from the rows.
+      const layout = source.withRetired ? undefined : await rows.layout();
+      const retired = point.filter(({ id }) => retirementOf(layout, id));
+      if (retired.length === 0 || retired.length === point.length) {
+        for (const warning of warningsAbout(point, segments, rows)) await observer.warn(warning);
+        return await judged(source, listing, point, rows);
+      }
+      for (const { store } of retired) await observer.warn({ kind: 'store-retired', store });
+      segments = segments.filter(({ store }) => !retirementOf(layout, store));
+    } catch (error) {
+      await rows.close();
+      throw error;
+    }
     await rows.close();
-    throw error;
   }
 }
 
-function wholePointAt(segments: readonly Segment[], atMs: number): readonly StorePoint[] {
-  const point = pointAt(segments, atMs);
-  if (point.length === 0) {
-    const ends = segments.filter(({ isEnd }) => isEnd).map((end) => end.atMs);
-    const firstMs = ends.length === 0 ? undefined : Math.min(...ends);
-    throw new RestoreRefused({ kind: 'no-complete-copy', atMs, firstMs });
-  }
-  const broken = point.find((store) => !isWhole(store));
-  if (broken) throw new RestoreRefused({ kind: 'segment-missing', store: broken.store });
-  return point;
+const momentOf = ({ atMs, nowMs }: BackupSource): number => atMs ?? nowMs + AHEAD_MS_MAX;
+
+async function chosenSegments(
+  source: BackupSource,
+  { segments }: Listing,
+  observer: Observer,
+): Promise<readonly Segment[]> {
+  const { backup, nowMs, withoutStores = [] } = source;
+  const stores = new Set<string>(segments.map(({ store }) => storeNameOf(store)));
+  const unknown = withoutStores.find((store) => !stores.has(store));
+  if (unknown !== undefined) throw new RestoreRefused({ kind: 'no-such-store', store: unknown, found: [...stores] });
+  const chosen = segments.filter(({ store }) => !withoutStores.includes(storeNameOf(store)));
+  const ahead = chosen.findLast(({ atMs }) => atMs > nowMs + AHEAD_MS_MAX);
+  if (ahead) await observer.warn({ kind: 'dated-ahead', store: storeNameOf(ahead.store), atMs: ahead.atMs });
+  return openedAt(backup.target, chosen, momentOf(source));
+}
+
+function pointIn(segments: readonly Segment[], source: BackupSource): readonly StorePoint[] {
+  const atMs = momentOf(source);
+  const point = pointAt(segments, atMs, source.atMs === undefined);
+  if (point.length > 0) return point;
+  throw new RestoreRefused({ kind: 'no-complete-copy', atMs, firstMs: momentsIn(segments).fromMs ?? undefined });
 }
 
 /** Names the stores whose writes a restore of this point may lack. */
-function warningsAbout(point: readonly StorePoint[], segments: readonly Segment[]): readonly Warning[] {
-  const lastMs = Math.max(...point.map(({ atMs }) => atMs));
+function warningsAbout(
+  point: readonly StorePoint[],
+  segments: readonly Segment[],
+  rows: MergedRows,
+): readonly Warning[] {
+  const lastMs = rows.atMs;
   const absent = absentFrom(point, segments).map((store): Warning => ({ kind: 'store-absent', store, atMs: lastMs }));
   const behind = point
     .filter(({ atMs }) => lastMs - atMs > BEHIND_MS_MAX)
     .map(({ store, atMs }): Warning => ({ kind: 'store-behind', store, behindMs: lastMs - atMs }));
-  return [...absent, ...behind];
+  const broken = [...rows.brokenStores].map((store): Warning => ({ kind: 'store-broken', store }));
+  const damaged: readonly Warning[] = rows.damaged > 0 ? [{ kind: 'records-damaged', records: rows.damaged }] : [];
+  return [...absent, ...behind, ...broken, ...damaged];
+}
+
+async function judged(
+  { backup, allowsMissing }: BackupSource,
+  listing: Listing,
+  point: readonly StorePoint[],
+  rows: MergedRows,
+): Promise<ReadBackup> {
+  const layout = await rows.layout();
+  const all = layout?.regions.flatMap(({ stores }) => stores.map(({ name }) => name)) ?? [];
+  const unread = all.filter((name) => !point.some(({ store }) => store === name));
+  const lacking = new Set([...unread, ...rows.brokenStores]);
+  const copies = point.flatMap(({ segments }) => segments.slice(0, 1));
+  const settings = await Promise.all(copies.map((copy) => settingsOf(backup.target, copy, listing)));
+  const region = settings.find((one) => one.region !== undefined)?.region;
+  const isHeld = ({ definition }: BackupNamespace): boolean => isCovered(region, definition.placement);
+  const check = (namespace: BackupNamespace): boolean => {
+    const { name, definition } = namespace;
+    if (!isHeld(namespace)) throw new RestoreRefused({ kind: 'never-held', namespace: name, region: String(region) });
+    if (hasEveryKey(definition, layout, lacking)) return true;
+    const [store] = rows.brokenStores;
+    if (store === undefined || allowsMissing) return false;
+    throw new RestoreRefused({ kind: 'keys-missing', store, namespace: name });
+  };
+  return { rows, isHeld, check };
 }
 
 async function merge(
-  { target, scratchFolder }: BackupSource,
+  { backup, scratchFolder }: BackupSource,
   point: readonly StorePoint[],
   wants: Wants,
   observer: Observer,
@@ -75,10 +153,10 @@ async function merge(
   };
   const onRead = (objectBytes: number): void => {
     bytes += objectBytes;
-    progress.update(bytes, rows);
+    progress.update(Math.floor(bytes), rows);
   };
   try {
-    return await MergedRows.read(target, point, countAndSelect, scratchFolder, onRead);
+    return await MergedRows.read(backup, point, countAndSelect, scratchFolder, onRead);
   } finally {
     progress.stop();
   }

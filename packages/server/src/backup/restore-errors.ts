@@ -4,9 +4,15 @@ import type { StoreName } from '@meridian/core/ids';
 export type Refusal =
   /** No store has a complete copy from `atMs` or before. `firstMs` is the time of the earliest one, if there is any. */
   | { readonly kind: 'no-complete-copy'; readonly atMs: number; readonly firstMs: number | undefined }
-  | { readonly kind: 'segment-missing'; readonly store: StoreName }
+  /** The copy of this store is damaged, and the other stores do not have every key of the namespace. */
+  | { readonly kind: 'keys-missing'; readonly store: StoreName; readonly namespace: string }
+  /** The target has got only namespaces with replicas in this region. */
+  | { readonly kind: 'never-held'; readonly namespace: string; readonly region: string }
+  | { readonly kind: 'no-such-store'; readonly store: string; readonly found: readonly string[] }
+  /** The placement that was asked for wants more replicas in this region than the cluster has stores there. */
+  | { readonly kind: 'no-such-placement'; readonly region: string; readonly stores: number }
   /** The backup has only the namespaces in `found`. */
-  | { readonly kind: 'not-in-backup'; readonly namespace: string | undefined; readonly found: readonly string[] }
+  | { readonly kind: 'not-in-backup'; readonly namespace: string; readonly found: readonly string[] }
   | { readonly kind: 'name-taken'; readonly namespace: string }
   | { readonly kind: 'no-live-namespace'; readonly namespace: string }
   | { readonly kind: 'cluster-not-empty'; readonly namespace: string }

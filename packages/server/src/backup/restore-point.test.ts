@@ -2,7 +2,8 @@ import { type Sequence, type StoreId, storeNameOf } from '@meridian/core/ids';
 import { needlessSince } from '@meridian/core/wire/backup-names';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isWhole, pointAt, type Segment } from './restore-point.ts';
+import type { Segment } from '../node/backup/listing.ts';
+import { isWhole, pointAt } from './restore-point.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -46,6 +47,16 @@ describe('a moment to restore', () => {
   it('leaves out stores that had left the cluster', () => {
     const later = segment('eu.a', 10, 7, 8, 20 + 25 * HOUR_MS);
     expect(pointAt([...SEGMENTS, later], later.atMs).map(({ store }) => store)).toEqual(['eu']);
+  });
+
+  it('is not whole if the objects just before that time are missing', () => {
+    const gap = [segment('us.a', 10, 0, 5, 11), segment('us.a', 10, 9, 12, HOUR_MS)];
+    expect([12, HOUR_MS - 1].map((timeMs) => pointAt(gap, timeMs).every(isWhole))).toEqual([true, false]);
+  });
+
+  it('is the end of the copy if the latest is wanted, though a clock was ahead before', () => {
+    const ahead = [segment('us.a', 10, 0, 5, 90), segment('us.a', 10, 5, 9, 20)];
+    expect(pointAt(ahead, 99, true)).toMatchObject([{ atMs: 20, segments: ahead }]);
   });
 
   it('is not whole if an object is missing', () => {

@@ -1,21 +1,8 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/ids';
-import { parseSegmentName, type SegmentName } from '@meridian/core/wire/backup-names';
-import { isReadable } from '@meridian/core/wire/stored-record';
-import { segmentRows } from '../node/backup/segment.ts';
-import type { BackupObject, BackupTarget } from '../ports/backup-target.ts';
-
-export interface Segment extends SegmentName {
-  readonly object: BackupObject;
-}
-
-/** Reads an object, and counts its records. @throws BackupTargetError, MalformedBytes, UnknownSegmentFormat */
-export async function recordsIn(
-  { object }: Segment,
-  target: BackupTarget,
-): Promise<{ readonly all: number; readonly damaged: number }> {
-  const rows = [...segmentRows(await target.read(object.name))];
-  return { all: rows.length, damaged: rows.filter(({ record }) => !isReadable(record)).length };
-}
+import { firstMsOf } from '@meridian/core/wire/backup-names';
+import { isChain, type Segment } from '../node/backup/listing.ts';
+import { segmentsOfPack } from '../node/backup/pack-file.ts';
+import type { BackupTarget } from '../ports/backup-target.ts';
 
 /** A store as it was at one time, and the segments that must be read to get this state. */
 export interface StorePoint {
@@ -23,16 +10,35 @@ export interface StorePoint {
   readonly id: StoreId;
   readonly atMs: number;
   readonly segments: readonly Segment[];
+  /** Whether the segments that follow are missing, so that this state may be much older than the one that was asked for. */
+  readonly isCutShort: boolean;
 }
 
-/** All segments of a backup, in the order of their names. */
-export async function segmentsIn(target: BackupTarget): Promise<readonly Segment[]> {
-  const segments: Segment[] = [];
-  for await (const object of target.list('stores/')) {
-    const name = parseSegmentName(object.name);
-    if (name) segments.push({ ...name, object });
+/** Replaces each pack that begins by this time and ends after it with its segments, so that `pointAt` can choose among them. */
+export async function openedAt(
+  target: BackupTarget,
+  segments: readonly Segment[],
+  timeMs: number,
+): Promise<readonly Segment[]> {
+  const opened = new Map<Segment, readonly Segment[]>();
+  for (const pack of segments.filter((one) => firstMsOf(one) <= timeMs && timeMs < one.atMs))
+    opened.set(pack, segmentsOfPack({ ...pack, stored: await target.read(pack.object.name) }));
+  return segments.flatMap((segment) => opened.get(segment) ?? segment);
+}
+
+/** The first and the last moment that these segments can restore, and how many there are. The times are `null` without any. */
+export function momentsIn(segments: readonly Segment[]): {
+  readonly fromMs: number | null;
+  readonly untilMs: number | null;
+  readonly moments: number;
+} {
+  let [fromMs, untilMs, moments] = [Number.POSITIVE_INFINITY, 0, 0];
+  for (const segment of segments.filter(({ isEnd }) => isEnd)) {
+    fromMs = Math.min(fromMs, firstMsOf(segment));
+    untilMs = Math.max(untilMs, segment.atMs);
+    moments += segment.pack?.segments ?? 1;
   }
-  return segments;
+  return moments === 0 ? { fromMs: null, untilMs: null, moments } : { fromMs, untilMs, moments };
 }
 
 /**
@@ -41,28 +47,31 @@ export async function segmentsIn(target: BackupTarget): Promise<readonly Segment
  */
 const GONE_AFTER_MS = 24 * 3_600_000;
 
-/** Finds the last complete state of each store at or before this time. `absentFrom` names the stores that are left out. */
-export function pointAt(segments: readonly Segment[], timeMs: number): readonly StorePoint[] {
-  const ends = new Map<StoreName, Segment>();
-  for (const segment of segments) {
-    const store = storeNameOf(segment.store);
-    const before = ends.get(store);
-    if (segment.isEnd && segment.atMs <= timeMs && (!before || segment.atMs >= before.atMs)) ends.set(store, segment);
-  }
-  const lastMs = Math.max(...[...ends.values()].map(({ atMs }) => atMs));
-  const present = [...ends].filter(([, { atMs }]) => lastMs - atMs < GONE_AFTER_MS);
-  return present.map(([store, end]) => ({
-    store,
-    id: end.store,
-    atMs: end.atMs,
-    segments: segments.filter((one) => one.store === end.store && one.copy === end.copy && one.upTo <= end.upTo),
-  }));
-}
+/** A state that is this close to the time that was asked for is good enough, even if the next one is missing. */
+const CLOSE_MS = 60_000;
 
-/** The last complete state of each copy of each store. */
-export function copiesIn(segments: readonly Segment[]): readonly StorePoint[] {
-  const byCopy = Map.groupBy(segments, ({ store, copy }) => `${store}/${copy}`);
-  return [...byCopy.values()].flatMap((copy) => pointAt(copy, Number.MAX_SAFE_INTEGER));
+/**
+ * Finds the last complete state of each store at or before this time. `absentFrom` names the stores that are left out. With `isLatest`,
+ * each copy is taken to its end, because a clock that was ahead may have given an earlier state a later date.
+ */
+export function pointAt(segments: readonly Segment[], timeMs: number, isLatest = false): readonly StorePoint[] {
+  const counts = ({ isEnd, atMs }: Segment): boolean => isEnd && atMs <= timeMs;
+  const ends = new Map<StoreName, Segment>();
+  for (const segment of segments.filter(counts)) {
+    const store = storeNameOf(segment.store);
+    if (segment.atMs >= (ends.get(store)?.atMs ?? 0)) ends.set(store, segment);
+  }
+  const points = [...ends].map(([store, byTime]): StorePoint => {
+    const copy = segments.filter((one) => one.store === byTime.store && one.copy === byTime.copy);
+    const end = isLatest
+      ? copy.filter(counts).reduce((one, other) => (other.upTo > one.upTo ? other : one), byTime)
+      : byTime;
+    const next = copy.find(({ upTo }) => upTo > end.upTo);
+    const isCutShort = next !== undefined && next.after > end.upTo && timeMs - end.atMs > CLOSE_MS;
+    return { store, id: end.store, atMs: end.atMs, segments: copy.filter(({ upTo }) => upTo <= end.upTo), isCutShort };
+  });
+  const lastMs = Math.max(...points.map(({ atMs }) => atMs));
+  return points.filter(({ atMs }) => lastMs - atMs < GONE_AFTER_MS);
 }
 
 /** Names the stores in the backup that have no complete state from the day before this point. */
@@ -72,11 +81,6 @@ export function absentFrom(point: readonly StorePoint[], segments: readonly Segm
 }
 
 /** Whether no segment is missing: each begins where an earlier one ends. */
-export function isWhole({ segments }: StorePoint): boolean {
-  let upTo = 0;
-  for (const segment of segments) {
-    if (segment.after > upTo) return false;
-    upTo = Math.max(upTo, segment.upTo);
-  }
-  return segments.length > 0;
+export function isWhole({ segments, isCutShort }: StorePoint): boolean {
+  return !isCutShort && isChain(segments);
 }

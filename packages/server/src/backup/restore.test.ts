@@ -4,7 +4,8 @@ import { dot, record, sibling } from '@meridian/core/causality/record.testing';
 import type { StoreId } from '@meridian/core/ids';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../test/simulation/simulated-target.ts';
-import { planRestore, type RestoredNamespace, restore, type Wanted } from './restore.ts';
+import { planRestore, type Wanted } from './plan-restore.ts';
+import { type RestoredNamespace, restore } from './restore.ts';
 import { writeSegment } from './segments.testing.ts';
 import type { Observer, RestoreCluster, Time, Warning } from './surroundings.ts';
 
@@ -29,7 +30,7 @@ class Scene {
     namespaceNames: async () => ['default'],
     hasNamespace: async (name) => name === 'default',
     hasKeys: async () => true,
-    regionNames: async () => ['us-east'],
+    regions: async () => new Map([['us-east', 1]]),
     store: async () => ({ name: 'us-1', bytesFree: undefined }),
     prepare: async (name) => {
       this.#change(`prepare ${name}`);
@@ -66,7 +67,7 @@ class Scene {
         this.nowMs += ms;
       },
     };
-    const source = { target, momentMs: () => AT_MS, scratchFolder: tmpdir() };
+    const source = { backup: target, nowMs: AT_MS, scratchFolder: tmpdir() };
     const plan = await planRestore(source, wanted, { cluster, observer });
     this.steps.push(`plan ${plan.namespaces.map(({ into, keys }) => `${keys} for ${into}`).join()}`);
     const onRestored = async (restored: RestoredNamespace) => void this.restored.push(restored);

@@ -1,14 +1,14 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
 import { patiently } from '../bulk/patience.ts';
-import type { BackupNamespace, MergedRows } from './merged-rows.ts';
-import { type BackupSource, readBackup } from './read-backup.ts';
+import type { MergedRows } from './merged-rows.ts';
+import type { PlannedNamespace, RestorePlan } from './plan-restore.ts';
 import { RestoreInterrupted, RestoreRefused } from './restore-errors.ts';
 import { restoredSettings } from './restored-settings.ts';
 import { sendKeys } from './send-keys.ts';
 import type { Observer, RestoreCluster, Time } from './surroundings.ts';
 
 /*
- * Every restore, in stages. `planRestore` runs the first three, which change nothing:
+ * Every restore, in stages. `plan-restore.ts` runs the first three, which change nothing:
  *
  * 1. **Check** that the cluster has a place for what is wanted.
  * 2. **Read** the backup: `read-backup.ts` merges what the stores held at the wanted moment, as replicas would.
@@ -29,34 +29,6 @@ import type { Observer, RestoreCluster, Time } from './surroundings.ts';
 /** The pauses between this many attempts add up to about a minute, which is enough for a node to restart. */
 const ATTEMPTS_MAX = 16;
 
-/** What is to be restored, and where to. */
-export type Wanted =
-  /** All namespaces, into a cluster without keys. */
-  | { readonly kind: 'all' }
-  /** One namespace, in the place of the live one if there is one. */
-  | { readonly kind: 'namespace'; readonly namespace: string }
-  /** The keys with this prefix, into a new namespace with the name `as`. */
-  | { readonly kind: 'copy'; readonly namespace: string; readonly prefix: string; readonly as: string }
-  /** The keys with this prefix, into the live namespace. A key that has a value keeps it, unless `replace` is set. */
-  | { readonly kind: 'keys'; readonly namespace: string; readonly prefix: string; readonly replace: boolean };
-
-export interface PlannedNamespace {
-  readonly from: BackupNamespace;
-  /** The name that it has in the cluster. */
-  readonly into: string;
-  readonly keys: number;
-  readonly bytes: number;
-}
-
-export interface RestorePlan {
-  readonly wanted: Wanted;
-  /** Every store that was read is covered up to this time. */
-  readonly atMs: number;
-  readonly namespaces: readonly PlannedNamespace[];
-  /** What was read. It no longer changes when nodes copy more to the backup. Whoever asked for the plan closes it. */
-  readonly rows: MergedRows;
-}
-
 export interface RestoredNamespace {
   readonly namespace: string;
   readonly counts: RestoreCounts;
@@ -66,37 +38,14 @@ export interface RestoredNamespace {
   readonly tookMs: number;
 }
 
-export interface PlanContext {
+export interface RestoreContext {
   readonly cluster: RestoreCluster;
   readonly observer: Observer;
-}
-
-export interface RestoreContext extends PlanContext {
   readonly time: Time;
   /** Is called once, before the first change. It ends the restore by throwing. */
   readonly confirm: () => Promise<void>;
   /** Is called for each namespace as soon as clients see its keys. */
   readonly onRestored: (restored: RestoredNamespace) => Promise<void>;
-}
-
-/**
- * Finds out what a restore would write, and changes nothing.
- * @throws RestoreRefused, and the errors of `readBackup` and of the cluster
- */
-export async function planRestore(
-  source: BackupSource,
-  wanted: Wanted,
-  { cluster, observer }: PlanContext,
-): Promise<RestorePlan> {
-  // The cluster is checked first, because a large backup takes long to read.
-  await ensurePlace(wanted, cluster);
-  const rows = await readBackup(source, (namespace, key) => isWanted(wanted, namespace, key), observer);
-  try {
-    return { wanted, atMs: rows.earliestAtMs, namespaces: await planNamespaces(wanted, rows), rows };
-  } catch (error) {
-    await rows.close();
-    throw error;
-  }
 }
 
 /**
@@ -109,7 +58,7 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Promi
   await ensureRoom(plan, cluster);
   await context.confirm();
   const startedMs = time.monotonicMs();
-  const regions = new Set(await cluster.regionNames());
+  const regions = await cluster.regions();
   for (const planned of plan.namespaces) {
     const { into } = planned;
     let counts: RestoreCounts;
@@ -117,7 +66,8 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Promi
     if (wanted.kind === 'keys') {
       counts = await fill(into, planned, rows, { replace: wanted.replace }, context);
     } else {
-      const id = await prepare(planned, regions, context);
+      const settings = restoredSettings(planned.from.definition, planned.placement, regions);
+      const id = await retrying(time, () => cluster.prepare(into, settings));
       counts = await fill(id, planned, rows, { replace: true }, context).catch((error: unknown) => {
         throw new RestoreInterrupted(into, error);
       });
@@ -127,53 +77,12 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Promi
   }
 }
 
-async function ensurePlace(wanted: Wanted, cluster: RestoreCluster): Promise<void> {
-  if (wanted.kind === 'copy' && (await cluster.hasNamespace(wanted.as)))
-    throw new RestoreRefused({ kind: 'name-taken', namespace: wanted.as });
-  if (wanted.kind === 'keys' && !(await cluster.hasNamespace(wanted.namespace)))
-    throw new RestoreRefused({ kind: 'no-live-namespace', namespace: wanted.namespace });
-  if (wanted.kind !== 'all') return;
-  for (const namespace of await cluster.namespaceNames())
-    if (await cluster.hasKeys(namespace)) throw new RestoreRefused({ kind: 'cluster-not-empty', namespace });
-}
-
-function isWanted(wanted: Wanted, namespace: string, key: string): boolean {
-  if (wanted.kind === 'all') return true;
-  return namespace === wanted.namespace && (wanted.kind === 'namespace' || key.startsWith(wanted.prefix));
-}
-
-async function planNamespaces(wanted: Wanted, rows: MergedRows): Promise<readonly PlannedNamespace[]> {
-  const all = await rows.namespaces();
-  const namespace = wanted.kind === 'all' ? undefined : wanted.namespace;
-  const chosen = namespace === undefined ? all : all.filter(({ name }) => name === namespace);
-  if (chosen.length === 0)
-    throw new RestoreRefused({ kind: 'not-in-backup', namespace, found: all.map(({ name }) => name) });
-  const planned: PlannedNamespace[] = [];
-  for (const from of chosen) {
-    const { keys, bytes } = await rows.sizeOf(from);
-    planned.push({ from, into: wanted.kind === 'copy' ? wanted.as : from.name, keys, bytes });
-  }
-  return planned;
-}
-
 /** Only the store of the node that is asked is checked. The others are assumed to have as much room. */
 async function ensureRoom({ namespaces }: RestorePlan, cluster: RestoreCluster): Promise<void> {
   const bytesNeeded = namespaces.reduce((sum, { bytes }) => sum + bytes, 0);
   const { name, bytesFree } = await cluster.store();
   if (bytesFree !== undefined && bytesFree < bytesNeeded)
     throw new RestoreRefused({ kind: 'no-room', store: name, bytesFree, bytesNeeded });
-}
-
-/** Returns the id of the new namespace. */
-async function prepare(
-  { from, into }: PlannedNamespace,
-  regions: ReadonlySet<string>,
-  { cluster, time, observer }: RestoreContext,
-): Promise<string> {
-  const settings = restoredSettings(from.definition, regions);
-  if (settings.placement !== from.definition.placement)
-    await observer.warn({ kind: 'placement-changed', namespace: from.name });
-  return retrying(time, () => cluster.prepare(into, settings));
 }
 
 async function fill(

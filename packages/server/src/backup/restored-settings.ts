@@ -1,19 +1,34 @@
 import type { Definition } from '@meridian/core/definitions/namespace-definition';
+import type { Placement } from '@meridian/core/placement/layout';
 import type { RestoredSettings } from './surroundings.ts';
 
-/**
- * The settings that a namespace had, fitted to a cluster with these regions. If the cluster lacks a region of the
- * placement, the namespace gets a replica in each region. Regions that it lacks are also taken out of `localReads`.
- */
-export function restoredSettings(definition: Definition, regions: ReadonlySet<string>): RestoredSettings {
-  const { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes = null } = definition;
+/** How many stores each region of a cluster has. */
+export type Regions = ReadonlyMap<string, number>;
+
+/** The replicas of a placement that the cluster has stores for. If that is none of them, the result is one in each region. */
+export function fittedPlacement(placement: Placement, regions: Regions): Placement {
+  if (placement === 'all') return placement;
+  const fitted = Object.entries(placement)
+    .filter(([region]) => regions.has(region))
+    .map(([region, replicas]) => [region, Math.min(replicas, regions.get(region) ?? 0)] as const);
+  return fitted.some(([, replicas]) => replicas > 0) ? Object.fromEntries(fitted) : 'all';
+}
+
+/** The regions that get data with the placement `after`, and that `before` had kept it out of. */
+export function newRegions(before: Placement, after: Placement, regions: Regions): readonly string[] {
+  const has = (placement: Placement, region: string): boolean => placement === 'all' || (placement[region] ?? 0) > 0;
+  return [...regions.keys()].filter((region) => has(after, region) && !has(before, region));
+}
+
+/** The settings that a namespace had, with this placement. Regions that the cluster lacks are taken out of `localReads`. */
+export function restoredSettings(definition: Definition, placement: Placement, regions: Regions): RestoredSettings {
+  const { mode, conflict, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes = null } = definition;
   const { localReads = [] } = definition;
   const readers = localReads === 'all' ? localReads : localReads.filter((region) => regions.has(region));
-  const fits = placement === 'all' || Object.keys(placement).every((region) => regions.has(region));
   return {
     mode,
     ...(mode === 'strong' ? {} : { conflict, ledger: { keepSeconds: ledgerKeepSeconds } }),
-    placement: fits ? placement : 'all',
+    placement,
     defaultTtl: defaultTtlSeconds,
     quotaBytes,
     ...(mode === 'strong' ? { localReads: readers.length > 0 ? readers : 'none' } : {}),

@@ -18,7 +18,8 @@ export interface RestoreCluster {
   namespaceNames(): Promise<readonly string[]>;
   hasNamespace(name: string): Promise<boolean>;
   hasKeys(namespace: string): Promise<boolean>;
-  regionNames(): Promise<readonly string[]>;
+  /** How many stores each region has. */
+  regions(): Promise<ReadonlyMap<string, number>>;
   /** The store of the node that is asked. `bytesFree` is unknown if that store is a database. */
   store(): Promise<{ readonly name: string; readonly bytesFree: number | undefined }>;
   /** Creates a namespace that no client sees yet, and returns its id. */
@@ -51,8 +52,14 @@ export type Warning =
   | { readonly kind: 'store-behind'; readonly store: StoreName; readonly behindMs: number }
   /** A disk had damaged these records before they were copied, so they are left out. */
   | { readonly kind: 'records-damaged'; readonly records: number }
-  /** The namespace was placed in a region that this cluster lacks, so it gets a replica in each region instead. */
-  | { readonly kind: 'placement-changed'; readonly namespace: string };
+  /** An object of the store is missing or damaged. Its other objects were read. */
+  | { readonly kind: 'store-broken'; readonly store: StoreName }
+  /** The cluster had retired the store, so it is left out. */
+  | { readonly kind: 'store-retired'; readonly store: StoreName }
+  /** The store has an object that is dated in the future. */
+  | { readonly kind: 'dated-ahead'; readonly store: StoreName; readonly atMs: number }
+  /** The target never got this namespace, so a restore of everything leaves it out. */
+  | { readonly kind: 'never-held'; readonly namespace: string };
 
 export interface Progress {
   /** `done` is in the unit of the total, and `rows` counts the rows so far. */
@@ -64,6 +71,6 @@ export interface Progress {
 /** Learns how the work is going. It decides nothing. */
 export interface Observer {
   warn(warning: Warning): Promise<void>;
-  /** Is called when long work begins. The total is in bytes for `read`, keys for `restored`, and thousandths for `backed up`. */
-  progress(work: 'read' | 'restored' | 'backed up', total: number): Progress;
+  /** Is called when long work begins. The total is in bytes for `read`, thousandths for `backed up`, and else keys or objects. */
+  progress(work: 'read' | 'restored' | 'backed up' | 'removed', total: number): Progress;
 }

@@ -18,7 +18,8 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       for await (const _key of clientOf(flags, dependencies, namespace).list({ pageSize: 1 })) return true;
       return false;
     },
-    regionNames: async () => (await client.regions()).map(({ name }) => name),
+    regions: async () =>
+      new Map((await client.regions()).map(({ name, nodes }) => [name, new Set(nodes.map(({ store }) => store)).size])),
     async store() {
       const { name, bytesFree } = (await client.health()).store;
       return { name: String(name), bytesFree: typeof bytesFree === 'number' ? bytesFree : undefined };

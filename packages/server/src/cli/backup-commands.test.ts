@@ -7,11 +7,12 @@ import type { Sequence, StoreId } from '@meridian/core/ids';
 import { BACKUP_FORMAT, BACKUP_MARKER } from '@meridian/core/wire/backup-names';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { CodedBackup } from '../adapters/backup/coded-backup.ts';
 import { openFolderTarget } from '../adapters/backup/folder-target.ts';
-import { PackedTarget } from '../adapters/backup/packed-target.ts';
 import { writeSegment } from '../backup/segments.testing.ts';
 import { SegmentWriter } from '../node/backup/segment.ts';
 import { runCommand } from './command-line.testing.ts';
+import { freePort } from './demo/free-ports.ts';
 import { ServedNode } from './served-node.testing.ts';
 
 const AT_MS = Date.UTC(2026, 0, 2, 3, 4, 5, 678);
@@ -29,7 +30,7 @@ afterEach(() => {
 
 /** Two segments of one store with three keys. Returns their files. */
 async function writeBackup({ publicKey, marker = MARKER }: { publicKey?: string; marker?: object } = {}) {
-  const target = new PackedTarget(await openFolderTarget(join(folder, 'backups')), { publicKey });
+  const target = new CodedBackup(await openFolderTarget(join(folder, 'backups')), { publicKey });
   const names: string[] = [];
   for (const [at, keys] of [['a', 'b'], ['c']].entries()) {
     const range = { after: at as Sequence, upTo: (at + 1) as Sequence, isEnd: at === 1 };
@@ -43,7 +44,7 @@ async function writeBackup({ publicKey, marker = MARKER }: { publicKey?: string;
 }
 
 async function writeEmptyStore(store: string, atMs: number): Promise<void> {
-  const target = new PackedTarget(await openFolderTarget(join(folder, 'backups')), {});
+  const target = new CodedBackup(await openFolderTarget(join(folder, 'backups')), {});
   await writeSegment(target, { store: store as StoreId, atMs });
 }
 
@@ -61,11 +62,12 @@ describe('meridian backup', () => {
   it('lists, verifies and reads what nodes have written', async () => {
     await writeBackup();
     expect((await backup('list', './backups')).out).toMatch(
-      /us\.abc +2026-01-02 03:04:05 UTC +2026-01-02 03:04:05 UTC +1 /,
+      /us\.abc +2026-01-02 03:04:06 UTC +2026-01-02 03:04:06 UTC +1 /,
     );
     expect((await backup('verify', './backups')).out).toMatch(/^The backup is whole: 2 objects with 3 records/);
     expect(await backup('get', './backups', 'b')).toMatchObject({ code: 0, out: 'value b' });
-    expect(await backup('get', './backups', 'b', '--at', '2026-01-02T03:04:05Z')).toMatchObject({ code: 0 });
+    expect(await backup('get', './backups', 'b', '--at', '2026-01-02 03:04:06 UTC')).toMatchObject({ code: 0 });
+    expect(await backup('get', './backups', 'b', '--at', '2026-01-02T03:04:05Z')).toMatchObject({ code: 3 });
     expect(await backup('get', './backups', 'd')).toMatchObject({ code: 3 });
   });
 
@@ -75,7 +77,7 @@ describe('meridian backup', () => {
     const recordOf = (contentType: string) =>
       record([sibling(dot('eu.abc', 1), 1, { body: Buffer.from(text), contentType })]);
     await writeSegment(
-      new PackedTarget(await openFolderTarget(join(folder, 'backups')), {}),
+      new CodedBackup(await openFolderTarget(join(folder, 'backups')), {}),
       { store: 'eu.abc' as StoreId, atMs: AT_MS },
       { logo: recordOf('image/png'), note: recordOf('text/plain') },
     );
@@ -162,7 +164,7 @@ describe('meridian backup', () => {
     const { out, err } = await backup('get', './backups', 'b');
     expect(out).toBe('value b');
     expect(err.split('\n')).toEqual([
-      expect.stringMatching(/^The backup has no copy of the store eu from the day before 2026-01-02 03:04:05 UTC/),
+      expect.stringMatching(/^The backup has no copy of the store eu from the day before 2026-01-02 03:04:06 UTC/),
       expect.stringMatching(/^The store ap was last copied 10 min 00 s before the others/),
       '',
     ]);
@@ -176,6 +178,52 @@ describe('meridian backup', () => {
     expect(await backup('verify', './backups')).toMatchObject({
       code: 1,
       err: expect.stringContaining('a part of the store us is missing'),
+    });
+  });
+
+  it('reads a backup whose marker a lifecycle rule has removed', async () => {
+    await writeBackup();
+    rmSync(join(folder, 'backups', BACKUP_MARKER));
+    expect(await backup('get', './backups', 'b')).toMatchObject({ code: 0, out: 'value b' });
+  });
+
+  it('takes no copy from the future for the latest', async () => {
+    await writeBackup();
+    await writeEmptyStore('us.abc', Date.now() + 2 * 86_400_000);
+    expect(await backup('get', './backups', 'b')).toMatchObject({
+      out: 'value b',
+      err: expect.stringContaining('future'),
+    });
+  });
+
+  it('takes a damaged header of an encrypted object for damage, and not for another key', async () => {
+    const [first] = await writeBackup({ publicKey: await keyFile('right.key') });
+    const bytes = readFileSync(first);
+    const at = bytes.indexOf('X25519 ') + 10;
+    bytes[at] = bytes[at] === 0x41 ? 0x42 : 0x41;
+    writeFileSync(first, bytes);
+    const outcome = await backup('get', './backups', 'c', '--key-file', 'right.key', '--allow-missing');
+    expect(outcome).toMatchObject({ out: 'value c', err: expect.stringContaining('missing or damaged') });
+  });
+
+  it('gives what is left of a damaged backup to those who allow it', async () => {
+    const [first] = await writeBackup();
+    rmSync(first);
+    expect(await backup('get', './backups', 'c')).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('--allow-missing'),
+    });
+    const { out } = await backup('restore', './backups', '--all', '--plan', '--allow-missing');
+    expect(out).toMatch(/default: 1 key, .*\n +Keys may be missing/);
+  });
+
+  it('plans a restore while no cluster runs', async () => {
+    await writeBackup();
+    const env = { MERIDIAN_ENDPOINT: `http://127.0.0.1:${await freePort(0)}` };
+    expect(await runCommand(['backup', 'restore', './backups', '--all', '--plan'], { folder, env })).toMatchObject({
+      code: 0,
+      out: expect.stringContaining('default: 3 keys'),
+      err: expect.stringContaining('No cluster answers'),
     });
   });
 
@@ -234,8 +282,8 @@ describe('a restore changes nothing and says what is wrong', () => {
     const segment = new SegmentWriter().take(BACKUP_FORMAT + 1);
     rmSync(first);
     await refused(restore('--all'), 1, /a part of the store us is missing/);
-    const target = new PackedTarget(await openFolderTarget(join(folder, 'backups')), {});
-    await target.write(first.slice(join(folder, 'backups').length + 1), segment);
+    const target = new CodedBackup(await openFolderTarget(join(folder, 'backups')), {});
+    await target.target.write(first.slice(join(folder, 'backups').length + 1), await target.encode(segment));
     await refused(restore('--all'), 1, /newer|does not know/);
     await refused(backup('verify', './backups'), 1, /newer|does not know/);
     rmSync(second);
@@ -251,12 +299,18 @@ describe('a restore changes nothing and says what is wrong', () => {
     await refused(restore('--all', '--key-file', 'no.key'), 2, /no secret key/);
     await refused(restore('--all', '--key-file', 'none'), 2, /cannot be read/);
     expect(await backup('get', './backups', 'a', '--key-file', 'right.key')).toMatchObject({ out: 'value a' });
+    const both = ['--key-file', 'other.key', '--key-file', 'right.key'];
+    expect(await backup('get', './backups', 'a', ...both)).toMatchObject({ out: 'value a' });
   });
 
   it('if the time, the namespace or the combination is wrong', async () => {
     await writeBackup();
-    await refused(restore('--all', '--at', '2025-12-31T00:00:00Z'), 3, /The first one is of 2026-01-02 03:04:05 UTC/);
+    await refused(restore('--all', '--at', '2025-12-31T00:00:00Z'), 3, /The first one is of 2026-01-02 03:04:06 UTC/);
     await refused(restore('--all', '--at', 'yesterday'), 2, /expected a time/);
+    await refused(restore('--all', '--at', '2026-01-02 03:04:06'), 2, /with its zone/);
+    await refused(restore('--all', '--at', '2099-01-01T00:00:00Z'), 2, /in the future/);
+    await refused(restore('--all', '--without-store', 'mars'), 2, /no store "mars". It has us/);
+    await refused(restore('--all', '--placement', 'mars=1'), 2, /0 stores in mars/);
     await refused(restore('--namespace', 'new'), 3, /has no namespace "new"/);
     await refused(restore('--namespace', 'default', '--as', 'default'), 4, /exists/);
     await refused(restore(), 2, /Say what to restore/);

@@ -1,9 +1,12 @@
 import type { Command } from 'commander';
 import type { Dependencies } from './dependencies.ts';
 import { addClientOptions, addSettings, examples } from './options.ts';
+import { placementOf } from './placement.ts';
 
 const TARGET =
   'a folder that all nodes can write to (file:///backups), a bucket (s3://bucket/prefix), or a name from the cluster file';
+
+const repeated = (value: string, before: readonly string[] = []): readonly string[] => [...before, value];
 
 export function addBackupCommands(root: Command, dependencies: Dependencies): void {
   const group = root
@@ -25,13 +28,18 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
   const reading = (one: Command): Command =>
     addSettings(one, ['cluster']).option(
       '--key-file <FILE>',
-      'the file with the secret key, if the backup is encrypted',
+      'a file with secret keys, if the backup is encrypted; can be repeated',
+      repeated,
     );
   const atTime = (one: Command): Command =>
-    one.option(
-      '--at <TIME>',
-      'as it was at this time, such as 2026-12-24T18:30:00Z, or so long ago, such as 15m (default: the latest)',
-    );
+    one
+      .option(
+        '--at <TIME>',
+        'as it was at this time, such as 2026-12-24T18:30:00Z, or so long ago, such as 15m (default: the latest)',
+      )
+      .option('--without-store <NAME>', 'do not read this store; can be repeated', repeated)
+      .option('--with-retired', 'also read stores that had been retired, which may bring deleted keys back')
+      .option('--allow-missing', 'go on if the backup is so damaged that keys may be missing');
 
   addClientOptions(
     command(
@@ -66,7 +74,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     command(
       'verify',
       'check that a backup is whole',
-      'Reads all of a backup, and says whether anything is missing or damaged.',
+      'Reads all of a backup, and says whether anything is missing or damaged. If so, it asks the nodes for a new copy.',
     ),
   )
     .option('--json', 'print data as JSON')
@@ -109,6 +117,11 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     )
     .option('--replace', 'with --prefix: also replace present values')
     .option('--all', 'all namespaces, into an empty cluster')
+    .option(
+      '--placement <REGIONS>',
+      'the replicas in each region, such as us-east=1,eu-central=2, or all (default: as they were)',
+      placementOf,
+    )
     .option('--plan', 'only say what it would restore')
     .option('--yes', 'do not ask')
     .addHelpText(

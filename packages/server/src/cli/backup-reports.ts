@@ -1,4 +1,5 @@
-import type { RestorePlan } from '../backup/restore.ts';
+import { isDeepStrictEqual } from 'node:util';
+import type { PlannedNamespace, RestorePlan } from '../backup/plan-restore.ts';
 import { type Refusal, RestoreInterrupted, RestoreRefused } from '../backup/restore-errors.ts';
 import type { Observer, Warning } from '../backup/surroundings.ts';
 import { asFailure, secondText } from './backup-target.ts';
@@ -7,6 +8,7 @@ import { CommandFailure, EXIT, exitCodeOf } from './exit-codes.ts';
 import { errorLine } from './failure-text.ts';
 import { bytesText, durationText, plural } from './output/figures.ts';
 import { printLine, printNote } from './output/print.ts';
+import { placementText } from './placement.ts';
 import { NO_PROGRESS, startProgress } from './transfer/progress.ts';
 
 /* The sentences in which the commands tell what `backup/` reports: its warnings, its plans and its errors. */
@@ -38,17 +40,33 @@ function warningText(warning: Warning): string {
       return `The store ${warning.store} was last copied ${durationText(warning.behindMs)} before the others. If it has changed since, its last writes are missing, and deleted keys may come back.`;
     case 'records-damaged':
       return `A disk had damaged ${plural(warning.records, 'record')} before the backup was made. Such a key is restored from another copy of it, which may be older. Without one, it is missing.`;
-    case 'placement-changed':
-      return `This cluster lacks a region of ${warning.namespace}, so it gets a replica in each region.`;
+    case 'store-broken':
+      return `A part of the store ${warning.store} is missing or damaged, and the rest of it is used. Writes that no other store had yet may be missing, and deleted keys may come back. --without-store ${warning.store} leaves it out.`;
+    case 'store-retired':
+      return `The store ${warning.store} had been retired, so it is left out: it could bring deleted keys back. --with-retired reads it.`;
+    case 'dated-ahead':
+      return `The store ${warning.store} has an object of ${secondText(warning.atMs)}, which is in the future. Its clock or this one was wrong. Such an object does not count as the latest.`;
+    case 'never-held':
+      return `The namespace ${warning.namespace} is left out, because this target never got it. Restore it from a target in its region.`;
   }
 }
 
 export async function printPlan(output: Output, { atMs, namespaces }: RestorePlan): Promise<void> {
   await printLine(output, `As of ${secondText(atMs)}:`);
-  for (const { from, into, keys, bytes } of namespaces) {
+  for (const planned of namespaces) {
+    const { from, into, keys, bytes } = planned;
     const place = into === from.name ? '' : ` into ${into}`;
     await printLine(output, `  ${from.name}${place}: ${plural(keys, 'key')}, ${bytesText(bytes)}`);
+    for (const remark of remarksOn(planned)) await printLine(output, `    ${remark}`);
   }
+}
+
+function* remarksOn({ from, hasEveryKey, placement, newRegions }: PlannedNamespace): Generator<string> {
+  const before = from.definition.placement;
+  if (!hasEveryKey) yield 'Keys may be missing or old, because too few of its stores could be read whole.';
+  if (!isDeepStrictEqual(before, placement))
+    yield `Its placement was ${placementText(before)}, and will be ${placementText(placement)}. --placement chooses another.`;
+  if (newRegions.length > 0) yield `Its data leaves its regions, and goes to ${newRegions.join(', ')}.`;
 }
 
 /**
@@ -66,15 +84,33 @@ export function explained(given: string, flags: ReportFlags): (error: unknown) =
   };
 }
 
-export function refusalFailure(refusal: Refusal, given: string, flags: ReportFlags): CommandFailure {
+function refusalFailure(refusal: Refusal, given: string, flags: ReportFlags): CommandFailure {
   switch (refusal.kind) {
     case 'no-complete-copy': {
       const when = flags.at === undefined ? '' : ` of ${secondText(refusal.atMs)} or before`;
       const since = refusal.firstMs === undefined ? '' : ` The first one is of ${secondText(refusal.firstMs)}.`;
       return new CommandFailure(EXIT.notFound, `${given} has no complete backup${when}.${since}`);
     }
-    case 'segment-missing':
-      return new CommandFailure(EXIT.failed, `The backup is damaged: a part of the store ${refusal.store} is missing.`);
+    case 'keys-missing':
+      return new CommandFailure(
+        EXIT.failed,
+        `The backup is damaged: a part of the store ${refusal.store} is missing, and the other stores do not have every key of ${refusal.namespace}. Choose another time with --at, or take what is left with --allow-missing.`,
+      );
+    case 'never-held':
+      return new CommandFailure(
+        EXIT.notFound,
+        `${given} gets only namespaces with replicas in ${refusal.region}, so it never held ${refusal.namespace}. Use a target in its region.`,
+      );
+    case 'no-such-store':
+      return new CommandFailure(
+        EXIT.usage,
+        `The backup has no store "${refusal.store}". It has ${refusal.found.join(', ')}.`,
+      );
+    case 'no-such-placement':
+      return new CommandFailure(
+        EXIT.usage,
+        `The placement does not fit: this cluster has ${plural(refusal.stores, 'store')} in ${refusal.region}.`,
+      );
     case 'not-in-backup':
       return new CommandFailure(
         EXIT.notFound,

@@ -4,14 +4,17 @@ import { pathToFileURL } from 'node:url';
 import type { BackupSource } from '../backup/read-backup.ts';
 import { readClusterFile } from '../config/cluster-file.ts';
 import { SettingError } from '../config/setting-error.ts';
-import { type BackupAddress, type BackupTarget, BackupTargetError } from '../ports/backup-target.ts';
+import { type Backup, type BackupAddress, BackupTargetError } from '../ports/backup-target.ts';
 import { settingsFor } from './client.ts';
 import type { Dependencies } from './dependencies.ts';
 import { CommandFailure, EXIT } from './exit-codes.ts';
 import { lifetimeOf } from './lifetime.ts';
 
 export interface ReadingFlags {
-  readonly keyFile?: string;
+  readonly keyFile?: readonly string[];
+  readonly withoutStore?: readonly string[];
+  readonly withRetired?: boolean;
+  readonly allowMissing?: boolean;
   readonly at?: string;
   /** The path of the cluster file. It is read only if the target is given by its name. */
   readonly cluster?: string;
@@ -37,15 +40,10 @@ function addressOf(target: string, flags: ReadingFlags, dependencies: Dependenci
   return found;
 }
 
-/** Opens a target, with the secret key of `--key-file` if there is one. @throws CommandFailure with the reason */
-export async function openForReading(
-  target: string,
-  flags: ReadingFlags,
-  dependencies: Dependencies,
-): Promise<BackupTarget> {
-  const { keyFile } = flags;
-  const identity = keyFile === undefined ? undefined : secretKeyIn(resolve(dependencies.folder, keyFile), keyFile);
-  return dependencies.openBackup(addressOf(target, flags, dependencies), identity).catch(asFailure);
+/** Opens a target, with the secret keys of each `--key-file`. @throws CommandFailure with the reason */
+export async function openForReading(target: string, flags: ReadingFlags, dependencies: Dependencies): Promise<Backup> {
+  const identities = (flags.keyFile ?? []).flatMap((file) => secretKeysIn(resolve(dependencies.folder, file), file));
+  return dependencies.openBackup(addressOf(target, flags, dependencies), identities).catch(asFailure);
 }
 
 /** Opens a target, to read it as it was at the time of `--at`. @throws CommandFailure with the reason */
@@ -55,7 +53,11 @@ export async function openSource(
   flags: ReadingFlags,
   dependencies: Dependencies,
 ): Promise<BackupSource> {
-  return { target: await openForReading(given, flags, dependencies), momentMs: () => momentOf(flags), scratchFolder };
+  const { at, withoutStore: withoutStores, withRetired, allowMissing: allowsMissing } = flags;
+  const nowMs = Date.now();
+  const atMs = at === undefined ? undefined : momentOf(at, nowMs);
+  const backup = await openForReading(given, flags, dependencies);
+  return { backup, nowMs, atMs, withoutStores, withRetired, allowsMissing, scratchFolder };
 }
 
 /** Gives an error of a target its exit code. Its message is already written for the operator. */
@@ -65,30 +67,39 @@ export function asFailure(error: unknown): never {
 }
 
 /** Files of the program `age-keygen` have comments above the key. */
-function secretKeyIn(path: string, given: string): string {
+function secretKeysIn(path: string, given: string): readonly string[] {
   let text: string;
   try {
     text = readFileSync(path, 'utf8');
   } catch (error) {
     throw new SettingError('key-file', `${given} cannot be read (${(error as NodeJS.ErrnoException).code})`);
   }
-  const key = text.split(/\r?\n/).find((line) => line.startsWith('AGE-SECRET-KEY-'));
-  if (key === undefined) throw new SettingError('key-file', `${given} has no secret key (AGE-SECRET-KEY-...)`);
-  return key.trim();
+  const keys = text.match(/^\uFEFF?AGE-SECRET-KEY-\S+/gm)?.map((key) => key.trim());
+  if (!keys) throw new SettingError('key-file', `${given} has no secret key (AGE-SECRET-KEY-...)`);
+  return keys;
 }
 
-/** The time that `--at` names. Without the flag, it is a time after every copy, which selects the latest. */
-function momentOf({ at }: ReadingFlags): number {
-  if (at === undefined) return Number.MAX_SAFE_INTEGER;
+/** A time of day with its zone. Without one, `Date.parse` would take that of this machine. A date alone is in UTC. */
+const WITH_ZONE = /^\d{4}-\d\d-\d\d$|:\d\d(?:\.\d+)? ?(?:Z|UTC|GMT|[+-]\d\d)/i;
+/** Printed times are rounded up, and the clocks of two machines differ a little. */
+const AHEAD_MS_MAX = 5_000;
+
+/** The time that `--at` names. */
+function momentOf(at: string, nowMs: number): number {
   const secondsAgo = /[smhd]$/.test(at) ? lifetimeOf(at) : undefined;
-  const timeMs = secondsAgo ? Date.now() - 1_000 * secondsAgo : Date.parse(at);
+  if (secondsAgo) return nowMs - 1_000 * secondsAgo;
+  const timeMs = WITH_ZONE.test(at) ? Date.parse(at) : Number.NaN;
   if (Number.isNaN(timeMs))
-    throw new SettingError('at', 'expected a time such as 2026-12-24T18:30:00Z, or so long ago, such as 15m');
-  // Times are printed without milliseconds. A time that is copied from that output must include its whole second.
-  return secondsAgo || at.includes('.') ? timeMs : timeMs + 999;
+    throw new SettingError(
+      'at',
+      'expected a time with its zone, such as 2026-12-24T18:30:00Z, or so long ago, such as 15m',
+    );
+  if (timeMs > nowMs + AHEAD_MS_MAX)
+    throw new SettingError('at', `${secondText(timeMs)} is in the future; leave out --at for the latest backup`);
+  return timeMs;
 }
 
-/** Writes a time as `2026-12-24 18:30:05 UTC`. */
+/** Writes a time as `2026-12-24 18:30:05 UTC`. It is rounded up, so that `--at` with this text includes the moment. */
 export function secondText(timeMs: number): string {
-  return `${new Date(timeMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+  return `${new Date(1_000 * Math.ceil(timeMs / 1_000)).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
 }

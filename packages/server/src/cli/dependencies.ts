@@ -1,7 +1,7 @@
 import type { Readable, Writable } from 'node:stream';
 import type { ClusterFile } from '../config/cluster-file.ts';
 import type { NodeSettings } from '../config/settings.ts';
-import type { BackupAddress, BackupTarget } from '../ports/backup-target.ts';
+import type { Backup, BackupAddress } from '../ports/backup-target.ts';
 
 /** What a node needs to start. */
 export interface ServeOptions {
@@ -38,8 +38,8 @@ export type Output = Writable & { readonly isTTY?: boolean; readonly columns?: n
 export interface Dependencies {
   /** Starts a node, and resolves once it serves. A start that fails closes everything it opened. */
   readonly serve: (options: ServeOptions) => Promise<RunningNode>;
-  /** Opens a backup to read it, with the secret key if it is encrypted. @throws BackupTargetError */
-  readonly openBackup: (address: BackupAddress, identity: string | undefined) => Promise<BackupTarget>;
+  /** Opens a backup to read it, with the secret keys if it is encrypted. @throws BackupTargetError */
+  readonly openBackup: (address: BackupAddress, identities: readonly string[]) => Promise<Backup>;
   readonly stdout: Output;
   readonly stderr: Output;
   readonly stdin: Readable & { readonly isTTY?: boolean };

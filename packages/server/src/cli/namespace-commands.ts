@@ -3,6 +3,7 @@ import { bytes } from '../config/setting-kinds.ts';
 import type { Dependencies } from './dependencies.ts';
 import { lifetimeOf } from './lifetime.ts';
 import { addClientOptions, examples } from './options.ts';
+import { placementOf } from './placement.ts';
 
 export function addNamespaceCommands(root: Command, dependencies: Dependencies): void {
   const group = root
@@ -40,7 +41,7 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
     .option(
       '--placement <REGIONS>',
       'replicas in each region, such as us-east=1,eu-central=2, or all for one in each',
-      placement,
+      placementOf,
     )
     .option(
       '--default-ttl <SECONDS>',
@@ -129,11 +130,4 @@ function quota(text: string): number | 'null' {
   const size = text === 'null' ? text : SIZE.parse(text);
   if (size === undefined) throw new InvalidArgumentError('Expected a size such as 500MiB or 20GiB, or null.');
   return size;
-}
-
-function placement(text: string): 'all' | Readonly<Record<string, number>> {
-  if (text === 'all') return text;
-  const counts = text.split(',').map((part) => /^([a-z0-9-]+)=(\d{1,2})$/.exec(part.trim()));
-  if (counts.includes(null)) throw new InvalidArgumentError('Expected regions such as us-east=1,eu-central=2, or all.');
-  return Object.fromEntries(counts.map((found) => [found?.[1] ?? '', Number(found?.[2])]));
 }

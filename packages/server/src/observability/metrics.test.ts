@@ -107,11 +107,8 @@ it('exposes the counters of adapters, and the older gauges with the same values'
   );
 });
 
-it('counts the age of a backup from the start of the process until it has a copy, so that one that never works is noticed', async () => {
-  const startedAt = Math.floor(performance.timeOrigin / 1_000);
-  expect(await textOf([])).toContain(
-    `meridian_backup_covered_until_seconds{target="nightly",node="us-1"} ${startedAt}\n`,
-  );
+it('does not let a restart make a backup look fresh that has no copy', async () => {
+  expect(await textOf([])).toContain('meridian_backup_covered_until_seconds{target="nightly",node="us-1"} 0\n');
 });
 
 it('has no free space while the store does not answer', async () => {

@@ -103,11 +103,11 @@ export class Metrics {
     });
     this.#readEach({
       name: 'backup_covered_until_seconds',
-      help: 'Up to when each backup has what this store held, in seconds since 1970. Before the first copy, when the node started',
+      help: 'Up to when each backup has what this store held, in seconds since 1970. It is 0 until a complete copy is known',
       labels: ['target'],
       read: () =>
         figures().backups.map(({ target, ageSeconds }) => {
-          const coveredUntilMs = ageSeconds === null ? performance.timeOrigin : Date.now() - 1_000 * ageSeconds;
+          const coveredUntilMs = ageSeconds === null ? 0 : Date.now() - 1_000 * ageSeconds;
           return { labels: { target }, value: Math.floor(coveredUntilMs / 1_000) };
         }),
     });

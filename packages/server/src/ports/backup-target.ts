@@ -34,10 +34,20 @@ export interface BackupTarget {
   remove(name: string): Promise<void>;
 }
 
+/** A target, and the way in which its segments are compressed and encrypted. Packs and notes are stored as they are. */
+export interface Backup {
+  readonly target: BackupTarget;
+  /** Turns a segment into the bytes that are stored. */
+  encode(segment: Uint8Array): Promise<Uint8Array>;
+  /** `name` is for the message of an error. @throws BackupTargetError LOCKED, DAMAGED */
+  decode(name: string, stored: Uint8Array): Promise<Uint8Array>;
+}
+
 /** Where a target is, and how to log in there. */
 export interface BackupAddress {
   readonly url: string;
   readonly endpoint?: string;
+  readonly addressing?: 'path' | 'host';
   readonly credentialsFile?: string;
   readonly credentialsCommand?: string;
 }
@@ -72,4 +82,4 @@ export interface BackupWriter {
 }
 
 /** @throws BackupTargetError, also if another cluster has its backups there */
-export type OpenBackupTarget = (place: BackupPlace, writer: BackupWriter) => Promise<BackupTarget>;
+export type OpenBackupTarget = (place: BackupPlace, writer: BackupWriter) => Promise<Backup>;

@@ -84,7 +84,7 @@ describe('the places of the cluster file', () => {
 describe('the files of a backup', () => {
   /** The permissions of all files and folders in a new backup. */
   const modesIn = async (root: string): Promise<string[]> => {
-    await (await open(root)).write('stores/us-1.a/object', Buffer.from('secret'));
+    await (await open(root)).target.write('stores/us-1.a/object', Buffer.from('secret'));
     const paths = readdirSync(root, { recursive: true, encoding: 'utf8' }).map((name) => join(root, name));
     return [...new Set(paths.map((path) => (statSync(path).mode & 0o777).toString(8)))].sort();
   };

@@ -36,7 +36,7 @@ const TARGETS = [{ name: 'nightly', url: 's3://backups/shop', publicKey: PUBLIC_
 /** The nodes of a cluster, which knows these stores. The first one writes. */
 const of = (cluster: string, ...stores: readonly string[]) => {
   const open = backupTargetsOf({ cluster, regions: [], backupTargets: TARGETS } as unknown as ClusterFile);
-  return (wanted: BackupPlace, mayBegin = true): Promise<BackupTarget> =>
+  return (wanted: BackupPlace, mayBegin = true) =>
     open(wanted, { store: stores[0] as StoreId, knows: (store) => stores.includes(store), mayBegin });
 };
 const open = of('shop', 'us.1', 'eu.1');
@@ -51,7 +51,7 @@ beforeEach(() => {
 it('lets nodes of one cluster begin a backup at the same time', async () => {
   meanwhile = async () => {
     meanwhile = async () => undefined;
-    await (await open({ target: TARGET })).write('stores/a', Buffer.from('a'));
+    await (await open({ target: TARGET })).target.write('stores/a', Buffer.from('a'));
   };
   await open({ target: TARGET });
 });
@@ -89,6 +89,14 @@ describe('tells clusters of the same name apart', () => {
     await open({ target: TARGET });
     await expect(of('shop', 'us.3')({ target: TARGET })).rejects.toThrow(refusal);
   });
+});
+
+it('marks its own backup again if the marker is gone, and no other', async () => {
+  objects.set(`stores/eu.1/${SEGMENT}`, Buffer.from(''));
+  await expect(of('shop', 'us.2')({ target: TARGET })).rejects.toThrow('another cluster');
+  expect(objects.has(BACKUP_MARKER)).toBe(false);
+  await open({ target: TARGET });
+  expect(objects.has(BACKUP_MARKER)).toBe(true);
 });
 
 it('refuses a folder that this node does not share with the one that began the backup', async () => {

@@ -3,6 +3,7 @@ import { BACKUP_FORMAT, BACKUP_MARKER, FIRST_BACKUP_FORMAT, parseSegmentName } f
 import type { ClusterFile } from '../config/cluster-file.ts';
 import { databaseOf } from '../config/store-place.ts';
 import {
+  type Backup,
   type BackupAddress,
   type BackupTarget,
   BackupTargetError,
@@ -30,17 +31,17 @@ export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces 
     const { url, ...options } = found ?? { url: target };
     const publicKey = wanted.publicKey ?? found?.publicKey;
     const { ensureAllowed, openBackupTarget } = await import('../adapters/backup/open-target.ts');
-    const { PackedTarget } = await import('../adapters/backup/packed-target.ts');
+    const { CodedBackup } = await import('../adapters/backup/coded-backup.ts');
     await ensureAllowed(url, { stores, places: found ? undefined : backupPlaces });
     const place = await openBackupTarget(url, options);
-    const packed = new PackedTarget(place, { publicKey });
+    const backup = new CodedBackup(place, { publicKey });
     // The marker is the same in all formats. With a higher number, nodes of release 0.3.0 could not add to the backup during an upgrade.
     const marker = { format: FIRST_BACKUP_FORMAT, cluster, store: writer.store, isEncrypted: publicKey !== undefined };
     const { store } = await claim(place, target, marker, writer);
     const whose = `${target} ${store}`;
     if (!own.has(whose)) await ensureOwn(place, target, { cluster, store }, writer);
     own.add(whose);
-    return packed;
+    return backup;
   };
 }
 
@@ -50,25 +51,34 @@ function unknownName(target: string, known: readonly { readonly name: string }[]
   return new BackupTargetError('INVALID', `The cluster file has no backup "${target}".${names} ${advice}`);
 }
 
-/** Opens a backup to read it. `identity`: the secret key, if it is encrypted. @throws BackupTargetError */
-export async function openBackup({ url, ...options }: BackupAddress, identity?: string): Promise<BackupTarget> {
+/** Opens a backup to read it. `identities`: the secret keys, if it is encrypted. @throws BackupTargetError */
+export async function openBackup(
+  { url, ...options }: BackupAddress,
+  identities: readonly string[] = [],
+): Promise<Backup> {
   const { openBackupTarget } = await import('../adapters/backup/open-target.ts');
-  const { PackedTarget } = await import('../adapters/backup/packed-target.ts');
+  const { CodedBackup } = await import('../adapters/backup/coded-backup.ts');
   const place = await openBackupTarget(url, { ...options, isRead: true });
-  const marker = await markerOf(place, url);
-  if (!marker) throw new BackupTargetError('NOT_FOUND', `There is no backup in ${url}.`);
-  return new PackedTarget(place, { identity });
+  // The marker is the oldest object, so a lifecycle rule of the bucket removes it first.
+  if (!(await markerOf(place, url)) && !(await hasSegments(place)))
+    throw new BackupTargetError('NOT_FOUND', `There is no backup in ${url}.`);
+  return new CodedBackup(place, { identities });
+}
+
+async function hasSegments(place: BackupTarget): Promise<boolean> {
+  for await (const { name } of place.list('stores/')) if (parseSegmentName(name)) return true;
+  return false;
 }
 
 /** Marks the target for this cluster. Two clusters must not write to the same one: a restore would mix their data. */
-async function claim(place: BackupTarget, target: string, wanted: Marker, { mayBegin }: BackupWriter): Promise<Marker> {
+async function claim(place: BackupTarget, target: string, wanted: Marker, writer: BackupWriter): Promise<Marker> {
   const found = await markerOf(place, target);
-  if (!found && !mayBegin)
+  if (!found && !writer.mayBegin)
     throw new BackupTargetError(
       'INVALID',
       `This node does not find the backup that another one has just begun in ${target}. All nodes must share this place.`,
     );
-  const marker = found ?? (await mark(place, target, wanted));
+  const marker = found ?? (await mark(place, target, wanted, writer));
   const { cluster, isEncrypted } = marker;
   if (cluster !== wanted.cluster)
     throw new BackupTargetError(
@@ -104,11 +114,15 @@ async function ensureOwn(
     );
 }
 
-/** Returns the marker that is there then: it may be that of another node. */
-async function mark(place: BackupTarget, target: string, marker: Marker): Promise<Marker> {
+/** Marks an empty place, or one of this cluster that has lost its marker. Returns the marker that is there then, perhaps another node's. */
+async function mark(place: BackupTarget, target: string, marker: Marker, writer: BackupWriter): Promise<Marker> {
   for await (const { name } of place.list('')) {
     // Another node has marked the target since.
     if (name === BACKUP_MARKER) break;
+    if (name.startsWith('stores/') && (await hasSegments(place))) {
+      await ensureOwn(place, target, { cluster: marker.cluster, store: undefined }, writer);
+      break;
+    }
     // The client may name any folder of this machine, so it must not learn what is in there.
     throw new BackupTargetError('INVALID', `${target} has other files. Use an empty place.`);
   }

@@ -51,11 +51,11 @@ export function isAge(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.subarray(0, 14)).toString('latin1') === 'age-encryption';
 }
 
-/** `identity`: the secret key. @throws if the file was encrypted for another key, or is damaged */
-export async function decryptAge(bytes: Uint8Array, identity: string): Promise<Uint8Array> {
+/** @throws if the file was encrypted for none of these secret keys, or is damaged */
+export async function decryptAge(bytes: Uint8Array, identities: readonly string[]): Promise<Uint8Array> {
   const header = headerOf(bytes);
   const decrypter = new Decrypter();
-  decrypter.addIdentity(identity);
+  for (const identity of identities) decrypter.addIdentity(identity);
   const fileKey = await decrypter.decryptHeader(header);
   const payload = bytes.subarray(header.length + NONCE_BYTES);
   const key = payloadKey(fileKey, bytes.subarray(header.length, header.length + NONCE_BYTES));

@@ -14,11 +14,10 @@ export function get(given: string, wantedKey: string, flags: GetFlags, dependenc
     const { namespace } = flags;
     const isWanted = (name: string, key: string): boolean => name === namespace && key === wantedKey;
     const source = await openSource(given, folder, flags, dependencies);
-    const merged = await readBackup(source, isWanted, warningObserver(flags, dependencies)).catch(
-      explained(given, flags),
-    );
+    const { rows: merged, check } = await readBackup(source, isWanted, warningObserver(flags, dependencies));
     try {
       const from = (await merged.namespaces()).find(({ name }) => name === namespace);
+      if (from) check(from);
       for await (const { values } of from ? merged.keys(from) : []) {
         if (flags.json) {
           const items = values.map(({ body, contentType, timeMs, expiresAtMs }) => ({
@@ -40,5 +39,5 @@ export function get(given: string, wantedKey: string, flags: GetFlags, dependenc
     } finally {
       await merged.close();
     }
-  });
+  }).catch(explained(given, flags));
 }

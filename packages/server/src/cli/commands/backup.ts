@@ -1,12 +1,13 @@
 import { closeSync, fsyncSync, openSync, writeSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { needlessSince } from '@meridian/core/wire/backup-names';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { copiesIn, isWhole, recordsIn, type Segment, segmentsIn } from '../../backup/restore-point.ts';
+import { listStores } from '../../backup/list-stores.ts';
+import { type Pruned, pruneBackup } from '../../backup/prune-backup.ts';
 import { type TakenBackup, takeBackup } from '../../backup/take-backup.ts';
+import { type DamagedCopy, verifyBackup } from '../../backup/verify-backup.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { REAL_TIME } from '../backup-cluster.ts';
-import { printingObserver, refusalFailure } from '../backup-reports.ts';
+import { explained, printingObserver } from '../backup-reports.ts';
 import { asFailure, openForReading, type ReadingFlags, secondText, targetText } from '../backup-target.ts';
 import { type ClientFlags, clientOf } from '../client.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
@@ -72,14 +73,8 @@ const COLUMNS = [
 ] as const;
 
 export async function list(target: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
-  const segments = await segmentsIn(await openForReading(target, flags, dependencies)).catch(asFailure);
-  const byStore = Map.groupBy(segments, ({ store }) => store);
-  const stores = [...byStore].map(([store, its]) => {
-    const ends = its.filter(({ isEnd }) => isEnd).map(({ atMs }) => atMs);
-    const times =
-      ends.length === 0 ? { fromMs: null, untilMs: null } : { fromMs: Math.min(...ends), untilMs: Math.max(...ends) };
-    return { store, ...times, moments: ends.length, bytes: sizeOf(its) };
-  });
+  const backup = await openForReading(target, flags, dependencies);
+  const stores = await listStores(backup.target).catch(asFailure);
   const timeOf = (timeMs: number | null): string => (timeMs === null ? 'not complete' : secondText(timeMs));
   const rows = stores.map(({ store, fromMs, untilMs, moments, bytes }) => [
     store,
@@ -91,36 +86,23 @@ export async function list(target: string, flags: ReadingFlags, dependencies: De
   await printAll(stores, COLUMNS, rows, flags, dependencies);
 }
 
-function sizeOf(segments: readonly Segment[]): number {
-  return segments.reduce((sum, { object }) => sum + object.bytes, 0);
+export async function verify(given: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
+  const backup = await openForReading(given, flags, dependencies);
+  const observer = printingObserver(flags, dependencies);
+  const { damage, ...read } = await verifyBackup(backup, observer).catch(explained(given, flags));
+  if (damage.length > 0) throw new CommandFailure(EXIT.failed, damageText(damage));
+  const text = `The backup is whole: ${plural(read.objects, 'object')} with ${plural(read.records, 'record')}, ${bytesText(read.bytes)}.`;
+  await printOutcome(text, read, flags, dependencies);
 }
 
-export async function verify(given: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
-  const target = await openForReading(given, flags, dependencies);
-  const segments = await segmentsIn(target).catch(asFailure);
-  const copies = copiesIn(segments);
-  if (copies.length === 0) throw new CommandFailure(EXIT.notFound, `${given} has no complete backup.`);
-  const gap = copies.find((store) => !isWhole(store));
-  if (gap) throw refusalFailure({ kind: 'segment-missing', store: gap.store }, given, flags);
-  const observer = printingObserver(flags, dependencies);
-  const progress = observer.progress('read', sizeOf(segments));
-  let [bytes, records, damaged] = [0, 0, 0];
-  try {
-    for (const segment of segments) {
-      const found = await recordsIn(segment, target);
-      records += found.all;
-      damaged += found.damaged;
-      bytes += segment.object.bytes;
-      progress.update(bytes, records);
-    }
-  } catch (error) {
-    asFailure(error);
-  } finally {
-    progress.stop();
-  }
-  if (damaged > 0) await observer.warn({ kind: 'records-damaged', records: damaged });
-  const text = `The backup is whole: ${plural(segments.length, 'object')} with ${plural(records, 'record')}, ${bytesText(bytes)}.`;
-  await printOutcome(text, { objects: segments.length, records, bytes }, flags, dependencies);
+function damageText(damage: readonly DamagedCopy[]): string {
+  const found = damage.map(({ store, object }) =>
+    object === undefined ? `a part of the store ${store} is missing` : `${object} cannot be read`,
+  );
+  const next = damage.every(({ isReported }) => isReported)
+    ? 'A node that still adds to such a copy makes a new one after its next hourly check, or at the next "meridian backup create".'
+    : 'To ask the nodes for a new copy, run this again with the right to write to the backup.';
+  return `The backup is damaged: ${found.join('; ')}. ${next}`;
 }
 
 export async function prune(
@@ -130,18 +112,15 @@ export async function prune(
 ): Promise<void> {
   const keepSeconds = lifetimeOf(flags.keep);
   if (!keepSeconds) throw new SettingError('keep', 'expected a time such as 35d');
-  const target = await openForReading(given, flags, dependencies);
-  const segments = await segmentsIn(target).catch(asFailure);
-  const needless = needlessSince(segments, Date.now() - 1_000 * keepSeconds);
-  const [objects, bytes] = [needless.length, sizeOf(needless)];
-  if (objects > 0) await confirm(`Remove ${plural(objects, 'object')}, ${bytesText(bytes)}?`, flags, dependencies);
-  for (const { object } of needless) await target.remove(object.name).catch(asFailure);
-  await printOutcome(
-    `Removed ${plural(objects, 'object')}, ${bytesText(bytes)}.`,
-    { objects, bytes },
-    flags,
-    dependencies,
-  );
+  const { target } = await openForReading(given, flags, dependencies);
+  const textOf = ({ objects, bytes }: Pruned): string => `${plural(objects, 'object')}, ${bytesText(bytes)}`;
+  const pruned = await pruneBackup(
+    target,
+    Date.now() - 1_000 * keepSeconds,
+    (planned) => confirm(`Remove ${textOf(planned)}?`, flags, dependencies),
+    printingObserver(flags, dependencies),
+  ).catch(asFailure);
+  await printOutcome(`Removed ${textOf(pruned)}.`, pruned, flags, dependencies);
 }
 
 export async function makeKey(

@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { compareBackups } from '../../backup/compare-backups.ts';
 import type { MergedRows } from '../../backup/merged-rows.ts';
+import { planRestore } from '../../backup/plan-restore.ts';
 import { readBackup } from '../../backup/read-backup.ts';
-import { planRestore, restore } from '../../backup/restore.ts';
+import { restore } from '../../backup/restore.ts';
 import { readSecret } from '../../config/secret-file.ts';
 import { NODE_SETTINGS } from '../../config/settings.ts';
 import { withTokensOfFiles } from '../../config/tokens-of-files.ts';
@@ -48,7 +49,13 @@ async function drillAt(
   const plan = await planRestore(source, { kind: 'all' }, { cluster, observer });
   let copy: MergedRows | undefined;
   try {
-    if (!flags.json) await printPlan(dependencies.stderr, plan);
+    // Where the drill's one node puts the keys says nothing about a real restore.
+    const namespaces = plan.namespaces.map((one) => ({
+      ...one,
+      placement: one.from.definition.placement,
+      newRegions: [],
+    }));
+    if (!flags.json) await printPlan(dependencies.stderr, { ...plan, namespaces });
     // The cluster belongs to the drill, so there is nobody to ask, and only the outcome of the comparison matters.
     await restore(plan, { cluster, observer, time: REAL_TIME, confirm: async () => {}, onRestored: async () => {} });
     const tookMs = Math.round(performance.now() - startedMs);
@@ -71,7 +78,7 @@ async function backUpAndRead(access: ClientFlags, folder: string, dependencies: 
   await mkdir(copy);
   await backUp(pathToFileURL(copy).href, access, dependencies);
   const source = await openSource(copy, folder, {}, dependencies);
-  return readBackup(source, () => true, warningObserver({}, dependencies)).catch(explained(copy, {}));
+  return (await readBackup(source, () => true, warningObserver({}, dependencies)).catch(explained(copy, {}))).rows;
 }
 
 /** The cluster requires a token, because other users of this machine can connect to its port. */

@@ -8,6 +8,7 @@ import { printAll, printOutcome } from '../output/answers.ts';
 import { bytesText, durationText, momentText } from '../output/figures.ts';
 import { printLine, styles } from '../output/print.ts';
 import type { Column } from '../output/table.ts';
+import { placementText } from '../placement.ts';
 
 interface CreateFlags extends ClientFlags, Pick<NamespaceSettings, 'mode' | 'conflict' | 'placement'> {
   readonly defaultTtl?: number | 'null';
@@ -117,11 +118,9 @@ function rowOf({
   defaultTtl = null,
   quotaBytes = null,
 }: NamespaceInfo): string[] {
-  const regions =
-    placement === 'all' ? placement : Object.entries(placement).map(([region, count]) => `${region}=${count}`);
   const lifetime = defaultTtl === null ? 'none' : durationText(defaultTtl * 1_000);
   const quota = quotaBytes === null ? 'none' : bytesText(quotaBytes);
-  return [name, mode, mode === 'strong' ? '–' : conflict, [regions].flat().join(','), lifetime, quota];
+  return [name, mode, mode === 'strong' ? '–' : conflict, placementText(placement), lifetime, quota];
 }
 
 function droppedRow({ name, id, droppedAt, restorableUntil }: DroppedNamespace): string[] {

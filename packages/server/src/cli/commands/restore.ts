@@ -1,5 +1,8 @@
+import { MeridianUnreachableError } from '@meridian/client/errors';
 import { DEFAULT_NAMESPACE } from '@meridian/client/paths';
-import { planRestore, type RestoredNamespace, type RestorePlan, restore, type Wanted } from '../../backup/restore.ts';
+import { planRestore, type RestorePlan, type Wanted } from '../../backup/plan-restore.ts';
+import { type RestoredNamespace, restore } from '../../backup/restore.ts';
+import type { RestoreCluster } from '../../backup/surroundings.ts';
 import { REAL_TIME, restoreClusterOf } from '../backup-cluster.ts';
 import { explained, printingObserver, printPlan } from '../backup-reports.ts';
 import { openSource, type ReadingFlags } from '../backup-target.ts';
@@ -9,7 +12,8 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printOutcome } from '../output/answers.ts';
 import { durationText, plural } from '../output/figures.ts';
-import { printLine } from '../output/print.ts';
+import { printLine, printNote } from '../output/print.ts';
+import type { Placement } from '../placement.ts';
 import { inScratchFolder } from '../scratch-folder.ts';
 
 interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
@@ -18,7 +22,10 @@ interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
   readonly replace?: boolean;
   readonly all?: boolean;
   readonly plan?: boolean;
+  readonly placement?: Placement;
 }
+
+const NO_ACCESS = 'Roles and tokens were not restored. Create them again, unless the cluster file has them.';
 
 /** Reads the flags, shows the plan, asks, and prints each outcome. The restore itself is in `backup/restore.ts`. */
 export function restoreBackup(given: string, flags: RestoreFlags, dependencies: Dependencies): Promise<void> {
@@ -27,7 +34,8 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
     const source = await openSource(given, folder, flags, dependencies);
     const cluster = restoreClusterOf(flags, dependencies);
     const observer = printingObserver(flags, dependencies);
-    const plan = await planRestore(source, wanted, { cluster, observer });
+    const asked = !flags.plan || (await isReachable(cluster, flags, dependencies)) ? cluster : undefined;
+    const plan = await planRestore(source, wanted, { cluster: asked, observer, placement: flags.placement });
     try {
       await showPlan(plan, flags, dependencies);
       if (flags.plan) return;
@@ -38,19 +46,34 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
         confirm: () => confirm(questionOf(wanted), flags, dependencies),
         onRestored: (restored) => showRestored(restored, flags, dependencies),
       });
+      if (flags.all) await printNote(dependencies.stderr, NO_ACCESS, flags);
     } finally {
       await plan.rows.close();
     }
   }).catch(explained(given, flags));
 }
 
-function wantedOf({ all, namespace, prefix, as, replace = false }: RestoreFlags): Wanted {
+/** A plan is also made while no cluster runs, as after the loss of everything. */
+async function isReachable(cluster: RestoreCluster, flags: RestoreFlags, { stderr }: Dependencies): Promise<boolean> {
+  try {
+    await cluster.regions();
+    return true;
+  } catch (error) {
+    if (!(error instanceof MeridianUnreachableError)) throw error;
+    await printNote(stderr, 'No cluster answers, so the plan cannot say whether this fits into it.', flags);
+    return false;
+  }
+}
+
+function wantedOf({ all, namespace, prefix, as, placement, replace = false }: RestoreFlags): Wanted {
   const usage = (text: string): CommandFailure => new CommandFailure(EXIT.usage, text);
   if (all && (namespace !== undefined || prefix !== undefined || as !== undefined))
     throw usage('--all restores everything, so leave out --namespace, --prefix and --as.');
   if (!all && namespace === undefined && prefix === undefined)
     throw usage('Say what to restore: --namespace NAME, --prefix TEXT or --all.');
   if (replace && prefix === undefined) throw usage('--replace is for --prefix: a whole namespace is always replaced.');
+  if (placement && prefix !== undefined && as === undefined)
+    throw usage('--placement is for a whole namespace, or for a new one with --as.');
   if (all) return { kind: 'all' };
   const name = namespace ?? DEFAULT_NAMESPACE;
   if (as !== undefined) return { kind: 'copy', namespace: name, prefix: prefix ?? '', as };
@@ -62,12 +85,7 @@ function wantedOf({ all, namespace, prefix, as, replace = false }: RestoreFlags)
 async function showPlan(plan: RestorePlan, flags: RestoreFlags, { stdout, stderr }: Dependencies): Promise<void> {
   if (!flags.json) return printPlan(flags.plan ? stdout : stderr, plan);
   if (!flags.plan) return;
-  const namespaces = plan.namespaces.map(({ from, into, keys, bytes }) => ({
-    namespace: from.name,
-    into,
-    keys,
-    bytes,
-  }));
+  const namespaces = plan.namespaces.map(({ from, ...planned }) => ({ namespace: from.name, ...planned }));
   await printLine(stdout, JSON.stringify({ atMs: plan.atMs, parts: namespaces }));
 }
 

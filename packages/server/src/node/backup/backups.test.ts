@@ -3,8 +3,9 @@ import { BACKUP } from '@meridian/core/wire/calls';
 import { REQUEST } from '@meridian/core/wire/messages';
 import { BACKUPS_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
 import { expect, it } from 'vitest';
-import { isWhole, pointAt, segmentsIn } from '../../backup/restore-point.ts';
+import { isWhole, pointAt } from '../../backup/restore-point.ts';
 import { onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
+import { listBackup } from './listing.ts';
 import { segmentRows } from './segment.ts';
 
 it('asks only nodes that know of backups how far they are', () =>
@@ -67,7 +68,7 @@ it('begins again if a copy by key was cut off, and then gets further with each a
       expect(kinds.length).toBeLessThan(20);
     }
     expect(kinds.join()).toMatch(/^keys,keys,(part,){2,}end$/);
-    const [point] = pointAt(await segmentsIn(target), Number.MAX_SAFE_INTEGER);
+    const [point] = pointAt((await listBackup(target)).segments, Number.MAX_SAFE_INTEGER);
     expect(point && isWhole(point)).toBe(true);
     expect(point?.segments.filter(({ isByKey }) => isByKey)).toEqual([]);
     const rows = point?.segments.flatMap(({ object }) => [

@@ -1,12 +1,12 @@
 import { NO_SEQUENCE, type Sequence, type StoreId } from '@meridian/core/ids';
-import { needlessSince, parseSegmentName, type SegmentName } from '@meridian/core/wire/backup-names';
+import type { SegmentName } from '@meridian/core/wire/backup-names';
 import { BACKUP, type BackupCall, type BackupResult, backupResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { BACKUPS_SINCE, PROTOCOL_VERSION } from '@meridian/core/wire/protocol';
 import {
+  type Backup,
   type BackupPlace,
   type BackupSchedule,
-  type BackupTarget,
   BackupTargetError,
   type BackupWriter,
   type OpenBackupTarget,
@@ -18,7 +18,10 @@ import type { LinkOwner } from '../replication/link-owner.ts';
 import type { BackupService, BackupStatus, StoreBackup } from '../service/backups.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { BackupHealth } from '../service/status.ts';
-import { type CopyProgress, copyStore, isCovered, type SegmentLimits } from './copy-store.ts';
+import { isDoneWithin } from '../timing.ts';
+import { isCovered } from './copy-notes.ts';
+import { type CopyProgress, copyStore, isUpToDate, type SegmentLimits } from './copy-store.ts';
+import { Tidying } from './tidying.ts';
 
 /**
  * Of the nodes that share a store, `LinkOwner` picks one for each task name. Backups use the name of tombstone removal, so that the same
@@ -29,6 +32,12 @@ const EVERYTHING = Number.MAX_SAFE_INTEGER as Sequence;
 const PROBLEM_LENGTH_MAX = 1_000;
 /** The longest pause before a failed scheduled backup is retried. */
 const RETRY_MS_MAX = 60_000;
+/** A node looks this often whether it can begin to copy: after its start, and while another node of its store is in charge. */
+const BEGIN_MS_MAX = 1_000;
+/** While the store does not change, the node asks only this often whether the target still has the last segment. */
+const IDLE_CHECK_MS = 60_000;
+/** A stopping node waits at most this long for its last copies. */
+const LAST_COPY_MS_MAX = 5_000;
 /**
  * Tombstones are kept until every scheduled backup has copied them, but a failing backup holds them back for at most this long. The time
  * counts from the last complete copy to its target, or else from the node's start.
@@ -55,6 +64,8 @@ interface Copy {
   completeAtMs: number | null;
   /** The last segment (backup file) of the latest finished copy. */
   last: SegmentName | undefined;
+  /** The open target of a schedule. It is kept, so that credentials are not fetched for each copy. */
+  backup: Backup | undefined;
   problem: string | null;
 }
 
@@ -70,7 +81,9 @@ export class Backups implements BackupService {
   readonly #limits: SegmentLimits | undefined;
   readonly #copies = new Map<string, Copy>();
   readonly #timers = new Map<string, CancelTimer>();
+  readonly #tidying: Tidying;
   #startedAtMs = 0;
+  #isStopping = false;
   #isStopped = false;
 
   constructor(
@@ -83,16 +96,29 @@ export class Backups implements BackupService {
     this.#open = options.openBackupTarget;
     this.#schedules = options.backupSchedules ?? [];
     this.#limits = options.segmentLimits;
+    this.#tidying = new Tidying(context, () => this.#ensureGoingOn(), this.#limits?.periods);
   }
 
   startSchedules(): void {
     this.#startedAtMs = this.#context.clusterClock.wallMs();
-    for (const schedule of this.#schedules) this.#copyAfter(schedule, schedule.everyMs);
+    for (const schedule of this.#schedules) this.#copyAfter(schedule, Math.min(schedule.everyMs, BEGIN_MS_MAX));
   }
 
-  stop(): void {
-    this.#isStopped = true;
+  /** Copies the last writes to the targets that work. Returns a promise only if there are any. */
+  stop(): Promise<void> | undefined {
+    this.#isStopping = true;
     for (const cancel of this.#timers.values()) cancel();
+    const { clock, store } = this.#context;
+    const behind = [...this.#copies.values()].filter(
+      ({ schedule, last }) => schedule && last && last.upTo < store.sequence && this.#linkOwner.isDoneHere(TASK),
+    );
+    this.#isStopped = behind.length === 0;
+    if (this.#isStopped) return undefined;
+    for (const { place, schedule } of behind) this.#start(place, schedule);
+    const areDone = (): boolean => behind.every(({ place }) => this.#copies.get(place.target)?.state !== 'running');
+    return isDoneWithin(clock, LAST_COPY_MS_MAX, areDone).then(() => {
+      this.#isStopped = true;
+    });
   }
 
   /**
@@ -115,9 +141,10 @@ export class Backups implements BackupService {
 
   /**
    * For each backup target, the age of its last backup and its error, if any. It covers the targets in the cluster file, and any others
-   * that were used since the node started.
+   * that were used since the node started. Of the nodes that share a store, only the one that copies it knows.
    */
   health(): readonly BackupHealth[] {
+    if (!this.#linkOwner.isDoneHere(TASK)) return [];
     const nowMs = this.#context.clusterClock.wallMs();
     const names = new Set([...this.#schedules.map(({ name }) => name), ...this.#copies.keys()]);
     return [...names].map((target) => {
@@ -127,11 +154,12 @@ export class Backups implements BackupService {
     });
   }
 
-  /** Describes for operators each scheduled backup target whose last copy failed. */
+  /** Describes for operators each scheduled backup target whose last copy failed, or that other stores do not reach. */
   problems(): readonly string[] {
     return this.#schedules.flatMap(({ name }) => {
+      if (!this.#linkOwner.isDoneHere(TASK)) return [];
       const problem = this.#copies.get(name)?.problem;
-      return problem ? [`it cannot copy its store to the backup ${name}: ${problem}`] : [];
+      return problem ? [`it cannot copy its store to the backup ${name}: ${problem}`] : this.#tidying.problemsOf(name);
     });
   }
 
@@ -205,15 +233,26 @@ export class Backups implements BackupService {
   }
 
   #copyAfter(schedule: BackupSchedule, delayMs: number): void {
-    if (this.#isStopped) return;
+    if (this.#isStopping) return;
     this.#timers.get(schedule.name)?.();
     const { clock, filling } = this.#context;
     const cancel = clock.timer(delayMs, () => {
-      if (this.#linkOwner.isDoneHere(TASK) && filling.isFilled())
-        this.#start({ target: schedule.name, publicKey: schedule.publicKey }, schedule);
-      else this.#copyAfter(schedule, schedule.everyMs);
+      if (!this.#linkOwner.isDoneHere(TASK) || !filling.isFilled())
+        this.#copyAfter(schedule, Math.min(schedule.everyMs, BEGIN_MS_MAX));
+      else if (this.#staysCovered(schedule)) this.#copyAfter(schedule, schedule.everyMs);
+      else this.#start({ target: schedule.name, publicKey: schedule.publicKey }, schedule);
     });
     this.#timers.set(schedule.name, cancel);
+  }
+
+  /** If the store has not changed since a recent copy, this notes that the target covers it until now, without asking the target. */
+  #staysCovered({ name }: BackupSchedule): boolean {
+    const copy = this.#copies.get(name);
+    const nowMs = this.#context.clusterClock.wallMs();
+    if (copy?.state !== 'done' || !copy.last || nowMs - copy.startedAtMs >= IDLE_CHECK_MS) return false;
+    if (!isUpToDate(copy.last, this.#context) || this.#tidying.isDue(name)) return false;
+    copy.completeAtMs = nowMs;
+    return true;
   }
 
   /** Starts a copy to a target. If one is running already, that one is extended to include what the store holds now. */
@@ -232,7 +271,8 @@ export class Backups implements BackupService {
       startedAtMs: this.#context.clusterClock.wallMs(),
       progress: { upTo: before?.progress.upTo ?? NO_SEQUENCE, records: 0, bytes: 0, share: 0 },
       completeAtMs: before?.completeAtMs ?? null,
-      last: before?.last,
+      last: place.publicKey === before?.place.publicKey ? before?.last : undefined,
+      backup: place.publicKey === before?.place.publicKey ? before?.backup : undefined,
     };
     this.#copies.delete(place.target);
     this.#copies.set(place.target, copy);
@@ -245,24 +285,40 @@ export class Backups implements BackupService {
   }
 
   async #run(copy: Copy): Promise<void> {
-    const { place, schedule, progress, last: before } = copy;
-    const target = await this.#open(place, this.#writer(schedule !== undefined));
-    let last = schedule && before;
+    const { place, schedule } = copy;
+    // Whenever the target is tidied, it is also opened and listed again. That writes a missing marker, and finds gaps in the copy.
+    const isTidied = schedule !== undefined && !this.#isStopping && this.#tidying.isDue(schedule.name);
+    const backup = (!isTidied && copy.backup) || (await this.#open(place, this.#writer(schedule !== undefined)));
+    if (schedule) copy.backup = backup;
+    try {
+      await this.#copyTo(backup, copy, schedule && !isTidied ? copy.last : undefined);
+    } finally {
+      // Also after a failure, because a full target takes nothing until old objects are removed.
+      if (isTidied) this.#tidying.begin(schedule, backup.target);
+    }
+  }
+
+  async #copyTo(backup: Backup, copy: Copy, before: SegmentName | undefined): Promise<void> {
+    const { place, schedule, progress } = copy;
+    let last = before;
     do {
       copy.isAskedAgain = false;
-      const { end, completeAtMs } = await copyStore(this.#context, target, {
+      const { end, completeAtMs } = await copyStore(this.#context, backup, {
         last,
         progress,
+        publicKey: place.publicKey,
         region: schedule?.region,
         bytesPerSecond: schedule?.bytesPerSecond,
         limits: this.#limits,
+        onCovered: (untilMs) => {
+          copy.completeAtMs = untilMs === null ? null : (copy.completeAtMs ?? untilMs);
+        },
         ensureGoingOn: () => this.#ensureGoingOn(),
       });
       last = end;
       copy.last = end;
       copy.completeAtMs = completeAtMs;
     } while (copy.isAskedAgain);
-    if (schedule && last.copy !== before?.copy) await this.#prune(target, schedule.keepMs);
   }
 
   #onEnd(copy: Copy, before: Copy | undefined, problem: string | undefined): void {
@@ -271,25 +327,11 @@ export class Backups implements BackupService {
     copy.state = problem === undefined ? 'done' : 'failed';
     copy.problem = problem?.slice(0, PROBLEM_LENGTH_MAX) ?? null;
     // After a failure, forget the last segment, because the target may have lost data. The next copy then lists the target's files.
-    if (problem !== undefined) copy.last = undefined;
+    if (problem !== undefined) [copy.last, copy.backup] = [undefined, undefined];
     if (problem !== undefined && !this.#isStopped && before?.problem !== copy.problem)
       log.warn({ target: place.target, reason: copy.problem }, 'the store could not be copied to the backup');
     if (schedule)
       this.#copyAfter(schedule, problem === undefined ? schedule.everyMs : Math.min(schedule.everyMs, RETRY_MS_MAX));
-  }
-
-  /**
-   * Prunes old backups: deletes the segments that are not needed to restore any moment of the last `keepMs`. It covers the segments of this
-   * store, including those from its former disks.
-   */
-  async #prune(target: BackupTarget, keepMs: number): Promise<void> {
-    const { self, clusterClock } = this.#context;
-    const segments: (SegmentName & { readonly object: string })[] = [];
-    for await (const { name } of target.list(`stores/${self.store}.`)) {
-      const segment = parseSegmentName(name);
-      if (segment) segments.push({ ...segment, object: name });
-    }
-    for (const { object } of needlessSince(segments, clusterClock.wallMs() - keepMs)) await target.remove(object);
   }
 
   #ensureGoingOn(): void {

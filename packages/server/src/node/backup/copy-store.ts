@@ -3,16 +3,19 @@ import { NO_SEQUENCE, namespaceIdOf, type RecordKey, type Sequence } from '@meri
 import {
   BACKUP_FORMAT,
   FIRST_BACKUP_FORMAT,
-  parseSegmentName,
+  folderOf,
   type SegmentName,
   segmentName,
   segmentsOf,
 } from '@meridian/core/wire/backup-names';
 import { MERGING_SINCE } from '@meridian/core/wire/protocol';
-import type { BackupTarget } from '../../ports/backup-target.ts';
+import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import type { PageLimits } from '../../ports/store.ts';
 import type { NodeContext } from '../context.ts';
 import { untracedRemovalMs } from '../store/removed-notes.ts';
+import { type CopySettings, damageName, isCovered, noteSettings, settingsOf } from './copy-notes.ts';
+import { isChain, listBackup } from './listing.ts';
+import type { PackPeriods } from './pack-segments.ts';
 import { type PageToCopy, pagesToCopy } from './pages-to-copy.ts';
 import { SegmentWriter } from './segment.ts';
 
@@ -21,6 +24,7 @@ export interface SegmentLimits {
   /** Bytes of keys and records in a segment, before they are compressed. */
   readonly segmentBytes: number;
   readonly page: PageLimits;
+  readonly periods?: PackPeriods;
 }
 
 const SEGMENT_LIMITS: SegmentLimits = {
@@ -42,12 +46,12 @@ export interface CopyProgress {
   share: number;
 }
 
-export interface CopyOptions {
+export interface CopyOptions extends CopySettings {
   /** The last segment of the previous copy, if this process made it. Otherwise the target is listed to find out where to continue. */
   readonly last: SegmentName | undefined;
   readonly progress: CopyProgress;
-  /** The target's region, if it has one. Namespaces without replicas in that region are not copied. */
-  readonly region: string | undefined;
+  /** Learns up to when the target has this store, as soon as the target was listed. */
+  readonly onCovered: (untilMs: number | null) => void;
   readonly bytesPerSecond: number | undefined;
   readonly limits?: SegmentLimits | undefined;
   /** Called before each page is read and each segment is written. @throws to abort the copy */
@@ -61,24 +65,25 @@ export interface CopyOptions {
  */
 export async function copyStore(
   context: NodeContext,
-  target: BackupTarget,
+  backup: Backup,
   options: CopyOptions,
 ): Promise<{ readonly end: SegmentName; readonly completeAtMs: number }> {
   const { last, progress, region, bytesPerSecond, limits = SEGMENT_LIMITS, ensureGoingOn } = options;
   const { store, clock, clusterClock, catalog } = context;
   const { id } = store;
+  const { target } = backup;
   if (context.lostKeys.hasAny) throw new Error('damaged files of the store held keys that it does not have again');
   await store.shared?.refresh();
   // Check that the last segment still exists, because somebody may have emptied the target.
   const isThere = last !== undefined && (await target.has(segmentName(last)));
-  const found = isThere ? last : await lastSegment(target, context);
-  const before = found && canBeContinued(found, context) ? found : undefined;
+  const { found, isSound } = isThere ? { found: last, isSound: true } : await lastSegment(target, context, options);
+  const before = found && isSound && canBeContinued(found, context) ? found : undefined;
   const nowMs = clusterClock.wallMs();
-  if (last && before === last && last.upTo === store.sequence && nowMs - last.atMs < QUIET_MS_MAX)
-    return { end: last, completeAtMs: nowMs };
+  if (last && before === last && isUpToDate(last, context)) return { end: last, completeAtMs: nowMs };
   // A full copy is numbered by its start time. The number is raised above that of the previous copy if a clock was wrong.
   const newCopy = Math.max(nowMs, 1 + (found?.copy ?? 0), 1 + untracedRemovalMs(store));
   const { copy, epoch } = before ?? { copy: newCopy, epoch: catalog.layout.epoch };
+  if (!before) await noteSettings(target, { store: id, copy, epoch }, options);
   const removedBefore = removedUpTo(context);
   let after = before?.upTo ?? NO_SEQUENCE;
   // The segments built so far contain all of the store's rows up to this sequence.
@@ -114,11 +119,12 @@ export async function copyStore(
     // Start the copy over if this store has removed a tombstone that was not copied yet, because a restore would bring the deleted key
     // back. Most removals wait for a running copy. The exceptions are those that began earlier, and those made by anti-entropy repair.
     if (removedUpTo(context) > Math.max(covered, removedBefore) || untracedRemovalMs(store) >= copy)
-      return copyStore(context, target, { ...options, last: undefined });
+      return copyStore(context, backup, { ...options, last: undefined });
     [after, covered] = [name.upTo, upTo ?? covered];
     // Do not ask `isOn`: other nodes may send records with changes before this one has learned that the upgrade is finished.
     const format = context.upgrade.isRequired(MERGING_SINCE) ? BACKUP_FORMAT : FIRST_BACKUP_FORMAT;
-    writing = target.write(segmentName(name), segment.take(format)).then(() => {
+    writing = backup.encode(segment.take(format)).then(async (stored) => {
+      await target.write(segmentName(name), stored);
       progress.upTo = upTo ?? progress.upTo;
       progress.share = share;
       progress.records += rows;
@@ -142,21 +148,37 @@ function isFor(region: string | undefined, key: RecordKey, { catalog }: NodeCont
   return isCovered(region, namespace.placement);
 }
 
-/**
- * Whether a namespace with this placement may be copied to a backup target in `region`. A target without a region takes every namespace.
- */
-export function isCovered(region: string | undefined, placement: 'all' | Readonly<Record<string, number>>): boolean {
-  return region === undefined || placement === 'all' || (placement[region] ?? 0) > 0;
+/** Whether the copy that ends with `last` needs no further segment now. */
+export function isUpToDate(last: SegmentName, context: NodeContext): boolean {
+  const isRecent = context.clusterClock.wallMs() - last.atMs < QUIET_MS_MAX;
+  return isRecent && last.upTo === context.store.sequence && canBeContinued(last, context);
 }
 
-async function lastSegment(target: BackupTarget, { store }: NodeContext): Promise<SegmentName | undefined> {
-  let last: SegmentName | undefined;
-  for await (const { name } of target.list(segmentsOf(store.id))) {
-    const segment = parseSegmentName(name);
-    if (segment && (!last || segment.copy > last.copy || (segment.copy === last.copy && segment.upTo >= last.upTo)))
-      last = segment;
+/**
+ * Finds the last segment of this store in the target. Its copy is sound if no segment of it is missing, nobody has reported damage, and it
+ * was made with the same settings.
+ */
+async function lastSegment(
+  target: BackupTarget,
+  { store, clusterClock }: NodeContext,
+  { publicKey, region, onCovered }: CopyOptions,
+): Promise<{ readonly found: SegmentName | undefined; readonly isSound: boolean }> {
+  const listing = await listBackup(target, segmentsOf(store.id));
+  const nowMs = clusterClock.wallMs();
+  let found: SegmentName | undefined;
+  let coveredMs: number | null = null;
+  for (const segment of listing.segments) {
+    const { copy, upTo, isEnd, atMs } = segment;
+    if (!found || copy > found.copy || (copy === found.copy && upTo >= found.upTo)) found = segment;
+    if (isEnd && atMs <= nowMs) coveredMs = Math.max(coveredMs ?? 0, atMs);
   }
-  return last;
+  onCovered(coveredMs);
+  if (!found) return { found, isSound: false };
+  const folder = folderOf(found);
+  const isWhole = isChain(listing.segments.filter(({ object }) => object.name.startsWith(folder)));
+  const settings = await settingsOf(target, found, listing);
+  const isAlike = settings.publicKey === publicKey && settings.region === region;
+  return { found, isSound: isWhole && isAlike && !listing.notes.has(damageName(found)) };
 }
 
 /** Whether incremental segments can be appended to the copy that ends with `last`. If not, a new full copy is needed. */

@@ -7,8 +7,9 @@ import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/prot
 import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
 import { type BackupNamespace, MergedRows } from '../../backup/merged-rows.ts';
-import { pointAt, segmentsIn } from '../../backup/restore-point.ts';
-import type { BackupTarget } from '../../ports/backup-target.ts';
+import { pointAt } from '../../backup/restore-point.ts';
+import type { Backup } from '../../ports/backup-target.ts';
+import { listBackup } from '../backup/listing.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
 import { forwardedWrite } from '../eventual/forward-write.ts';
 import { EXACT, NODES, onStrongCluster } from '../registers/strong-cluster.testing.ts';
@@ -206,7 +207,7 @@ describe('a large value', () => {
 });
 
 describe('a packed value that is damaged', () => {
-  let backup: BackupTarget;
+  let backup: Backup;
 
   it('in a row is read from another replica, and replaced', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -247,7 +248,7 @@ describe('a packed value that is damaged', () => {
     }).then(async () => {
       const merged = await MergedRows.read(
         backup,
-        pointAt(await segmentsIn(backup), Number.MAX_SAFE_INTEGER),
+        pointAt((await listBackup(backup.target)).segments, Number.MAX_SAFE_INTEGER),
         () => true,
         tmpdir(),
       );

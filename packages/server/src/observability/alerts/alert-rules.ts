@@ -73,14 +73,15 @@ export const ALERT_RULES: readonly AlertRule[] = [
   {
     name: 'MeridianBackupTooOld',
     severity: 'page',
-    forMs: 5 * MINUTE,
+    forMs: HOUR,
     label: 'target',
-    summary: 'the backup {} has taken nothing for six hours',
-    seenBy: 'all',
+    summary: 'the backup {} has had nothing of a store for six hours',
     // Backups made by hand have URLs. Only the cluster file gives names.
-    find: ({ node: { backups }, runsForMs }) =>
+    find: ({ node: { backups } }) =>
       backups
-        .filter(({ target, ageSeconds }) => !/[:/]/.test(target) && ageMs(ageSeconds, runsForMs) > 6 * HOUR)
+        .filter(
+          ({ target, ageSeconds }) => !/[:/]/.test(target) && (ageSeconds === null || 1_000 * ageSeconds > 6 * HOUR),
+        )
         .map(({ target }) => target),
   },
   {
@@ -172,11 +173,6 @@ export const ALERT_RULES: readonly AlertRule[] = [
     find: ofNode(({ hasRisen }) => hasRisen('internalErrors', 15 * MINUTE)),
   },
 ];
-
-/** Before its first copy, a backup counts from the start of the node. */
-function ageMs(ageSeconds: number | null, runsForMs: number): number {
-  return ageSeconds === null ? runsForMs : 1_000 * ageSeconds;
-}
 
 function regionsAway({ node: { peers }, self }: FiguresSeen): readonly string[] {
   const regions = Map.groupBy(peers, ({ region }) => region);

@@ -25,7 +25,6 @@ export interface NodePlace {
 /** The figures of a node now, and what follows from earlier ones. */
 export interface FiguresSeen extends AlertFigures {
   readonly self: NodePlace;
-  readonly runsForMs: number;
   readonly wallMs: number;
   /** In the last minutes: the share of requests that failed because of the cluster, and how many were not answered with success. */
   readonly requests: { readonly failedShare: number; readonly refusedPerSecond: number };
@@ -48,7 +47,6 @@ const DISK_TREND_MS_MIN = 3_600_000;
 /** Remembers earlier figures for some minutes or hours, as the rules for Prometheus do. */
 export class FigureMemory {
   readonly #self: NodePlace;
-  #startedAtMs: number | undefined;
   readonly #rises = new Map<Counter, { readonly value: number; readonly roseAtMs: number }>();
   #requests: readonly Sample[] = [];
   #disk: readonly Sample[] = [];
@@ -58,7 +56,6 @@ export class FigureMemory {
   }
 
   async see(figures: AlertFigures, nowMs: number, wallMs: number): Promise<FiguresSeen> {
-    this.#startedAtMs ??= nowMs;
     const { outcomes, secretsRefused, node } = figures;
     const count = (codes: Iterable<string>): number =>
       [...codes].reduce((sum, code) => sum + (outcomes.get(code) ?? 0), 0);
@@ -71,7 +68,6 @@ export class FigureMemory {
     return {
       ...figures,
       self: this.#self,
-      runsForMs: nowMs - this.#startedAtMs,
       wallMs,
       requests: ratesOf(this.#requests),
       isDiskFullSoon: await this.#isDiskFullSoon(node, nowMs),

@@ -2,24 +2,25 @@ import { randomBytes } from 'node:crypto';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/simulated-target.ts';
-import { PackedTarget } from './packed-target.ts';
+import { CodedBackup } from './coded-backup.ts';
 
 const identity = await generateX25519Identity();
 const publicKey = await identityToRecipient(identity);
 const CHUNK = 64 * 1024;
 
-/** Writes random bytes, which do not get shorter when they are compressed. */
+/** Encodes random bytes, which do not get shorter when they are compressed. */
 async function written(length: number) {
-  const target = new SimulatedTarget();
   const bytes = randomBytes(length);
-  await new PackedTarget(target, { publicKey }).write('a', bytes);
-  return { target, bytes, stored: target.objects.get('a') as Uint8Array };
+  return { bytes, stored: await new CodedBackup(new SimulatedTarget(), { publicKey }).encode(bytes) };
 }
 
-describe('a packed object', () => {
+const read = (stored: Uint8Array, ...identities: string[]) =>
+  new CodedBackup(new SimulatedTarget(), { identities }).decode('a', stored);
+
+describe('a coded segment', () => {
   it.each([0, 1, CHUNK - 100, CHUNK, 3 * CHUNK])('of %i bytes is read as it was written', async (length) => {
-    const { target, bytes } = await written(length);
-    expect(Buffer.compare(await new PackedTarget(target, { identity }).read('a'), bytes)).toBe(0);
+    const { stored, bytes } = await written(length);
+    expect(Buffer.compare(await read(stored, identity), bytes)).toBe(0);
   });
 
   it('does not show what is in it', async () => {
@@ -30,15 +31,15 @@ describe('a packed object', () => {
   });
 
   it('needs the right key', async () => {
-    const { target } = await written(10);
+    const { stored } = await written(10);
     const other = await generateX25519Identity();
-    await expect(new PackedTarget(target, {}).read('a')).rejects.toMatchObject({ problem: 'LOCKED' });
-    await expect(new PackedTarget(target, { identity: other }).read('a')).rejects.toMatchObject({ problem: 'LOCKED' });
+    await expect(read(stored)).rejects.toMatchObject({ problem: 'LOCKED' });
+    await expect(read(stored, other)).rejects.toMatchObject({ problem: 'LOCKED' });
+    expect(await read(stored, other, identity)).toHaveLength(10);
   });
 
   it('that was changed or cut off is damaged, wherever that is', async () => {
-    const { target, stored } = await written(2 * CHUNK);
-    const reader = new PackedTarget(target, { identity });
+    const { stored } = await written(2 * CHUNK);
     const changes = [30, 150, 220, 400, CHUNK + 300, stored.length - 1].map((at) => {
       const changed = Uint8Array.from(stored);
       changed[at] = (changed[at] as number) ^ 1;
@@ -46,20 +47,18 @@ describe('a packed object', () => {
     });
     const cuts = [20, 100, 216, 300, CHUNK + 16, 2 * CHUNK, stored.length - 1].map((at) => stored.subarray(0, at));
     for (const damaged of [...changes, ...cuts]) {
-      target.objects.set('a', damaged);
-      await expect(reader.read('a')).rejects.toMatchObject({
+      await expect(read(damaged, identity)).rejects.toMatchObject({
         problem: expect.stringMatching(/DAMAGED|LOCKED/),
         message: expect.not.stringContaining(identity),
       });
     }
-    target.objects.set('a', Buffer.from('no backup'));
-    await expect(reader.read('a')).rejects.toMatchObject({ problem: 'DAMAGED' });
+    await expect(read(Buffer.from('no backup'), identity)).rejects.toMatchObject({ problem: 'DAMAGED' });
   });
 
   it.each(['', 'age1wrong', 'ssh-ed25519 AAAA', `${publicKey}a`, identity])(
     'is not written for the key %j',
     (wrong) => {
-      expect(() => new PackedTarget(new SimulatedTarget(), { publicKey: wrong })).toThrow(
+      expect(() => new CodedBackup(new SimulatedTarget(), { publicKey: wrong })).toThrow(
         expect.objectContaining({ problem: 'INVALID', message: expect.not.stringContaining('AGE-SECRET') }),
       );
     },

@@ -1,0 +1,120 @@
+import type { Placement } from '@meridian/core/placement/layout';
+import type { BackupNamespace, MergedRows } from './merged-rows.ts';
+import { type BackupSource, type ReadBackup, readBackup } from './read-backup.ts';
+import { RestoreRefused } from './restore-errors.ts';
+import { fittedPlacement, newRegions, type Regions } from './restored-settings.ts';
+import type { Observer, RestoreCluster } from './surroundings.ts';
+
+/** What is to be restored, and where to. */
+export type Wanted =
+  /** All namespaces, into a cluster without keys. */
+  | { readonly kind: 'all' }
+  /** One namespace, in the place of the live one if there is one. */
+  | { readonly kind: 'namespace'; readonly namespace: string }
+  /** The keys with this prefix, into a new namespace with the name `as`. */
+  | { readonly kind: 'copy'; readonly namespace: string; readonly prefix: string; readonly as: string }
+  /** The keys with this prefix, into the live namespace. A key that has a value keeps it, unless `replace` is set. */
+  | { readonly kind: 'keys'; readonly namespace: string; readonly prefix: string; readonly replace: boolean };
+
+export interface PlannedNamespace {
+  readonly from: BackupNamespace;
+  /** The name that it has in the cluster. */
+  readonly into: string;
+  readonly keys: number;
+  readonly bytes: number;
+  /** Whether each of its keys was in a store that could be read whole. */
+  readonly hasEveryKey: boolean;
+  /** The placement that it gets, which may differ from the one in its definition. Keys for a live namespace change none. */
+  readonly placement: Placement;
+  /** The regions that get its data now, although its placement had kept it out of them. */
+  readonly newRegions: readonly string[];
+}
+
+export interface RestorePlan {
+  readonly wanted: Wanted;
+  /** Every store that was read is covered up to this time. */
+  readonly atMs: number;
+  readonly namespaces: readonly PlannedNamespace[];
+  /** What was read. It no longer changes when nodes copy more to the backup. Whoever asked for the plan closes it. */
+  readonly rows: MergedRows;
+}
+
+export interface PlanContext {
+  /** Without a cluster, the plan has only what the backup can tell. */
+  readonly cluster: RestoreCluster | undefined;
+  readonly observer: Observer;
+  /** Replaces the placement of each namespace that is restored. */
+  readonly placement?: Placement | undefined;
+}
+
+/**
+ * Finds out what a restore would write, and changes nothing.
+ * @throws RestoreRefused, and the errors of `readBackup` and of the cluster
+ */
+export async function planRestore(source: BackupSource, wanted: Wanted, context: PlanContext): Promise<RestorePlan> {
+  const { cluster, observer, placement: asked } = context;
+  // The cluster is checked first, because a large backup takes long to read.
+  if (cluster) await ensurePlace(wanted, cluster);
+  const regions = wanted.kind === 'keys' ? undefined : await cluster?.regions();
+  if (regions && asked) ensureFits(asked, regions);
+  const read = await readBackup(source, (namespace, key) => isWanted(wanted, namespace, key), observer);
+  const { rows } = read;
+  try {
+    const namespaces: PlannedNamespace[] = [];
+    for (const from of await chosenNamespaces(wanted, read, observer)) {
+      const before = from.definition.placement;
+      const placement = asked ?? (regions ? fittedPlacement(before, regions) : before);
+      namespaces.push({
+        from,
+        into: wanted.kind === 'copy' ? wanted.as : from.name,
+        hasEveryKey: read.check(from),
+        ...(await rows.sizeOf(from)),
+        placement,
+        newRegions: regions ? newRegions(before, placement, regions) : [],
+      });
+    }
+    return { wanted, atMs: rows.earliestAtMs, namespaces, rows };
+  } catch (error) {
+    await rows.close();
+    throw error;
+  }
+}
+
+async function ensurePlace(wanted: Wanted, cluster: RestoreCluster): Promise<void> {
+  if (wanted.kind === 'copy' && (await cluster.hasNamespace(wanted.as)))
+    throw new RestoreRefused({ kind: 'name-taken', namespace: wanted.as });
+  if (wanted.kind === 'keys' && !(await cluster.hasNamespace(wanted.namespace)))
+    throw new RestoreRefused({ kind: 'no-live-namespace', namespace: wanted.namespace });
+  if (wanted.kind !== 'all') return;
+  for (const namespace of await cluster.namespaceNames())
+    if (await cluster.hasKeys(namespace)) throw new RestoreRefused({ kind: 'cluster-not-empty', namespace });
+}
+
+function isWanted(wanted: Wanted, namespace: string, key: string): boolean {
+  if (wanted.kind === 'all') return true;
+  return namespace === wanted.namespace && (wanted.kind === 'namespace' || key.startsWith(wanted.prefix));
+}
+
+function ensureFits(placement: Placement, regions: Regions): void {
+  for (const [region, replicas] of placement === 'all' ? [] : Object.entries(placement)) {
+    const stores = regions.get(region) ?? 0;
+    if (stores === 0 || replicas > stores) throw new RestoreRefused({ kind: 'no-such-placement', region, stores });
+  }
+}
+
+async function chosenNamespaces(
+  wanted: Wanted,
+  { rows, isHeld }: ReadBackup,
+  observer: Observer,
+): Promise<readonly BackupNamespace[]> {
+  const all = await rows.namespaces();
+  if (wanted.kind === 'all') {
+    for (const { name } of all.filter((one) => !isHeld(one)))
+      await observer.warn({ kind: 'never-held', namespace: name });
+    return all.filter(isHeld);
+  }
+  const { namespace } = wanted;
+  const chosen = all.filter(({ name }) => name === namespace);
+  if (chosen.length > 0) return chosen;
+  throw new RestoreRefused({ kind: 'not-in-backup', namespace, found: all.map(({ name }) => name) });
+}

@@ -1,0 +1,19 @@
+import { InvalidArgumentError } from 'commander';
+
+export type Placement = 'all' | Readonly<Record<string, number>>;
+
+/** Reads the value of `--placement`. */
+export function placementOf(text: string): Placement {
+  if (text === 'all') return text;
+  const counts = text.split(',').map((part) => /^([a-z0-9-]+)=(\d{1,2})$/.exec(part.trim()));
+  if (counts.includes(null)) throw new InvalidArgumentError('Expected regions such as us-east=1,eu-central=2, or all.');
+  return Object.fromEntries(counts.map((found) => [found?.[1] ?? '', Number(found?.[2])]));
+}
+
+/** Writes a placement as `--placement` takes it. */
+export function placementText(placement: Placement): string {
+  if (placement === 'all') return placement;
+  return Object.entries(placement)
+    .map(([region, count]) => `${region}=${count}`)
+    .join(',');
+}

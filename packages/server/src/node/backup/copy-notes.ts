@@ -1,0 +1,55 @@
+import { folderOf, needlessSince, type SegmentName } from '@meridian/core/wire/backup-names';
+import type { BackupTarget } from '../../ports/backup-target.ts';
+import type { Listing } from './listing.ts';
+import { readIfThere } from './side-by-side.ts';
+
+/* The small objects that may lie beside the segments of a copy. Release 0.3.0 ignores them. */
+
+type Copy = Pick<SegmentName, 'store' | 'copy' | 'epoch'>;
+
+/** What a copy was made with. A copy with neither has no such note, and nor has one that release 0.3.0 began. */
+export interface CopySettings {
+  readonly publicKey?: string | undefined;
+  /** The copy has only the namespaces that had replicas in this region. */
+  readonly region?: string | undefined;
+}
+
+/**
+ * Whether a namespace with this placement may be copied to a backup target in `region`. A target without a region takes every namespace.
+ */
+export function isCovered(region: string | undefined, placement: 'all' | Readonly<Record<string, number>>): boolean {
+  return region === undefined || placement === 'all' || (placement[region] ?? 0) > 0;
+}
+
+const settingsName = (copy: Copy): string => `${folderOf(copy)}settings.json`;
+
+/** `meridian backup verify` writes an object of this name to ask for a new copy. */
+export const damageName = (copy: Copy): string => `${folderOf(copy)}damaged`;
+
+/** @throws BackupTargetError */
+export async function noteSettings(
+  target: BackupTarget,
+  copy: Copy,
+  { publicKey, region }: CopySettings,
+): Promise<void> {
+  if (publicKey === undefined && region === undefined) return;
+  await target.write(settingsName(copy), Buffer.from(`${JSON.stringify({ publicKey, region })}\n`));
+}
+
+/** A damaged note counts as none. @throws BackupTargetError */
+export async function settingsOf(target: BackupTarget, copy: Copy, { notes }: Listing): Promise<CopySettings> {
+  const bytes = notes.has(settingsName(copy)) ? await readIfThere(target, settingsName(copy)) : undefined;
+  try {
+    return Object(JSON.parse(Buffer.from(bytes ?? []).toString()));
+  } catch {
+    return {};
+  }
+}
+
+/** The names of the objects that are not needed to restore any moment since `fromMs`, in the order in which to remove them. */
+export function namesToPrune({ segments, packed, notes }: Listing, fromMs: number): readonly string[] {
+  const needless = needlessSince([...segments, ...packed], fromMs);
+  const copies = new Map(needless.map((segment) => [folderOf(segment), segment]));
+  const theirNotes = [...copies.values()].flatMap((copy) => [settingsName(copy), damageName(copy)]);
+  return [...needless.map(({ object }) => object.name), ...theirNotes.filter((name) => notes.has(name))];
+}

@@ -1,0 +1,68 @@
+import { covers, folderOf, parseSegmentName, type SegmentName } from '@meridian/core/wire/backup-names';
+import type { BackupObject, BackupTarget } from '../../ports/backup-target.ts';
+
+export interface Segment extends SegmentName {
+  readonly object: BackupObject;
+  /** Its bytes, if they were taken out of a pack. No object of its name needs to exist then. */
+  readonly stored?: Uint8Array;
+}
+
+/** What the names of the objects say about a backup. */
+export interface Listing {
+  /** The segments and packs, in the order of their names, without those that are `packed`. */
+  readonly segments: readonly Segment[];
+  /** What a pack has too, but was not removed yet. */
+  readonly packed: readonly Segment[];
+  /** The names of all other objects. */
+  readonly notes: ReadonlySet<string>;
+}
+
+/**
+ * Lists the objects whose names begin with `prefix`. A node may pack segments meanwhile, so that the list has neither them nor their pack.
+ * So if there is a gap, what a second list has is added. @throws BackupTargetError
+ */
+export async function listBackup(target: BackupTarget, prefix = 'stores/'): Promise<Listing> {
+  const objects = new Map<string, BackupObject>();
+  for await (const object of target.list(prefix)) objects.set(object.name, object);
+  const listing = listingOf(objects.values());
+  if (copiesOf(listing.segments).every(isChain)) return listing;
+  for await (const object of target.list(prefix)) objects.set(object.name, object);
+  return listingOf([...objects.values()].sort((a, b) => (a.name < b.name ? -1 : 1)));
+}
+
+/** Groups segments by the copy that they belong to. */
+export function copiesOf<One extends SegmentName>(segments: readonly One[]): readonly (readonly One[])[] {
+  return [...Map.groupBy(segments, folderOf).values()];
+}
+
+/** Whether none is missing among these segments of one copy: each begins where an earlier one ends. */
+export function isChain(segments: readonly SegmentName[]): boolean {
+  let upTo = 0;
+  for (const segment of segments) {
+    if (segment.after > upTo) return false;
+    upTo = Math.max(upTo, segment.upTo);
+  }
+  return true;
+}
+
+function listingOf(objects: Iterable<BackupObject>): Listing {
+  const all: Segment[] = [];
+  const notes = new Set<string>();
+  for (const object of objects) {
+    const name = parseSegmentName(object.name);
+    if (name) all.push({ ...name, object });
+    else notes.add(object.name);
+  }
+  const segments: Segment[] = [];
+  const packed: Segment[] = [];
+  for (const copy of copiesOf(all)) {
+    const packs = copy.filter(({ pack }) => pack);
+    for (const segment of copy) (packs.some((pack) => holds(pack, segment)) ? packed : segments).push(segment);
+  }
+  return { segments, packed, notes };
+}
+
+/** Whether the pack makes this segment, or smaller pack, of the same copy needless. */
+export function holds(pack: SegmentName, segment: SegmentName): boolean {
+  return (pack.pack?.segments ?? 0) > (segment.pack?.segments ?? 1) && covers(pack, segment);
+}

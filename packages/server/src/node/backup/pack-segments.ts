@@ -1,0 +1,84 @@
+import { firstMsOf, type SegmentName, segmentName } from '@meridian/core/wire/backup-names';
+import { sameBytes } from '@meridian/core/wire/bytes';
+import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
+import { copiesOf, type Segment } from './listing.ts';
+import { blocksOf, bytesInPack, isIntact, packOf, segmentsOfPack } from './pack-file.ts';
+import { readInOrder } from './side-by-side.ts';
+
+/** The spans of time whose segments are packed together, once they are past. The simulator sets short ones. */
+export interface PackPeriods {
+  readonly shortMs: number;
+  /** A multiple of `shortMs`. */
+  readonly longMs: number;
+}
+
+/** A pack is held in memory while it is made or read. */
+const PACK_BYTES_MAX = 16 * 1024 * 1024;
+
+/**
+ * Chooses what to pack: runs of consecutive segments of one past period. Those of a past long period may be packs themselves. The last
+ * segment of a copy stays as it is, because the node looks for it before it goes on.
+ */
+export function runsToPack(
+  segments: readonly Segment[],
+  nowMs: number,
+  { shortMs, longMs }: PackPeriods,
+): readonly (readonly Segment[])[] {
+  const periodEndOf = ({ atMs }: Segment): number => {
+    const endOf = (periodMs: number): number => periodMs * (1 + Math.floor(atMs / periodMs));
+    return endOf(longMs) <= nowMs ? endOf(longMs) : endOf(shortMs);
+  };
+  const runs: Segment[][] = [];
+  for (const copy of copiesOf(segments)) {
+    let [run, bytes]: [Segment[], number] = [[], 0];
+    for (const segment of copy.slice(0, -1)) {
+      if (!segment.isEnd || periodEndOf(segment) > nowMs) continue;
+      const last = run.at(-1);
+      const follows = last?.upTo === segment.after && last.atMs <= firstMsOf(segment);
+      bytes += bytesInPack(segment);
+      if (!last || !follows || periodEndOf(last) !== periodEndOf(segment) || bytes > PACK_BYTES_MAX) {
+        [run, bytes] = [[], bytesInPack(segment)];
+        runs.push(run);
+      }
+      run.push(segment);
+    }
+  }
+  return runs.filter(({ length }) => length > 1);
+}
+
+/**
+ * Writes the pack of a run, and reads it back. Returns whether the objects of the run may go now. They stay if one of them is missing, or a
+ * damaged pack. @throws BackupTargetError
+ */
+export async function writePack(target: BackupTarget, run: readonly Segment[]): Promise<boolean> {
+  const blocks: Uint8Array[] = [];
+  for await (const [segment, stored] of readInOrder(target, run)) {
+    if (stored?.length !== segment.object.bytes || (segment.pack && !isIntact({ ...segment, stored }))) return false;
+    blocks.push(blocksOf({ ...segment, stored }));
+  }
+  const [name, bytes] = [segmentName(nameOfPack(run)), packOf(blocks)];
+  await target.write(name, bytes);
+  if (sameBytes(await target.read(name), bytes)) return true;
+  await target.remove(name);
+  throw new BackupTargetError('DAMAGED', `The target has changed the object ${name} that was just written.`);
+}
+
+/** Whether a pack has the same bytes as these objects, which are left because its writer was interrupted. @throws BackupTargetError */
+export async function hasAll(target: BackupTarget, pack: Segment, left: readonly Segment[]): Promise<boolean> {
+  const members = segmentsOfPack({ ...pack, stored: await target.read(pack.object.name) });
+  if (members.length !== pack.pack?.segments) return false;
+  const bytesOf = new Map(members.map(({ object, stored }) => [object.name, stored]));
+  for await (const [segment, stored] of readInOrder(target, left)) {
+    if (!stored) continue;
+    // What another node of a shared store has written at the same time is not in the pack, and not needed either.
+    for (const one of segment.pack ? segmentsOfPack({ ...segment, stored }) : [{ ...segment, stored }])
+      if (!sameBytes(bytesOf.get(one.object.name) ?? one.stored, one.stored)) return false;
+  }
+  return true;
+}
+
+function nameOfPack(run: readonly Segment[]): SegmentName {
+  const [first, last] = [run[0], run.at(-1)] as [Segment, Segment];
+  const segments = run.reduce((sum, { pack }) => sum + (pack?.segments ?? 1), 0);
+  return { ...last, after: first.after, pack: { fromMs: firstMsOf(first), segments } };
+}

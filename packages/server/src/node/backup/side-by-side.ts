@@ -1,0 +1,48 @@
+import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
+import type { Segment } from './listing.ts';
+
+/* A request to a bucket takes some 30 ms, however small its object is. So many are sent at once. */
+
+const REQUESTS_MAX = 32;
+const BYTES_AHEAD_MAX = 32 * 1024 * 1024;
+
+/** Yields each segment in order, with its stored bytes, which are `undefined` if the object is gone. @throws BackupTargetError */
+export async function* readInOrder(
+  target: BackupTarget,
+  segments: readonly Segment[],
+): AsyncGenerator<readonly [Segment, Uint8Array | undefined]> {
+  const ahead: Promise<Uint8Array | undefined>[] = [];
+  let [asked, bytesAhead] = [0, 0];
+  for (const segment of segments) {
+    for (; asked < segments.length && ahead.length < REQUESTS_MAX && bytesAhead < BYTES_AHEAD_MAX; asked++) {
+      const next = segments[asked] as Segment;
+      const reading = next.stored ? Promise.resolve(next.stored) : readIfThere(target, next.object.name);
+      // Its error is thrown when its turn comes.
+      reading.catch(() => undefined);
+      ahead.push(reading);
+      bytesAhead += next.object.bytes;
+    }
+    yield [segment, await ahead.shift()];
+    bytesAhead -= segment.object.bytes;
+  }
+}
+
+/** @throws BackupTargetError other than NOT_FOUND */
+export function readIfThere(target: BackupTarget, name: string): Promise<Uint8Array | undefined> {
+  return target.read(name).catch((error: unknown) => {
+    if (error instanceof BackupTargetError && error.problem === 'NOT_FOUND') return undefined;
+    throw error;
+  });
+}
+
+/** Removes objects in groups, in the given order. `beforeGroup` can end the work by throwing. @throws BackupTargetError */
+export async function removeAll(
+  target: BackupTarget,
+  names: readonly string[],
+  beforeGroup: (removed: number) => void,
+): Promise<void> {
+  for (let at = 0; at < names.length; at += REQUESTS_MAX) {
+    beforeGroup(at);
+    await Promise.all(names.slice(at, at + REQUESTS_MAX).map((name) => target.remove(name)));
+  }
+}
