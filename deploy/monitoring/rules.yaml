@@ -84,6 +84,12 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.namespace }} uses more than 80% of its quota"
+      - alert: MeridianNamespaceNotBackedUp
+        expr: max by (namespace) (meridian_backup_uncovered) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "no backup gets {{ $labels.namespace }}"
       - alert: MeridianRemovalHeldUp
         expr: time() - min by (store) (meridian_removal_waiting_since_seconds) > 6 * 3600
         for: 5m

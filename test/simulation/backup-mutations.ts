@@ -94,3 +94,47 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ...seeds(1),
   },
 };
+
+const months = (knownSeed: number) => ({ module: 'test/simulation/backup-months.ts', seedsMax: 20, knownSeed });
+const CHANGES = 'packages/core/src/definitions/namespace-changes.ts';
+
+/** Bugs that show only after months, or in a restore. */
+export const RESTORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'restore-swaps-winner': {
+    rule: 'the winner among concurrent values stays the winner',
+    edits: [{ file: 'packages/server/src/node/requests/restore.ts', find: 'alive.toReversed()', replacement: 'alive' }],
+    ...months(1),
+  },
+  'restored-versions-begin-anew': {
+    rule: 'a restored namespace gives out higher versions than the one before',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/change.ts',
+        find: 'floor), versionBase)',
+        replacement: 'floor), 0 * versionBase)',
+      },
+    ],
+    ...months(1),
+  },
+  'undo-lowers-versions': {
+    rule: 'a namespace that is put back gives out higher versions than the one that it replaces',
+    edits: [{ file: CHANGES, find: 'drop.generation === definition.generation', replacement: '!drop.isFilling' }],
+    ...months(1),
+  },
+  'copy-from-the-future-never-ends': {
+    rule: 'a store is copied afresh each week, also after a clock was ahead',
+    edits: [{ file: COPY, find: '> COPY_AGAIN_MS);', replacement: '> Number.POSITIVE_INFINITY);' }],
+    ...months(2),
+  },
+  'wrong-clock-prunes': {
+    rule: 'only a node that knows the time of the cluster removes old objects',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/tidy-backup.ts',
+        find: 'clusterClock.isAgreed ?',
+        replacement: 'clusterClock ?',
+      },
+    ],
+    ...months(2),
+  },
+};

@@ -1,4 +1,5 @@
 import { afterAll, describe, expect, it } from 'vitest';
+import { runSeed as runMonths } from './backup-months.ts';
 import { BACKUP_MUTATIONS } from './backup-mutations.ts';
 import { type BackupResult, runSeed } from './backups.ts';
 import { MutatedProcess } from './mutated-process.ts';
@@ -10,6 +11,13 @@ describe('backups of a simulated cluster under faults', () => {
     expect(written).toBeGreaterThan(20);
     expect(moments).toBeGreaterThan(20);
     expect(packs > 0).toBe(seed % 2 === 0);
+  });
+
+  it('give what reads had answered, after months with wrong clocks', async () => {
+    const { failure, days, conflicts } = await runMonths(4);
+    expect(failure?.message).toBeUndefined();
+    expect(days).toBeGreaterThan(60);
+    expect(conflicts).toBeGreaterThan(0);
   });
 
   describe('are wrong without the rule', () => {

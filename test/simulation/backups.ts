@@ -16,7 +16,7 @@ import { inVirtualTime, readSimulated, restoreSimulated } from './simulated-rest
 import { ALL_NAMESPACES, EVENTUAL_NAMESPACES, keyIn, type SimulatedNamespace } from './targets.ts';
 import { Trace } from './trace.ts';
 import { EPOCH_MS, VirtualTime } from './virtual-time.ts';
-import type { StoreWatcher } from './watched-store.ts';
+import { UNWATCHED } from './watched-store.ts';
 
 const COMMON_KEYS = 4;
 const TARGET = 'simulated';
@@ -47,15 +47,6 @@ interface Fate {
   deleteAskedAtMs: number;
   deletedAtMs: number;
 }
-
-const UNWATCHED: StoreWatcher = {
-  onDecision: () => undefined,
-  onDurable: () => undefined,
-  onRemoval: () => undefined,
-  onRemoved: () => undefined,
-  onRegisterDurable: () => undefined,
-  onRegisterRemoved: () => undefined,
-};
 
 const encoder = new TextEncoder();
 

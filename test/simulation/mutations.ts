@@ -1,4 +1,4 @@
-import { BACKUP_MUTATIONS } from './backup-mutations.ts';
+import { BACKUP_MUTATIONS, RESTORE_MUTATIONS } from './backup-mutations.ts';
 import { COMPANY_MUTATIONS } from './company/mutations.ts';
 import { COUNTER_MUTATIONS } from './counter-mutations.ts';
 import { LAYOUT_MUTATIONS } from './layout-mutations.ts';
@@ -12,6 +12,7 @@ const SIMULATED = 'test/simulation';
 
 export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...BACKUP_MUTATIONS,
+  ...RESTORE_MUTATIONS,
   ...COMPANY_MUTATIONS,
   ...COUNTER_MUTATIONS,
   ...LEASE_MUTATIONS,

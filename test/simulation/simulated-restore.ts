@@ -11,8 +11,14 @@ import { EPOCH_MS } from './virtual-time.ts';
 
 const SILENT: Observer = { warn: async () => {}, progress: () => ({ update: () => {}, stop: () => {} }) };
 
-function sourceOf({ backups, time }: SimulatedCluster, atMs?: number): BackupSource {
-  return { backup: backups, nowMs: EPOCH_MS + time.nowMs, atMs, scratchFolder: tmpdir() };
+/** The time that most clocks show. */
+export function wallMsOf({ members, time }: SimulatedCluster): number {
+  const offsets = members.map(({ clockOffsetMs }) => clockOffsetMs).sort((a, b) => a - b);
+  return Math.floor(EPOCH_MS + time.nowMs + (offsets[offsets.length >> 1] ?? 0));
+}
+
+function sourceOf(cluster: SimulatedCluster, atMs?: number): BackupSource {
+  return { backup: cluster.backups, nowMs: wallMsOf(cluster), atMs, scratchFolder: tmpdir() };
 }
 
 export function readSimulated(cluster: SimulatedCluster, atMs: number): ReturnType<typeof readBackup> {
@@ -30,18 +36,19 @@ export async function inVirtualTime<Result>({ time }: SimulatedCluster, work: Pr
   return work;
 }
 
-/** Puts each namespace of the latest backup in the place of the live one. */
+/** Puts each namespace of the backup in the place of the live one. Without `atMs`, it is the latest backup. */
 export async function restoreSimulated(
   cluster: SimulatedCluster,
   requests: Requests,
   names: readonly string[],
+  atMs?: number,
 ): Promise<void> {
   const calls = callsOf(cluster, requests);
   const time = {
     monotonicMs: () => cluster.time.nowMs,
     pause: (ms: number) => inVirtualTime(cluster, cluster.time.sleep(ms)),
   };
-  const source = sourceOf(cluster);
+  const source = sourceOf(cluster, atMs);
   for (const namespace of names) {
     const plan = await planRestore(source, { kind: 'namespace', namespace }, { cluster: calls, observer: SILENT });
     const context = { cluster: calls, observer: SILENT, time, confirm: async () => {}, onRestored: async () => {} };
@@ -61,12 +68,18 @@ function callsOf(cluster: SimulatedCluster, requests: Requests): RestoreCluster 
   return {
     namespaceNames: unused,
     hasKeys: unused,
+    roleNames: unused,
+    addAccess: unused,
+    continueBackups: unused,
     hasNamespace: async () => true,
     regions: async () => new Map([...regions].map(([name, stores]) => [name, stores.length])),
     store: async () => ({ name: 'simulated', bytesFree: undefined }),
-    prepare(name, { mode, conflict, placement, formerGeneration }) {
+    prepare(name, { mode, conflict, placement, formerGeneration: generation, formerVersionBase: versionBase }) {
       const settings = { ...(mode && { mode }), ...(conflict && { conflict }), ...(placement && { placement }) };
-      return inVirtualTime(cluster, service.backupRestore.prepare(name, settings, formerGeneration, options()));
+      return inVirtualTime(
+        cluster,
+        service.backupRestore.prepare(name, settings, { generation, versionBase }, options()),
+      );
     },
     write(into, records, how) {
       const decoded = records.map(({ key, values }) => ({

@@ -92,3 +92,13 @@ export function watchedStore(store: Store, member: Member, watcher: StoreWatcher
     },
   });
 }
+
+/** For runs that judge only what clients and backups get. */
+export const UNWATCHED: StoreWatcher = {
+  onDecision: () => undefined,
+  onDurable: () => undefined,
+  onRemoval: () => undefined,
+  onRemoved: () => undefined,
+  onRegisterDurable: () => undefined,
+  onRegisterRemoved: () => undefined,
+};

@@ -46,6 +46,7 @@ export class ClusterClient {
       steerLayoutChange: 1,
       wan: 1,
       prepareRestore: 2,
+      restoreAccess: 1,
       replicate: 1,
       sync: 1,
     });
@@ -287,7 +288,7 @@ export class ClusterClient {
    */
   async prepareRestore(
     name: string,
-    settings: Api.NamespaceSettings & { readonly formerGeneration?: number } = {},
+    settings: Api.NamespaceSettings & { readonly formerGeneration?: number; readonly formerVersionBase?: number } = {},
   ): Promise<string> {
     const path = `/admin/restore/${encodeURIComponent(name)}`;
     const answer = await this.#requests.ask('POST', path, settings);
@@ -311,6 +312,12 @@ export class ClusterClient {
       { repeated: 'same' },
     );
     return this.#requests.withField<Api.RestoreCounts>(answer, 'written');
+  }
+
+  /** Adds the roles and tokens of a backup, and returns how many were new. A role that exists keeps its rights. */
+  async restoreAccess(access: Api.RestoredAccess): Promise<{ readonly roles: number; readonly tokens: number }> {
+    const answer = await this.#requests.ask('POST', '/admin/restore-access', access, { repeated: 'same' });
+    return this.#requests.withField<{ readonly roles: number; readonly tokens: number }>(answer, 'tokens');
   }
 
   /** Merges versioned records, as replication does. Can be repeated safely. */

@@ -78,7 +78,7 @@ const ABOUT_THE_CLUSTER: readonly Call[] = [
   .concat(
     (['namespace', 'dropNamespace', 'createToken', 'revokeToken', 'deleteRole'] as const).map((one) => [one, 'a']),
     (['retireStore', 'steerLayoutChange', 'startBackup'] as const).map((one) => [one, 'a']),
-    (['planLayout', 'wan', 'replicate', 'sync'] as const).map((one) => [one, {}]),
+    (['planLayout', 'restoreAccess', 'wan', 'replicate', 'sync'] as const).map((one) => [one, {}]),
     (['putNamespace', 'putRole', 'prepareRestore', 'restoreRecords'] as const).map((one) => [one, 'a', []]),
     [
       ['isReady', 1_000],

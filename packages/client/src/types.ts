@@ -263,6 +263,18 @@ export interface NamespaceInfo extends NamespaceSettings {
   readonly name: string;
 }
 
+/** The roles and tokens of a backup. Of each token it has only the SHA-256, in hex digits. */
+export interface RestoredAccess {
+  readonly roles: readonly { readonly name: string; readonly grants: readonly Grant[] }[];
+  readonly tokens: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly sha256: string;
+    readonly roles: readonly string[];
+    readonly expiresAtMs: number | null;
+  }[];
+}
+
 /** A key of a backup. */
 export interface RestoredRecord {
   readonly key: string;

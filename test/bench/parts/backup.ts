@@ -1,10 +1,13 @@
 import { once } from 'node:events';
-import { join } from 'node:path';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
+import { AGED_KEY, agedBackup } from '../aged-backup.ts';
 import { bulkLoad, LOAD_CONNECTIONS } from '../bulk-load.ts';
 import { type Figure, figure } from '../figure.ts';
 import { HttpClient } from '../http-client.ts';
+import { serveBucket } from '../loopback-bucket.ts';
 import { runOpenLoad } from '../open-loop.ts';
 import { peakMemory, residentMemory } from '../resident-memory.ts';
 import { MERIDIAN, type Server, startNode } from '../servers.ts';
@@ -14,7 +17,7 @@ import { fill } from './throughput.ts';
 const part = 'backup';
 const LIVE_LOAD = { connections: 50, perSecond: 200, seconds: 10 };
 
-/** Copies a node to a folder, once by itself and once while clients read and write, and restores that into another node. */
+/** Copies a node to a folder, once by itself and once while clients read and write, and restores that from a bucket. Then reads an old backup. */
 export const backupPart: Part = async (context) => {
   const { session, options, say } = context;
   const targetOf = (name: string) => pathToFileURL(join(session.folder, name)).href;
@@ -32,10 +35,13 @@ export const backupPart: Part = async (context) => {
     const beforeMiB = residentMemory(node.pid).ownMiB;
     let seconds = 0;
     const peak = await peakMemory(node.pid, async () => {
-      ({ seconds } = await command(context, node, 'create', targetOf('alone')));
+      ({ seconds } = await command(context, ['create', targetOf('alone'), '--endpoint', node.url]));
     });
     say('a backup, while clients read and write');
-    const [busyMs] = await Promise.all([liveP99Ms(context, node), command(context, node, 'create', targetOf('busy'))]);
+    const [busyMs] = await Promise.all([
+      liveP99Ms(context, node),
+      command(context, ['create', targetOf('busy'), '--endpoint', node.url]),
+    ]);
     figures.push(
       rate(`backup of ${keys} to a folder`, options.backupKeys / seconds, 100_000),
       figure({
@@ -59,16 +65,67 @@ export const backupPart: Part = async (context) => {
     http.close();
     await node.stop();
   }
-  say('a restore');
-  const empty = await startNode(session);
+  return [
+    ...figures,
+    await restoreFigure(context, join(session.folder, 'alone'), keys),
+    ...(await agedFigures(context)),
+  ];
+};
+
+async function restoreFigure(context: PartContext, folder: string, keys: string): Promise<Figure> {
+  context.say('a restore');
+  const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  const paths = files.map(({ parentPath, name }) => join(parentPath, name));
+  const bucket = await serveBucket(new Map(paths.map((path) => [relative(folder, path), readFileSync(path)])));
+  const empty = await startNode(context.session);
   try {
-    const { seconds, peakMiB } = await command(context, empty, 'restore', targetOf('alone'), '--all', '--yes');
-    const restored = rate(`restore of ${keys}`, options.backupKeys / seconds, 20_000);
-    return [...figures, { ...restored, note: `the command took at most ${peakMiB.toFixed(0)} MiB` }];
+    const { seconds, peakMiB } = await command(
+      context,
+      ['restore', bucket.url, '--all', '--yes', '--endpoint', empty.url],
+      bucket.env,
+    );
+    const restored = rate(`restore of ${keys} from a bucket`, context.options.backupKeys / seconds, 20_000);
+    return { ...restored, note: `the command took at most ${peakMiB.toFixed(0)} MiB` };
   } finally {
+    bucket.close();
     await empty.stop();
   }
-};
+}
+
+async function agedFigures(context: PartContext): Promise<readonly Figure[]> {
+  const keyFile = join(context.session.folder, 'backup.key');
+  await command(context, ['key', keyFile]);
+  const figures: Figure[] = [];
+  for (const publicKey of [undefined, /age1\w+/.exec(readFileSync(keyFile, 'utf8'))?.[0]]) {
+    const what = `35 days of three stores${publicKey ? ', encrypted' : ''}`;
+    context.say(what);
+    const bucket = await serveBucket(await agedBackup(publicKey));
+    try {
+      for (const args of [
+        ['list', bucket.url],
+        ['get', bucket.url, AGED_KEY],
+      ].slice(publicKey ? 1 : 0)) {
+        const { seconds, peakMiB } = await command(context, [...args, '--key-file', keyFile], bucket.env);
+        const [measured, note] = [1_000 * seconds, `the command took at most ${peakMiB.toFixed(0)} MiB`];
+        const beside = { what: 'wanted', value: 10_000 };
+        figures.push(
+          figure({
+            part,
+            what: `backup ${args[0]}, ${what}`,
+            unit: 'ms',
+            measured,
+            beside,
+            target: { atMost: 1 },
+            note,
+          }),
+        );
+      }
+    } finally {
+      bucket.close();
+    }
+  }
+  return figures;
+}
 
 function rate(what: string, measured: number, wanted: number): Figure {
   return figure({
@@ -89,9 +146,10 @@ async function liveP99Ms({ session }: PartContext, { url }: Server): Promise<num
 }
 
 /** Runs `meridian backup`. */
-async function command({ session }: PartContext, { url }: Server, ...args: readonly string[]) {
+async function command({ session }: PartContext, args: readonly string[], env = {}) {
   const startedMs = performance.now();
-  const child = session.start(MERIDIAN, ['backup', ...args, '--endpoint', url], {
+  const child = session.start(MERIDIAN, ['backup', ...args], {
+    env: { ...process.env, ...env },
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   const errors = text(child.stderr as NodeJS.ReadableStream);

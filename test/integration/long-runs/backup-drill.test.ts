@@ -1,7 +1,6 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { dot, record, sibling } from '@meridian/core/causality/record.testing';
 import type { Sequence } from '@meridian/core/ids';
 import { BACKUP_MARKER } from '@meridian/core/wire/backup-names';
@@ -44,33 +43,35 @@ async function copy(expiresAtMs: number | null = null): Promise<void> {
   );
 }
 
-/** `beforeReading` is called each time that the command opens a backup: this one, or that of the new cluster. */
-const drill = (beforeReading: (isOwn: boolean) => Promise<void>) =>
+/** `afterListing` is called when the command has learned which objects there are. */
+const drill = (afterListing: () => Promise<unknown>) =>
   runCommand(['backup', 'drill', './backups', '--json'], {
     folder,
     serve: (options) => startNode({ ...options, version: 'test', onStoreLeftOpen: () => undefined }),
     openBackup: async (address, identity) => {
-      await beforeReading(address.url === pathToFileURL(join(folder, 'backups')).href);
-      return openBackup(address, identity);
+      const backup = await openBackup(address, identity);
+      const decode = backup.decode.bind(backup);
+      backup.decode = async (name, stored) => {
+        await afterListing();
+        return decode(name, stored);
+      };
+      return backup;
     },
   });
 
 it('compares what it has restored, though nodes go on copying to the backup', async () => {
+  await copy();
   const { code, out, err } = await drill(() => copy());
   expect([code, err]).toEqual([0, expect.anything()]);
   expect(JSON.parse(out)).toMatchObject({ keys: KEYS.length });
 });
 
 it('takes no value that has expired since for a lost one', async () => {
-  let expiresAtMs = 0;
-  const { code, out, err } = await drill(async (isOwn) => {
-    if (!isOwn) return new Promise((resolve) => setTimeout(resolve, expiresAtMs - Date.now() + 1));
-    expiresAtMs = Date.now() + 2_000;
-    return copy(expiresAtMs);
-  });
+  const expiresAtMs = Date.now() + 2_000;
+  await copy(expiresAtMs);
+  const { code, out, err } = await drill(() => new Promise((resolve) => setTimeout(resolve, expiresAtMs - Date.now())));
   expect([code, err]).toEqual([0, expect.anything()]);
-  // The new cluster may have been copied before the value expired.
-  expect([KEYS.length - 1, KEYS.length]).toContain(JSON.parse(out).keys);
+  expect(JSON.parse(out)).toMatchObject({ keys: KEYS.length - 1 });
 });
 
 it('shows its data to no other user of the machine', async () => {
@@ -88,5 +89,5 @@ it('shows its data to no other user of the machine', async () => {
       return openBackup(address, identity);
     },
   });
-  expect([code, statuses]).toEqual([0, [401, 401]]);
+  expect([code, statuses]).toEqual([0, [401]]);
 });

@@ -140,17 +140,16 @@ describe('a backup of three regions', () => {
       // As if the cluster had been lost, and begun again from its files.
       await writeFile(cluster.file, (await readFile(cluster.file, 'utf8')).replace('"test"', '"demo"'));
       await cluster.startAll();
-      await meridian(['restore', target, '--all', '--yes'], cluster.url('af-1'));
       const { code, err } = await runCommand(['backup', 'create', target, '--endpoint', cluster.url('af-1')]);
       expect([code, err]).toEqual([1, expect.stringContaining('another cluster that is also called "demo"')]);
+      await meridian(['restore', target, '--all', '--yes'], cluster.url('af-1'));
       for (const namespace of ['default', 'orders', 'pair'])
         expect(await valuesOf(cluster.client('sa-1', { namespace }))).toEqual(cartsOf(namespace));
       // Clients of the lost cluster may still have tags of its values.
       const changed = cluster.client('sa-1', { namespace: 'orders' }).put('cart:1', 'changed', { ifMatch: etag ?? '' });
       await expect(changed).rejects.toMatchObject({ status: 412 });
-      const again = pathToFileURL(join(demo.dataDir, 'postgres')).href;
-      expect(await meridian(['create', again], cluster.url('af-1'))).toMatchObject({ missing: [] });
-      expect(await meridian(['drill', again])).toMatchObject({ keys: 3 * CARTS.length });
+      expect(await meridian(['create', target], cluster.url('af-1'))).toMatchObject({ missing: [] });
+      expect(await meridian(['drill', target, '--cluster-number', '2'])).toMatchObject({ keys: 3 * CARTS.length });
     } finally {
       await cluster?.remove();
       await server.remove();

@@ -5,7 +5,7 @@ import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
 import { MeridianProcess, runMeridian } from '../../support/meridian-process.ts';
 
-const PAGE = new URL('../../../docs/operations/disks-and-backups.md', import.meta.url);
+const PAGE = new URL('../../../docs/operations/backups.md', import.meta.url);
 const KEYS = Array.from({ length: 20 }, (_none, at) => `cart/${at}`);
 const NAMESPACES = ['default', 'strong', 'moved'] as const;
 
@@ -20,7 +20,7 @@ afterEach(async () => {
 /** The code blocks of the section, with free ports. The comments of the commands are left out. */
 async function documentedSteps() {
   const port = await freeBasePort(2);
-  const section = (await readFile(PAGE, 'utf8')).split('\n## ').find((text) => text.startsWith('Undoing a deletion'));
+  const section = (await readFile(PAGE, 'utf8')).split('\n## ').find((text) => text.startsWith('A copy of one store'));
   const blocks = [...(section ?? '').matchAll(/```\w+\n([^`]+)```/g)].map(([, block = '']) =>
     block.replaceAll(':8099', `:${port}`).replaceAll(':9099', `:${port + 1}`),
   );

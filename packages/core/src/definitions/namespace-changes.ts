@@ -17,6 +17,26 @@ import {
 
 /** The most dropped namespaces of one name that are kept for restoring. Older ones are removed, so that a definition stays small. */
 const KEPT_MAX = 50;
+/** No key changes this often in a millisecond. Times in this unit are exact as numbers until the year 2255. */
+const VERSIONS_PER_MS = 1_000;
+/** A new base is at least this far above all known ones, even if the clock is behind: a day at ten thousand changes a second. */
+const BASE_STEP = 1_000_000_000;
+
+/** What a backup says of the namespace that it has. */
+export interface Former {
+  /** The highest generation that its name had. */
+  readonly generation: number;
+  readonly versionBase?: number | undefined;
+}
+
+/**
+ * A number above all versions that keys under this name have had, for holders of locks pass versions on as fencing tokens. It comes from
+ * the time, because the cluster that knew the newest versions may be gone.
+ */
+function nextVersionBase(definition: Definition, nowMs: number, formerBase = 0): number {
+  const bases = [definition, ...(definition.kept ?? [])].map(({ versionBase = 0 }) => versionBase);
+  return Math.max(Math.floor(nowMs) * VERSIONS_PER_MS, Math.max(formerBase, ...bases) + BASE_STEP);
+}
 
 /** The definition after its namespace is dropped. The data can be restored for `keepMs`; with 0 it is removed at once. */
 export function dropped(definition: Definition, nowMs: number, keepMs: number): Definition {
@@ -24,7 +44,8 @@ export function dropped(definition: Definition, nowMs: number, keepMs: number): 
     definition;
   if (keepMs <= 0) return { ...definition, isDropped: true };
   const settings = { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes, localReads };
-  const drop: KeptDrop = { generation, ...settings, droppedAtMs: nowMs, keptUntilMs: nowMs + keepMs };
+  const { versionBase } = definition;
+  const drop: KeptDrop = { generation, ...settings, versionBase, droppedAtMs: nowMs, keptUntilMs: nowMs + keepMs };
   return { ...definition, isDropped: true, kept: [...(definition.kept ?? []), drop].slice(-KEPT_MAX) };
 }
 
@@ -32,8 +53,7 @@ export function dropped(definition: Definition, nowMs: number, keepMs: number): 
  * Prepares a restore from a backup, by adding a hidden namespace of this name for the restore to fill. It is listed in `kept`, as dropped
  * namespaces are, so stores hold its data but no client sees it.
  *
- * `formerGeneration` is the generation number of the namespace in the backup. The new one gets a higher number, so that an ETag from the
- * time of the backup cannot satisfy an `If-Match`.
+ * It gets a higher generation and higher versions than the namespace in the backup, so that no ETag of that one satisfies an `If-Match`.
  */
 export function withFilling(
   definition: Definition | undefined,
@@ -44,7 +64,7 @@ export function withFilling(
     readonly quotaBytes?: number | null | undefined;
     readonly localReads?: LocalReads | 'none' | undefined;
   },
-  formerGeneration: number,
+  inBackup: Former,
   nowMs: number,
   keepMs: number,
 ): Definition {
@@ -58,7 +78,7 @@ export function withFilling(
     quotaBytes = former.quotaBytes,
     localReads = former.localReads,
   } = settings;
-  const generation = Math.max(lastGenerationOf(former), formerGeneration) + 1;
+  const generation = Math.max(lastGenerationOf(former), inBackup.generation) + 1;
   const filling: KeptDrop = {
     generation,
     mode,
@@ -71,15 +91,18 @@ export function withFilling(
     keptUntilMs: nowMs + keepMs,
     isFilling: true,
     localReads: localReads === 'none' || mode !== 'strong' ? undefined : localReads,
+    versionBase: nextVersionBase(former, nowMs, inBackup.versionBase),
   };
   return { ...former, kept: [...(former.kept ?? []), filling], lastGeneration: generation };
 }
 
 /** The definition after a dropped namespace becomes the live one again. `drop` must be an element of `definition.kept`. */
-export function restored(definition: Definition, drop: KeptDrop): Definition {
+export function restored(definition: Definition, drop: KeptDrop, nowMs: number): Definition {
   const { droppedAtMs: _, keptUntilMs: __, isFilling: ___, ...live } = drop;
   const kept = definition.kept?.filter((other) => other !== drop) ?? [];
-  return { ...live, isDropped: false, kept, lastGeneration: lastGenerationOf(definition) };
+  // If another namespace has had the name meanwhile, it has given out versions too.
+  const versionBase = drop.generation === definition.generation ? drop.versionBase : nextVersionBase(definition, nowMs);
+  return { ...live, versionBase, isDropped: false, kept, lastGeneration: lastGenerationOf(definition) };
 }
 
 /** The definition of a new namespace with the name of a dropped one. */

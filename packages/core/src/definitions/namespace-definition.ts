@@ -72,7 +72,8 @@ export function namespaceOf(name: string, definition: Definition | KeptDrop): Na
   const { generation, mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes, localReads } =
     definition;
   const id = namespaceIdFor(name, generation);
-  return { id, name, mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes, localReads };
+  const settings = { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes, localReads };
+  return { id, name, ...settings, versionBase: definition.versionBase };
 }
 
 export function lastGenerationOf({ generation, lastGeneration = 0 }: Definition): number {

@@ -31,6 +31,8 @@ export interface Namespace extends Placed {
   readonly quotaBytes?: number | undefined;
   /** The regions whose replicas hold leases, so that they answer strong reads without asking a quorum. `undefined` means none. */
   readonly localReads?: LocalReads | undefined;
+  /** Set if the namespace has come from a backup, or has replaced another one. Each change of a strong key gets a version above it. */
+  readonly versionBase?: number | undefined;
 }
 
 export type LocalReads = 'all' | readonly string[];

@@ -4,6 +4,7 @@ import { mergeRecords } from '@meridian/core/causality/merge';
 import type { Sibling } from '@meridian/core/causality/record';
 import { compareBallots } from '@meridian/core/coordination/paxos/ballot';
 import { registerRecord } from '@meridian/core/coordination/paxos/register';
+import { ACCESS_NAME, type AccessDefinition, NO_ACCESS_DEFINITION } from '@meridian/core/definitions/access-definition';
 import { LAYOUT_NAME, type LayoutDefinition, placedIn } from '@meridian/core/definitions/layout-definition';
 import {
   CATALOG_NAMESPACE,
@@ -154,10 +155,19 @@ export class MergedRows {
   }
 
   /** The layout that the cluster had agreed on. The first releases have not stored one. */
-  async layout(): Promise<LayoutDefinition | undefined> {
-    const bytes = await this.#rows.get(definitionKey(LAYOUT_NAME));
+  layout(): Promise<LayoutDefinition | undefined> {
+    return this.#definition(LAYOUT_NAME);
+  }
+
+  /** The roles and tokens that were created while the cluster ran. */
+  async access(): Promise<AccessDefinition> {
+    return (await this.#definition<AccessDefinition>(ACCESS_NAME)) ?? NO_ACCESS_DEFINITION;
+  }
+
+  async #definition<Stored>(name: string): Promise<Stored | undefined> {
+    const bytes = await this.#rows.get(definitionKey(name));
     const body = bytes && this.#valuesOf(bytes)[0]?.body;
-    return body ? (JSON.parse(Buffer.from(body).toString('utf8')) as LayoutDefinition) : undefined;
+    return body ? (JSON.parse(Buffer.from(body).toString('utf8')) as Stored) : undefined;
   }
 
   /** The namespaces that existed at that moment, without the dropped ones. */

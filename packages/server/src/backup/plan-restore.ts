@@ -1,3 +1,4 @@
+import type { AccessDefinition } from '@meridian/core/definitions/access-definition';
 import type { Placement } from '@meridian/core/placement/layout';
 import type { BackupNamespace, MergedRows } from './merged-rows.ts';
 import { type BackupSource, type ReadBackup, readBackup } from './read-backup.ts';
@@ -7,6 +8,8 @@ import type { Observer, RestoreCluster } from './surroundings.ts';
 
 /** What is to be restored, and where to. */
 export type Wanted =
+  /** No keys, because only roles and tokens are wanted. */
+  | { readonly kind: 'none' }
   /** All namespaces, into a cluster without keys. */
   | { readonly kind: 'all' }
   /** One namespace, in the place of the live one if there is one. */
@@ -35,6 +38,9 @@ export interface RestorePlan {
   /** Every store that was read is covered up to this time. */
   readonly atMs: number;
   readonly namespaces: readonly PlannedNamespace[];
+  /** The roles, and the tokens that have not expired. They are restored only if `withAccess` is set. */
+  readonly access: AccessDefinition;
+  readonly withAccess: boolean;
   /** What was read. It no longer changes when nodes copy more to the backup. Whoever asked for the plan closes it. */
   readonly rows: MergedRows;
 }
@@ -45,6 +51,8 @@ export interface PlanContext {
   readonly observer: Observer;
   /** Replaces the placement of each namespace that is restored. */
   readonly placement?: Placement | undefined;
+  /** Whether roles and tokens are restored too. */
+  readonly withAccess?: boolean | undefined;
 }
 
 /**
@@ -52,9 +60,11 @@ export interface PlanContext {
  * @throws RestoreRefused, and the errors of `readBackup` and of the cluster
  */
 export async function planRestore(source: BackupSource, wanted: Wanted, context: PlanContext): Promise<RestorePlan> {
-  const { cluster, observer, placement: asked } = context;
+  const { cluster, observer, placement: asked, withAccess = false } = context;
   // The cluster is checked first, because a large backup takes long to read.
   if (cluster) await ensurePlace(wanted, cluster);
+  const roleNames = withAccess ? await cluster?.roleNames() : [];
+  if (cluster && !roleNames) throw new RestoreRefused({ kind: 'cluster-open' });
   const regions = wanted.kind === 'keys' ? undefined : await cluster?.regions();
   if (regions && asked) ensureFits(asked, regions);
   const read = await readBackup(source, (namespace, key) => isWanted(wanted, namespace, key), observer);
@@ -73,7 +83,13 @@ export async function planRestore(source: BackupSource, wanted: Wanted, context:
         newRegions: regions ? newRegions(before, placement, regions) : [],
       });
     }
-    return { wanted, atMs: rows.earliestAtMs, namespaces, rows };
+    const { roles, tokens } = await rows.access();
+    const access = {
+      roles,
+      tokens: tokens.filter(({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > source.nowMs),
+    };
+    if (withAccess && roleNames) ensureRoles(access, roleNames);
+    return { wanted, atMs: rows.earliestAtMs, namespaces, access, withAccess, rows };
   } catch (error) {
     await rows.close();
     throw error;
@@ -90,8 +106,16 @@ async function ensurePlace(wanted: Wanted, cluster: RestoreCluster): Promise<voi
     if (await cluster.hasKeys(namespace)) throw new RestoreRefused({ kind: 'cluster-not-empty', namespace });
 }
 
+function ensureRoles({ roles, tokens }: AccessDefinition, inCluster: readonly string[]): void {
+  const known = new Set([...inCluster, ...roles.map(({ name }) => name)]);
+  for (const token of tokens) {
+    const role = token.roles.find((name) => !known.has(name));
+    if (role !== undefined) throw new RestoreRefused({ kind: 'no-such-role', token: token.name, role });
+  }
+}
+
 function isWanted(wanted: Wanted, namespace: string, key: string): boolean {
-  if (wanted.kind === 'all') return true;
+  if (wanted.kind === 'all' || wanted.kind === 'none') return wanted.kind === 'all';
   return namespace === wanted.namespace && (wanted.kind === 'namespace' || key.startsWith(wanted.prefix));
 }
 
@@ -107,6 +131,7 @@ async function chosenNamespaces(
   { rows, isHeld }: ReadBackup,
   observer: Observer,
 ): Promise<readonly BackupNamespace[]> {
+  if (wanted.kind === 'none') return [];
   const all = await rows.namespaces();
   if (wanted.kind === 'all') {
     for (const { name } of all.filter((one) => !isHeld(one)))

@@ -1,9 +1,10 @@
 import { retirementOf } from '@meridian/core/definitions/layout-definition';
 import { storeNameOf } from '@meridian/core/ids';
 import { isCovered, settingsOf } from '../node/backup/copy-notes.ts';
-import { type Listing, listBackup, type Segment } from '../node/backup/listing.ts';
+import type { Listing, Segment } from '../node/backup/listing.ts';
 import type { Backup } from '../ports/backup-target.ts';
 import { hasEveryKey } from './coverage.ts';
+import { clusterAt, listClusters } from './listed-clusters.ts';
 import { type BackupNamespace, MergedRows } from './merged-rows.ts';
 import { RestoreRefused } from './restore-errors.ts';
 import { absentFrom, momentsIn, openedAt, pointAt, type StorePoint } from './restore-point.ts';
@@ -20,6 +21,8 @@ export interface BackupSource {
   readonly nowMs: number;
   /** The moment, in milliseconds since 1970. `undefined`: the latest. */
   readonly atMs?: number | undefined;
+  /** Which of the clusters that have written to the place is read. By default it is the one of that moment. */
+  readonly clusterNumber?: number | undefined;
   /** The names of stores that are not read. */
   readonly withoutStores?: readonly string[] | undefined;
   /** Whether stores are read that the cluster had retired. They may bring deleted keys back. */
@@ -48,8 +51,9 @@ type Wants = (namespace: string, key: string) => boolean;
  * Reads the keys that `wants` selects, as they were at the moment of the source. `restore-point.ts` chooses the segments of each store,
  * and `merged-rows.ts` merges their rows. @throws RestoreRefused, BackupTargetError, UnknownSegmentFormat
  */
-export async function readBackup(source: BackupSource, wants: Wants, observer: Observer): Promise<ReadBackup> {
-  const listing = await listBackup(source.backup.target);
+export async function readBackup(place: BackupSource, wants: Wants, observer: Observer): Promise<ReadBackup> {
+  const { backup, listing } = clusterAt(await listClusters(place.backup), momentOf(place), place.clusterNumber);
+  const source = { ...place, backup };
   let segments = await chosenSegments(source, listing, observer);
   for (;;) {
     const point = pointIn(segments, source);

@@ -13,6 +13,13 @@ export type Refusal =
   | { readonly kind: 'no-such-placement'; readonly region: string; readonly stores: number }
   /** The backup has only the namespaces in `found`. */
   | { readonly kind: 'not-in-backup'; readonly namespace: string; readonly found: readonly string[] }
+  /** Two clusters with these numbers were writing to the place at the same time. */
+  | { readonly kind: 'two-clusters'; readonly numbers: readonly [number, number] }
+  | { readonly kind: 'no-such-cluster'; readonly number: number; readonly found: readonly number[] }
+  /** Roles and tokens cannot be added to a cluster without access control. */
+  | { readonly kind: 'cluster-open' }
+  /** A token of the backup has a role that neither the backup nor the cluster has. */
+  | { readonly kind: 'no-such-role'; readonly token: string; readonly role: string }
   | { readonly kind: 'name-taken'; readonly namespace: string }
   | { readonly kind: 'no-live-namespace'; readonly namespace: string }
   | { readonly kind: 'cluster-not-empty'; readonly namespace: string }

@@ -15,6 +15,8 @@ const SOME: Wanted = { kind: 'keys', namespace: 'default', prefix: 'cart', repla
 
 const away = () => new MeridianUnreachableError('http://us-1', 'it is away', { isTimeout: false, wasSent: false });
 
+const dropped = (id: string) => ({ name: id.slice(0, -2), id, droppedAt: '', restorableUntil: '' });
+
 /** A restore into a cluster that only notes its changes, on a clock that only pauses advance. */
 class Scene {
   readonly target = new SimulatedTarget();
@@ -42,10 +44,13 @@ class Scene {
     },
     swap: async (name, id) => this.#change(`swap ${name} for ${id}`),
     droppedNamespaces: async () => [
-      { name: 'default', id: 'default.1', droppedAt: '2026-01-02T00:00:00Z' },
-      { name: 'default', id: 'default.0', droppedAt: '2026-01-01T00:00:00Z' },
-      { name: 'other', id: 'other.1', droppedAt: '2026-01-03T00:00:00Z' },
+      dropped('default.0'),
+      dropped('other.1'),
+      ...(this.steps.includes('swap default for default.2') ? [dropped('default.1')] : []),
     ],
+    roleNames: async () => undefined,
+    addAccess: () => Promise.reject(new Error('this cluster is open')),
+    continueBackups: async () => [],
   };
 
   #change(step: string): void {
@@ -91,7 +96,7 @@ describe('a restore', () => {
       'swap default for default.2',
     ]);
     expect(scene.restored).toEqual([
-      { namespace: 'default', counts: { written: 3, kept: 0, expired: 0 }, former: 'default.1', tookMs: 0 },
+      { namespace: 'default', counts: { written: 3, kept: 0, expired: 0 }, former: dropped('default.1'), tookMs: 0 },
     ]);
   });
 

@@ -22,6 +22,8 @@ import type { Observer, RestoreCluster, Time } from './surroundings.ts';
  *    new writes, in `node/requests/restore.ts`, and answers once they are durable.
  * 7. **Swap** it with the live namespace, in `node/namespaces/namespace-drops.ts`. That one is dropped, and can be restored.
  *
+ * Roles and tokens come last, so that clients find their data. After a restore of everything, the cluster goes on with its backups.
+ *
  * So clients never see a half-filled namespace, and a restore that fails before the swap can simply be run again. The
  * exception is a restore of some keys into a live namespace: it has neither stage 5 nor 7, and what it wrote stays.
  */
@@ -32,8 +34,8 @@ const ATTEMPTS_MAX = 16;
 export interface RestoredNamespace {
   readonly namespace: string;
   readonly counts: RestoreCounts;
-  /** The id of the namespace that it has replaced, by which that one can be put back. */
-  readonly former: string | undefined;
+  /** The namespace that it has replaced, if that one can be put back. */
+  readonly former: { readonly id: string; readonly restorableUntil: string } | undefined;
   /** The time since the restore was confirmed, which includes the namespaces before this one. */
   readonly tookMs: number;
 }
@@ -49,10 +51,10 @@ export interface RestoreContext {
 }
 
 /**
- * Carries out a plan, one namespace after the other.
+ * Carries out a plan, one namespace after the other. Returns how many roles and tokens were added.
  * @throws RestoreRefused if there is no room, RestoreInterrupted, and the errors of `confirm` and of the cluster
  */
-export async function restore(plan: RestorePlan, context: RestoreContext): Promise<void> {
+export async function restore(plan: RestorePlan, context: RestoreContext): ReturnType<RestoreCluster['addAccess']> {
   const { wanted, rows } = plan;
   const { cluster, time } = context;
   await ensureRoom(plan, cluster);
@@ -62,7 +64,7 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Promi
   for (const planned of plan.namespaces) {
     const { into } = planned;
     let counts: RestoreCounts;
-    let former: string | undefined;
+    let former: RestoredNamespace['former'];
     if (wanted.kind === 'keys') {
       counts = await fill(into, planned, rows, { replace: wanted.replace }, context);
     } else {
@@ -75,6 +77,11 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Promi
     }
     await context.onRestored({ namespace: into, counts, former, tookMs: Math.round(time.monotonicMs() - startedMs) });
   }
+  const added = plan.withAccess ? await retrying(time, () => cluster.addAccess(plan.access)) : { roles: 0, tokens: 0 };
+  if (wanted.kind === 'all')
+    for (const problem of await cluster.continueBackups())
+      await context.observer.warn({ kind: 'not-continued', problem });
+  return added;
 }
 
 /** Only the store of the node that is asked is checked. The others are assumed to have as much room. */
@@ -104,14 +111,14 @@ async function fill(
   }
 }
 
-/** Returns the id of the namespace that was live before, if there was one. */
-async function swap(name: string, id: string, { cluster, time }: RestoreContext): Promise<string | undefined> {
-  const wasLive = await retrying(time, () => cluster.hasNamespace(name));
+/** Returns the namespace that was live before, if there was one and the cluster keeps it. */
+async function swap(name: string, id: string, { cluster, time }: RestoreContext): Promise<RestoredNamespace['former']> {
+  const dropped = async () =>
+    (await retrying(time, () => cluster.droppedNamespaces())).filter((one) => one.name === name);
+  const before = new Set((await dropped()).map((one) => one.id));
   await retrying(time, () => cluster.swap(name, id));
-  if (!wasLive) return undefined;
-  // The swap does not tell which namespace it has replaced. It is the one of this name that was dropped last.
-  const dropped = (await retrying(time, () => cluster.droppedNamespaces())).filter((one) => one.name === name);
-  return dropped.sort((a, b) => a.droppedAt.localeCompare(b.droppedAt)).at(-1)?.id;
+  // The swap does not tell which namespace it has replaced.
+  return (await dropped()).findLast((one) => !before.has(one.id));
 }
 
 /** Retries a call after temporary failures. Without this, a restart of the node would undo hours of filling. */

@@ -33,5 +33,6 @@ export function restoredSettings(definition: Definition, placement: Placement, r
     quotaBytes,
     ...(mode === 'strong' ? { localReads: readers.length > 0 ? readers : 'none' } : {}),
     formerGeneration: definition.lastGeneration ?? definition.generation,
+    ...(definition.versionBase === undefined ? {} : { formerVersionBase: definition.versionBase }),
   };
 }

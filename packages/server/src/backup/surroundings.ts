@@ -1,4 +1,10 @@
-import type { DroppedNamespace, NamespaceSettings, RestoreCounts, RestoredRecord } from '@meridian/client/types';
+import type {
+  DroppedNamespace,
+  NamespaceSettings,
+  RestoreCounts,
+  RestoredAccess,
+  RestoredRecord,
+} from '@meridian/client/types';
 import type { StoreName } from '@meridian/core/ids';
 import type { Pause } from '../bulk/patience.ts';
 
@@ -7,8 +13,11 @@ import type { Pause } from '../bulk/patience.ts';
  * so the command line and a test on simulated time run the same code.
  */
 
-/** The settings of a namespace, and the last generation that its name had in the cluster that was backed up. */
-export type RestoredSettings = NamespaceSettings & { readonly formerGeneration: number };
+/** The settings of a namespace, the last generation that its name had in the cluster that was backed up, and where its versions began. */
+export type RestoredSettings = NamespaceSettings & {
+  readonly formerGeneration: number;
+  readonly formerVersionBase?: number;
+};
 
 /**
  * The calls of the cluster that a restore makes. They fail with the errors of the client package, which tell whether a
@@ -35,7 +44,13 @@ export interface RestoreCluster {
   ): Promise<RestoreCounts>;
   /** Makes a prepared namespace the live one of this name. If there was a live one, it is dropped in the same step. */
   swap(name: string, id: string): Promise<void>;
-  droppedNamespaces(): Promise<readonly Pick<DroppedNamespace, 'name' | 'id' | 'droppedAt'>[]>;
+  droppedNamespaces(): Promise<readonly Pick<DroppedNamespace, 'name' | 'id' | 'droppedAt' | 'restorableUntil'>[]>;
+  /** The names of all roles. `undefined` if the cluster has no access control. */
+  roleNames(): Promise<readonly string[] | undefined>;
+  /** Adds roles and tokens, and returns how many were new. */
+  addAccess(access: RestoredAccess): Promise<{ readonly roles: number; readonly tokens: number }>;
+  /** Asks the cluster to go on with each backup of its cluster file. Returns what has kept it from that. */
+  continueBackups(): Promise<readonly string[]>;
 }
 
 export interface Time {
@@ -59,7 +74,9 @@ export type Warning =
   /** The store has an object that is dated in the future. */
   | { readonly kind: 'dated-ahead'; readonly store: StoreName; readonly atMs: number }
   /** The target never got this namespace, so a restore of everything leaves it out. */
-  | { readonly kind: 'never-held'; readonly namespace: string };
+  | { readonly kind: 'never-held'; readonly namespace: string }
+  /** The restored cluster could not go on with a backup of its cluster file. */
+  | { readonly kind: 'not-continued'; readonly problem: string };
 
 export interface Progress {
   /** `done` is in the unit of the total, and `rows` counts the rows so far. */
@@ -72,5 +89,5 @@ export interface Progress {
 export interface Observer {
   warn(warning: Warning): Promise<void>;
   /** Is called when long work begins. The total is in bytes for `read`, thousandths for `backed up`, and else keys or objects. */
-  progress(work: 'read' | 'restored' | 'backed up' | 'removed', total: number): Progress;
+  progress(work: 'read' | 'restored' | 'compared' | 'backed up' | 'removed', total: number): Progress;
 }

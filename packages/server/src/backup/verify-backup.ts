@@ -2,8 +2,9 @@ import { type StoreName, storeNameOf } from '@meridian/core/ids';
 import { folderOf } from '@meridian/core/wire/backup-names';
 import { isReadable } from '@meridian/core/wire/stored-record';
 import { damageName } from '../node/backup/copy-notes.ts';
-import { copiesOf, isChain, listBackup, type Segment } from '../node/backup/listing.ts';
+import { copiesOf, isChain, type Segment } from '../node/backup/listing.ts';
 import { type Backup, BackupTargetError } from '../ports/backup-target.ts';
+import { type ListedCluster, listClusters } from './listed-clusters.ts';
 import { readSegments } from './read-segments.ts';
 import { RestoreRefused } from './restore-errors.ts';
 import type { Observer } from './surroundings.ts';
@@ -25,10 +26,21 @@ export interface Verified {
 }
 
 /** Reads all of a backup, and reports each damaged copy to the node that makes it. @throws RestoreRefused, and as `readSegments` */
-export async function verifyBackup(backup: Backup, observer: Observer): Promise<Verified> {
-  const { segments } = await listBackup(backup.target);
-  if (!segments.some(({ isEnd }) => isEnd))
-    throw new RestoreRefused({ kind: 'no-complete-copy', atMs: 0, firstMs: undefined });
+export async function verifyBackup(place: Backup, observer: Observer): Promise<Verified> {
+  const clusters = (await listClusters(place)).filter(({ listing }) => listing.segments.some(({ isEnd }) => isEnd));
+  if (clusters.length === 0) throw new RestoreRefused({ kind: 'no-complete-copy', atMs: 0, firstMs: undefined });
+  const sum = { objects: 0, records: 0, bytes: 0, damage: [] as DamagedCopy[] };
+  for (const cluster of clusters) {
+    const { objects, records, bytes, damage } = await verifyCluster(cluster, observer);
+    sum.objects += objects;
+    sum.records += records;
+    sum.bytes += bytes;
+    sum.damage.push(...damage);
+  }
+  return sum;
+}
+
+async function verifyCluster({ backup, listing: { segments } }: ListedCluster, observer: Observer): Promise<Verified> {
   const broken = new Map<string, { readonly copy: Segment; readonly object?: string }>();
   for (const copy of copiesOf(segments))
     if (copy[0] && !isChain(copy)) broken.set(folderOf(copy[0]), { copy: copy[0] });

@@ -1,16 +1,23 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ReadingCluster } from '../backup/compare-reads.ts';
 import { hasCollections, withReleasedCollections } from '../backup/released-collections.ts';
 import type { RestoreCluster, Time } from '../backup/surroundings.ts';
 import { type ClientFlags, clientOf, findNamespace } from './client.ts';
 import type { Dependencies } from './dependencies.ts';
+import { CommandFailure, EXIT } from './exit-codes.ts';
+import { errorLine } from './failure-text.ts';
 
 export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sleep };
 
 /** Makes the calls of a restore over HTTP, at the node that flags and settings name. Nothing is retried here. */
 export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies): RestoreCluster {
   const client = clientOf(flags, dependencies);
+  let hasReleased: boolean | undefined;
   /** Whether some node runs release 0.3.0. Behind a load balancer, that one may get the next request. */
-  let hasReleasedNode: boolean | undefined;
+  const hasReleasedNode = async (): Promise<boolean> => {
+    hasReleased ??= (await client.regions()).some(({ nodes }) => nodes.some(({ version }) => version === '0.3.0'));
+    return hasReleased;
+  };
   return {
     namespaceNames: async () => (await client.namespaces()).map(({ name }) => name),
     hasNamespace: async (name) => (await findNamespace(client, name)) !== undefined,
@@ -24,17 +31,52 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       const { name, bytesFree } = (await client.health()).store;
       return { name: String(name), bytesFree: typeof bytesFree === 'number' ? bytesFree : undefined };
     },
-    prepare: (name, settings) => client.prepareRestore(name, settings),
+    async prepare(name, { formerVersionBase, ...settings }) {
+      const isSent = formerVersionBase !== undefined && !(await hasReleasedNode());
+      return client.prepareRestore(name, isSent ? { ...settings, formerVersionBase } : settings);
+    },
     async write(into, records, how) {
-      if (hasReleasedNode === undefined && hasCollections(records))
-        hasReleasedNode = (await client.regions()).some(({ nodes }) =>
-          nodes.some(({ version }) => version === '0.3.0'),
-        );
-      return client.restoreRecords(into, hasReleasedNode ? records.map(withReleasedCollections) : records, how);
+      const isConverted = hasCollections(records) && (await hasReleasedNode());
+      return client.restoreRecords(into, isConverted ? records.map(withReleasedCollections) : records, how);
     },
     async swap(name, id) {
       await client.restoreNamespace(name, id, { replace: true });
     },
     droppedNamespaces: () => client.droppedNamespaces(),
+    roleNames: async () =>
+      (await client.health()).access === 'open' ? undefined : (await client.roles()).map(({ name }) => name),
+    addAccess: (access) => client.restoreAccess(access),
+    async continueBackups() {
+      const problems: string[] = [];
+      const note = (error: unknown): undefined => void problems.push(errorLine(error));
+      const status = await client.backups().catch(note);
+      // Only the cluster file gives names. Other targets have URLs.
+      const names = new Set(status?.stores.flatMap(({ target }) => (target && !/[:/]/.test(target) ? target : [])));
+      for (const name of names) await client.startBackup(name).catch(note);
+      return problems;
+    },
+  };
+}
+
+/** Reads what a drill has restored, over HTTP. */
+export function readingClusterOf(flags: ClientFlags, dependencies: Dependencies): ReadingCluster {
+  const client = clientOf(flags, dependencies);
+  return {
+    nowMs: Date.now,
+    async read(namespace, keys) {
+      const results = await client.batch(
+        keys.map((key) => ({ op: 'get', key })),
+        { namespace },
+      );
+      return results.map((result, at) => {
+        if (result.status === 404) return [];
+        if (result.status !== 200)
+          throw new CommandFailure(EXIT.failed, `The key ${keys[at]} of ${namespace} cannot be read: ${result.detail}`);
+        return (result.siblings ?? [result]).map(({ expiresAt, ...value }) => ({
+          ...value,
+          expiresAtMs: expiresAt ? Date.parse(expiresAt) : null,
+        }));
+      });
+    },
   };
 }

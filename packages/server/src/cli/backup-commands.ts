@@ -37,6 +37,10 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
         '--at <TIME>',
         'as it was at this time, such as 2026-12-24T18:30:00Z, or so long ago, such as 15m (default: the latest)',
       )
+      .option(
+        '--cluster-number <NUMBER>',
+        'read this one of the clusters that "backup list" shows (default: the one of that time)',
+      )
       .option('--without-store <NAME>', 'do not read this store; can be repeated', repeated)
       .option('--with-retired', 'also read stores that had been retired, which may bring deleted keys back')
       .option('--allow-missing', 'go on if the backup is so damaged that keys may be missing');
@@ -117,6 +121,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     )
     .option('--replace', 'with --prefix: also replace present values')
     .option('--all', 'all namespaces, into an empty cluster')
+    .option('--access', 'the roles and tokens that the cluster lacks')
     .option(
       '--placement <REGIONS>',
       'the replicas in each region, such as us-east=1,eu-central=2, or all (default: as they were)',
@@ -130,7 +135,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
         'meridian backup restore file:///backups --namespace orders --at 15m',
         'meridian backup restore file:///backups --namespace orders --as orders-before',
         'meridian backup restore file:///backups --namespace carts --prefix cart:7 --replace',
-        'meridian backup restore file:///backups --all',
+        'meridian backup restore file:///backups --all --access',
       ),
     )
     .action(async (target: string, flags) =>
@@ -145,11 +150,13 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
       (await import('./commands/backup-get.ts')).get(target, key, flags, dependencies),
     );
 
-  reading(
-    command(
-      'drill',
-      'prove that the backup restores',
-      'Restores everything into a new cluster on this machine, compares each value, says how long it took, and removes it again.',
+  atTime(
+    reading(
+      command(
+        'drill',
+        'prove that the backup restores',
+        'Restores everything into a new cluster on this machine, reads each key there, says how long it took, and removes the cluster.',
+      ),
     ),
   )
     .option('--json', 'print data as JSON')

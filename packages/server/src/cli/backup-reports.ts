@@ -48,10 +48,12 @@ function warningText(warning: Warning): string {
       return `The store ${warning.store} has an object of ${secondText(warning.atMs)}, which is in the future. Its clock or this one was wrong. Such an object does not count as the latest.`;
     case 'never-held':
       return `The namespace ${warning.namespace} is left out, because this target never got it. Restore it from a target in its region.`;
+    case 'not-continued':
+      return `The data is restored, but a backup of the cluster file does not go on: ${warning.problem}`;
   }
 }
 
-export async function printPlan(output: Output, { atMs, namespaces }: RestorePlan): Promise<void> {
+export async function printPlan(output: Output, { atMs, namespaces, access, withAccess }: RestorePlan): Promise<void> {
   await printLine(output, `As of ${secondText(atMs)}:`);
   for (const planned of namespaces) {
     const { from, into, keys, bytes } = planned;
@@ -59,7 +61,16 @@ export async function printPlan(output: Output, { atMs, namespaces }: RestorePla
     await printLine(output, `  ${from.name}${place}: ${plural(keys, 'key')}, ${bytesText(bytes)}`);
     for (const remark of remarksOn(planned)) await printLine(output, `    ${remark}`);
   }
+  if (!withAccess) return;
+  await printLine(output, `  ${accessText(access.roles.length, access.tokens.length)}`);
+  await printLine(
+    output,
+    '    Tokens that were revoked after that time will work again. Roles that exist keep their rights.',
+  );
 }
+
+export const accessText = (roles: number, tokens: number): string =>
+  `${plural(roles, 'role')} and ${plural(tokens, 'token')}`;
 
 function* remarksOn({ from, hasEveryKey, placement, newRegions }: PlannedNamespace): Generator<string> {
   const before = from.definition.placement;
@@ -115,6 +126,26 @@ function refusalFailure(refusal: Refusal, given: string, flags: ReportFlags): Co
       return new CommandFailure(
         EXIT.notFound,
         `The backup has no namespace "${refusal.namespace}" at that time. It has ${refusal.found.join(', ')}.`,
+      );
+    case 'two-clusters':
+      return new CommandFailure(
+        EXIT.conflict,
+        `The clusters ${refusal.numbers.join(' and ')} have written to ${given} at the same time. "meridian backup list" shows them. Choose one with --cluster-number.`,
+      );
+    case 'no-such-cluster':
+      return new CommandFailure(
+        EXIT.usage,
+        `The backup has no cluster ${refusal.number}. It has ${refusal.found.join(', ')}.`,
+      );
+    case 'cluster-open':
+      return new CommandFailure(
+        EXIT.conflict,
+        'This cluster has no access control, so it takes no roles or tokens. Add the section "access" to the cluster file, or leave out --access.',
+      );
+    case 'no-such-role':
+      return new CommandFailure(
+        EXIT.conflict,
+        `The token "${refusal.token}" has the role "${refusal.role}", which was in the former cluster file. Create that role first. Nothing was changed.`,
       );
     case 'name-taken':
       return new CommandFailure(

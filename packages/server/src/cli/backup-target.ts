@@ -13,6 +13,7 @@ import { lifetimeOf } from './lifetime.ts';
 export interface ReadingFlags {
   readonly keyFile?: readonly string[];
   readonly withoutStore?: readonly string[];
+  readonly clusterNumber?: string;
   readonly withRetired?: boolean;
   readonly allowMissing?: boolean;
   readonly at?: string;
@@ -56,8 +57,11 @@ export async function openSource(
   const { at, withoutStore: withoutStores, withRetired, allowMissing: allowsMissing } = flags;
   const nowMs = Date.now();
   const atMs = at === undefined ? undefined : momentOf(at, nowMs);
+  if (flags.clusterNumber !== undefined && !/^[1-9]\d{0,8}$/.test(flags.clusterNumber))
+    throw new SettingError('cluster-number', 'expected a number that "meridian backup list" shows, such as 2');
+  const clusterNumber = flags.clusterNumber === undefined ? undefined : Number(flags.clusterNumber);
   const backup = await openForReading(given, flags, dependencies);
-  return { backup, nowMs, atMs, withoutStores, withRetired, allowsMissing, scratchFolder };
+  return { backup, nowMs, atMs, clusterNumber, withoutStores, withRetired, allowsMissing, scratchFolder };
 }
 
 /** Gives an error of a target its exit code. Its message is already written for the operator. */

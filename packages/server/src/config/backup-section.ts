@@ -30,7 +30,9 @@ export function backupTargetsOf(
     checkUrl(target.url, `${where}.url`, complain);
     if (target.region !== undefined && !regions.includes(target.region))
       throw complain(`${where}.region`, `there is no region ${target.region}`);
-    const { credentialsFile } = target;
+    const { credentials, credentialsFile, credentialsCommand } = target;
+    if (credentials && (credentialsFile ?? credentialsCommand) !== undefined)
+      throw complain(`${where}.credentials`, 'leave out credentialsFile and credentialsCommand, or this field');
     return {
       ...target,
       ...(credentialsFile === undefined ? {} : { credentialsFile: resolve(folder, credentialsFile) }),

@@ -136,6 +136,7 @@ const BackupTarget = Type.Object(
     addressing: Type.Optional(Type.Enum(['path', 'host'])),
     region: Type.Optional(Name),
     publicKey: Type.Optional(Type.String({ pattern: PUBLIC_KEY_PATTERN })),
+    credentials: Type.Optional(Type.Enum(['aws'])),
     credentialsFile: Type.Optional(Text),
     credentialsCommand: Type.Optional(Text),
     keep: Type.Optional(Duration),

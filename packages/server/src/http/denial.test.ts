@@ -254,6 +254,9 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
   'GET /admin/roles/{name}': [{ path: '/admin/roles/hidden' }],
   'PUT /admin/roles/{name}': [{ path: '/admin/roles/hidden', body: { grants: [] } }],
   'DELETE /admin/roles/{name}': [{ path: '/admin/roles/hidden' }],
+  'POST /admin/restore-access': [
+    { path: '/admin/restore-access', body: { roles: [{ name: 'hidden', grants: [] }], tokens: [] }, tells: false },
+  ],
   'GET /admin/backups': [{ path: '/admin/backups', tells: false }],
   'POST /admin/backups': [{ path: '/admin/backups', body: { target: 'file:///backups' }, tells: false }],
   'POST /admin/restore': [{ path: '/admin/restore', body: { into: 'vault', records: [] }, tells: false }],

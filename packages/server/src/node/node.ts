@@ -147,6 +147,7 @@ export class MeridianNode {
       unsettled: this.#parts.unfinished.count,
       removal: this.#parts.removal.figures(),
       backups: this.#parts.backups.health(),
+      namespacesWithoutBackup: this.#parts.backups.uncovered(),
       version: this.#options.version,
       ofStore: () => service.status.storeFigures(),
       isFilled: context.filling.isFilled(),

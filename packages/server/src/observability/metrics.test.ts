@@ -59,6 +59,7 @@ const nodeFigures = {
   isFilled: true,
   isWritable: true,
   peers: [],
+  namespacesWithoutBackup: ['local'],
   backups: [{ target: 'nightly', ageSeconds: null, problem: 'Cannot reach it.' }],
   version: '1.2.3',
   ofStore: async () => undefined,

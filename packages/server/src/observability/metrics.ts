@@ -111,6 +111,12 @@ export class Metrics {
           return { labels: { target }, value: Math.floor(coveredUntilMs / 1_000) };
         }),
     });
+    this.#readEach({
+      name: 'backup_uncovered',
+      help: '1 for each namespace that none of the backups in the cluster file gets',
+      labels: ['namespace'],
+      read: () => figures().namespacesWithoutBackup.map((namespace) => ({ labels: { namespace }, value: 1 })),
+    });
     add('replication_inbox_bytes', 'Bytes received and not merged yet', (now) => now.receiver.inboxBytes);
     add('calls_pending', 'Calls to peers that wait for an answer', (now) => now.callsPending);
     add('store_sequence', 'The highest durable sequence of this store', (now) => now.sequence);

@@ -48,6 +48,7 @@ export interface BackupAddress {
   readonly url: string;
   readonly endpoint?: string;
   readonly addressing?: 'path' | 'host';
+  readonly credentials?: 'aws';
   readonly credentialsFile?: string;
   readonly credentialsCommand?: string;
 }
@@ -79,6 +80,8 @@ export interface BackupWriter {
   readonly knows: (store: StoreId) => boolean;
   /** Otherwise another node has begun the backup. If this one does not find it, the two do not share the place. */
   readonly mayBegin: boolean;
+  /** Whether it may go on in a place that a former cluster of the same name has used. Only one node may be told so at a time. */
+  readonly maySucceed?: boolean;
 }
 
 /** @throws BackupTargetError, also if another cluster has its backups there */

@@ -20,9 +20,9 @@ const place: BackupTarget = {
   async has(name) {
     return objects.has(name);
   },
-  async *list() {
-    await meanwhile();
-    for (const [name, bytes] of objects) yield { name, bytes: bytes.length };
+  async *list(prefix) {
+    if (prefix === '') await meanwhile();
+    for (const [name, bytes] of objects) if (name.startsWith(prefix)) yield { name, bytes: bytes.length };
   },
   async remove() {},
 };
@@ -36,8 +36,8 @@ const TARGETS = [{ name: 'nightly', url: 's3://backups/shop', publicKey: PUBLIC_
 /** The nodes of a cluster, which knows these stores. The first one writes. */
 const of = (cluster: string, ...stores: readonly string[]) => {
   const open = backupTargetsOf({ cluster, regions: [], backupTargets: TARGETS } as unknown as ClusterFile);
-  return (wanted: BackupPlace, mayBegin = true) =>
-    open(wanted, { store: stores[0] as StoreId, knows: (store) => stores.includes(store), mayBegin });
+  return (wanted: BackupPlace, mayBegin = true, maySucceed = false) =>
+    open(wanted, { store: stores[0] as StoreId, knows: (store) => stores.includes(store), mayBegin, maySucceed });
 };
 const open = of('shop', 'us.1', 'eu.1');
 const SEGMENT = '1767323045678.0/0000000000000000-0000000000000009-1767323045678-end';
@@ -80,6 +80,26 @@ describe('tells clusters of the same name apart', () => {
     for (const store of ['us.1', 'eu.1']) copied(store);
     await of('shop', 'us.3', 'eu.1')({ target: TARGET });
     await expect(other({ target: TARGET })).rejects.toThrow(refusal);
+  });
+
+  it('and gives each restored one a folder of its own, which its other nodes find', async () => {
+    await open({ target: 'nightly' });
+    await expect(other({ target: TARGET }, true, true)).rejects.toThrow('is encrypted');
+    await expect(of('bank', 'us.2')({ target: 'nightly' }, true, true)).rejects.toThrow('of the cluster "shop"');
+    await other({ target: 'nightly' }, true, true);
+    await of('shop', 'us.3')({ target: 'nightly' }, true, true);
+    for (const stores of [
+      ['eu.1', 'us.1'],
+      ['eu.2', 'us.2'],
+      ['eu.3', 'us.3'],
+    ])
+      await (await of('shop', ...stores)({ target: 'nightly' }, false)).target.write(stores[0]!, Buffer.from(''));
+    expect([...objects.keys()].filter((name) => name.includes('eu.'))).toEqual([
+      'eu.1',
+      'clusters/2/eu.2',
+      'clusters/3/eu.3',
+    ]);
+    await expect(of('shop', 'us.4')({ target: 'nightly' })).rejects.toThrow(refusal);
   });
 
   it('if the backup is from a version that did not write down a store', async () => {

@@ -2,6 +2,7 @@ import type { StoreId } from '@meridian/core/ids';
 import { BACKUP_FORMAT, BACKUP_MARKER, FIRST_BACKUP_FORMAT, parseSegmentName } from '@meridian/core/wire/backup-names';
 import type { ClusterFile } from '../config/cluster-file.ts';
 import { databaseOf } from '../config/store-place.ts';
+import { clusterNumberOf, clusterNumbersIn, targetOfCluster } from '../node/backup/cluster-folders.ts';
 import {
   type Backup,
   type BackupAddress,
@@ -23,8 +24,8 @@ interface Marker {
 /** Opens the targets of a cluster's backups, for its nodes. */
 export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces }: ClusterFile): OpenBackupTarget {
   const stores = regions.flatMap(({ nodes }) => nodes.map(({ store }) => store)).filter((store) => !databaseOf(store));
-  /** Places that are known to belong to this cluster. They are not checked again. */
-  const own = new Set<string>();
+  /** The number that this cluster has in each place that it has used. */
+  const numbers = new Map<string, number>();
   return async ({ target, ...wanted }, writer) => {
     const found = backupTargets.find(({ name }) => name === target);
     if (!found && !/[:/]/.test(target)) throw unknownName(target, backupTargets);
@@ -34,15 +35,39 @@ export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces 
     const { CodedBackup } = await import('../adapters/backup/coded-backup.ts');
     await ensureAllowed(url, { stores, places: found ? undefined : backupPlaces });
     const place = await openBackupTarget(url, options);
-    const backup = new CodedBackup(place, { publicKey });
     // The marker is the same in all formats. With a higher number, nodes of release 0.3.0 could not add to the backup during an upgrade.
     const marker = { format: FIRST_BACKUP_FORMAT, cluster, store: writer.store, isEncrypted: publicKey !== undefined };
-    const { store } = await claim(place, target, marker, writer);
-    const whose = `${target} ${store}`;
-    if (!own.has(whose)) await ensureOwn(place, target, { cluster, store }, writer);
-    own.add(whose);
-    return backup;
+    const number = await numberIn(place, target, marker, writer, numbers.get(url));
+    const own = targetOfCluster(place, number);
+    const { store } = await claim(own, target, marker, writer);
+    // Another cluster may have marked it at the same time.
+    if (!(await isOwn(own, store, writer))) throw usedByAnother(target, cluster);
+    numbers.set(url, number);
+    return new CodedBackup(own, { publicKey });
   };
+}
+
+/** The number of the writer's cluster in this place. If a former cluster of its name has used the place, it may get the next one. */
+async function numberIn(
+  place: BackupTarget,
+  target: string,
+  wanted: Marker,
+  writer: BackupWriter,
+  known: number | undefined,
+): Promise<number> {
+  const numbers = known === undefined ? await clusterNumbersIn(place) : [known];
+  let latest: Marker | undefined;
+  for (const number of numbers) {
+    const its = targetOfCluster(place, number);
+    const marker = await markerOf(its, target);
+    if (marker && marker.cluster !== wanted.cluster) throw otherName(target, marker, wanted);
+    latest ??= marker;
+    if (await isOwn(its, marker?.store, writer, numbers.length === 1)) return number;
+  }
+  if (known !== undefined) return numberIn(place, target, wanted, writer, undefined);
+  if (!writer.maySucceed) throw usedByAnother(target, wanted.cluster);
+  ensureEncrypted(target, latest, wanted);
+  return Math.max(...numbers) + 1;
 }
 
 function unknownName(target: string, known: readonly { readonly name: string }[]): BackupTargetError {
@@ -60,7 +85,7 @@ export async function openBackup(
   const { CodedBackup } = await import('../adapters/backup/coded-backup.ts');
   const place = await openBackupTarget(url, { ...options, isRead: true });
   // The marker is the oldest object, so a lifecycle rule of the bucket removes it first.
-  if (!(await markerOf(place, url)) && !(await hasSegments(place)))
+  if (!(await markerOf(place, url)) && !(await hasSegments(place)) && (await clusterNumbersIn(place)).length === 1)
     throw new BackupTargetError('NOT_FOUND', `There is no backup in ${url}.`);
   return new CodedBackup(place, { identities });
 }
@@ -78,51 +103,55 @@ async function claim(place: BackupTarget, target: string, wanted: Marker, writer
       'INVALID',
       `This node does not find the backup that another one has just begun in ${target}. All nodes must share this place.`,
     );
-  const marker = found ?? (await mark(place, target, wanted, writer));
-  const { cluster, isEncrypted } = marker;
-  if (cluster !== wanted.cluster)
-    throw new BackupTargetError(
-      'INVALID',
-      `${target} has backups of the cluster "${cluster}". Use another place for "${wanted.cluster}".`,
-    );
-  if (isEncrypted && !wanted.isEncrypted)
+  const marker = found ?? (await mark(place, target, wanted));
+  if (marker.cluster !== wanted.cluster) throw otherName(target, marker, wanted);
+  ensureEncrypted(target, marker, wanted);
+  return marker;
+}
+
+function ensureEncrypted(target: string, found: Marker | undefined, wanted: Marker): void {
+  if (found?.isEncrypted && !wanted.isEncrypted)
     throw new BackupTargetError(
       'INVALID',
       `The backup ${target} is encrypted. Name the public key with --public-key, or as publicKey in the cluster file.`,
     );
-  return marker;
 }
 
-/** Checks that it is not another cluster of the same name that has this place. One store that is known is enough. */
-async function ensureOwn(
+function otherName(target: string, found: Marker, wanted: Marker): BackupTargetError {
+  const text = `${target} has backups of the cluster "${found.cluster}". Use another place for "${wanted.cluster}".`;
+  return new BackupTargetError('INVALID', text);
+}
+
+function usedByAnother(target: string, cluster: string): BackupTargetError {
+  return new BackupTargetError(
+    'INVALID',
+    `${target} has backups of another cluster that is also called "${cluster}". Use another place. If this cluster replaces that one, restore the backup: after "meridian backup restore --all", or a restore and "meridian backup create", it goes on there.`,
+  );
+}
+
+/** Whether the place is that of the writer's cluster. One store that it knows is enough. `marked` is the store in the marker. */
+async function isOwn(
   place: BackupTarget,
-  target: string,
-  { cluster, store: marked }: { readonly cluster: string; readonly store: StoreId | undefined },
+  marked: StoreId | undefined,
   { knows }: BackupWriter,
-): Promise<void> {
-  if (marked && knows(marked)) return;
+  takesUnused = true,
+): Promise<boolean> {
+  if (marked && knows(marked)) return true;
   let isUsed = marked !== undefined;
   for await (const { name } of place.list('stores/')) {
     const store = parseSegmentName(name)?.store;
-    if (store && knows(store)) return;
+    if (store && knows(store)) return true;
     isUsed ||= store !== undefined;
   }
-  if (isUsed)
-    throw new BackupTargetError(
-      'INVALID',
-      `${target} has backups of another cluster that is also called "${cluster}". Use another place. What is there can still be restored.`,
-    );
+  return takesUnused && !isUsed;
 }
 
 /** Marks an empty place, or one of this cluster that has lost its marker. Returns the marker that is there then, perhaps another node's. */
-async function mark(place: BackupTarget, target: string, marker: Marker, writer: BackupWriter): Promise<Marker> {
+async function mark(place: BackupTarget, target: string, marker: Marker): Promise<Marker> {
   for await (const { name } of place.list('')) {
-    // Another node has marked the target since.
-    if (name === BACKUP_MARKER) break;
-    if (name.startsWith('stores/') && (await hasSegments(place))) {
-      await ensureOwn(place, target, { cluster: marker.cluster, store: undefined }, writer);
-      break;
-    }
+    if (clusterNumberOf(name) !== undefined) continue;
+    // Another node has marked the target since, or the marker was lost.
+    if (name === BACKUP_MARKER || (name.startsWith('stores/') && (await hasSegments(place)))) break;
     // The client may name any folder of this machine, so it must not learn what is in there.
     throw new BackupTargetError('INVALID', `${target} has other files. Use an empty place.`);
   }

@@ -54,6 +54,8 @@ export interface ChangeRequest {
    * is being rotated, another node may have stored the same request under one of these ids.
    */
   readonly otherIds?: readonly string[] | undefined;
+  /** The new version is above this: see `Namespace.versionBase`. */
+  readonly versionBase?: number | undefined;
 }
 
 export interface ChangeSetting {
@@ -231,14 +233,14 @@ function foundVerdict(kind: VerdictKind, value: RegisterValue | null, existed: b
 
 function changed(
   current: RegisterValue | null,
-  { idempotencyId, session }: ChangeRequest,
+  { idempotencyId, session, versionBase = 0 }: ChangeRequest,
   { body, contentType, expiresAtMs, counter }: NextValue,
   { proposer, ownId, wallMs, floor }: ChangeSetting,
   kept: readonly AppliedRequest[],
   existed: boolean,
 ): ChangeOutcome {
   const writer = proposerStoreOf(proposer);
-  const version = versionBefore(current, floor) + 1;
+  const version = Math.max(versionBefore(current, floor), versionBase) + 1;
   const timeMs = timeAfter(current, wallMs);
   const remembered = counter && counter.length <= COUNTER_LENGTH_MAX ? counter : undefined;
   const made: AppliedRequest =

@@ -1,7 +1,10 @@
+import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { awsCredentials } from './aws-credentials.ts';
 
 let folder: string;
@@ -105,4 +108,42 @@ it('never shows what a failed command printed', async () => {
     await expect(awsCredentials({ credentialsCommand }, {})()).rejects.toMatchObject({
       message: `The credentials command failed (code ${code}).`,
     });
+});
+
+it('takes the profile that AWS_PROFILE names, unless the environment has keys', async () => {
+  const path = join(folder, 'credentials');
+  writeFileSync(path, `[ops]\naws_access_key_id = of-profile\naws_secret_access_key = ${SECRET}\n`);
+  const environment = { AWS_PROFILE: 'ops', AWS_SHARED_CREDENTIALS_FILE: path };
+  expect(await awsCredentials({}, environment)()).toMatchObject({ accessKeyId: 'of-profile' });
+  const keys = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: SECRET };
+  expect(await awsCredentials({}, { ...environment, ...keys })()).toMatchObject({ accessKeyId: 'id' });
+});
+
+it("gets the role of a container from AWS's library, and keeps it", async () => {
+  for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) vi.stubEnv(name, undefined);
+  for (const name of ['AWS_CONFIG_FILE', 'AWS_SHARED_CREDENTIALS_FILE']) vi.stubEnv(name, join(folder, 'absent'));
+  vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const credentials = awsCredentials({ credentials: 'aws' }, {});
+  await expect(credentials()).rejects.toMatchObject({ problem: 'DENIED', message: expect.stringContaining('EKS') });
+
+  const asked: unknown[] = [];
+  const role = {
+    AccessKeyId: 'id',
+    SecretAccessKey: SECRET,
+    Token: 'token',
+    Expiration: new Date(Date.now() + 3_600_000),
+  };
+  const server = createServer((request, response) => {
+    asked.push(request.headers.authorization);
+    response.end(JSON.stringify(role));
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  writeFileSync(join(folder, 'pod'), 'of-the-pod');
+  vi.stubEnv('AWS_CONTAINER_CREDENTIALS_FULL_URI', `http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
+  vi.stubEnv('AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE', join(folder, 'pod'));
+  for (const _time of [1, 2])
+    expect(await credentials()).toEqual({ accessKeyId: 'id', secretAccessKey: SECRET, sessionToken: 'token' });
+  expect(asked).toEqual(['of-the-pod']);
 });

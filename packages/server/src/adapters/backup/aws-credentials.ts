@@ -12,6 +12,8 @@ export interface AwsCredentials {
 }
 
 export interface AwsCredentialSources {
+  /** With `aws`, AWS's own library finds them. That includes the roles of EKS, ECS and EC2. */
+  readonly credentials?: 'aws';
   /** A command line in the format of AWS's `credential_process`. It runs without a shell. */
   readonly credentialsCommand?: string;
   /** A file in the format of `~/.aws/credentials`. */
@@ -28,20 +30,35 @@ const KEPT_MS_MAX = 10 * 60_000;
 
 /**
  * Returns a function that gives valid credentials, which may change with time. Without a source, they come from the environment,
- * or from the profile that it names. Nothing asks a metadata service. @throws BackupTargetError INVALID, without any secret
+ * or from the profile that it names. Only `aws` may ask a metadata service. @throws BackupTargetError INVALID, without any secret
  */
 export function awsCredentials(
-  { credentialsCommand, credentialsFile, profile: named }: AwsCredentialSources,
+  { credentials, credentialsCommand, credentialsFile, profile: named }: AwsCredentialSources,
   environment: NodeJS.ProcessEnv,
 ): () => Promise<AwsCredentials> {
   const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_PROFILE } = environment;
   const profile = named ?? (AWS_PROFILE || 'default');
+  if (credentials === 'aws') return fromLibrary();
   if (credentialsCommand !== undefined) return fromCommand(credentialsCommand);
   if (credentialsFile !== undefined) return () => fromFile(credentialsFile, profile);
   if (AWS_PROFILE && !AWS_ACCESS_KEY_ID)
     return () => fromFile(environment.AWS_SHARED_CREDENTIALS_FILE || join(homedir(), '.aws', 'credentials'), profile);
   const source = 'The environment (AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)';
   return async () => checked(source, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN);
+}
+
+/** The library reads the environment of the process, keeps the credentials, and renews them before they expire. */
+function fromLibrary(): () => Promise<AwsCredentials> {
+  let provider: Promise<() => Promise<AwsCredentials>> | undefined;
+  return async () => {
+    provider ??= import('@aws-sdk/credential-provider-node').then(({ defaultProvider }) => defaultProvider());
+    const found = await (await provider)().catch(({ name }: Error) => {
+      // Its message may repeat an answer, which may have a secret.
+      const places = 'the environment, ~/.aws, and the roles of EKS, ECS and EC2';
+      throw new BackupTargetError('DENIED', `AWS's library has found no credentials (${name}). It looks at ${places}.`);
+    });
+    return checked("AWS's library", found.accessKeyId, found.secretAccessKey, found.sessionToken);
+  };
 }
 
 async function fromFile(path: string, profile: string): Promise<AwsCredentials> {

@@ -1,4 +1,8 @@
-import { expect, it } from 'vitest';
+import dns from 'node:dns';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { openBackupTarget } from './open-target.ts';
 
 const environment = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'sEcReT' };
@@ -45,4 +49,25 @@ it('refuses an endpoint that is no URL', async () => {
       problem: 'INVALID',
       message: 'The endpoint of the storage is no URL. Example: https://minio.example.com.',
     });
+});
+
+it("reads AWS's variables for endpoint and region, and can put the bucket into the host name", async () => {
+  const asked: string[] = [];
+  const server = createServer(({ headers, url }, response) => {
+    asked.push(`${headers.host?.split(':')[0]}${url?.split('?')[0]} ${headers.authorization?.split('/')[2]}`);
+    response.end('<ListBucketResult/>');
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const toLoopback = (_host: string, _options: unknown, done: (error: null, found: dns.LookupAddress[]) => void) =>
+    done(null, [{ address: '127.0.0.1', family: 4 }]);
+  const lookup = vi.spyOn(dns, 'lookup').mockImplementation(toLoopback as never);
+  onTestFinished(() => {
+    lookup.mockRestore();
+    server.close();
+  });
+  const AWS_ENDPOINT_URL_S3 = `http://localhost:${(server.address() as AddressInfo).port}`;
+  const more = { ...environment, AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL: 'not used', AWS_DEFAULT_REGION: 'eu-west-1' };
+  await openBackupTarget('s3://shop', { environment: more });
+  await openBackupTarget('s3://shop', { environment: { ...more, AWS_REGION: 'sa-east-1' }, addressing: 'host' });
+  expect(asked).toEqual(['localhost/shop eu-west-1', 'shop.localhost/ sa-east-1']);
 });

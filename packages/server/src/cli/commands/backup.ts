@@ -6,6 +6,7 @@ import { type Pruned, pruneBackup } from '../../backup/prune-backup.ts';
 import { type TakenBackup, takeBackup } from '../../backup/take-backup.ts';
 import { type DamagedCopy, verifyBackup } from '../../backup/verify-backup.ts';
 import { SettingError } from '../../config/setting-error.ts';
+import { FIRST_CLUSTER } from '../../node/backup/cluster-folders.ts';
 import { REAL_TIME } from '../backup-cluster.ts';
 import { explained, printingObserver } from '../backup-reports.ts';
 import { asFailure, openForReading, type ReadingFlags, secondText, targetText } from '../backup-target.ts';
@@ -40,7 +41,7 @@ export async function create(given: string, flags: CreateFlags, dependencies: De
 }
 
 /** Has all stores copied, and warns of those that cannot be reached. @throws CommandFailure if a copy fails, or none is made */
-export async function backUp(
+async function backUp(
   target: string,
   { publicKey, ...flags }: CreateFlags,
   dependencies: Dependencies,
@@ -74,16 +75,18 @@ const COLUMNS = [
 
 export async function list(target: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
   const backup = await openForReading(target, flags, dependencies);
-  const stores = await listStores(backup.target).catch(asFailure);
+  const stores = await listStores(backup).catch(asFailure);
   const timeOf = (timeMs: number | null): string => (timeMs === null ? 'not complete' : secondText(timeMs));
-  const rows = stores.map(({ store, fromMs, untilMs, moments, bytes }) => [
+  const hasSeveral = stores.some(({ clusterNumber }) => clusterNumber > FIRST_CLUSTER);
+  const rows = stores.map(({ clusterNumber, store, fromMs, untilMs, moments, bytes }) => [
+    ...(hasSeveral ? [String(clusterNumber)] : []),
     store,
     timeOf(fromMs),
     timeOf(untilMs),
     countText(moments),
     bytesText(bytes),
   ]);
-  await printAll(stores, COLUMNS, rows, flags, dependencies);
+  await printAll(stores, hasSeveral ? [{ title: 'CLUSTER' }, ...COLUMNS] : COLUMNS, rows, flags, dependencies);
 }
 
 export async function verify(given: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
@@ -112,10 +115,10 @@ export async function prune(
 ): Promise<void> {
   const keepSeconds = lifetimeOf(flags.keep);
   if (!keepSeconds) throw new SettingError('keep', 'expected a time such as 35d');
-  const { target } = await openForReading(given, flags, dependencies);
+  const backup = await openForReading(given, flags, dependencies);
   const textOf = ({ objects, bytes }: Pruned): string => `${plural(objects, 'object')}, ${bytesText(bytes)}`;
   const pruned = await pruneBackup(
-    target,
+    backup,
     Date.now() - 1_000 * keepSeconds,
     (planned) => confirm(`Remove ${textOf(planned)}?`, flags, dependencies),
     printingObserver(flags, dependencies),

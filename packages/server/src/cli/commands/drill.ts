@@ -1,16 +1,12 @@
-import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import { compareBackups } from '../../backup/compare-backups.ts';
-import type { MergedRows } from '../../backup/merged-rows.ts';
+import { compareReads } from '../../backup/compare-reads.ts';
 import { planRestore } from '../../backup/plan-restore.ts';
-import { readBackup } from '../../backup/read-backup.ts';
 import { restore } from '../../backup/restore.ts';
 import { readSecret } from '../../config/secret-file.ts';
 import { NODE_SETTINGS } from '../../config/settings.ts';
 import { withTokensOfFiles } from '../../config/tokens-of-files.ts';
-import { REAL_TIME, restoreClusterOf } from '../backup-cluster.ts';
-import { explained, printingObserver, printPlan, warningObserver } from '../backup-reports.ts';
+import { REAL_TIME, readingClusterOf, restoreClusterOf } from '../backup-cluster.ts';
+import { explained, printingObserver, printPlan } from '../backup-reports.ts';
 import { openSource, type ReadingFlags } from '../backup-target.ts';
 import { type ClientFlags, settingsFor } from '../client.ts';
 import { freePort } from '../demo/free-ports.ts';
@@ -21,9 +17,8 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printOutcome } from '../output/answers.ts';
 import { durationText, plural } from '../output/figures.ts';
 import { inScratchFolder } from '../scratch-folder.ts';
-import { backUp } from './backup.ts';
 
-/** Restores everything into a new cluster of one node, backs that up, and compares the two backups key by key. */
+/** Restores everything into a new cluster of one node, and reads each key there. */
 export function drill(given: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
   return inScratchFolder(dependencies.signals, async (folder) => {
     const { node, access } = await startCluster(folder, dependencies);
@@ -47,7 +42,6 @@ async function drillAt(
   const cluster = restoreClusterOf({ ...flags, ...access }, dependencies);
   const observer = printingObserver(flags, dependencies);
   const plan = await planRestore(source, { kind: 'all' }, { cluster, observer });
-  let copy: MergedRows | undefined;
   try {
     // Where the drill's one node puts the keys says nothing about a real restore.
     const namespaces = plan.namespaces.map((one) => ({
@@ -59,26 +53,15 @@ async function drillAt(
     // The cluster belongs to the drill, so there is nobody to ask, and only the outcome of the comparison matters.
     await restore(plan, { cluster, observer, time: REAL_TIME, confirm: async () => {}, onRestored: async () => {} });
     const tookMs = Math.round(performance.now() - startedMs);
-    copy = await backUpAndRead(access, folder, dependencies);
-    const found = await compareBackups(plan.rows, copy);
+    const found = await compareReads(plan, readingClusterOf(access, dependencies), observer);
     if (!found.isEqual)
       throw new CommandFailure(EXIT.failed, `The key ${found.key} of ${found.namespace} was not restored as it was.`);
     const { keys } = found;
     const line = `The backup restores: ${plural(keys, 'key')} in ${durationText(tookMs)}. All values are equal.`;
     await printOutcome(line, { keys, tookMs }, flags, dependencies);
   } finally {
-    await copy?.close();
     await plan.rows.close();
   }
-}
-
-/** Reads all that the new cluster holds, by way of a backup of it. The caller closes the result. */
-async function backUpAndRead(access: ClientFlags, folder: string, dependencies: Dependencies): Promise<MergedRows> {
-  const copy = join(folder, 'backup');
-  await mkdir(copy);
-  await backUp(pathToFileURL(copy).href, access, dependencies);
-  const source = await openSource(copy, folder, {}, dependencies);
-  return (await readBackup(source, () => true, warningObserver({}, dependencies)).catch(explained(copy, {}))).rows;
 }
 
 /** The cluster requires a token, because other users of this machine can connect to its port. */

@@ -4,8 +4,8 @@ import { planRestore, type RestorePlan, type Wanted } from '../../backup/plan-re
 import { type RestoredNamespace, restore } from '../../backup/restore.ts';
 import type { RestoreCluster } from '../../backup/surroundings.ts';
 import { REAL_TIME, restoreClusterOf } from '../backup-cluster.ts';
-import { explained, printingObserver, printPlan } from '../backup-reports.ts';
-import { openSource, type ReadingFlags } from '../backup-target.ts';
+import { accessText, explained, printingObserver, printPlan } from '../backup-reports.ts';
+import { openSource, type ReadingFlags, secondText } from '../backup-target.ts';
 import type { ClientFlags } from '../client.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
@@ -21,11 +21,10 @@ interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
   readonly prefix?: string;
   readonly replace?: boolean;
   readonly all?: boolean;
+  readonly access?: boolean;
   readonly plan?: boolean;
   readonly placement?: Placement;
 }
-
-const NO_ACCESS = 'Roles and tokens were not restored. Create them again, unless the cluster file has them.';
 
 /** Reads the flags, shows the plan, asks, and prints each outcome. The restore itself is in `backup/restore.ts`. */
 export function restoreBackup(given: string, flags: RestoreFlags, dependencies: Dependencies): Promise<void> {
@@ -35,22 +34,39 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
     const cluster = restoreClusterOf(flags, dependencies);
     const observer = printingObserver(flags, dependencies);
     const asked = !flags.plan || (await isReachable(cluster, flags, dependencies)) ? cluster : undefined;
-    const plan = await planRestore(source, wanted, { cluster: asked, observer, placement: flags.placement });
+    const { placement, access: withAccess } = flags;
+    const plan = await planRestore(source, wanted, { cluster: asked, observer, placement, withAccess });
     try {
       await showPlan(plan, flags, dependencies);
       if (flags.plan) return;
-      await restore(plan, {
+      const added = await restore(plan, {
         cluster,
         observer,
         time: REAL_TIME,
         confirm: () => confirm(questionOf(wanted), flags, dependencies),
         onRestored: (restored) => showRestored(restored, flags, dependencies),
       });
-      if (flags.all) await printNote(dependencies.stderr, NO_ACCESS, flags);
+      if (withAccess)
+        await printOutcome(`Restored ${accessText(added.roles, added.tokens)}.`, added, flags, dependencies);
+      else if (flags.all) await noteMissingAccess(plan, flags, dependencies);
     } finally {
       await plan.rows.close();
     }
   }).catch(explained(given, flags));
+}
+
+async function noteMissingAccess(
+  { access }: RestorePlan,
+  flags: RestoreFlags,
+  { stderr }: Dependencies,
+): Promise<void> {
+  const [roles, tokens] = [access.roles.length, access.tokens.length];
+  if (roles + tokens === 0) return;
+  await printNote(
+    stderr,
+    `Still missing: ${accessText(roles, tokens)}. Run this command with only --access to restore them.`,
+    flags,
+  );
 }
 
 /** A plan is also made while no cluster runs, as after the loss of everything. */
@@ -65,12 +81,14 @@ async function isReachable(cluster: RestoreCluster, flags: RestoreFlags, { stder
   }
 }
 
-function wantedOf({ all, namespace, prefix, as, placement, replace = false }: RestoreFlags): Wanted {
+function wantedOf({ all, access, namespace, prefix, as, placement, replace = false }: RestoreFlags): Wanted {
   const usage = (text: string): CommandFailure => new CommandFailure(EXIT.usage, text);
   if (all && (namespace !== undefined || prefix !== undefined || as !== undefined))
     throw usage('--all restores everything, so leave out --namespace, --prefix and --as.');
-  if (!all && namespace === undefined && prefix === undefined)
-    throw usage('Say what to restore: --namespace NAME, --prefix TEXT or --all.');
+  if (!all && namespace === undefined && prefix === undefined) {
+    if (access && as === undefined && !placement && !replace) return { kind: 'none' };
+    throw usage('Say what to restore: --namespace NAME, --prefix TEXT, --all or --access.');
+  }
   if (replace && prefix === undefined) throw usage('--replace is for --prefix: a whole namespace is always replaced.');
   if (placement && prefix !== undefined && as === undefined)
     throw usage('--placement is for a whole namespace, or for a new one with --as.');
@@ -86,14 +104,16 @@ async function showPlan(plan: RestorePlan, flags: RestoreFlags, { stdout, stderr
   if (!flags.json) return printPlan(flags.plan ? stdout : stderr, plan);
   if (!flags.plan) return;
   const namespaces = plan.namespaces.map(({ from, ...planned }) => ({ namespace: from.name, ...planned }));
-  await printLine(stdout, JSON.stringify({ atMs: plan.atMs, parts: namespaces }));
+  const { roles, tokens } = plan.access;
+  const access = plan.withAccess && { roles: roles.map(({ name }) => name), tokens: tokens.map(({ name }) => name) };
+  await printLine(stdout, JSON.stringify({ atMs: plan.atMs, parts: namespaces, ...(access && { access }) }));
 }
 
 function questionOf(wanted: Wanted): string {
   if (wanted.kind === 'keys')
     return `Write these keys to ${wanted.namespace}? ${wanted.replace ? 'Present values are replaced.' : 'Keys that have a value keep it.'}`;
   if (wanted.kind === 'namespace')
-    return `Put this in the place of ${wanted.namespace}? What it has now can be put back for a day.`;
+    return `Put this in the place of ${wanted.namespace}? What it has now is dropped, and can be put back like any dropped namespace.`;
   return 'Restore this?';
 }
 
@@ -105,8 +125,8 @@ function showRestored(
   const kept = counts.kept > 0 ? ` ${plural(counts.kept, 'key')} had a value and kept it.` : '';
   const expired = counts.expired > 0 ? ` ${plural(counts.expired, 'key')} had expired.` : '';
   const undo = former
-    ? ` To undo this within a day: meridian namespace restore ${namespace} --id ${former} --replace`
+    ? ` To undo this until ${secondText(Date.parse(former.restorableUntil))}: meridian namespace restore ${namespace} --id ${former.id} --replace`
     : '';
   const line = `Restored ${plural(counts.written, 'key')} of ${namespace} in ${durationText(tookMs)}.${kept}${expired}${undo}`;
-  return printOutcome(line, { namespace, ...counts, former, tookMs }, flags, dependencies);
+  return printOutcome(line, { namespace, ...counts, former: former?.id, tookMs }, flags, dependencies);
 }

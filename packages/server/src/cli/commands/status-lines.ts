@@ -1,4 +1,4 @@
-import type { Health, NodeStatus, RegionStatus, RingAnswer, Standing } from '@meridian/client/types';
+import type { BackupStatus, Health, NodeStatus, RegionStatus, RingAnswer, Standing } from '@meridian/client/types';
 import { wanPlace } from '../../config/wan-places.ts';
 import { attentionLines, type ClusterStatus, isWell, isWithoutStore, problemsOf } from '../output/attention.ts';
 import { bytesText, coordinatesText, countText, durationText } from '../output/figures.ts';
@@ -17,7 +17,7 @@ const REGION_COLUMNS: readonly Column[] = [
 
 /** The cluster as a table. It fits into 80 columns unless names are very long. */
 export function statusLines(
-  { health, regions }: ClusterStatus,
+  { health, regions, backups }: ClusterStatus,
   endpoint: string,
   flags: { nodes?: boolean },
   style: Style,
@@ -33,7 +33,7 @@ export function statusLines(
     ...table(REGION_COLUMNS, rows, style),
     '',
     ...attentionLines({ health, regions }, nowMs, style),
-    ...backupLines(health, style),
+    ...(backups ? worstBackupLines(backups, nowMs, style) : backupLines(health, style)),
     ...leaseLines(health, style),
     ...(health.canPack === false
       ? [style('dim', `${health.node} stores large values unpacked: it needs Node 22.15 or newer`)]
@@ -53,7 +53,24 @@ function leaseLines({ localReads }: Health, style: Style): string[] {
   );
 }
 
-/** Copies that fail are among the problems. */
+/** A backup is as old as its oldest store. Copies that fail are among the problems. */
+function worstBackupLines({ stores, missing }: BackupStatus, nowMs: number, style: Style): string[] {
+  const targets = new Set(stores.flatMap(({ target }) => target ?? []));
+  const names = [...new Set(stores.map(({ store }) => store))];
+  return [...targets].map((target) => {
+    const times = names.map(
+      (name) => stores.find((one) => one.store === name && one.target === target)?.completeAtMs ?? 0,
+    );
+    const unknown = [...missing, ...names.filter((_name, at) => times[at] === 0)];
+    if (unknown.length > 0) return style('yellow', `it is not known up to when ${target} has ${unknown.join(', ')}`);
+    return style(
+      'dim',
+      `all stores were backed up ${durationText(Math.max(0, nowMs - Math.min(...times)))} ago to ${target}`,
+    );
+  });
+}
+
+/** What the node knows of its own store. */
 function backupLines({ backups, node }: Health, style: Style): string[] {
   return (backups ?? []).flatMap(({ target, ageSeconds }) =>
     ageSeconds === null

@@ -39,7 +39,9 @@ function isClusterWell(seen: ClusterStatus): boolean {
 
 async function readStatus(client: MeridianClient): Promise<ClusterStatus> {
   const [health, regions] = await Promise.all([client.health(), client.regions()]);
-  return { health, regions };
+  // Only administrators may ask how far the other stores are backed up.
+  const backups = health.backups?.length ? await client.backups().catch(() => undefined) : undefined;
+  return { health, regions, ...(backups && { backups }) };
 }
 
 async function showRing(

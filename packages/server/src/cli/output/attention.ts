@@ -1,4 +1,4 @@
-import type { Health, NodeStatus, RegionStatus, Standing } from '@meridian/client/types';
+import type { BackupStatus, Health, NodeStatus, RegionStatus, Standing } from '@meridian/client/types';
 import { bytesText, countText, durationText } from './figures.ts';
 import { healthChangeText } from './layout-change.ts';
 import type { Style } from './style.ts';
@@ -6,6 +6,7 @@ import type { Style } from './style.ts';
 export interface ClusterStatus {
   readonly health: Health;
   readonly regions: readonly RegionStatus[];
+  readonly backups?: BackupStatus;
 }
 
 /** What needs attention, a sentence for each. The console shows them too. */

@@ -20,7 +20,7 @@ import { adviceFor } from './validators.ts';
  * What a route expects as its body. `value` is a raw value or an envelope, `edit` a change in place or a merge, and `json` any other
  * JSON. Routes without a kind read no body.
  */
-export type BodyKind = 'value' | 'envelope' | 'edit' | 'batch' | 'records' | 'restore' | 'json';
+export type BodyKind = 'value' | 'envelope' | 'edit' | 'batch' | 'records' | 'restore' | 'access' | 'json';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
@@ -29,6 +29,8 @@ declare module 'fastify' {
 }
 
 const OTHER_JSON_BYTES_MAX = 256 * 1024;
+/** All roles and tokens of a cluster. */
+const ACCESS_BYTES_MAX = 2 * 1024 * 1024;
 /** To parse so little costs less than to check the right twice for every write. */
 const SHORT_BYTES = 16 * 1024;
 
@@ -48,6 +50,7 @@ export function installBodyParsers(app: App, http: HttpContext): void {
     batch: { shape: BATCH, bytesMax: batchBytesMax },
     records: { shape: RECORDS, bytesMax: batchBytesMax },
     restore: { shape: RESTORE, bytesMax: RESTORE_BYTES_MAX },
+    access: { shape: ALL, bytesMax: ACCESS_BYTES_MAX },
     json: { shape: ALL, bytesMax: OTHER_JSON_BYTES_MAX },
   };
   const rawValue = { shape: undefined, bytesMax: valueBytesMax };

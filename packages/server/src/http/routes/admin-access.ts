@@ -1,7 +1,9 @@
 import { type Grant, NAMESPACE_PATTERN, VERBS } from '@meridian/core/access/grants';
+import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
 import { NAME_PATTERN } from '@meridian/core/ids';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { type Static, Type } from 'typebox';
+import { ROLES_MAX, TOKENS_MAX } from '../../node/limits.ts';
 import type { RoleInfo, TokenInfo } from '../../node/service/access.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { checkBound } from '../request/call.ts';
@@ -39,6 +41,21 @@ const GrantJson = strictObject({
 });
 const Role = Type.Object({ name: Type.String(), grants: Type.Array(GrantJson) });
 const RoleParams = strictObject({ name: Name });
+const RestoredAccess = strictObject({
+  roles: Type.Array(strictObject({ name: Name, grants: Type.Array(GrantJson, { maxItems: GRANTS_MAX }) }), {
+    maxItems: ROLES_MAX,
+  }),
+  tokens: Type.Array(
+    strictObject({
+      id: Type.String({ pattern: '^[\\w-]{1,63}$' }),
+      name: Name,
+      sha256: Type.String({ pattern: '^[0-9a-f]{64}$', description: "The hash of the token's text." }),
+      roles: Type.Array(Name, { maxItems: ROLES_OF_TOKEN_MAX }),
+      expiresAtMs: nullable(Type.Integer({ minimum: 0, maximum: TIME_MS_MAX })),
+    }),
+    { maxItems: TOKENS_MAX },
+  ),
+});
 const ChangeErrors = ['ACCESS_CONFLICT', 'UPGRADE_NOT_READY', 'QUORUM_UNAVAILABLE', ...WRITE_ERRORS] as const;
 
 const tags = ['Administration'];
@@ -60,6 +77,42 @@ export function accessRoutes(app: App, http: HttpContext): void {
   });
   tokenRoutes(app, http);
   roleRoutes(app, http);
+  restoreRoute(app, http);
+}
+
+function restoreRoute(app: App, http: HttpContext): void {
+  app.route({
+    method: 'POST',
+    url: '/admin/restore-access',
+    config: { body: 'access' },
+    schema: {
+      tags,
+      operationId: 'restoreAccess',
+      summary: 'Add the roles and tokens of a backup',
+      description: 'All of them are added, or none. A role that exists keeps its rights.',
+      querystring: NoQuery,
+      headers: OptionsHeaders,
+      body: RestoredAccess,
+      response: responses(
+        { 200: jsonAnswer('How many were new.', Type.Object({ roles: Type.Integer(), tokens: Type.Integer() })) },
+        ChangeErrors,
+      ),
+    },
+    handler: jsonHandler(http, async (service, options, request) => {
+      const { roles, tokens } = request.body as Static<typeof RestoredAccess>;
+      const checked = roles.map(({ name, grants }) => ({ name, grants: grantsOf(grants as readonly SentGrant[]) }));
+      return { body: await service.access.restore({ roles: checked, tokens }, options) };
+    }),
+  });
+}
+
+type SentGrant = Omit<Grant, 'prefix'> & { readonly prefix?: string };
+
+/** @throws INVALID_BODY */
+function grantsOf(sent: readonly SentGrant[]): readonly Grant[] {
+  const grants = sent.map(({ verbs, namespace, prefix = '' }) => ({ verbs, namespace, prefix }));
+  for (const { prefix } of grants) checkBound('prefix', prefix, 'INVALID_BODY');
+  return grants;
 }
 
 function tokenRoutes(app: App, http: HttpContext): void {
@@ -168,9 +221,7 @@ function roleRoutes(app: App, http: HttpContext): void {
     },
     handler: jsonHandler(http, async (service, options, request) => {
       const { name } = request.params as { name: string };
-      const sent = (request.body as { grants: readonly (Omit<Grant, 'prefix'> & { prefix?: string })[] }).grants;
-      const grants = sent.map(({ verbs, namespace, prefix = '' }) => ({ verbs, namespace, prefix }));
-      for (const { prefix } of grants) checkBound('prefix', prefix, 'INVALID_BODY');
+      const grants = grantsOf((request.body as { grants: readonly SentGrant[] }).grants);
       const { isNew } = await service.access.putRole(name, grants, options);
       return { status: isNew ? 201 : 200, body: renderRole({ name, grants }) };
     }),

@@ -16,6 +16,8 @@ import { NamespaceParams, NoQuery, OptionsHeaders, OptionsQuery, strictObject } 
 
 /** More than any namespace was dropped, and far from where numbers are inexact. */
 const GENERATION_MAX = 1_000_000_000;
+/** Leaves room for 10^15 changes of a key, before numbers are inexact. */
+const VERSION_BASE_MAX = 8e15;
 
 const Value = strictObject({
   body: Type.String({ description: 'Base64.' }),
@@ -61,6 +63,13 @@ const PrepareBody = strictObject({
       description: 'That of the namespace in the backup. The new one is later, so that no `If-Match` of then fits.',
     }),
   ),
+  formerVersionBase: Type.Optional(
+    Type.Integer({
+      minimum: 0,
+      maximum: VERSION_BASE_MAX,
+      description: 'Where the versions of the namespace in the backup began. The new ones begin far above it.',
+    }),
+  ),
 });
 
 const tags = ['Administration'];
@@ -87,9 +96,10 @@ export function restoreRoutes(app: App, http: HttpContext): void {
       ]),
     },
     handler: jsonHandler(http, async (service, options, request) => {
-      const { formerGeneration = 0, ...settings } = request.body as Static<typeof PrepareBody>;
+      const { formerGeneration = 0, formerVersionBase, ...settings } = request.body as Static<typeof PrepareBody>;
       const name = namespaceOf(request);
-      const id = await service.backupRestore.prepare(name, changeOf(settings), formerGeneration, options);
+      const inBackup = { generation: formerGeneration, versionBase: formerVersionBase };
+      const id = await service.backupRestore.prepare(name, changeOf(settings), inBackup, options);
       return { status: 201, body: { id } };
     }),
   });

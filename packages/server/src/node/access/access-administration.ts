@@ -84,18 +84,42 @@ export class AccessAdministration implements AccessService {
       expiresAtMs: ttlSeconds === null ? null : this.#context.clusterClock.wallMs() + ttlSeconds * 1_000,
     };
     await this.#change(options, (found) => {
-      const ofFile = this.#rules?.roles.keys() ?? [];
-      const known = new Set([...BUILT_IN_ROLES.keys(), ...ofFile, ...found.roles.map((role) => role.name)]);
-      const unknown = roles.find((role) => !known.has(role));
-      if (unknown !== undefined)
-        throw new MeridianError('INVALID_BODY', `There is no role "${unknown}". Create it first.`, { role: unknown });
-      if (found.tokens.length >= TOKENS_MAX)
-        throw conflict(`There are ${TOKENS_MAX} tokens, and no more are possible. Revoke some that are not used.`);
-      return { ...found, tokens: [...found.tokens, token] };
+      return this.#checked({ ...found, tokens: [...found.tokens, token] }, [token]);
     }).catch((error: unknown) => {
       throw isUnknown(error) ? tokenLost(token, error) : error;
     });
     return { token: infoOf(token), secret };
+  }
+
+  /** Checks the limits, and that the roles of the `added` tokens exist. @throws INVALID_BODY, ACCESS_CONFLICT */
+  #checked(access: AccessDefinition, added: readonly StoredToken[]): AccessDefinition {
+    const unknown = added.flatMap(({ roles }) => roles).find((role) => !this.#hasRole(access, role));
+    if (unknown !== undefined)
+      throw new MeridianError('INVALID_BODY', `There is no role "${unknown}". Create it first.`, { role: unknown });
+    if (access.tokens.length > TOKENS_MAX)
+      throw conflict(`There are ${TOKENS_MAX} tokens, and no more are possible. Revoke some that are not used.`);
+    if (access.roles.length > ROLES_MAX)
+      throw conflict(`There are ${ROLES_MAX} roles, and no more are possible. Delete some that are not used.`);
+    return access;
+  }
+
+  #hasRole({ roles }: AccessDefinition, name: string): boolean {
+    return BUILT_IN_ROLES.has(name) || this.#rules?.roles.has(name) || roles.some((role) => role.name === name);
+  }
+
+  async restore(access: AccessDefinition, options: RequestOptions): ReturnType<AccessService['restore']> {
+    let counts = { roles: 0, tokens: 0 };
+    await this.#change(options, (found) => {
+      const roles = [...new Map(access.roles.map((role) => [role.name, role])).values()].filter(
+        ({ name }) => !this.#hasRole(found, name),
+      );
+      const tokens = [...new Map(this.#live(access).map((token) => [token.id, token])).values()].filter(
+        ({ id, sha256 }) => !found.tokens.some((token) => token.id === id || token.sha256 === sha256),
+      );
+      counts = { roles: roles.length, tokens: tokens.length };
+      return this.#checked({ roles: [...found.roles, ...roles], tokens: [...found.tokens, ...tokens] }, tokens);
+    });
+    return counts;
   }
 
   #newSecret(): string {
@@ -125,9 +149,7 @@ export class AccessAdministration implements AccessService {
     await this.#change(options, (found) => {
       const others = found.roles.filter((role) => role.name !== name);
       isNew = others.length === found.roles.length;
-      if (others.length >= ROLES_MAX)
-        throw conflict(`There are ${ROLES_MAX} roles, and no more are possible. Delete some that are not used.`);
-      return { ...found, roles: [...others, { name, grants }] };
+      return this.#checked({ ...found, roles: [...others, { name, grants }] }, []);
     });
     return { isNew };
   }

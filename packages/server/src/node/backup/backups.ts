@@ -30,6 +30,10 @@ import { Tidying } from './tidying.ts';
 const TASK = 'removal';
 const EVERYTHING = Number.MAX_SAFE_INTEGER as Sequence;
 const PROBLEM_LENGTH_MAX = 1_000;
+/** A problem names at most this many namespaces. */
+const NAMES_MAX = 5;
+/** A scheduled copy that is later than this is a problem, even if it has not failed. */
+const LATE_MS = 30 * 60_000;
 /** The longest pause before a failed scheduled backup is retried. */
 const RETRY_MS_MAX = 60_000;
 /** A node looks this often whether it can begin to copy: after its start, and while another node of its store is in charge. */
@@ -154,18 +158,41 @@ export class Backups implements BackupService {
     });
   }
 
-  /** Describes for operators each scheduled backup target whose last copy failed, or that other stores do not reach. */
+  /** Describes for operators what keeps the scheduled backups from having all data. */
   problems(): readonly string[] {
-    return this.#schedules.flatMap(({ name }) => {
-      if (!this.#linkOwner.isDoneHere(TASK)) return [];
-      const problem = this.#copies.get(name)?.problem;
-      return problem ? [`it cannot copy its store to the backup ${name}: ${problem}`] : this.#tidying.problemsOf(name);
+    if (this.#schedules.length === 0 || !this.#linkOwner.isDoneHere(TASK)) return [];
+    const nowMs = this.#context.clusterClock.wallMs();
+    const ofTargets = this.#schedules.flatMap(({ name, everyMs }) => {
+      const { problem, completeAtMs } = this.#copies.get(name) ?? {};
+      if (problem) return `it cannot copy its store to the backup ${name}: ${problem}`;
+      const isLate = nowMs - (completeAtMs ?? this.#startedAtMs) > everyMs + LATE_MS;
+      return isLate
+        ? `its copy in the backup ${name} is more than ${LATE_MS / 60_000} minutes late`
+        : this.#tidying.problemsOf(name);
     });
+    const uncovered = this.uncovered();
+    if (uncovered.length === 0) return ofTargets;
+    const names = uncovered.slice(0, NAMES_MAX).join(', ') + (uncovered.length > NAMES_MAX ? ', ...' : '');
+    return [...ofTargets, `no backup gets ${names}, because no target is in a region of its placement`];
+  }
+
+  /** The namespaces that no target gets, in a cluster whose file has some. */
+  uncovered(): readonly string[] {
+    return this.#schedules.length === 0 ? [] : this.#unscheduled();
+  }
+
+  #unscheduled(): readonly string[] {
+    return this.#context.catalog
+      .all()
+      .filter(({ placement }) => !this.#schedules.some(({ region }) => isCovered(region, placement)))
+      .map(({ name }) => name);
   }
 
   async start({ target, publicKey }: BackupPlace, options: RequestOptions): Promise<BackupStatus> {
     // Open the target here first, so that the client gets an error at once if it cannot be used.
-    await this.#open({ target, publicKey }, this.#writer(true)).catch((error: unknown) => {
+    // A cluster without restored data must not succeed another one, since its copy would then be the latest.
+    const maySucceed = this.#context.catalog.all().some(({ versionBase }) => versionBase !== undefined);
+    await this.#open({ target, publicKey }, { ...this.#writer(true), maySucceed }).catch((error: unknown) => {
       if (!(error instanceof BackupTargetError)) throw error;
       throw new MeridianError('INVALID_BODY', error.message, { target });
     });
@@ -184,7 +211,7 @@ export class Backups implements BackupService {
   }
 
   async #ask(call: BackupCall, { requestId, timeoutMs }: RequestOptions): Promise<BackupStatus> {
-    const { peers, calls, self, catalog } = this.#context;
+    const { peers, calls, self } = this.#context;
     const stores: StoreBackup[] = [];
     const add = (
       { node, region, store }: Pick<StoreBackup, 'node' | 'region' | 'store'>,
@@ -208,10 +235,7 @@ export class Backups implements BackupService {
     );
     const told = new Set(stores.map(({ store }) => store));
     const missing = [...peers.otherStores()].flatMap(([store]) => (told.has(store) ? [] : [store]));
-    const uncovered = catalog
-      .all()
-      .filter(({ placement }) => !this.#schedules.some(({ region }) => isCovered(region, placement)))
-      .map(({ name }) => name);
+    const uncovered = this.#unscheduled();
     return { stores: stores.sort((a, b) => (a.store < b.store ? -1 : 1)), missing, uncovered };
   }
 

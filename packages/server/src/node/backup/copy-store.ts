@@ -3,6 +3,7 @@ import { NO_SEQUENCE, namespaceIdOf, type RecordKey, type Sequence } from '@meri
 import {
   BACKUP_FORMAT,
   FIRST_BACKUP_FORMAT,
+  firstMsOf,
   folderOf,
   type SegmentName,
   segmentName,
@@ -155,8 +156,8 @@ export function isUpToDate(last: SegmentName, context: NodeContext): boolean {
 }
 
 /**
- * Finds the last segment of this store in the target. Its copy is sound if no segment of it is missing, nobody has reported damage, and it
- * was made with the same settings.
+ * Finds the last segment of this store in the target. Its copy is sound if no segment of it is missing or too old, nobody has reported
+ * damage, and it was made with the same settings.
  */
 async function lastSegment(
   target: BackupTarget,
@@ -175,10 +176,12 @@ async function lastSegment(
   onCovered(coveredMs);
   if (!found) return { found, isSound: false };
   const folder = folderOf(found);
-  const isWhole = isChain(listing.segments.filter(({ object }) => object.name.startsWith(folder)));
+  const copy = listing.segments.filter(({ object }) => object.name.startsWith(folder));
+  // The number of a copy does not tell its age if a clock was ahead, now or at any earlier copy.
+  const isOld = copy.some((segment) => nowMs - firstMsOf(segment) > COPY_AGAIN_MS);
   const settings = await settingsOf(target, found, listing);
   const isAlike = settings.publicKey === publicKey && settings.region === region;
-  return { found, isSound: isWhole && isAlike && !listing.notes.has(damageName(found)) };
+  return { found, isSound: isChain(copy) && !isOld && isAlike && !listing.notes.has(damageName(found)) };
 }
 
 /** Whether incremental segments can be appended to the copy that ends with `last`. If not, a new full copy is needed. */

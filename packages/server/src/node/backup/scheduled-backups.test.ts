@@ -72,6 +72,25 @@ async function keysIn(backup: TestCluster['simulated']['backups'], more = {}, na
 }
 
 describe('a scheduled backup', () => {
+  it('reports a namespace that no target gets, and a copy that hangs', () =>
+    onCluster(
+      { us: 1, eu: 1 },
+      async (cluster) => {
+        const problems = async () => (await cluster.node('us-1').service.status.health()).problems;
+        await sleep(cluster, 3_000);
+        expect(await problems()).toEqual([]);
+        await cluster.node('us-1').service.namespaces.put('private', { placement: { eu: 1 } }, optionsOf());
+        expect(await problems()).toEqual([expect.stringContaining('no backup gets private')]);
+        expect(cluster.node('us-1').figures().namespacesWithoutBackup).toEqual(['private']);
+        cluster.simulated.backups.onWrite = () => new Promise(() => {});
+        await writeFor(cluster, 2);
+        for (const member of cluster.simulated.members) cluster.simulated.jumpClock(member, 3_600_000);
+        await sleep(cluster, 3_000);
+        expect(await problems()).toContain('its copy in the backup main is more than 30 minutes late');
+      },
+      schedule({ region: 'us' }),
+    ));
+
   it('is made at the start, however long its pause is, and its age comes from the target', () =>
     onCluster(
       { us: 1 },

@@ -24,7 +24,8 @@ export async function tidyBackup(context: NodeContext, target: BackupTarget, opt
   const { keepMs, periods, ensureGoingOn } = options;
   const nowMs = context.clusterClock.wallMs();
   const listing = await listBackup(target, `stores/${context.self.store}.`);
-  const pruned = new Set(namesToPrune(listing, nowMs - keepMs));
+  // To a node whose clock is far ahead, everything is old.
+  const pruned = new Set(context.clusterClock.isAgreed ? namesToPrune(listing, nowMs - keepMs) : []);
   const isKept = ({ object }: Segment): boolean => !pruned.has(object.name);
   let refusal: unknown;
   const remove = async (names: readonly string[]): Promise<void> => {

@@ -132,8 +132,8 @@ export class NamespaceDrops implements DropService {
       if (!found || !drop) throw notRestorable(name);
       // Check the placement, because the namespace's regions may have left the cluster since it was dropped.
       ensureLasting(this.#context.catalog.placed(namespaceOf(name, drop)).placement, this.#context);
-      const { clusterClock } = this.#context;
-      return restored(found.isDropped ? found : dropped(found, clusterClock.wallMs(), this.#keepMsNow(name)), drop);
+      const nowMs = this.#context.clusterClock.wallMs();
+      return restored(found.isDropped ? found : dropped(found, nowMs, this.#keepMsNow(name)), drop, nowMs);
     });
     return this.#context.catalog.placed(namespaceOf(name, definition));
   }

@@ -8,7 +8,7 @@ import { startChanges, startIdentity, startRead } from '@meridian/core/coordinat
 import type { RegisterValue } from '@meridian/core/coordination/paxos/register';
 import { addReply, replyAt } from '@meridian/core/coordination/paxos/tally';
 import { isInCatalog } from '@meridian/core/definitions/namespace-definition';
-import type { RecordKey, StoreId, StoreName } from '@meridian/core/ids';
+import { namespaceIdOf, type RecordKey, type StoreId, type StoreName } from '@meridian/core/ids';
 import type { Replica } from '@meridian/core/placement/by-distance';
 import { haveSameStores } from '@meridian/core/placement/quorum';
 import type { Random } from '../../ports/random.ts';
@@ -293,7 +293,12 @@ export class Registers {
     const promised = isAboveFloor ? 0 : await this.#promisedRound(key, deadline);
     const cached = isAboveFloor || (entry && cannotBeRemoved(entry, promised)) ? entry : undefined;
     const aboveRound = Math.max(promised === 0 ? 0 : promised + ROUNDS_AHEAD, floor.round);
-    const first = startChanges(replicas.proposer, requests, replicas.attempt(aboveRound), cached);
+    const first = startChanges(
+      replicas.proposer,
+      this.#withVersionBase(key, requests),
+      replicas.attempt(aboveRound),
+      cached,
+    );
     const call = { key, requestId, deadline };
     const outcome = await this.#run(replicas, call, first);
     const { result, cache } = outcome.done;
@@ -302,6 +307,12 @@ export class Registers {
     const chosen = outcome.done.chosen ?? outcome.chosenButNotHere ?? null;
     const { value, store, rounds, asked, answered, hops } = this.#answerOf(outcome);
     return result.verdicts.map((verdict) => ({ value, store, rounds, asked, answered, hops, verdict, chosen }));
+  }
+
+  #withVersionBase(key: RecordKey, requests: readonly ChangeRequest[]): readonly ChangeRequest[] {
+    const namespace = this.#context.catalog.byId(namespaceIdOf(key));
+    const versionBase = namespace === 'dropped' ? undefined : namespace?.versionBase;
+    return versionBase === undefined ? requests : requests.map((request) => ({ ...request, versionBase }));
   }
 
   #replicasOf(key: RecordKey): ReplicaSet {

@@ -86,7 +86,9 @@ it('a restore turns no local reads on before the upgrade is finished', () =>
       await cluster.start('us-1');
       const settings = { mode: 'strong', localReads: 'all' } as const;
       const { backupRestore } = cluster.node('us-1').service;
-      expect(await codeOf(backupRestore.prepare('flags', settings, 0, optionsOf()))).toBe('UPGRADE_NOT_READY');
+      expect(await codeOf(backupRestore.prepare('flags', settings, { generation: 0 }, optionsOf()))).toBe(
+        'UPGRADE_NOT_READY',
+      );
     },
     (cluster) => {
       cluster.member('us-1').protocol = PROTOCOL_VERSION_MIN;

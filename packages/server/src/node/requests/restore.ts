@@ -1,6 +1,6 @@
 import { type Context, NOTHING_SEEN } from '@meridian/core/causality/context';
 import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
-import { withFilling } from '@meridian/core/definitions/namespace-changes';
+import { type Former, withFilling } from '@meridian/core/definitions/namespace-changes';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
 import { type NamespaceId, type RecordKey, recordKey } from '@meridian/core/ids';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/placement/namespace';
@@ -55,7 +55,7 @@ export class Restore implements RestoreService {
   async prepare(
     name: string,
     settings: NamespaceChange,
-    formerGeneration: number,
+    inBackup: Former,
     options: RequestOptions,
   ): Promise<NamespaceId> {
     if (!isNamespaceName(name)) throw invalidName(name);
@@ -65,7 +65,7 @@ export class Restore implements RestoreService {
     const nowMs = this.#context.clusterClock.wallMs();
     const definition = await this.#parts.definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
-      const changed = withFilling(former, settings, formerGeneration, nowMs, FILL_MS_MAX);
+      const changed = withFilling(former, settings, inBackup, nowMs, FILL_MS_MAX);
       const { placement } = changed.kept?.at(-1) ?? changed;
       ensureLasting(placement, this.#context);
       return changed;

@@ -1,6 +1,7 @@
 import type { Grant } from '@meridian/core/access/grants';
+import type { AccessDefinition } from '@meridian/core/definitions/access-definition';
 import type { Caller, RequestOptions } from './request.ts';
-import { onAccess, type Rights } from './rights.ts';
+import { onAccess, onCluster, type Rights } from './rights.ts';
 
 /**
  * Manages API tokens and roles. Those in the cluster file can be changed only by editing that file; the others are managed through these
@@ -33,6 +34,14 @@ export interface AccessService {
    * @throws ROLE_NOT_FOUND, ACCESS_CONFLICT, UPGRADE_NOT_READY
    */
   deleteRole(name: string, options: RequestOptions): Promise<void>;
+  /**
+   * Adds the roles and tokens of a backup in one step, and returns how many were new. A role that exists keeps its rights.
+   * @throws INVALID_BODY if a token has an unknown role, ACCESS_CONFLICT, UPGRADE_NOT_READY
+   */
+  restore(
+    access: AccessDefinition,
+    options: RequestOptions,
+  ): Promise<{ readonly roles: number; readonly tokens: number }>;
 }
 
 export const ACCESS_RIGHTS: Rights<AccessService> = {
@@ -43,6 +52,7 @@ export const ACCESS_RIGHTS: Rights<AccessService> = {
   roles: onAccess(),
   putRole: onAccess('set role'),
   deleteRole: onAccess('delete role'),
+  restore: onCluster('admin', { act: 'restore roles and tokens' }),
 };
 
 /** An API token, without its secret. */

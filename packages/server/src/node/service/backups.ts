@@ -1,3 +1,4 @@
+import type { Former } from '@meridian/core/definitions/namespace-changes';
 import type { NamespaceId, NodeName, RegionName, StoreName } from '@meridian/core/ids';
 import type { BackupPlace } from '../../ports/backup-target.ts';
 import type { NamespaceChange } from './namespaces.ts';
@@ -20,16 +21,10 @@ export interface RestoreService {
    * Creates a hidden namespace to restore a backup into, and returns its id for `write`. `DropService.replace` later swaps it with the live
    * namespace of the same name.
    *
-   * Successive namespaces of one name are numbered by generation. The new one gets a number above `formerGeneration`, the one in the
-   * backup.
+   * Its generation and the versions of its keys are above those of the namespace in the backup.
    * @throws INVALID_NAMESPACE, UPGRADE_NOT_READY
    */
-  prepare(
-    name: string,
-    settings: NamespaceChange,
-    formerGeneration: number,
-    options: RequestOptions,
-  ): Promise<NamespaceId>;
+  prepare(name: string, settings: NamespaceChange, inBackup: Former, options: RequestOptions): Promise<NamespaceId>;
   /**
    * Writes a batch of records from a backup. `into` is the id of a prepared namespace, or the name of a live one. Keys that already have
    * a value keep it, unless `how.replace` is set.

@@ -132,6 +132,14 @@ export const ALERT_RULES: readonly AlertRule[] = [
       quotas.filter(({ bytes, quotaBytes }) => bytes / quotaBytes > 0.8).map(({ name }) => name),
   },
   {
+    name: 'MeridianNamespaceNotBackedUp',
+    severity: 'ticket',
+    forMs: 15 * MINUTE,
+    label: 'namespace',
+    summary: 'no backup gets {}',
+    find: ({ node }) => node.namespacesWithoutBackup,
+  },
+  {
     name: 'MeridianRemovalHeldUp',
     severity: 'ticket',
     forMs: 5 * MINUTE,

@@ -1,0 +1,45 @@
+import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
+
+/*
+ * A place has the backup of one cluster. If that is lost, the cluster that is restored from it may go on in the same place. It has other
+ * stores and generations, so it gets a folder of its own, `clusters/2/`, which is a complete place by itself. The next one gets number 3.
+ */
+
+export const FIRST_CLUSTER = 1;
+const LATER_CLUSTERS = 'clusters/';
+
+/** The number of the later cluster whose folder has this object. */
+export function clusterNumberOf(name: string): number | undefined {
+  const number = /^clusters\/([1-9]\d*)\/(?:stores\/|meridian-backup\.json$)/.exec(name)?.[1];
+  return number === undefined ? undefined : Number(number);
+}
+
+/** The numbers of the clusters that may have objects in this place, the latest first. The first cluster is always among them. */
+export async function clusterNumbersIn(place: BackupTarget): Promise<readonly number[]> {
+  const numbers = new Set([FIRST_CLUSTER]);
+  for await (const { name } of place.list(LATER_CLUSTERS)) numbers.add(clusterNumberOf(name) ?? FIRST_CLUSTER);
+  return [...numbers].sort((a, b) => b - a);
+}
+
+/** The part of a place that belongs to the cluster with this number. */
+export function targetOfCluster(place: BackupTarget, number: number): BackupTarget {
+  if (number === FIRST_CLUSTER) return place;
+  const folder = `${LATER_CLUSTERS}${number}/`;
+  return {
+    write: (name, bytes) => place.write(folder + name, bytes),
+    read: (name) => place.read(folder + name),
+    has: (name) => place.has(folder + name),
+    remove: (name) => place.remove(folder + name),
+    async *list(prefix) {
+      for await (const { name, bytes } of place.list(folder + prefix)) yield { name: name.slice(folder.length), bytes };
+    },
+  };
+}
+
+export function backupOfCluster(backup: Backup, number: number): Backup {
+  return {
+    target: targetOfCluster(backup.target, number),
+    encode: (segment) => backup.encode(segment),
+    decode: (name, stored) => backup.decode(name, stored),
+  };
+}
