@@ -51,11 +51,16 @@ export function isAge(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.subarray(0, 14)).toString('latin1') === 'age-encryption';
 }
 
-/** @throws if the file was encrypted for none of these secret keys, or is damaged */
-export async function decryptAge(bytes: Uint8Array, identities: readonly string[]): Promise<Uint8Array> {
-  const header = headerOf(bytes);
+/** Prepares secret keys for `decryptAge`. That takes as long as to decrypt a small file. @throws if one is not a key */
+export function decrypterOf(identities: readonly string[]): Decrypter {
   const decrypter = new Decrypter();
   for (const identity of identities) decrypter.addIdentity(identity);
+  return decrypter;
+}
+
+/** @throws if the file was encrypted for none of the secret keys, or is damaged */
+export async function decryptAge(bytes: Uint8Array, decrypter: Decrypter): Promise<Uint8Array> {
+  const header = headerOf(bytes);
   const fileKey = await decrypter.decryptHeader(header);
   const payload = bytes.subarray(header.length + NONCE_BYTES);
   const key = payloadKey(fileKey, bytes.subarray(header.length, header.length + NONCE_BYTES));

@@ -1,5 +1,5 @@
 import { type Backup, type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
-import { decryptAge, encryptAge, isAge, isPublicKey } from './age-file.ts';
+import { decryptAge, decrypterOf, encryptAge, isAge, isPublicKey } from './age-file.ts';
 import { compressObject, expandObject } from './object-coding.ts';
 
 export interface BackupKeys {
@@ -13,6 +13,7 @@ export interface BackupKeys {
 export class CodedBackup implements Backup {
   readonly target: BackupTarget;
   readonly #keys: BackupKeys;
+  #decrypter: ReturnType<typeof decrypterOf> | undefined;
 
   /** @throws BackupTargetError for a public key that is none */
   constructor(target: BackupTarget, keys: BackupKeys) {
@@ -45,7 +46,8 @@ export class CodedBackup implements Backup {
         'The backup is encrypted. Name the file with its secret key: --key-file FILE.',
       );
     try {
-      return await decryptAge(bytes, identities);
+      this.#decrypter ??= decrypterOf(identities);
+      return await decryptAge(bytes, this.#decrypter);
     } catch (cause) {
       const isOtherKey = /identit/i.test((cause as Error).message);
       throw isOtherKey
