@@ -184,7 +184,9 @@ class MonthsRun {
         const { values } = await this.#ask(({ keyValues }) =>
           keyValues.get(name, key, this.#requests.options('quorum')),
         );
-        const [winner, ...others] = values.map(({ body, expiresAtMs }) => `${Buffer.from(body)} until ${expiresAtMs}`);
+        const [winner, ...others] = values.map(
+          ({ body, expiresAtMs }) => `${Buffer.from(body).toString()} until ${expiresAtMs}`,
+        );
         return [`${name}/${key}`, [winner, ...others.sort()].join()] as const;
       }),
     );

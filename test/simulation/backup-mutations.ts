@@ -15,7 +15,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'removal-overtakes-copy': {
     rule: 'a deleted record stays in its store until the backup has it, so that the store is not copied afresh',
     edits: [REMOVAL_WITHOUT_WAITING],
-    ...seeds(4),
+    ...seeds(6),
   },
   'copy-continues-after-removal': {
     rule: 'a store is copied afresh if it has removed deletions that the backup lacks',
@@ -135,6 +135,6 @@ export const RESTORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'clusterClock ?',
       },
     ],
-    ...months(2),
+    ...months(5),
   },
 };

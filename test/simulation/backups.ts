@@ -32,6 +32,8 @@ const SLOW_WRITE_MS = 400;
 /** Where stores were apart, one may remove what it never saw deleted. */
 const AFRESH_MAX = 4;
 const COPIED_MS = 30_000;
+/** Time for scheduled copies to notice that the target is empty, and to fill it. */
+const NOTICED_MS = 4_000;
 /** The clocks of two nodes, and the two ends of a request. */
 const SLACK_MS = 5;
 /** Moments of a run that are restored at its end. */
@@ -192,8 +194,13 @@ class BackupRun {
   /** Somebody has removed all that was copied. The next copies must not build on it. */
   async #emptyTarget(): Promise<void> {
     await this.#backUpAll();
-    this.#cluster.backups.objects.clear();
-    await this.#backUpAll();
+    const { backups } = this.#cluster;
+    backups.objects.clear();
+    await this.#mustPut(EVENTUAL_NAMESPACES[0] as SimulatedNamespace, 'after-emptying');
+    await this.#time.sleep(NOTICED_MS);
+    const copied = pointAt((await listBackup(backups)).segments, Number.MAX_SAFE_INTEGER);
+    if (copied.length < this.#cluster.onePerStore().length)
+      throw new InvariantBroken(1, `an emptied target has got only ${copied.length} stores again`);
   }
 
   /** What clients see at the end. The last backup must have the same. */

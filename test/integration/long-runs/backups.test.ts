@@ -142,13 +142,14 @@ describe('a backup of three regions', () => {
       await cluster.startAll();
       const { code, err } = await runCommand(['backup', 'create', target, '--endpoint', cluster.url('af-1')]);
       expect([code, err]).toEqual([1, expect.stringContaining('another cluster that is also called "demo"')]);
-      await meridian(['restore', target, '--all', '--yes'], cluster.url('af-1'));
+      await meridian(['restore', target, '--namespace', 'pair', '--yes'], cluster.url('af-1'));
+      await meridian(['restore', target, '--all', '--resume', '--yes'], cluster.url('af-1'));
       for (const namespace of ['default', 'orders', 'pair'])
         expect(await valuesOf(cluster.client('sa-1', { namespace }))).toEqual(cartsOf(namespace));
       // Clients of the lost cluster may still have tags of its values.
       const changed = cluster.client('sa-1', { namespace: 'orders' }).put('cart:1', 'changed', { ifMatch: etag ?? '' });
       await expect(changed).rejects.toMatchObject({ status: 412 });
-      expect(await meridian(['create', target], cluster.url('af-1'))).toMatchObject({ missing: [] });
+      expect(await meridian(['create', target, '--take-over'], cluster.url('af-1'))).toMatchObject({ missing: [] });
       expect(await meridian(['drill', target, '--cluster-number', '2'])).toMatchObject({ keys: 3 * CARTS.length });
     } finally {
       await cluster?.remove();

@@ -10,8 +10,8 @@ import type { Observer, RestoreCluster } from './surroundings.ts';
 export type Wanted =
   /** No keys, because only roles and tokens are wanted. */
   | { readonly kind: 'none' }
-  /** All namespaces, into a cluster without keys. */
-  | { readonly kind: 'all' }
+  /** All namespaces, into a cluster without keys. With `resumes`, those that have keys are left as they are. */
+  | { readonly kind: 'all'; readonly resumes?: boolean }
   /** One namespace, in the place of the live one if there is one. */
   | { readonly kind: 'namespace'; readonly namespace: string }
   /** The keys with this prefix, into a new namespace with the name `as`. */
@@ -62,16 +62,22 @@ export interface PlanContext {
 export async function planRestore(source: BackupSource, wanted: Wanted, context: PlanContext): Promise<RestorePlan> {
   const { cluster, observer, placement: asked, withAccess = false } = context;
   // The cluster is checked first, because a large backup takes long to read.
-  if (cluster) await ensurePlace(wanted, cluster);
+  const filled = cluster ? await ensurePlace(wanted, cluster) : [];
+  for (const namespace of filled) await observer.warn({ kind: 'has-keys', namespace });
   const roleNames = withAccess ? await cluster?.roleNames() : [];
   if (cluster && !roleNames) throw new RestoreRefused({ kind: 'cluster-open' });
   const regions = wanted.kind === 'keys' ? undefined : await cluster?.regions();
   if (regions && asked) ensureFits(asked, regions);
-  const read = await readBackup(source, (namespace, key) => isWanted(wanted, namespace, key), observer);
+  const read = await readBackup(
+    source,
+    (namespace, key) => isWanted(wanted, namespace, key) && !filled.includes(namespace),
+    observer,
+  );
   const { rows } = read;
   try {
     const namespaces: PlannedNamespace[] = [];
     for (const from of await chosenNamespaces(wanted, read, observer)) {
+      if (filled.includes(from.name)) continue;
       const before = from.definition.placement;
       const placement = asked ?? (regions ? fittedPlacement(before, regions) : before);
       namespaces.push({
@@ -96,14 +102,20 @@ export async function planRestore(source: BackupSource, wanted: Wanted, context:
   }
 }
 
-async function ensurePlace(wanted: Wanted, cluster: RestoreCluster): Promise<void> {
+/** Returns the namespaces that a resumed restore leaves out. */
+async function ensurePlace(wanted: Wanted, cluster: RestoreCluster): Promise<readonly string[]> {
   if (wanted.kind === 'copy' && (await cluster.hasNamespace(wanted.as)))
     throw new RestoreRefused({ kind: 'name-taken', namespace: wanted.as });
   if (wanted.kind === 'keys' && !(await cluster.hasNamespace(wanted.namespace)))
     throw new RestoreRefused({ kind: 'no-live-namespace', namespace: wanted.namespace });
-  if (wanted.kind !== 'all') return;
-  for (const namespace of await cluster.namespaceNames())
-    if (await cluster.hasKeys(namespace)) throw new RestoreRefused({ kind: 'cluster-not-empty', namespace });
+  if (wanted.kind !== 'all') return [];
+  const filled: string[] = [];
+  for (const namespace of await cluster.namespaceNames()) {
+    if (!(await cluster.hasKeys(namespace))) continue;
+    if (!wanted.resumes) throw new RestoreRefused({ kind: 'cluster-not-empty', namespace });
+    filled.push(namespace);
+  }
+  return filled;
 }
 
 function ensureRoles({ roles, tokens }: AccessDefinition, inCluster: readonly string[]): void {

@@ -52,7 +52,9 @@ type Wants = (namespace: string, key: string) => boolean;
  * and `merged-rows.ts` merges their rows. @throws RestoreRefused, BackupTargetError, UnknownSegmentFormat
  */
 export async function readBackup(place: BackupSource, wants: Wants, observer: Observer): Promise<ReadBackup> {
-  const { backup, listing } = clusterAt(await listClusters(place.backup), momentOf(place), place.clusterNumber);
+  const clusters = await listClusters(place.backup);
+  const { backup, listing, number } = clusterAt(clusters, momentOf(place), place.clusterNumber);
+  if (clusters.length > 1 && place.clusterNumber === undefined) await observer.warn({ kind: 'one-of-several', number });
   const source = { ...place, backup };
   let segments = await chosenSegments(source, listing, observer);
   for (;;) {

@@ -75,6 +75,10 @@ export type Warning =
   | { readonly kind: 'dated-ahead'; readonly store: StoreName; readonly atMs: number }
   /** The target never got this namespace, so a restore of everything leaves it out. */
   | { readonly kind: 'never-held'; readonly namespace: string }
+  /** A resumed restore leaves this namespace as it is. */
+  | { readonly kind: 'has-keys'; readonly namespace: string }
+  /** Several clusters have written to the place, and the one with this number is read. */
+  | { readonly kind: 'one-of-several'; readonly number: number }
   /** The restored cluster could not go on with a backup of its cluster file. */
   | { readonly kind: 'not-continued'; readonly problem: string };
 

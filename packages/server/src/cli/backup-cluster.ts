@@ -51,8 +51,12 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       const note = (error: unknown): undefined => void problems.push(errorLine(error));
       const status = await client.backups().catch(note);
       // Only the cluster file gives names. Other targets have URLs.
-      const names = new Set(status?.stores.flatMap(({ target }) => (target && !/[:/]/.test(target) ? target : [])));
-      for (const name of names) await client.startBackup(name).catch(note);
+      const names = new Set(
+        status?.stores.flatMap(({ target, state }) =>
+          target && !/[:/]/.test(target) && state !== 'done' ? target : [],
+        ),
+      );
+      for (const name of names) await client.startBackup(name, { takeOver: true }).catch(note);
       return problems;
     },
   };

@@ -153,7 +153,7 @@ describe('meridian backup', () => {
     };
     expect(await backup('restore', './backups', '--all', '--yes')).toMatchObject({
       code: 1,
-      err: expect.stringContaining('Clients see no change of default yet. Restore what is missing with --namespace.'),
+      err: expect.stringContaining('Clients see no change of default yet. Run the command again with --resume.'),
     });
   });
 

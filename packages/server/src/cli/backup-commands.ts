@@ -53,6 +53,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     ),
   )
     .option('--public-key <KEY>', 'encrypt it for the owner of this key: age1..., from "meridian backup key"')
+    .option('--take-over', 'this cluster was restored from this place, and replaces the one that has used it')
     .addHelpText(
       'after',
       examples(
@@ -121,6 +122,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     )
     .option('--replace', 'with --prefix: also replace present values')
     .option('--all', 'all namespaces, into an empty cluster')
+    .option('--resume', 'with --all: go on after an interruption, and leave out the namespaces that have keys')
     .option('--access', 'the roles and tokens that the cluster lacks')
     .option(
       '--placement <REGIONS>',

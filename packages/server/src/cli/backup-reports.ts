@@ -48,6 +48,10 @@ function warningText(warning: Warning): string {
       return `The store ${warning.store} has an object of ${secondText(warning.atMs)}, which is in the future. Its clock or this one was wrong. Such an object does not count as the latest.`;
     case 'never-held':
       return `The namespace ${warning.namespace} is left out, because this target never got it. Restore it from a target in its region.`;
+    case 'has-keys':
+      return `The namespace ${warning.namespace} has keys already, so it stays as it is.`;
+    case 'one-of-several':
+      return `Several clusters have written to this place, and number ${warning.number} is read. "meridian backup list" shows them, and --cluster-number chooses another.`;
     case 'not-continued':
       return `The data is restored, but a backup of the cluster file does not go on: ${warning.problem}`;
   }
@@ -63,6 +67,8 @@ export async function printPlan(output: Output, { atMs, namespaces, access, with
   }
   if (!withAccess) return;
   await printLine(output, `  ${accessText(access.roles.length, access.tokens.length)}`);
+  if (access.tokens.length > 0)
+    await printLine(output, `    The tokens are ${access.tokens.map(({ name }) => name).join(', ')}.`);
   await printLine(
     output,
     '    Tokens that were revoked after that time will work again. Roles that exist keep their rights.',
@@ -89,7 +95,7 @@ export function explained(given: string, flags: ReportFlags): (error: unknown) =
     if (error instanceof RestoreRefused) throw refusalFailure(error.refusal, given, flags);
     if (!(error instanceof RestoreInterrupted)) return asFailure(error);
     const reason = errorLine(error.cause).replace(/\.?$/, '.');
-    const next = flags.all ? 'Restore what is missing with --namespace.' : 'Run the command again.';
+    const next = flags.all ? 'Run the command again with --resume.' : 'Run the command again.';
     const text = `${reason} Clients see no change of ${error.namespace} yet. ${next}`;
     throw new CommandFailure(exitCodeOf(error.cause), text);
   };
@@ -160,7 +166,7 @@ function refusalFailure(refusal: Refusal, given: string, flags: ReportFlags): Co
     case 'cluster-not-empty':
       return new CommandFailure(
         EXIT.conflict,
-        `The cluster is not empty: the namespace "${refusal.namespace}" has keys. Restore one namespace after the other with --namespace.`,
+        `The cluster is not empty: the namespace "${refusal.namespace}" has keys. To finish an interrupted restore, add --resume. To replace a namespace, use --namespace.`,
       );
     case 'no-room':
       return new CommandFailure(

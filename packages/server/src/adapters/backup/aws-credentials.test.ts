@@ -119,13 +119,24 @@ it('takes the profile that AWS_PROFILE names, unless the environment has keys', 
   expect(await awsCredentials({}, { ...environment, ...keys })()).toMatchObject({ accessKeyId: 'id' });
 });
 
-it("gets the role of a container from AWS's library, and keeps it", async () => {
+it("gets keys from AWS's library: of a file again and again, and those of a container's role once", async () => {
   for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) vi.stubEnv(name, undefined);
   for (const name of ['AWS_CONFIG_FILE', 'AWS_SHARED_CREDENTIALS_FILE']) vi.stubEnv(name, join(folder, 'absent'));
   vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
   onTestFinished(() => void vi.unstubAllEnvs());
   const credentials = awsCredentials({ credentials: 'aws' }, {});
   await expect(credentials()).rejects.toMatchObject({ problem: 'DENIED', message: expect.stringContaining('EKS') });
+
+  const file = join(folder, 'absent');
+  const now = vi.spyOn(Date, 'now');
+  for (const id of ['first', 'second']) {
+    writeFileSync(file, `[default]\naws_access_key_id = ${id}\naws_secret_access_key = ${SECRET}\n`);
+    now.mockReturnValue(Date.now() + 6_000);
+    expect(await credentials()).toMatchObject({ accessKeyId: id });
+  }
+  writeFileSync(file, '');
+  now.mockReturnValue(Date.now() + 6_000);
+  onTestFinished(() => now.mockRestore());
 
   const asked: unknown[] = [];
   const role = {

@@ -27,6 +27,7 @@ const COMMAND_MS_MAX = 60_000;
 const RENEWED_BEFORE_MS = 5 * 60_000;
 /** After this time the command runs again even if it named no end, because its keys may have been changed. */
 const KEPT_MS_MAX = 10 * 60_000;
+const WITHOUT_END_MS = 5_000;
 
 /**
  * Returns a function that gives valid credentials, which may change with time. Without a source, they come from the environment,
@@ -47,16 +48,26 @@ export function awsCredentials(
   return async () => checked(source, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN);
 }
 
-/** The library reads the environment of the process, keeps the credentials, and renews them before they expire. */
+/**
+ * The library reads the environment of the process, and renews credentials before they expire. Those that name no end it would keep for
+ * ever, although their file may be rewritten.
+ */
 function fromLibrary(): () => Promise<AwsCredentials> {
-  let provider: Promise<() => Promise<AwsCredentials>> | undefined;
+  let provider: Promise<() => Promise<AwsCredentials & { readonly expiration?: Date }>> | undefined;
+  let untilMs = 0;
   return async () => {
-    provider ??= import('@aws-sdk/credential-provider-node').then(({ defaultProvider }) => defaultProvider());
+    if (!provider || Date.now() > untilMs) {
+      provider = import('@aws-sdk/credential-provider-node').then(({ defaultProvider }) =>
+        defaultProvider({ ignoreCache: true }),
+      );
+      untilMs = Date.now() + WITHOUT_END_MS;
+    }
     const found = await (await provider)().catch(({ name }: Error) => {
       // Its message may repeat an answer, which may have a secret.
-      const places = 'the environment, ~/.aws, and the roles of EKS, ECS and EC2';
+      const places = 'the environment, the profile AWS_PROFILE in ~/.aws, and the roles of EKS, ECS and EC2';
       throw new BackupTargetError('DENIED', `AWS's library has found no credentials (${name}). It looks at ${places}.`);
     });
+    if (found.expiration) untilMs = Number.POSITIVE_INFINITY;
     return checked("AWS's library", found.accessKeyId, found.secretAccessKey, found.sessionToken);
   };
 }

@@ -1,4 +1,5 @@
 import { readBackup } from '../../backup/read-backup.ts';
+import { RestoreRefused } from '../../backup/restore-errors.ts';
 import { explained, warningObserver } from '../backup-reports.ts';
 import { openSource, type ReadingFlags } from '../backup-target.ts';
 import type { Dependencies } from '../dependencies.ts';
@@ -16,9 +17,11 @@ export function get(given: string, wantedKey: string, flags: GetFlags, dependenc
     const source = await openSource(given, folder, flags, dependencies);
     const { rows: merged, check } = await readBackup(source, isWanted, warningObserver(flags, dependencies));
     try {
-      const from = (await merged.namespaces()).find(({ name }) => name === namespace);
-      if (from) check(from);
-      for await (const { values } of from ? merged.keys(from) : []) {
+      const all = await merged.namespaces();
+      const from = all.find(({ name }) => name === namespace);
+      if (!from) throw new RestoreRefused({ kind: 'not-in-backup', namespace, found: all.map(({ name }) => name) });
+      check(from);
+      for await (const { values } of merged.keys(from)) {
         if (flags.json) {
           const items = values.map(({ body, contentType, timeMs, expiresAtMs }) => ({
             body: Buffer.from(body ?? []).toString('base64'),

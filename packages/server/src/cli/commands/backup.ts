@@ -6,7 +6,6 @@ import { type Pruned, pruneBackup } from '../../backup/prune-backup.ts';
 import { type TakenBackup, takeBackup } from '../../backup/take-backup.ts';
 import { type DamagedCopy, verifyBackup } from '../../backup/verify-backup.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { FIRST_CLUSTER } from '../../node/backup/cluster-folders.ts';
 import { REAL_TIME } from '../backup-cluster.ts';
 import { explained, printingObserver } from '../backup-reports.ts';
 import { asFailure, openForReading, type ReadingFlags, secondText, targetText } from '../backup-target.ts';
@@ -21,6 +20,7 @@ import { printNote } from '../output/print.ts';
 
 interface CreateFlags extends ClientFlags {
   readonly publicKey?: string;
+  readonly takeOver?: boolean;
 }
 
 export async function create(given: string, flags: CreateFlags, dependencies: Dependencies): Promise<void> {
@@ -43,12 +43,13 @@ export async function create(given: string, flags: CreateFlags, dependencies: De
 /** Has all stores copied, and warns of those that cannot be reached. @throws CommandFailure if a copy fails, or none is made */
 async function backUp(
   target: string,
-  { publicKey, ...flags }: CreateFlags,
+  { publicKey, takeOver, ...flags }: CreateFlags,
   dependencies: Dependencies,
 ): Promise<TakenBackup> {
   const client = clientOf(flags, dependencies);
   const cluster = {
-    start: () => client.startBackup(target, publicKey === undefined ? {} : { publicKey }),
+    start: () =>
+      client.startBackup(target, { ...(publicKey !== undefined && { publicKey }), ...(takeOver && { takeOver }) }),
     status: () => client.backups(),
   };
   const { stores, missing } = await takeBackup(target, cluster, REAL_TIME, printingObserver(flags, dependencies));
@@ -77,7 +78,7 @@ export async function list(target: string, flags: ReadingFlags, dependencies: De
   const backup = await openForReading(target, flags, dependencies);
   const stores = await listStores(backup).catch(asFailure);
   const timeOf = (timeMs: number | null): string => (timeMs === null ? 'not complete' : secondText(timeMs));
-  const hasSeveral = stores.some(({ clusterNumber }) => clusterNumber > FIRST_CLUSTER);
+  const hasSeveral = stores.some(({ clusterNumber }) => clusterNumber > 1);
   const rows = stores.map(({ clusterNumber, store, fromMs, untilMs, moments, bytes }) => [
     ...(hasSeveral ? [String(clusterNumber)] : []),
     store,

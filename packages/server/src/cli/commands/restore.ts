@@ -21,6 +21,7 @@ interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
   readonly prefix?: string;
   readonly replace?: boolean;
   readonly all?: boolean;
+  readonly resume?: boolean;
   readonly access?: boolean;
   readonly plan?: boolean;
   readonly placement?: Placement;
@@ -81,18 +82,30 @@ async function isReachable(cluster: RestoreCluster, flags: RestoreFlags, { stder
   }
 }
 
-function wantedOf({ all, access, namespace, prefix, as, placement, replace = false }: RestoreFlags): Wanted {
+function wantedOf({
+  all,
+  resume = false,
+  access,
+  namespace,
+  prefix,
+  as,
+  placement,
+  replace = false,
+}: RestoreFlags): Wanted {
   const usage = (text: string): CommandFailure => new CommandFailure(EXIT.usage, text);
   if (all && (namespace !== undefined || prefix !== undefined || as !== undefined))
     throw usage('--all restores everything, so leave out --namespace, --prefix and --as.');
+  if (resume && !all) throw usage('--resume is for --all. Any other restore can simply be run again.');
   if (!all && namespace === undefined && prefix === undefined) {
     if (access && as === undefined && !placement && !replace) return { kind: 'none' };
+    if (access)
+      throw usage('--as, --placement and --replace are for keys. Add --namespace or --prefix, or leave them out.');
     throw usage('Say what to restore: --namespace NAME, --prefix TEXT, --all or --access.');
   }
   if (replace && prefix === undefined) throw usage('--replace is for --prefix: a whole namespace is always replaced.');
   if (placement && prefix !== undefined && as === undefined)
     throw usage('--placement is for a whole namespace, or for a new one with --as.');
-  if (all) return { kind: 'all' };
+  if (all) return { kind: 'all', resumes: resume };
   const name = namespace ?? DEFAULT_NAMESPACE;
   if (as !== undefined) return { kind: 'copy', namespace: name, prefix: prefix ?? '', as };
   if (prefix !== undefined) return { kind: 'keys', namespace: name, prefix, replace };

@@ -64,11 +64,17 @@ export function backupRoutes(app: App, http: HttpContext): void {
         publicKey: Type.Optional(
           Type.String({ maxLength: 4096, description: 'Encrypts the backup for the owner of this key: `age1...`.' }),
         ),
+        takeOver: Type.Optional(
+          Type.Boolean({
+            description:
+              'This cluster was restored from this place, and replaces the one of its name that has used it.',
+          }),
+        ),
       }),
       response: responses({ 202: jsonAnswer('The stores have started.', Backups) }, ['INVALID_BODY']),
     },
     handler: jsonHandler(http, async (service, options, request) => {
-      const place = request.body as { target: string; publicKey?: string };
+      const place = request.body as { target: string; publicKey?: string; takeOver?: boolean };
       return { status: 202, body: await service.backups.start(place, options) };
     }),
   });

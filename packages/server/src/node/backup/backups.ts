@@ -15,7 +15,7 @@ import type { CancelTimer } from '../../ports/clock.ts';
 import type { NodeContext } from '../context.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { LinkOwner } from '../replication/link-owner.ts';
-import type { BackupService, BackupStatus, StoreBackup } from '../service/backups.ts';
+import type { BackupService, BackupStart, BackupStatus, StoreBackup } from '../service/backups.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { BackupHealth } from '../service/status.ts';
 import { isDoneWithin } from '../timing.ts';
@@ -188,10 +188,11 @@ export class Backups implements BackupService {
       .map(({ name }) => name);
   }
 
-  async start({ target, publicKey }: BackupPlace, options: RequestOptions): Promise<BackupStatus> {
+  async start(
+    { target, publicKey, takeOver: maySucceed = false }: BackupStart,
+    options: RequestOptions,
+  ): Promise<BackupStatus> {
     // Open the target here first, so that the client gets an error at once if it cannot be used.
-    // A cluster without restored data must not succeed another one, since its copy would then be the latest.
-    const maySucceed = this.#context.catalog.all().some(({ versionBase }) => versionBase !== undefined);
     await this.#open({ target, publicKey }, { ...this.#writer(true), maySucceed }).catch((error: unknown) => {
       if (!(error instanceof BackupTargetError)) throw error;
       throw new MeridianError('INVALID_BODY', error.message, { target });
@@ -247,6 +248,9 @@ export class Backups implements BackupService {
     if (!this.#linkOwner.isDoneHere(TASK)) return [];
     if (target !== null) {
       const schedule = this.#schedules.find(({ name }) => name === target);
+      // A backup that was asked for is a moment that can be restored, even if the store has not changed.
+      const before = this.#copies.get(target);
+      if (before?.state === 'done') before.last = undefined;
       this.#start({ target, publicKey: publicKey ?? schedule?.publicKey }, schedule);
     }
     if (this.#copies.size === 0) return [['none', null, null, null, 0, 0, 0, null]];

@@ -5,7 +5,7 @@ import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
  * stores and generations, so it gets a folder of its own, `clusters/2/`, which is a complete place by itself. The next one gets number 3.
  */
 
-export const FIRST_CLUSTER = 1;
+const FIRST_CLUSTER = 1;
 const LATER_CLUSTERS = 'clusters/';
 
 /** The number of the later cluster whose folder has this object. */

@@ -5,13 +5,18 @@ import type { NamespaceChange } from './namespaces.ts';
 import type { RequestOptions } from './request.ts';
 import { onCluster, type Rights } from './rights.ts';
 
+export interface BackupStart extends BackupPlace {
+  /** Says that this cluster replaces the one of the same name that has used the place. Its copies are then the latest there. */
+  readonly takeOver?: boolean | undefined;
+}
+
 export interface BackupService {
   /**
    * Starts an incremental backup to this target on every store that can be reached, and returns without waiting for it. A backup to the
    * same target that is already running continues.
    * @throws INVALID_BODY if the target cannot be used
    */
-  start(place: BackupPlace, options: RequestOptions): Promise<BackupStatus>;
+  start(place: BackupStart, options: RequestOptions): Promise<BackupStatus>;
   status(options: RequestOptions): Promise<BackupStatus>;
 }
 
