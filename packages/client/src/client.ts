@@ -398,9 +398,9 @@ export class MeridianClient extends ClusterClient {
   }
 
   async #create(key: string, fields: EnvelopeTexts, options: WriteOptions): Promise<Api.Written> {
-    this.#keyPath(key, options);
+    const path = this.#keyPath(key, options);
     const body = envelope({ key: JSON.stringify(key), ...fields, ...lifetimeFields(options) });
-    return this.#write('POST', this.#keysPath(options), body, 'application/json', options);
+    return this.#write('POST', path, body, 'application/json', options);
   }
 
   async #write(
@@ -412,9 +412,9 @@ export class MeridianClient extends ClusterClient {
     ttl?: number | null,
   ): Promise<Api.Written> {
     const headers = { 'content-type': contentType, ...writeHeaders(options) };
-    return this.#written(
-      await this.#requests.send({ method, path, body, headers, query: { ttl: ttl === null ? 'null' : ttl } }, options),
-    );
+    const place = method === 'PUT' ? { path } : { path: this.#keysPath(options), keyPath: path };
+    const query = { ttl: ttl === null ? 'null' : ttl };
+    return this.#written(await this.#requests.send({ method, ...place, body, headers, query }, options));
   }
 
   async #edit(key: string, change: object, options: EditOptions): Promise<HttpAnswer> {

@@ -273,12 +273,23 @@ export class ClusterClient {
 
   /**
    * Has every store copy what a target lacks: a folder that all nodes can write to, or a bucket. `backups` says how far
-   * they are. `publicKey` encrypts the backup for its owner.
+   * they are. `publicKey` encrypts the backup for its owner. `takeOver` lets a restored cluster go on in the place of the lost one.
    */
-  async startBackup(target: string, options?: { readonly publicKey?: string }): Promise<Api.BackupStatus> {
-    const accepted = writing(['publicKey'], [/key|encrypt|recipient/, 'A backup is encrypted with `publicKey`.']);
-    const { publicKey } = optionsOf('startBackup', options, accepted);
-    const answer = await this.#requests.ask('POST', '/admin/backups', { target, publicKey }, { repeated: 'same' });
+  async startBackup(
+    target: string,
+    options?: { readonly publicKey?: string; readonly takeOver?: boolean },
+  ): Promise<Api.BackupStatus> {
+    const accepted = writing(
+      ['publicKey', 'takeOver'],
+      [/key|encrypt|recipient/, 'A backup is encrypted with `publicKey`.'],
+    );
+    const { publicKey, takeOver } = optionsOf('startBackup', options, accepted);
+    const answer = await this.#requests.ask(
+      'POST',
+      '/admin/backups',
+      { target, publicKey, takeOver },
+      { repeated: 'same' },
+    );
     return this.#requests.withList<Api.BackupStatus>(answer, 'stores');
   }
 

@@ -12,6 +12,8 @@ export type RepeatedEffect = 'none' | 'same' | 'again';
 export interface HttpRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
   readonly path: string;
+  /** The path of the key, for a request that names it only in its body. */
+  readonly keyPath?: string | undefined;
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
   readonly headers?: Readonly<Record<string, string | undefined>>;
   readonly body?: string | Uint8Array;
@@ -163,6 +165,7 @@ export class HttpConnection implements Sender {
 
 /** Accepts `localhost:8001` too, as many tools do. */
 function urlOf(endpoint: string): URL {
+  if (Array.isArray(endpoint)) throw new TypeError('An endpoint is one URL. Name several nodes in `endpoints`.');
   const text = String(endpoint);
   const withScheme = text.includes('://') ? text : `http://${text}`;
   if (!URL.canParse(withScheme)) throw new TypeError(`${text} is not a URL. Name a node like http://127.0.0.1:8001.`);

@@ -1,5 +1,6 @@
 import { Attempts, type Pace } from './attempts.ts';
 import { type HttpAnswer, HttpConnection, type HttpRequest, type Sender } from './connection.ts';
+import { Holders } from './holders.ts';
 
 /** A node that answers this fast is near enough, and is not compared with others. */
 const NEAR_MS = 10;
@@ -27,7 +28,8 @@ function shuffled<Item>(items: readonly Item[]): readonly Item[] {
 }
 
 /**
- * Sends each request to the node that answers fastest, and to others if that one fails.
+ * Sends each request to the node that answers fastest, and to others if that one fails. If that node's region has several stores, a
+ * request about a key goes first to a node there that holds it.
  *
  * To find the fastest, it asks the preferred node whether it is ready, and the others a moment later. The first one to
  * answer is preferred from then on. Only a request can start this comparison, so that an idle client sends nothing and
@@ -35,6 +37,7 @@ function shuffled<Item>(items: readonly Item[]): readonly Item[] {
  */
 export class Endpoints implements Sender {
   readonly #timeoutMs: number;
+  readonly #holders = new Holders();
   /** The preferred node is first. */
   #nodes: readonly HttpConnection[];
   #comparison: Promise<void> | undefined;
@@ -64,7 +67,30 @@ export class Endpoints implements Sender {
     });
   }
 
-  async #ask(request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
+  #ask(request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
+    const nodes = this.#holders.inOrder(this.#nodes, request);
+    return nodes === this.#nodes ? this.#askPreferred(request, pace) : this.#askHolder(nodes, request, pace);
+  }
+
+  /** What happens here says nothing about which node is the nearest. */
+  async #askHolder(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
+    const forget = (): void => this.#holders.forget(nodes[0] as HttpConnection);
+    const slow = setTimeout(forget, SLOW_MS);
+    try {
+      const { answer, node } = await new Attempts(nodes, request, pace).run();
+      if (node !== nodes[0] || answer.status >= 500) forget();
+      else this.#holders.onHeard(node);
+      this.#holders.onAnswer(this.#nodes, request, answer);
+      return answer;
+    } catch (error) {
+      if (!request.signal?.aborted) forget();
+      throw error;
+    } finally {
+      clearTimeout(slow);
+    }
+  }
+
+  async #askPreferred(request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const [preferred] = this.#nodes;
     const askedMs = performance.now();
     // If the node has stopped, only the requests that it has got by then wait for it.
@@ -74,6 +100,7 @@ export class Endpoints implements Sender {
       if (node !== preferred || answer.status >= 500) this.#compareSoon();
       else if (performance.now() - askedMs <= NEAR_MS) this.#isDueAtMs = askedMs + COMPARE_EVERY_MS;
       if (node !== preferred && answer.status < 500) this.#prefer(node);
+      this.#holders.onAnswer(this.#nodes, request, answer);
       return answer;
     } catch (error) {
       if (!request.signal?.aborted) this.#compareSoon();

@@ -1,0 +1,67 @@
+/*
+ * The partition of a key, as nodes compute it: the top 10 bits of its XXH3-64 with the seed 0. The algorithm and its constants are those of
+ * the xxHash specification, github.com/Cyan4973/xxHash/blob/dev/doc/xxhash_spec.md. The client has no dependencies, so it has the forms for
+ * 4 to 240 bytes itself.
+ */
+
+const BYTES_MAX = 240;
+/** The start of the default secret. Inputs up to `BYTES_MAX` use no more of it. */
+const SECRET_HEX =
+  'b8fe6c3923a44bbe7c01812cf721ad1cded46de9839097db7240a4a4b7b3671fcb79e64eccc0e578825ad07dccff7221b8084674f743248ee03590e6813a264c' +
+  '3c2852bb91c300cb88d0658b1b532ea371644897a20df94e3819ef46a9deacd8a8fa763fe39c343ff9dcbbc7c70b4f1d8a51e04bcdb45931c89f7ec9d9787364' +
+  'eac5ac8334d3ebc3';
+const SECRET = new DataView(Uint8Array.from(SECRET_HEX.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16)).buffer);
+const [PRIME, MIX_1, MIX_2] = [0x9e3779b185ebca87n, 0x165667919e3779f9n, 0x9fb21c651e98df25n];
+const encoder = new TextEncoder();
+
+const low = (number: bigint): bigint => BigInt.asUintN(64, number);
+const secret = (at: number): bigint => SECRET.getBigUint64(at, true);
+const rotated = (number: bigint, bits: bigint): bigint => low(number << bits) | (number >> (64n - bits));
+
+/** `undefined` for a key that is too long. */
+export function partitionOf(namespaceId: string, key: string): number | undefined {
+  const bytes = encoder.encode(`${namespaceId}\0${key}`);
+  if (bytes.length < 4 || bytes.length > BYTES_MAX) return undefined;
+  const input = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const hashOf = bytes.length <= 8 ? hashOfFew : bytes.length <= 16 ? hashOfSome : hashOfMany;
+  return Number(hashOf(input, bytes.length) >> 54n);
+}
+
+function hashOfFew(input: DataView, length: number): bigint {
+  const joined = (BigInt(input.getUint32(0, true)) << 32n) | BigInt(input.getUint32(length - 4, true));
+  let hash = joined ^ secret(8) ^ secret(16);
+  hash = low((hash ^ rotated(hash, 49n) ^ rotated(hash, 24n)) * MIX_2);
+  hash = low((hash ^ ((hash >> 35n) + BigInt(length))) * MIX_2);
+  return hash ^ (hash >> 28n);
+}
+
+function hashOfSome(input: DataView, length: number): bigint {
+  const first = input.getBigUint64(0, true) ^ secret(24) ^ secret(32);
+  const last = input.getBigUint64(length - 8, true) ^ secret(40) ^ secret(48);
+  const swapped = input.getBigUint64(0) ^ SECRET.getBigUint64(24) ^ SECRET.getBigUint64(32);
+  return avalanche(BigInt(length) + swapped + last + folded(first, last));
+}
+
+function hashOfMany(input: DataView, length: number): bigint {
+  const mixed = (at: number, secretAt: number): bigint =>
+    folded(input.getBigUint64(at, true) ^ secret(secretAt), input.getBigUint64(at + 8, true) ^ secret(secretAt + 8));
+  let sum = BigInt(length) * PRIME;
+  if (length <= 128) {
+    for (let at = 0; 2 * at < length; at += 16) sum += mixed(at, 2 * at) + mixed(length - at - 16, 2 * at + 16);
+    return avalanche(sum);
+  }
+  for (let at = 0; at < 128; at += 16) sum += mixed(at, at);
+  sum = avalanche(sum);
+  for (let at = 128; at + 16 <= length; at += 16) sum += mixed(at, at - 125);
+  return avalanche(sum + mixed(length - 16, 119));
+}
+
+function folded(one: bigint, other: bigint): bigint {
+  const product = one * other;
+  return low(product) ^ (product >> 64n);
+}
+
+function avalanche(sum: bigint): bigint {
+  const hash = low((low(sum) ^ (low(sum) >> 37n)) * MIX_1);
+  return hash ^ (hash >> 32n);
+}

@@ -1,0 +1,68 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MeridianClient } from '@meridian/client/client';
+import { partitionOf } from '@meridian/client/partition';
+import { type NamespaceId, recordKey } from '@meridian/core/ids';
+import { partitionOf as partitionAtNode } from '@meridian/core/placement/partition';
+import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
+import { expect, it, onTestFinished } from 'vitest';
+import { newCluster } from '../support/cluster.ts';
+import { eventually } from '../support/eventually.ts';
+
+const KEYS = Array.from({ length: 40 }, (_none, at) => `cart/${at} é`);
+
+it('the client computes the partitions that nodes do', () => {
+  for (let length = 1; length <= 236; length++)
+    for (const seed of [1, 2, 3]) {
+      const key = Array.from({ length }, (_none, at) =>
+        String.fromCharCode(33 + ((at * at * seed + length) % 90)),
+      ).join('');
+      expect(partitionOf('a.1', key), key).toBe(partitionAtNode(xxh3Hashes.text, recordKey('a.1' as NamespaceId, key)));
+    }
+  expect(partitionOf('a.1', 'k'.repeat(237))).toBeUndefined();
+});
+
+it('the client sends each request to a node of its region that holds the key, and survives an outdated placement', async () => {
+  const cluster = await newCluster({ 'us-east': ['us-1', 'us-2'] });
+  onTestFinished(() => cluster.remove());
+  await cluster.startAll();
+  let forwarded = 0;
+  const asked: string[] = [];
+  const counting: typeof fetch = async (...call) => {
+    const url = new URL(call[0] as string | URL);
+    if (url.pathname.includes('/kv/')) asked.push(url.origin);
+    const response = await fetch(...call);
+    if (response.headers.has('meridian-forwarded')) forwarded += 1;
+    return response;
+  };
+  const client = new MeridianClient({
+    endpoints: cluster.nodes.map((node) => cluster.url(node)),
+    namespace: 'shop',
+    fetch: counting,
+  });
+  const useAll = async (key: string) => {
+    await client.create(key, { items: 1 });
+    await client.put(key, { items: 2 });
+    await client.merge(key, { items: 3 });
+    expect((await client.get(key))?.value).toEqual({ items: 3 });
+    await client.delete(key);
+  };
+  const forwardedOfAll = async () => {
+    forwarded = 0;
+    await Promise.all(KEYS.map(useAll));
+    return forwarded;
+  };
+  await client.putNamespace('shop', {});
+  expect(await forwardedOfAll()).toBeGreaterThan(0);
+  await eventually(async () => (await forwardedOfAll()) === 0, { what: 'no forwarded request' });
+
+  // A node that has been silent may have stopped, so the first writes after a pause go to the preferred node.
+  await sleep(2_100);
+  asked.length = 0;
+  await Promise.all(KEYS.map((key) => client.put(`idle ${key}`, 1)));
+  expect(new Set(asked).size).toBe(1);
+
+  // A new namespace of the same name puts the keys elsewhere.
+  await client.dropNamespace('shop', {});
+  await client.putNamespace('shop', { mode: 'strong' });
+  expect(await forwardedOfAll()).toBeGreaterThan(0);
+});
