@@ -1,6 +1,6 @@
+import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Load, LoadResult } from './load.ts';
-import { KEYS, loadRequest } from './workload.ts';
 
 /** The used part of `autocannon`, which has no type definitions. */
 type Autocannon = (options: {
@@ -18,16 +18,16 @@ type Autocannon = (options: {
 }>;
 
 const autocannon = createRequire(import.meta.url)('autocannon') as Autocannon;
-const { urls, kind, connections, seconds, keySet, token } = JSON.parse(process.argv[2] ?? '{}') as Load;
+const {
+  urls,
+  connections,
+  seconds,
+  requests: all = [],
+} = JSON.parse(readFileSync(process.argv[2] ?? '', 'utf8')) as Load;
 let at = 0;
 const setupRequest = (request: object): object => {
-  at = (at + 1) % KEYS;
-  const { method, path, body } = loadRequest(kind, at, keySet);
-  const headers = {
-    ...(body === undefined ? {} : { 'Content-Type': 'application/json' }),
-    ...(token === undefined ? {} : { Authorization: `Bearer ${token}` }),
-  };
-  return { ...request, method, path, headers, ...(body === undefined ? {} : { body }) };
+  at = (at + 1) % all.length;
+  return { ...request, ...all[at] };
 };
 const { duration, requests, latency, ...failed } = await autocannon({
   url: urls,

@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Session } from './session.ts';
-import { KEYS, type LoadKind, loadRequest } from './workload.ts';
+import { KEYS, type LoadKind, type LoadRequest, loadRequest } from './workload.ts';
 
 /** Sends requests for all keys in turn. Each connection has one request at a time. */
 export interface Load {
@@ -16,6 +16,10 @@ export interface Load {
   readonly keySet?: string;
   /** Sent with each request. */
   readonly token?: string;
+  /** Sent instead of those of `kind`. With several URLs, each gets its part of this list. */
+  readonly requests?: readonly LoadRequest[];
+  /** Whether each request carries the latest session token and context, and the headers of the TypeScript client. This needs `wrk`. */
+  readonly isLikeClient?: boolean;
 }
 
 export interface LoadResult {
@@ -37,19 +41,21 @@ const EXTRA_MS = 10_000;
 /** Uses `wrk` if it is installed, else the development dependency `autocannon`. */
 export function loadGenerator(session: Session): LoadGenerator {
   const version = /wrk \S+/.exec(String(spawnSync('wrk', ['--version'], { encoding: 'utf8' }).stdout ?? ''))?.[0];
+  let files = 0;
+  const fileWith = (text: string): string => {
+    const path = join(session.folder, `load-${++files}`);
+    writeFileSync(path, text);
+    return path;
+  };
   if (version === undefined) {
     const child = join(import.meta.dirname, 'autocannon-child.ts');
-    return generator('autocannon', session, (load) => [process.execPath, child, JSON.stringify(load)]);
+    return generator('autocannon', session, (load) => {
+      if (load.isLikeClient) throw new Error('This load needs wrk. On Debian, run: apt-get install wrk');
+      return [process.execPath, child, fileWith(JSON.stringify({ ...load, requests: requestsOf(load) }))];
+    });
   }
   return generator(version, session, (load) => {
-    const name = `${load.kind}-${load.keySet ?? ''}${load.token === undefined ? '' : '-with-token'}`;
-    const script = join(session.folder, `${name}.lua`);
-    const requests = join(session.folder, `${name}.requests`);
-    // Write the files only once, because another load of the same kind may be reading them.
-    if (!existsSync(script)) {
-      writeFileSync(requests, requestLines(load));
-      writeFileSync(script, wrkScript(requests, load.token));
-    }
+    const script = fileWith(wrkScript(fileWith(requestsOf(load).map(lineOf).join('')), load.isLikeClient));
     const { connections, seconds, urls } = load;
     const [first = ''] = urls;
     const amounts = ['--threads', `${urls.length}`, '--connections', `${connections}`, '--duration', `${seconds}s`];
@@ -79,25 +85,51 @@ function generator(name: string, session: Session, commandOf: (load: Load) => re
   };
 }
 
-function requestLines({ kind, keySet }: Load): string {
-  return Array.from({ length: KEYS }, (_none, at) => {
-    const { method, path, body } = loadRequest(kind, at, keySet);
-    return `${method} ${path} ${body ?? ''}\n`;
-  }).join('');
+function requestsOf({ kind, keySet, token, requests, isLikeClient }: Load): readonly LoadRequest[] {
+  const all = requests ?? Array.from({ length: KEYS }, (_none, at) => loadRequest(kind, at, keySet));
+  return all.map((request) => ({
+    ...request,
+    headers: {
+      ...(request.body !== undefined && { 'Content-Type': 'application/json' }),
+      ...(token !== undefined && { Authorization: `Bearer ${token}` }),
+      ...(isLikeClient && { Accept: 'application/json', 'Accept-Encoding': 'zstd, gzip', 'Meridian-Timeout': '10000' }),
+      ...request.headers,
+    },
+  }));
 }
+
+function lineOf({ method, path, headers = {}, body = '' }: LoadRequest): string {
+  const pairs = Object.entries(headers).map(([name, value]) => `${name}: ${value}|`);
+  return `${method}\t${path}\t${pairs.join('')}\t${body}\n`;
+}
+
+/** Each answer gives the session token for the next request, and the context for the next write of its key. */
+const LIKE_CLIENT = `local session
+local contexts = {}
+function request()
+  at = (at + 1) % count
+  local method, path, headers, body = unpack(parts[at])
+  headers["Meridian-Session"] = session
+  if body then headers["Meridian-Context"] = contexts[path:match("/kv/([^?]+)")] end
+  return wrk.format(method, path, headers, body)
+end
+function response(status, headers, body)
+  session = headers["Meridian-Session"] or session
+  contexts[body:match('"key":"([^"]+)"') or ""] = headers["Meridian-Context"]
+end`;
 
 /**
  * Builds all requests before the load, because the generator shares the CPU with the measured servers. Each server has
  * one thread, which requests its own part of the keys.
  */
-function wrkScript(requests: string, token?: string): string {
-  const authorization = token === undefined ? '' : `headers["Authorization"] = "Bearer ${token}"`;
+function wrkScript(requests: string, isLikeClient = false): string {
   return `local threads = 0
 function setup(thread)
   thread:set("number", threads)
   threads = threads + 1
 end
 local requests = {}
+local parts = {}
 local count = 0
 local at = 0
 function init(hosts)
@@ -109,10 +141,11 @@ function init(hosts)
   for line in io.lines(${JSON.stringify(requests)}) do lines[#lines + 1] = line end
   local share = math.floor(#lines / #hosts)
   for line = number * share + 1, (number + 1) * share do
-    local method, path, body = lines[line]:match("^(%S+) (%S+) (.*)$")
+    local method, path, pairs, body = lines[line]:match("^(%S+)\\t(%S+)\\t([^\\t]*)\\t(.*)$")
     local headers = {}
-    if body == "" then body = nil else headers["Content-Type"] = "application/json" end
-    ${authorization}
+    for name, value in pairs:gmatch("([^:]+): ([^|]*)|") do headers[name] = value end
+    if body == "" then body = nil end
+    parts[count] = { method, path, headers, body }
     requests[count] = wrk.format(method, path, headers, body)
     count = count + 1
   end
@@ -121,6 +154,7 @@ function request()
   at = (at + 1) % count
   return requests[at]
 end
+${isLikeClient ? LIKE_CLIENT : ''}
 function done(summary, latency)
   local errors = summary.errors
   local failures = errors.connect + errors.read + errors.write + errors.status + errors.timeout

@@ -23,6 +23,7 @@ import { redisPart } from './parts/redis.ts';
 import { regionsPart } from './parts/regions.ts';
 import { releasePart } from './parts/release.ts';
 import { roundsPart } from './parts/rounds.ts';
+import { scalingPart } from './parts/scaling.ts';
 import { strongPart } from './parts/strong.ts';
 import { tlsPart } from './parts/tls.ts';
 import { reportLines } from './report.ts';
@@ -40,6 +41,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   tls: tlsPart,
   overload: overloadPart,
   regions: regionsPart,
+  scaling: scalingPart,
   quorum: quorumPart,
   strong: strongPart,
   rounds: roundsPart,

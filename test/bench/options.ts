@@ -10,6 +10,7 @@ export const PARTS = [
   'tls',
   'overload',
   'regions',
+  'scaling',
   'quorum',
   'strong',
   'rounds',
@@ -51,7 +52,7 @@ export interface Options {
   readonly isJson: boolean;
 }
 
-export const HELP = `Compares Meridian with a bare Fastify route, with its releases, and with etcd and pgbench if they are installed, and prints the ratios.
+export const HELP = `Compares Meridian with a bare Fastify route, with its releases, with Garage and Valkey, and with etcd and pgbench if they are installed, and prints the ratios.
 
   npm run bench                    run all parts, in about half an hour
   npm run bench -- --quick         run all parts faster, and less precisely

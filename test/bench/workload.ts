@@ -38,6 +38,7 @@ export const STRONG_NAMESPACE = 'bench';
 export interface LoadRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH';
   readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
 }
 

@@ -13,7 +13,7 @@ const ACCESS = {
   anonymous: ['writer'],
 };
 
-/** Requests with a token, beside requests to a cluster without access control. */
+/** Requests with a token, and with all that a real client sends, beside requests to a cluster without access control. */
 export const accessPart: Part = async (context) => {
   const closed = await startNode(context.session, ACCESS);
   const open = await startNode(context.session);
@@ -26,9 +26,20 @@ export const accessPart: Part = async (context) => {
       context.say(what);
       const sides = await loadSides(context, {
         closed: { servers: [closed], kind, connections: CONNECTIONS, token: TOKEN },
+        likeClient: { servers: [closed], kind, connections: CONNECTIONS, token: TOKEN, isLikeClient: true },
         open: { servers: [open], kind, connections: CONNECTIONS },
       });
-      figures.push(rateFigure('access', what, sides.closed, { what: 'an open cluster', results: sides.open }, TARGET));
+      const beside = { what: 'an open cluster', results: sides.open };
+      figures.push(
+        rateFigure('access', what, sides.closed, beside, TARGET),
+        rateFigure(
+          'access',
+          `${kind.toUpperCase()} with a token, a session and contexts`,
+          sides.likeClient,
+          beside,
+          undefined,
+        ),
+      );
     }
     return figures;
   } finally {

@@ -2,7 +2,7 @@ import type { Part } from './part.ts';
 import { loadSides, rateFigure, withBareRoute } from './throughput.ts';
 
 const CONNECTIONS = 64;
-const TARGET = { atLeast: 1.2 };
+const TARGET = { atLeast: 1.3 };
 
 export const getPart: Part = (context) =>
   withBareRoute(context, async (node, bare) => {

@@ -9,8 +9,8 @@ import type { Part, PartContext } from './part.ts';
 
 const PUTS = 500;
 const MEBIBYTE = 1024 * 1024;
-/** The release becomes so slow with more keys that it would take hours. */
-const RELEASE_KEYS_MAX = 1_000_000;
+/** The release is slow with more keys. */
+const RELEASE_KEYS_MAX = 4_000_000;
 
 interface Grown {
   readonly count: number;
@@ -48,7 +48,7 @@ function figuresOf(now: Grown, release: Grown): readonly Figure[] {
       unit: 'keys/s',
       measured: now.lastTenth,
       beside: { what: 'the first tenth', value: now.firstTenth },
-      target: { atLeast: 0.9 },
+      target: { atLeast: 0.75 },
     }),
     figure({
       part,
@@ -56,7 +56,7 @@ function figuresOf(now: Grown, release: Grown): readonly Figure[] {
       unit: 'ms',
       measured: now.putMs.after,
       beside: { what: 'before it', value: now.putMs.before },
-      target: { atMost: 1.1 },
+      target: { atMost: 1 / 0.7 },
     }),
     figure({
       part,

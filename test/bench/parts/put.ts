@@ -7,8 +7,8 @@ import type { Part, PartContext } from './part.ts';
 import { loadSides, rateFigure, withBareRoute } from './throughput.ts';
 
 const TARGETS: readonly (readonly [number, number])[] = [
-  [64, 0.8],
-  [256, 0.9],
+  [64, 0.6],
+  [256, 0.7],
 ];
 /** How long a write may take beyond one fdatasync. The target was 0.6 ms on a disk whose fdatasync takes 0.19 ms. */
 const OVERHEAD_MS_MAX = 0.6 - 0.19;

@@ -1,42 +1,39 @@
+import type { Figure } from '../figure.ts';
+import { startGarage } from '../garage.ts';
 import { REGIONS, startDemo } from '../servers.ts';
-import { fillBy, makeStrongNamespace } from '../workload.ts';
 import type { Part } from './part.ts';
 import { fill, loadSides, rateFigure } from './throughput.ts';
 
-const CONNECTIONS = 64;
+const connections = 64;
 const COMPARED = [
-  { what: 'GET', kind: 'quorum-get', beside: 'register-get', target: undefined },
-  { what: 'PUT', kind: 'quorum-put', beside: 'register-put', target: { atLeast: 1.2 } },
+  { method: 'GET', kind: 'quorum-get', atLeast: 2 },
+  { method: 'PUT', kind: 'quorum-put', atLeast: 18 },
 ] as const;
 
-/** Compares level quorum with a strong namespace, in three regions without delays between them. */
+/** Compares level quorum with Garage's K2V, in three regions without delays between them. The processor time is that of all nodes. */
 export const quorumPart: Part = async (context) => {
-  const demo = await startDemo(context.session, false);
+  const { session, load, options, say } = context;
+  say('writing the keys of both');
+  const garage = await startGarage(session);
+  const demo = await startDemo(session, false);
   try {
+    const nodes = REGIONS.map((region) => ({ url: demo.url[region], pid: demo.pid(region) }));
     const url = demo.url[REGIONS[0]];
-    const side = { servers: [{ url, pid: demo.pid(REGIONS[0]) }], connections: CONNECTIONS };
-    await makeStrongNamespace(url);
     await fill(url);
-    await fillBy(url, 'register-put', '');
-    const figures = [];
-    for (const { what, kind, beside, target } of COMPARED) {
-      context.say(`quorum ${what} and strong ${what}`);
-      for (const warmed of [kind, beside])
-        await context.load.run({
-          urls: [url],
-          kind: warmed,
-          connections: CONNECTIONS,
-          seconds: context.options.warmUpSeconds,
-        });
-      const { quorum, strong } = await loadSides(context, {
-        quorum: { ...side, kind },
-        strong: { ...side, kind: beside },
+    const figures: Figure[] = [];
+    for (const { method, kind, atLeast } of COMPARED) {
+      const what = `quorum ${method}, ${connections} connections`;
+      say(what);
+      await load.run({ urls: [url], kind, connections, seconds: options.warmUpSeconds });
+      const requests = await garage.requests(method);
+      const { own, others } = await loadSides(context, {
+        own: { servers: nodes.slice(0, 1), behind: nodes.slice(1), kind, connections },
+        others: { servers: garage.nodes.slice(0, 1), behind: garage.nodes.slice(1), kind, connections, requests },
       });
-      const title = `quorum ${what}, ${CONNECTIONS} connections`;
-      figures.push(rateFigure('quorum', title, quorum, { what: `strong ${what}`, results: strong }, target));
+      figures.push(rateFigure('quorum', what, own, { what: 'Garage K2V', results: others }, { atLeast }));
     }
     return figures;
   } finally {
-    await demo.stop();
+    await Promise.all([demo.stop(), garage.stop()]);
   }
 };

@@ -15,10 +15,10 @@ import type { Part } from './part.ts';
 
 /** Writes come first, so that reads find their keys. */
 const LOADS = [
-  { command: 'set', depth: 1, requests: 40_000, atLeast: 0.5 },
+  { command: 'set', depth: 1, requests: 40_000, atLeast: 0.65 },
   { command: 'set', depth: 16, requests: 100_000, atLeast: 0.5 },
-  { command: 'get', depth: 1, requests: 100_000, atLeast: 0.8 },
-  { command: 'get', depth: 16, requests: 400_000, atLeast: 0.3 },
+  { command: 'get', depth: 1, requests: 100_000, atLeast: 1 },
+  { command: 'get', depth: 16, requests: 400_000, atLeast: 0.4 },
 ] as const;
 type Load = (typeof LOADS)[number];
 

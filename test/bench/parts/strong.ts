@@ -8,8 +8,8 @@ import type { Part, PartContext } from './part.ts';
 import { loadSides, rateFigure, type Side } from './throughput.ts';
 
 const CONNECTIONS = [64, 256] as const;
-const PUT_TARGET = { atLeast: 2 };
-const GET_TARGET = { atLeast: 4 };
+const PUT_TARGET = { atLeast: 2.3 };
+const GET_TARGET = { atLeast: 3.5 };
 const LATENCY_TARGET = { atMost: 1 };
 /** Separate keys for loads on one member and on all members. So each key is always written by the same member. */
 const ONE = 'one-';

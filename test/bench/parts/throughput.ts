@@ -12,8 +12,10 @@ import type { PartContext } from './part.ts';
 const WARM_UP_SECONDS = 1;
 
 /** One side of a comparison: its servers, and their load, which is split evenly. */
-export interface Side extends Pick<Load, 'kind' | 'connections' | 'keySet' | 'token'> {
+export interface Side extends Pick<Load, 'kind' | 'connections' | 'keySet' | 'token' | 'requests' | 'isLikeClient'> {
   readonly servers: readonly Pick<Server, 'url' | 'pid'>[];
+  /** Further processes that work for the requests. */
+  readonly behind?: readonly Pick<Server, 'pid'>[];
 }
 
 export interface SideResult extends LoadResult {
@@ -33,8 +35,13 @@ export async function loadSides<Name extends string>(
   return interleave(rounds, Object.fromEntries(runs) as Record<Name, () => Promise<SideResult>>);
 }
 
-async function loadSide({ load }: PartContext, { servers, ...side }: Side, seconds: number): Promise<SideResult> {
-  const processorTime = (): number => servers.reduce((sum, { pid }) => sum + (processorSeconds(pid) ?? Number.NaN), 0);
+async function loadSide(
+  { load }: PartContext,
+  { servers, behind = [], ...side }: Side,
+  seconds: number,
+): Promise<SideResult> {
+  const processorTime = (): number =>
+    [...servers, ...behind].reduce((sum, { pid }) => sum + (processorSeconds(pid) ?? Number.NaN), 0);
   const before = processorTime();
   const result = await load.run({ ...side, urls: servers.map(({ url }) => url), seconds });
   const micros = ((processorTime() - before) * 1e6) / (result.requestsPerSecond * seconds);
