@@ -140,7 +140,7 @@ module.exports = {
           CORE,
           `${CLIENT}/types`,
           `${S}/(ports|backup|bulk)/`,
-          `${S}/node/backup/(segment|listing|pack-file|side-by-side|copy-notes)`,
+          `${S}/node/backup/(segment|listing|pack-file|side-by-side|copy-notes|cluster-folders)`,
           CODINGS,
         ],
         libraries: true,

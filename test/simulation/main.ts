@@ -48,7 +48,9 @@ if (values.seed !== undefined) {
   const second = await runSeed(seed);
   // The models of the core tell no story.
   if (first.failure?.story) console.log(first.failure.story.join('\n'));
-  console.log(`seed ${seed}: ${first.failure?.message ?? 'all invariants hold'}`);
+  // The runs of leases report a failure as plain text.
+  const outcome = first.failure ? (first.failure.message ?? JSON.stringify(first.failure)) : 'all invariants hold';
+  console.log(`seed ${seed}: ${outcome}`);
   console.log(
     `${first.events} events, ${first.messages} messages, ${first.acknowledged} acknowledged writes, ${first.reads} reads, ${first.removed} removed records, ${Math.round(first.virtualMs / 1000)} s of virtual time`,
   );

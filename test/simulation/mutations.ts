@@ -5,6 +5,7 @@ import { LAYOUT_MUTATIONS } from './layout-mutations.ts';
 import { LEASE_MUTATIONS } from './lease-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { REGISTER_MUTATIONS } from './register-mutations.ts';
+import { SHARING_MUTATIONS } from './sharing-mutations.ts';
 
 const NODE = 'packages/server/src/node';
 const REGISTERS = `${NODE}/registers`;
@@ -13,6 +14,7 @@ const SIMULATED = 'test/simulation';
 export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...BACKUP_MUTATIONS,
   ...RESTORE_MUTATIONS,
+  ...SHARING_MUTATIONS,
   ...COMPANY_MUTATIONS,
   ...COUNTER_MUTATIONS,
   ...LEASE_MUTATIONS,
@@ -161,7 +163,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 700,
-    knownSeed: 28,
+    knownSeed: 35,
     // Disks are lost most of all in these.
     step: 7,
   },
@@ -290,7 +292,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 100,
-    knownSeed: 15,
+    knownSeed: 33,
   },
   'skip-write-back': {
     rule: 'a strong read writes its result back unless all replicas that answered have it',
@@ -369,7 +371,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 200,
-    knownSeed: 16,
+    knownSeed: 1,
   },
   'write-has-not-seen-removed': {
     rule: 'a write to a key without a record has seen what was removed there',
@@ -381,7 +383,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 200,
-    knownSeed: 19,
+    knownSeed: 26,
   },
   'absence-is-no-deletion': {
     rule: 'a store that was away removes what the others have removed',

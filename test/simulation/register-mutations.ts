@@ -62,7 +62,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 60,
-    knownSeed: 1,
+    knownSeed: 6,
   },
   'ballot-reused': {
     rule: 'a proposer uses other ballots after a restart',
@@ -79,7 +79,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 60,
-    knownSeed: 5,
+    knownSeed: 9,
   },
   'store-counted-twice': {
     rule: 'a quorum consists of distinct stores',
@@ -120,8 +120,8 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'repliesOf(queries).some(hasNothing)',
       },
     ],
-    seedsMax: 390,
-    knownSeed: 312,
+    seedsMax: 1_300,
+    knownSeed: 416,
     // Replicas often miss writes of registers in these.
     step: 13,
   },
@@ -179,10 +179,9 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'recovered-by-ballot-check': {
     rule: 'a store that was replaced takes over all that the lost one may have accepted',
     edits: [{ file: `${PAXOS}/merge-register.ts`, find: 'isFill ? recover : replay', replacement: 'replay' }],
-    seedsMax: 2_800,
-    knownSeed: 28,
-    // Disks are lost most of all in these.
-    step: 7,
+    module: 'test/simulation/lost-disk-scene.ts',
+    seedsMax: 5,
+    knownSeed: 2,
   },
   'answers-before-filled': {
     rule: 'a store that is being filled answers no quorum',
@@ -194,7 +193,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 200,
-    knownSeed: 28,
+    knownSeed: 47,
   },
   'register-removed-by-majority': {
     rule: 'a deleted register is removed only once all replicas agree, not only a majority',
@@ -206,7 +205,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 780,
-    knownSeed: 78,
+    knownSeed: 663,
     // Replicas often miss writes of registers in these.
     step: 13,
   },

@@ -41,13 +41,14 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/draft.ts`,
     'if (key.showing.isLww) this.hide(hiddenSiblings(key));',
     '',
+    7,
   ),
   'field-loser-not-in-ledger': bug(
     'the losers of a field go to the ledger when it is written again',
     `${CORE}/changes/field-writes.ts`,
     'hideLosersAt(draft, object.type, sets);',
     'void 0;',
-    2,
+    13,
   ),
   'members-outlive-their-object': bug(
     'setting a field replaces the changes below it',
@@ -84,6 +85,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/edit-record.ts`,
     "createsKey(edit) ? 'creation' : 'stamp'",
     "'creation'",
+    2,
   ),
   'creation-only-of-missing-key': bug(
     'an edit that may create a key outlives a delete, even if the key was there',
@@ -102,6 +104,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/shown/key-parts.ts`,
     'named.length > 0 ? named : lifetimes',
     'lifetimes',
+    4,
   ),
   'lifetime-shortens-unseen-value': bug(
     'a lifetime does not shorten the life of a value that it has not seen',
@@ -141,7 +144,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/left-alone.ts`,
     'if (repeated.length === 0) return value;',
     'if (repeated.length >= 0) return value;',
-    7,
+    4,
   ),
   'one-version-replaces-all': bug(
     'a write with the context of one version keeps the others',
@@ -155,7 +158,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/record-writer.ts`,
     'kept.toReversed().entries()',
     'kept.entries()',
-    6,
+    4,
   ),
   'creations-pile-up': bug(
     'the fields bound the changes of a record',
@@ -175,7 +178,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${NODE}/store/next-record.ts`,
     'hadValue !== update.hadValue || ',
     '',
-    2,
+    3,
   ),
   'edit-without-majority': bug(
     'an edit at level quorum first merges what a majority has',

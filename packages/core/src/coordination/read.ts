@@ -13,17 +13,23 @@ export interface QuorumRead {
   readonly merged: VersionedRecord | undefined;
 }
 
+const NO_REPLIES: QuorumRead['replies'] = new Map();
+const NO_STORES: QuorumRead['failed'] = new Set();
+
 export function startRead(replicas: readonly StoreName[], quorum: Quorum): QuorumRead {
-  return { replicas, quorum, replies: new Map(), failed: new Set(), merged: undefined };
+  return { replicas, quorum, replies: NO_REPLIES, failed: NO_STORES, merged: undefined };
 }
 
 /** Adds a replica's reply, and merges its record into the result. Each store counts once, with its first reply. */
 export function addReply(read: QuorumRead, store: StoreName, record: VersionedRecord | undefined): QuorumRead {
   if (!read.replicas.includes(store) || read.replies.has(store)) return read;
-  const merged = record ? mergeRecords(read.merged, record).record : read.merged;
-  const failed = new Set(read.failed);
-  failed.delete(store);
-  return { ...read, replies: new Map(read.replies).set(store, record), failed, merged };
+  const isNews = record !== undefined && record !== read.merged;
+  const merged = isNews && read.merged ? mergeRecords(read.merged, record).record : (read.merged ?? record);
+  const replies = new Map<StoreName, VersionedRecord | undefined>();
+  for (const [other, its] of read.replies) replies.set(other, its);
+  replies.set(store, record);
+  const failed = read.failed.has(store) ? new Set([...read.failed].filter((other) => other !== store)) : read.failed;
+  return { replicas: read.replicas, quorum: read.quorum, replies, failed, merged };
 }
 
 /** Notes that a replica failed to answer. This is ignored if it has replied already, and a later reply still counts. */
@@ -47,10 +53,13 @@ export function isReadImpossible(read: QuorumRead): boolean {
 export function staleReplicas(read: QuorumRead): readonly StoreName[] {
   const { merged } = read;
   if (!merged) return [];
-  return [...read.replies].filter(([, record]) => !record || isBehind(record, merged)).map(([store]) => store);
+  const stale: StoreName[] = [];
+  for (const [store, record] of read.replies) if (!record || isBehind(record, merged)) stale.push(store);
+  return stale;
 }
 
 function isBehind(record: VersionedRecord, merged: VersionedRecord): boolean {
+  if (record === merged) return false;
   if (!descends(record.vector, merged.vector) || record.siblings.length !== merged.siblings.length) return true;
   return record.changes?.bytes !== merged.changes?.bytes;
 }

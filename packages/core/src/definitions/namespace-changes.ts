@@ -19,7 +19,7 @@ import {
 const KEPT_MAX = 50;
 /** No key changes this often in a millisecond. Times in this unit are exact as numbers until the year 2255. */
 const VERSIONS_PER_MS = 1_000;
-/** A new base is at least this far above all known ones, even if the clock is behind: a day at ten thousand changes a second. */
+/** If the clock is behind a known base, the next one is this far above it: a day at ten thousand changes a second. */
 const BASE_STEP = 1_000_000_000;
 
 /** What a backup says of the namespace that it has. */
@@ -33,9 +33,10 @@ export interface Former {
  * A number above all versions that keys under this name have had, for holders of locks pass versions on as fencing tokens. It comes from
  * the time, because the cluster that knew the newest versions may be gone.
  */
-function nextVersionBase(definition: Definition, nowMs: number, formerBase = 0): number {
-  const bases = [definition, ...(definition.kept ?? [])].map(({ versionBase = 0 }) => versionBase);
-  return Math.max(Math.floor(nowMs) * VERSIONS_PER_MS, Math.max(formerBase, ...bases) + BASE_STEP);
+function nextVersionBase(others: readonly Pick<Former, 'versionBase'>[], nowMs: number): number {
+  const highest = Math.max(...others.map(({ versionBase = 0 }) => versionBase));
+  const byClock = Math.floor(nowMs) * VERSIONS_PER_MS;
+  return byClock > highest ? byClock : highest + BASE_STEP;
 }
 
 /** The definition after its namespace is dropped. The data can be restored for `keepMs`; with 0 it is removed at once. */
@@ -91,7 +92,7 @@ export function withFilling(
     keptUntilMs: nowMs + keepMs,
     isFilling: true,
     localReads: localReads === 'none' || mode !== 'strong' ? undefined : localReads,
-    versionBase: nextVersionBase(former, nowMs, inBackup.versionBase),
+    versionBase: nextVersionBase([inBackup, former, ...(former.kept ?? [])], nowMs),
   };
   return { ...former, kept: [...(former.kept ?? []), filling], lastGeneration: generation };
 }
@@ -101,7 +102,10 @@ export function restored(definition: Definition, drop: KeptDrop, nowMs: number):
   const { droppedAtMs: _, keptUntilMs: __, isFilling: ___, ...live } = drop;
   const kept = definition.kept?.filter((other) => other !== drop) ?? [];
   // If another namespace has had the name meanwhile, it has given out versions too.
-  const versionBase = drop.generation === definition.generation ? drop.versionBase : nextVersionBase(definition, nowMs);
+  const versionBase =
+    drop.generation === definition.generation
+      ? drop.versionBase
+      : Math.max(drop.versionBase ?? 0, nextVersionBase([definition, ...kept], nowMs));
   return { ...live, versionBase, isDropped: false, kept, lastGeneration: lastGenerationOf(definition) };
 }
 

@@ -2,6 +2,7 @@ import type { ProposerId } from '../coordination/paxos/ballot.ts';
 import type { NamespaceId } from '../ids.ts';
 import {
   context,
+  extraFields,
   floor,
   recordKey,
   rows,
@@ -49,6 +50,8 @@ export const BACKUP = 14;
 export const SCAN_BACK = 15;
 export const LEASE = 16;
 export const END_LEASE = 17;
+export const READ_MANY = 18;
+export const WRITE_MANY = 19;
 
 /**
  * Reads one key from a replica. Fields: the record key, and a session token whose writes the store must have before it answers. Result: the
@@ -179,10 +182,18 @@ const lease = tuple(only(LEASE), storeId, text(64), text(64), list(text<Namespac
  */
 const endLease = tuple(only(END_LEASE), storeId, text<NamespaceId>(200));
 
+/** How many reads or writes one call may carry. */
+export const SHARED_MAX = 256;
+/** Several READ calls without session tokens. Result: `readManyResult`. */
+const readMany = tuple(only(READ_MANY), list(recordKey, SHARED_MAX));
+/** Several WRITE calls, each with its extra fields. Result: `writeManyResult`. */
+const writeMany = tuple(only(WRITE_MANY), list(tuple(write, extraFields), SHARED_MAX));
+
 const calls = [read, merge, write, scan, status, fetch, register, change, consult, latest] as const;
 /** The calls of protocol version 10: those of version 9, and four more. */
 export const callsOfVersion10 = [...calls, absent, digests, tombstones, removed] as const;
-export const allCalls = [...callsOfVersion10, backup, scanBack, lease, endLease] as const;
+export const callsOfVersion11 = [...callsOfVersion10, backup, scanBack, lease, endLease] as const;
+export const allCalls = [...callsOfVersion11, readMany, writeMany] as const;
 export type Call = ValueOf<(typeof allCalls)[number]>;
 /** Checks a call of protocol version 9, in which unknown kinds of call are not allowed. */
 export const strictCall = oneOf(calls) as Shape<unknown> as Shape<Call>;
@@ -285,12 +296,17 @@ export const editedWriteResult = extended(writeResult, counted) as Shape<
   readonly [...WriteResult, ValueOf<typeof counted>?]
 >;
 export type EditedWriteResult = ValueOf<typeof editedWriteResult>;
+/** The result of each call in a READ_MANY or WRITE_MANY. `null` says that nothing was done, and that this call must be sent alone. */
+export const readManyResult = list(nullable(readResult), SHARED_MAX);
+export const writeManyResult = list(nullable(editedWriteResult), SHARED_MAX);
 export const editedChangeResult = extended(changeResult, countedValue) as Shape<
   readonly [...ChangeResult, ValueOf<typeof countedValue>?]
 >;
 export type EditedChangeResult = ValueOf<typeof editedChangeResult>;
 
 export type ReadCall = ValueOf<typeof read>;
+export type ReadResult = ValueOf<typeof readResult>;
+export type WriteManyCall = ValueOf<typeof writeMany>;
 export type WriteCall = ValueOf<typeof write>;
 export type ScanCall = ValueOf<typeof scan>;
 export type ScanBackCall = ValueOf<typeof scanBack>;

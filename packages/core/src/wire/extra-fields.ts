@@ -92,6 +92,8 @@ export const EXTRA = {
   details: 22,
   /** REQUEST with a WRITE: what the client's context says about changes of fields. The value has the shape `sentFieldContext` (`calls.ts`). */
   fieldContext: 23,
+  /** REQUEST with a CHANGE: the sender's `Namespace.versionBase`, for the receiver may not know of a restore yet. The shape is `whole`. */
+  versionBase: 24,
 } as const;
 /**
  * The versions that a node announces. Fields:

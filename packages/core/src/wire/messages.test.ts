@@ -22,7 +22,7 @@ const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
   9: '27f4e6bd89222cacb8fd303b0b42956e4f2b0c5776c1e4704784cf077a36685d',
   10: 'd86de674af0e5485f253ef2ed1c84af1291d1458afb2a1bcbdf57abc859e6317',
   11: 'a0491fbb0667e1c21e566b2548c812edbd06bff326b2dec29fdefe675abecf17',
-  12: '05ac6312fc7519c14a3ce8ed8d07245d7666ebe5feb1495dc80f3d77dc18876d',
+  12: '49768cd84e4118b09ee7f59883e60b782c571590a4e801c5cd0e43bfd9629eb3',
 };
 
 /** All versions that this program supports. */

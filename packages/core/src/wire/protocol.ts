@@ -17,6 +17,7 @@
  *     (SCAN_BACK) and changed in place (`EXTRA.edit`), and records can have the subtotals of counters, and packed values. Stores
  *     grant each other leases (LEASE, END_LEASE).
  * 12. Records can have changes in place (record format 3). Edits can create a key, count in fields, and change hashes and sets.
+ *     Reads and forwarded writes can share a call (READ_MANY, WRITE_MANY).
  */
 export const PROTOCOL_VERSION = 12;
 
@@ -64,3 +65,6 @@ export const PACKING_SINCE = 11;
 
 /** The first version whose nodes can read records with changes in place, and the edits that write them. */
 export const MERGING_SINCE = 12;
+
+/** The first version whose nodes take several reads or writes in one call. */
+export const SHARED_CALLS_SINCE = 12;

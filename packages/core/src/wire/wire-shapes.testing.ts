@@ -2,6 +2,7 @@ import {
   absentResult,
   backupResult,
   callsOfVersion10,
+  callsOfVersion11,
   changeResult,
   consultResult,
   digestsResult,
@@ -14,6 +15,7 @@ import {
   leaseResult,
   listedResult,
   mergeResult,
+  readManyResult,
   readResult,
   registerResult,
   removedResult,
@@ -22,6 +24,7 @@ import {
   sentTotals,
   statusResult,
   tombstonesResult,
+  writeManyResult,
   writeResult,
 } from './calls.ts';
 import { announcedVersions, sentDetails, sentEdit } from './extra-fields.ts';
@@ -33,6 +36,7 @@ import {
   LEASES_SINCE,
   MERGING_SINCE,
   PROTOCOL_VERSION,
+  SHARED_CALLS_SINCE,
 } from './protocol.ts';
 import { bytes, extended, nullable, text, tuple, whole } from './shape.ts';
 
@@ -48,7 +52,13 @@ const EDITS_OF_VERSION_11 = [
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
 export function wireShapes(version = PROTOCOL_VERSION): string {
   return [
-    version < EXTRA_FIELDS_SINCE ? strictMessage : version < BACKUPS_SINCE ? messageWith(callsOfVersion10) : message,
+    version < EXTRA_FIELDS_SINCE
+      ? strictMessage
+      : version < BACKUPS_SINCE
+        ? messageWith(callsOfVersion10)
+        : version < SHARED_CALLS_SINCE
+          ? messageWith(callsOfVersion11)
+          : message,
     readResult,
     mergeResult,
     writeResult,
@@ -65,6 +75,7 @@ export function wireShapes(version = PROTOCOL_VERSION): string {
     ...(version < BACKUPS_SINCE ? [] : [backupResult, listedResult]),
     ...(version < EDITS_SINCE ? [] : version < MERGING_SINCE ? EDITS_OF_VERSION_11 : EDITS),
     ...(version < LEASES_SINCE ? [] : [fencedRegisterResult, leaseResult, endLeaseResult]),
+    ...(version < SHARED_CALLS_SINCE ? [] : [readManyResult, writeManyResult]),
   ]
     .map((shape) => shape.name)
     .join('\n');

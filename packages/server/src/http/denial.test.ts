@@ -216,6 +216,7 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
     { path: '/namespaces/dropped/restore', body: {} },
     { path: '/namespaces/dropped/restore', body: { replace: true } },
   ],
+  'GET /namespaces/{ns}/partitions': [{ path: '/namespaces/hidden/partitions' }],
   'GET /namespaces/{ns}/ledger': [{ path: '/namespaces/hidden/ledger?key=hidden-key' }],
   'POST /namespaces/{ns}/ledger/restore': [
     { path: '/namespaces/hidden/ledger/restore', body: { key: 'hidden-key', id: HELD.ledgerId } },

@@ -10,12 +10,14 @@ import type { RequestLimits } from './access/request-limits.ts';
 import type { Calls } from './cluster/calls.ts';
 import type { ClusterClock } from './cluster/cluster-clock.ts';
 import type { Peers } from './cluster/peers.ts';
+import type { sharedCallsOf } from './cluster/shared-calls.ts';
 import type { Upgrade } from './cluster/upgrade.ts';
 import type { NamespaceQuotas } from './repair/namespace-quotas.ts';
 import type { StoreChunks } from './repair/store-chunks.ts';
 import type { Filling } from './replication/filling.ts';
 import type { Catalog } from './store/catalog.ts';
 import type { Coverage } from './store/coverage.ts';
+import type { HotRecords } from './store/hot-records.ts';
 import type { LocalStore } from './store/local-store.ts';
 import type { LostKeys } from './store/lost-keys.ts';
 import type { Packer } from './store/packer.ts';
@@ -82,6 +84,9 @@ export interface NodeContext {
   readonly filling: Filling;
   readonly peers: Peers;
   readonly calls: Calls;
+  readonly sharedCalls: ReturnType<typeof sharedCallsOf>;
+  /** The decoded records of keys that are read often. */
+  readonly hotRecords: HotRecords;
   /** Tracks a rolling upgrade, and says whether features that the previous release lacks may be used yet. */
   readonly upgrade: Upgrade;
   /** The rate limits on clients. `undefined` if none are configured. */

@@ -7,6 +7,7 @@ import type { RowEntries } from '@meridian/core/wire/message-fields';
 import type * as wire from '@meridian/core/wire/messages';
 import { isReadable } from '@meridian/core/wire/stored-record';
 import type { Backups } from './backup/backups.ts';
+import { isForwardedWrite } from './cluster/calls.ts';
 import { answerLatest } from './cluster/shared-store-nodes.ts';
 import type { NodeContext } from './context.ts';
 import { Deadline } from './deadline.ts';
@@ -95,7 +96,7 @@ export class PeerCalls {
    * overwrite something newer that the client has written since.
    */
   #isLate(from: NodeName, [, , , timeoutMs, call]: wire.Request): boolean {
-    if (call[0] !== asked.WRITE && call[0] !== asked.CHANGE) return false;
+    if (!isForwardedWrite(call)) return false;
     const { peers } = this.#context;
     const peer = peers.get(from);
     return peer !== undefined && peers.mayBeOld(peer, Math.min(timeoutMs, SUSPECT_MS));
@@ -171,7 +172,7 @@ export class PeerCalls {
     // Answer the reads of a retired store that is being filled again. It knows that it was retired, and trusts the other replicas over its
     // own data.
     if (!peer?.isFilled || !peers.isRetired(peer)) return false;
-    if (call[0] === asked.REGISTER) return !call[1].every(isInCatalog);
+    if (call[0] === asked.REGISTER || call[0] === asked.READ_MANY) return !call[1].every(isInCatalog);
     if (call[0] === asked.SCAN_BACK) return true;
     return (call[0] === asked.READ && !isInCatalog(call[1])) || (call[0] === asked.SCAN && !call[6]);
   }
@@ -182,6 +183,10 @@ export class PeerCalls {
     switch (call[0]) {
       case asked.READ:
         return recordReads.onCall(call, deadline);
+      case asked.READ_MANY:
+        return recordReads.onManyCall(call[1]);
+      case asked.WRITE_MANY:
+        return recordWrites.onManyCall(request, call, deadline);
       case asked.MERGE:
         return this.#onMerge(call[1]);
       case asked.WRITE:

@@ -91,7 +91,16 @@ export class Reads {
     // values to it.
     const etagSuffix =
       record && values.length !== (record.changes ? 1 : record.siblings.length) ? `.${values.length}` : '';
-    const seen = { key, context: contextOfAll(record), token: tokenAfterRead(token, record), stalenessMs, etagSuffix };
+    const hot = record && this.#context.hotRecords.of(key, record);
+    const seen = {
+      key,
+      context: contextOfAll(record),
+      token: tokenAfterRead(token, record),
+      stalenessMs,
+      etagSuffix,
+      hot,
+      beginsSession: token.size === 0,
+    };
     return { head: headOf(tokens, seen, outcome, request.level, request.deadline), values };
   }
 

@@ -17,6 +17,7 @@ type Take = (write: (format: number) => Promise<void>, records: number, stale: n
  */
 export class Batch {
   readonly #batch: ChainedBatch;
+  readonly #onNewKey: (key: RecordKey) => void;
   readonly #take: Take;
   #head: Head | undefined;
   #records: number;
@@ -25,7 +26,8 @@ export class Batch {
   #bytes = 0;
   #rows = 0;
 
-  constructor(batch: ChainedBatch, records: number, take: Take) {
+  constructor(batch: ChainedBatch, records: number, onNewKey: (key: RecordKey) => void, take: Take) {
+    this.#onNewKey = onNewKey;
     this.#batch = batch;
     this.#records = records;
     this.#take = take;
@@ -47,6 +49,7 @@ export class Batch {
       if (replacesDeadFromMs !== undefined)
         this.#batch.del(KIND.dead + numberText(replacesDeadFromMs) + numberText(replaces));
     }
+    if (record && replaces === 0) this.#onNewKey(key);
     if (record) this.#put(key, sequence, record);
     else if (replaces > 0) this.#batch.del(KIND.record + key);
     this.#records += (record ? 1 : 0) - (replaces > 0 ? 1 : 0);

@@ -34,13 +34,17 @@ import {
   rowOf,
   type StoredHead,
 } from './stored-form.ts';
+import { StoredKeys } from './stored-keys.ts';
 
 /** The block size of SSTables. Larger blocks compress better, but LevelDB reads a whole block to get one row. */
 const BLOCK_BYTES = 8 * 1024;
 /** The largest number of SSTables that one compaction is expected to rewrite. */
 const SORTED_FILES_MAX = 26;
+/** For some 250 GiB. Beyond that, a read may first have to open a file and load its index. */
+const OPEN_FILES_MAX = 16_000;
 /** An iterator fetches at most this many rows, or about this many bytes, from LevelDB at a time. */
 const ROWS_READ = 512;
+const KEYS_READ = 2_048;
 const BYTES_READ = 1024 * 1024;
 
 /** The metadata that LevelDB holds for a store, as read when the store is opened. */
@@ -68,6 +72,10 @@ export interface DatabaseLimits {
 export class Database {
   readonly #level: ClassicLevel<string, Buffer>;
   readonly #limits: DatabaseLimits;
+  /** The filter that has all keys, and the one that is being filled from LevelDB to replace it. */
+  #keys: StoredKeys | undefined;
+  #nextKeys: StoredKeys | undefined;
+  #renewing: Promise<void> | undefined;
   #records = 0;
   #bytes = 0;
   #format = FIRST_FORMAT;
@@ -109,6 +117,7 @@ export class Database {
       writeBufferSize: limits.bufferBytes,
       maxFileSize: limits.fileBytes,
       blockSize: BLOCK_BYTES,
+      maxOpenFiles: OPEN_FILES_MAX,
       createIfMissing: isNew,
     });
     try {
@@ -137,7 +146,26 @@ export class Database {
     // step back over all of LevelDB's tombstones at the end.
     if (!this.#level.getSync(LAST_KEY)) await this.#level.put(LAST_KEY, NOTHING);
     await this.#measure();
+    if (this.#records === 0 && !this.#head()) this.#keys = new StoredKeys(0);
   }
+
+  /**
+   * Fills a new filter in the background, which takes about a second for each million keys. It must begin between two batches, since it
+   * would miss the keys of one that is not written yet. If LevelDB fails or is closed meanwhile, the filter is never used.
+   */
+  async #renewKeys(): Promise<void> {
+    const filter = new StoredKeys(2 * this.#records);
+    this.#nextKeys = filter;
+    const iterator = this.#iterator({ ...rangeOf(KIND.record), values: false });
+    for await (const keys of pages(iterator, KEYS_READ, ([key]) => key))
+      for (const key of keys) filter.add(key, KIND.record.length);
+    [this.#keys, this.#nextKeys] = [filter, undefined];
+  }
+
+  readonly #onKey = (key: RecordKey): void => {
+    this.#keys?.add(key);
+    this.#nextKeys?.add(key);
+  };
 
   /**
    * Reads the store's metadata. Returns `undefined` for a store that was never written.
@@ -169,6 +197,7 @@ export class Database {
   }
 
   read(key: RecordKey): Row | undefined {
+    if (this.#keys?.mayHold(key) === false) return undefined;
     const value = this.#level.getSync(KIND.record + key);
     return value && rowOf(value);
   }
@@ -275,7 +304,7 @@ export class Database {
 
   /** Starts a batch of changes that are written atomically. */
   batch(): Batch {
-    return new Batch(this.#level.batch(), this.#records, async (write, records, stale) => {
+    return new Batch(this.#level.batch(), this.#records, this.#onKey, async (write, records, stale) => {
       await this.#write(() => write(this.#format));
       this.#records = records;
       this.#stale += stale;
@@ -289,9 +318,15 @@ export class Database {
    * @throws what LevelDB fails with
    */
   async settle(): Promise<void> {
-    await this.#level.compactRange(FIRST_KEY, FIRST_KEY);
+    // No SSTable has the empty key. A key that they have would make LevelDB compact them on every level, while the next rows wait.
+    await this.#level.compactRange('', '');
     // `compactRange` does not report failures, so make a dummy write, which does.
     await this.#write(() => this.#level.put(FIRST_KEY, NOTHING));
+  }
+
+  /** Makes a filter of the keys, if there is none or it is full. Call it after a flush, when no batch is being filled. */
+  keepKeysFiltered(): void {
+    if (!this.#nextKeys && (this.#keys?.isFull ?? true)) this.#renewing = this.#renewKeys().catch(() => undefined);
   }
 
   async #measure(): Promise<void> {
@@ -321,6 +356,7 @@ export class Database {
    * @throws what LevelDB fails with
    */
   async eraseRemoved(): Promise<void> {
+    await this.#renewing;
     // LevelDB compacts only SSTables that overlap one in the level above. To make it rewrite them all, write the first and the last
     // possible key, which gives an SSTable that overlaps every other.
     // This also keeps removed keys out of the manifest, which records the key at which a compaction ended: that key is now `LAST_KEY`.
@@ -346,6 +382,7 @@ interface Range {
   readonly gte: string;
   readonly lt: string;
   readonly reverse?: boolean;
+  readonly values?: boolean;
   readonly snapshot?: Snapshot;
 }
 

@@ -496,7 +496,8 @@ describe('an embedded store', () => {
       const rows = join(path, 'leveldb', 'rows');
       const files = (await readdir(rows)).filter((name) => name.endsWith('.ldb')).sort();
       expect(files.length).toBeGreaterThan(6);
-      await unlink(join(rows, files[files.length >> 1] as string));
+      // Each of the first eight files has 16 rows.
+      await unlink(join(rows, files[4] as string));
       // The page goes beyond that file, but not to the end.
       const page = again.scan('a' as RecordKey, 'z' as RecordKey, { rowsMax: 80, bytesMax: 64 * MEBIBYTE, isReverse });
       await expect(page).rejects.toMatchObject({ name: 'StoreFailedError' });

@@ -310,6 +310,7 @@ export class LoggedDatabase {
       // Evict the key's old row from the cache. No read can cache it again, because reads find the new row in the frozen memtable first.
       onRow: (key) => this.#cache.delete(key),
     });
+    this.#database.keepKeysFiltered();
     await (this.#isLogCleared ? this.#log.clear() : this.#log.trim(this.#parts.limits.segmentBytes));
   }
 

@@ -6,9 +6,11 @@ import { bytesToWrite } from './disk-space.ts';
 import type { PendingRow, PendingRows } from './pending-rows.ts';
 import type { Head } from './stored-form.ts';
 
-const BATCH = { rows: 4_096, bytes: 4 * 1024 * 1024 };
+const BATCH = { rows: 16_384, bytes: 4 * 1024 * 1024 };
 /** A flush yields to the event loop after encoding this many rows, which takes about 1 ms. */
 const ROWS_AT_ONCE = 128;
+/** A flush encodes this many rows for each new one, so that it ends before the next is due. It still yields after `rowsMax`. */
+const AHEAD = { times: 3, rowsMax: 4_096 };
 
 /**
  * Checks whether the disk has room for this many bytes. LevelDB must never hit a full disk, because it then refuses writes until it is
@@ -33,6 +35,7 @@ export class RowWriter {
   readonly #rowsWaiting: () => number;
   #batch: Batch;
   #restAfter = ROWS_AT_ONCE;
+  #waitingBefore = 0;
 
   /**
    * `rowsWaiting` returns how many rows wait for the next flush. The more rows wait, the less often the writer yields to the event loop, so
@@ -51,17 +54,21 @@ export class RowWriter {
   }
 
   /**
-   * Adds a row to the batch, and writes the batch if it is full. Returns whether it did.
+   * Adds a row to the batch, and writes the batch if it is full. Returns whether it did, and without a promise if it need not wait.
    * @throws NoRoomForRows, or what LevelDB failed with
    */
-  async add(row: PendingRow): Promise<boolean> {
+  add(row: PendingRow): false | Promise<boolean> {
     this.#batch.change(row);
-    if (--this.#restAfter === 0) {
-      await new Promise(setImmediate);
-      this.#restAfter = Math.max(ROWS_AT_ONCE, this.#rowsWaiting() >>> 6);
-    }
     const isFull = this.#batch.rows >= BATCH.rows || this.#batch.bytes >= BATCH.bytes;
-    if (isFull) await this.write();
+    return (--this.#restAfter === 0 || isFull) && this.#rest(isFull);
+  }
+
+  async #rest(isFull: boolean): Promise<boolean> {
+    await (isFull ? this.write() : new Promise(setImmediate));
+    const waiting = this.#rowsWaiting();
+    const ahead = Math.min(AHEAD.rowsMax, AHEAD.times * (waiting - this.#waitingBefore));
+    this.#waitingBefore = waiting;
+    this.#restAfter = Math.max(ROWS_AT_ONCE, waiting >>> 6, ahead);
     return isFull;
   }
 
@@ -96,7 +103,8 @@ export async function writeRows(
   try {
     for (const row of rows.all()) {
       running?.onRow(row.key);
-      await writer.add(mayHaveSome ? asItIsNow(database, row) : row);
+      const waiting = writer.add(mayHaveSome ? asItIsNow(database, row) : row);
+      if (waiting) await waiting;
     }
     writer.batch.changeState(rows.before, rows.after, log);
     await writer.write();

@@ -20,6 +20,11 @@ const COMPRESSED_FROM_BYTES = 256;
 const TIME_SHARE_MAX = 0.05;
 /** So much of this time can be saved up while little is sent. It is also the longest that requests have to wait for it. */
 const TIME_SAVED_MS_MAX = 20;
+/**
+ * Node makes a new context of zstd for each block, at both ends. For a short block that costs far more than the compression, and saves few
+ * bytes. So its time counts several times, and it leaves half of the saved time to long blocks.
+ */
+const SHORT = { bytes: 8 * 1024, cost: 10 };
 
 export const EMPTY_BLOCK = headerOf(0, false);
 
@@ -68,14 +73,15 @@ export class BlockWriter {
     const nowMs = this.#clock.monotonicMs();
     this.#savedMs = Math.min(TIME_SAVED_MS_MAX, this.#savedMs + TIME_SHARE_MAX * (nowMs - this.#atMs));
     this.#atMs = nowMs;
-    if (length >= COMPRESSED_FROM_BYTES && this.#savedMs > 0) {
+    const isShort = length < SHORT.bytes;
+    if (length >= COMPRESSED_FROM_BYTES && this.#savedMs > (isShort ? TIME_SAVED_MS_MAX / 2 : 0)) {
       // Without a checksum, most damaged blocks would be read as something else.
       const compressed = compress(
         pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces),
         'zstd',
         true,
       );
-      this.#savedMs -= this.#clock.monotonicMs() - nowMs;
+      this.#savedMs -= (this.#clock.monotonicMs() - nowMs) * (isShort ? SHORT.cost : 1);
       if (compressed.length < 0.9 * length) {
         this.#link.bytesSaved += length - compressed.length;
         return [headerOf(compressed.length, true), compressed];

@@ -57,7 +57,10 @@ async function drillAt(
     if (!found.isEqual)
       throw new CommandFailure(EXIT.failed, `The key ${found.key} of ${found.namespace} was not restored as it was.`);
     const { keys } = found;
-    const line = `The backup restores: ${plural(keys, 'key')} in ${durationText(tookMs)}. All values are equal.`;
+    const lacks = plan.namespaces.every(({ hasEveryKey }) => hasEveryKey)
+      ? ''
+      : ' But it may lack keys, as the plan says.';
+    const line = `The backup restores: ${plural(keys, 'key')} in ${durationText(tookMs)}. All values are equal.${lacks}`;
     await printOutcome(line, { keys, tookMs }, flags, dependencies);
   } finally {
     await plan.rows.close();

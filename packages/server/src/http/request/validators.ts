@@ -202,7 +202,18 @@ function short(text: string): string {
  * repeated name becomes an array, which every schema refuses.
  */
 export function parseQuery(text: string): Record<string, string | string[]> {
-  if (text.length === 0) return EMPTY;
+  return text.length === 0 ? EMPTY : (USUAL_QUERIES.get(text) ?? parsed(text));
+}
+
+/** Those that clients send with many requests. Validation converts nothing in them, so they can be shared. */
+const USUAL_QUERIES = new Map(
+  ['raw', ...['eventual', 'session', 'quorum', 'strong'].map((level) => `consistency=${level}`)].map((text) => [
+    text,
+    Object.freeze(parsed(text)),
+  ]),
+);
+
+function parsed(text: string): Record<string, string | string[]> {
   const query = Object.create(null) as Record<string, string | string[]>;
   for (const pair of text.split('&')) {
     if (pair === '') continue;

@@ -7,6 +7,7 @@ const EXPOSED = [
   'Meridian-Context',
   'Meridian-Receipt',
   'Meridian-Region',
+  'Meridian-Forwarded',
   'Meridian-Session',
   'Retry-After',
   'X-Request-Id',

@@ -172,7 +172,11 @@ export function sendKeyNotFound(
   key: string,
   head: AnswerHead,
 ): void {
+  // A stack would take as long as the rest of the read, and nobody reads it.
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
   const error = new MeridianError('KEY_NOT_FOUND', 'The key has no value here.', { key });
+  Error.stackTraceLimit = stackTraceLimit;
   sendFailure(http, reply.raw, request.id, error, keyHeaders(request, head));
 }
 
@@ -193,7 +197,8 @@ export function keyHeaders(
 ): string {
   const seen = context === undefined ? '' : `Meridian-Context: ${context}\r\n`;
   const asked = headers['meridian-receipt'] === '1' ? `Meridian-Receipt: ${receiptText(receipt)}\r\n` : '';
-  return `${seen}${sessionHeader(session)}Meridian-Region: ${receipt.region}\r\n${asked}`;
+  const forwarded = receipt.hops[0]?.node === receipt.node ? 'Meridian-Forwarded: 1\r\n' : '';
+  return `${seen}${sessionHeader(session)}Meridian-Region: ${receipt.region}\r\n${forwarded}${asked}`;
 }
 
 /** Empty without a token. */

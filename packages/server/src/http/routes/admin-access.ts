@@ -3,7 +3,6 @@ import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
 import { NAME_PATTERN } from '@meridian/core/ids';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { type Static, Type } from 'typebox';
-import { ROLES_MAX, TOKENS_MAX } from '../../node/limits.ts';
 import type { RoleInfo, TokenInfo } from '../../node/service/access.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { checkBound } from '../request/call.ts';
@@ -42,9 +41,7 @@ const GrantJson = strictObject({
 const Role = Type.Object({ name: Type.String(), grants: Type.Array(GrantJson) });
 const RoleParams = strictObject({ name: Name });
 const RestoredAccess = strictObject({
-  roles: Type.Array(strictObject({ name: Name, grants: Type.Array(GrantJson, { maxItems: GRANTS_MAX }) }), {
-    maxItems: ROLES_MAX,
-  }),
+  roles: Type.Array(strictObject({ name: Name, grants: Type.Array(GrantJson, { maxItems: GRANTS_MAX }) })),
   tokens: Type.Array(
     strictObject({
       id: Type.String({ pattern: '^[\\w-]{1,63}$' }),
@@ -53,7 +50,6 @@ const RestoredAccess = strictObject({
       roles: Type.Array(Name, { maxItems: ROLES_OF_TOKEN_MAX }),
       expiresAtMs: nullable(Type.Integer({ minimum: 0, maximum: TIME_MS_MAX })),
     }),
-    { maxItems: TOKENS_MAX },
   ),
 });
 const ChangeErrors = ['ACCESS_CONFLICT', 'UPGRADE_NOT_READY', 'QUORUM_UNAVAILABLE', ...WRITE_ERRORS] as const;

@@ -7,6 +7,7 @@ const ANSWER_HEADERS = {
   ETag: { type: 'string' },
   'Meridian-Context': { type: 'string' },
   'Meridian-Session': { type: 'string' },
+  'Meridian-Forwarded': { type: 'string', description: 'Is there if another node has served the request.' },
   'Meridian-Region': { type: 'string', description: 'The region that served the request.' },
   'Meridian-Receipt': { type: 'string', description: 'Compact JSON. Only if the request asks for it.' },
 } as const;

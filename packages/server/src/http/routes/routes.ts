@@ -21,6 +21,7 @@ import { metricsRoutes } from './metrics.ts';
 import { dropRoutes } from './namespaces/drop.ts';
 import { ledgerRoutes } from './namespaces/ledger.ts';
 import { namespaceRoutes } from './namespaces/namespaces.ts';
+import { partitionsRoute } from './namespaces/partitions.ts';
 import { openApiRoute, startPageRoute } from './openapi.ts';
 import { replicationRoutes } from './replicate.ts';
 
@@ -39,6 +40,7 @@ export function declareRoutes(app: App, http: HttpContext): void {
   namespaceRoutes(app, http);
   dropRoutes(app, http);
   ledgerRoutes(app, http);
+  partitionsRoute(app, http);
   replicationRoutes(app, http);
   healthRoutes(app, http);
   metricsRoutes(app, http);

@@ -6,6 +6,7 @@ import { RequestLimits } from '../access/request-limits.ts';
 import type { Calls } from '../cluster/calls.ts';
 import { ClusterClock } from '../cluster/cluster-clock.ts';
 import { Peers } from '../cluster/peers.ts';
+import { sharedCallsOf } from '../cluster/shared-calls.ts';
 import { Upgrade } from '../cluster/upgrade.ts';
 import { type NodeContext, newMetrics, type Self } from '../context.ts';
 import { Deadline } from '../deadline.ts';
@@ -17,6 +18,7 @@ import { StoreChunks } from '../repair/store-chunks.ts';
 import { Filling, type RemoveAbsent } from '../replication/filling.ts';
 import { Catalog } from '../store/catalog.ts';
 import { Coverage } from '../store/coverage.ts';
+import { HotRecords } from '../store/hot-records.ts';
 import { LocalStore, type LocalStoreHooks } from '../store/local-store.ts';
 import { LostKeys } from '../store/lost-keys.ts';
 import { Packer } from '../store/packer.ts';
@@ -86,6 +88,8 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
     filling,
     peers,
     calls,
+    sharedCalls: sharedCallsOf(calls, clock),
+    hotRecords: new HotRecords(),
     upgrade,
     requestLimits: options.rateLimits && new RequestLimits(options.rateLimits, clock, log),
     quotas: new NamespaceQuotas({ catalog, storeChunks, placement, peers, storeName }),

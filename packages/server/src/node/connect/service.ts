@@ -35,7 +35,7 @@ export function connectService(
   context: NodeContext,
   options: NodeOptions,
   gate: WriteGate,
-  { identity, sender }: Streams,
+  { identity, sender, awaitedClaims }: Streams,
   { registers, recordReads, absentRecords, view, registerRequests, relaxedReads, grants, heldLeases }: RegisterParts,
   { definitions, namespaces, layoutAgreement, layoutRequests }: LayoutParts,
   { backups, storeComparison, removedKeys, removal }: UpkeepParts,
@@ -44,7 +44,11 @@ export function connectService(
   const strong = new StrongKeyValues(context, registerRequests, relaxedReads, tokens);
   const catalogWatch = new CatalogWatch(context, namespaces);
   const quotaCheck = new QuotaCheck(context, recordReads, relaxedReads);
-  const recordWrites = new RecordWrites(context, new ReadBeforeWrite(context, recordReads, absentRecords));
+  const recordWrites = new RecordWrites(
+    context,
+    new ReadBeforeWrite(context, recordReads, absentRecords),
+    awaitedClaims,
+  );
   const writes = new Writes(context, { catalogWatch, namespaces, quotaCheck, recordWrites, strong, tokens });
   const reads = new Reads(context, { namespaces, recordReads, strong, tokens });
   const slowRequests = new SlowRequests(context.clock);

@@ -1,6 +1,7 @@
 import type { StoreId } from '@meridian/core/ids';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
+import { AwaitedClaims } from '../eventual/awaited-claims.ts';
 import { Heartbeat } from '../heartbeat.ts';
 import { STREAM_LIMITS } from '../limits.ts';
 import type { NodeOptions } from '../node-options.ts';
@@ -26,7 +27,9 @@ export function connectStreams(
     maySend: () => identity.maySend(),
     onOwnWriteMissing: (seen, isSurelyBehind) => identity.takeNewIdIfBehind(seen, isSurelyBehind),
     learn: (id) => knownStores.learn(id),
+    onClaim: (...claim) => awaitedClaims.onClaim(...claim),
   });
+  const awaitedClaims: AwaitedClaims = new AwaitedClaims(context, sender);
   const linkOwner = new LinkOwner(context);
   const receiver = new StreamReceiver(context, random.uint32() * 2 ** 16, {
     transport,
@@ -47,7 +50,7 @@ export function connectStreams(
     onGreeted: (peer) => receiver.follow(peer),
     onStoreReplaced,
   });
-  return { sender, linkOwner, receiver, identity, heartbeat };
+  return { sender, awaitedClaims, linkOwner, receiver, identity, heartbeat };
 }
 
 export type Streams = ReturnType<typeof connectStreams>;

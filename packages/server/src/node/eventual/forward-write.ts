@@ -1,4 +1,6 @@
 import type { Context } from '@meridian/core/causality/context';
+import { editsOf } from '@meridian/core/change';
+import { addedBytesMax } from '@meridian/core/edits/edit-value';
 import {
   type EditedWriteResult,
   editedWriteResult,
@@ -27,15 +29,21 @@ import type { WriteOutcome } from '../replicas/outcomes.ts';
 import type { Level } from '../service/request.ts';
 import type { KeyWrite } from '../store/next-record.ts';
 
+/** Sharing a call saves little for larger writes, and a full call stays far below the limit of a message. */
+const SHARED_BYTES_MAX = 4 * 1024;
+
 /**
- * Forwards a write to the nearest node whose store is a replica of the key.
+ * Forwards a write to the nearest node whose store is a replica of the key. `isLikelyPlain` says that the replica will probably have to ask
+ * no other region. A small write then shares its call with others, unless it needs several replicas there.
  * @throws as `forwardWrite`
  */
 export async function writeElsewhere(
   context: NodeContext,
   { key, change, context: seenBefore, session, update }: KeyWrite,
   request: RunningRequest,
+  isLikelyPlain = false,
 ): Promise<WriteOutcome> {
+  const { calls, sharedCalls, catalog } = context;
   const { body, contentType, ttlMs, extras: ofChange } = changeEntries(change, update, whatPeersKnow(context));
   const call: WriteCall = [
     WRITE,
@@ -49,7 +57,13 @@ export async function writeElsewhere(
     change.kind === 'create' ? 1 : 0,
   ];
   const extras = seenBefore ? [...ofChange, ...extrasOfContext(seenBefore)] : ofChange;
-  const { result, hop } = await forwardWrite(context, key, call, editedWriteResult, request, extras);
+  const isSmall =
+    editsOf(change, update).reduce((sum, edit) => sum + addedBytesMax(edit), body?.length ?? 0) <= SHARED_BYTES_MAX;
+  const { result, hop } = await forwardWrite(context, key, request, (peer) =>
+    isLikelyPlain && isSmall && catalog.replicasInRegion(key, peer.region).length === 1
+      ? sharedCalls.writes.ask(peer, [call, extras], request)
+      : calls.call(peer.node, request.requestId, request.deadline.leftMs, call, editedWriteResult, extras),
+  );
   const [store, sequence, known, timeMs, expiresAtMs, existed, asked, answered, rounds, seen, counted] = result;
   const [counter, totals] = counted ?? [null, null];
   const { vector, own } = contextOf(known);

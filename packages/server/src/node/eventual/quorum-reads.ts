@@ -12,15 +12,19 @@ import { isWriteDecided } from '@meridian/core/coordination/write';
 import type { RecordKey, StoreName } from '@meridian/core/ids';
 import type { Replica } from '@meridian/core/placement/by-distance';
 import { isEnough, type Quorum } from '@meridian/core/placement/quorum';
-import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
+import { MalformedBytes, sameBytes } from '@meridian/core/wire/bytes';
+import { encodeRecord } from '@meridian/core/wire/record-codec';
+import { decodeStored } from '@meridian/core/wire/stored-record';
+import type { CancelTimer } from '../../ports/clock.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { RunningRequest } from '../deadline.ts';
 import { NOT_READY, quorumUnavailable, whyMissing } from '../errors.ts';
-import { REPAIR_WAIT_MS } from '../limits.ts';
+import { HEDGE_MS, REPAIR_WAIT_MS } from '../limits.ts';
 import type { ReadOutcome } from '../replicas/outcomes.ts';
-import { hopTo, liveReplicas, readFromPeer } from '../replicas/peer-reads.ts';
+import { hopTo, liveReplicas, patienceFor, readFromPeer } from '../replicas/peer-reads.ts';
 import type { Hop } from '../service/key-values.ts';
+import type { LocalStore } from '../store/local-store.ts';
 import { isCounted, isReachable, storeWithin, untilReady } from '../store/readiness.ts';
 import { repairReplicas } from './read-repair.ts';
 import { replicateWrite } from './replicate-write.ts';
@@ -55,11 +59,16 @@ async function readLatest(context: NodeContext, key: RecordKey, request: Running
 }
 
 async function readOnce(context: NodeContext, key: RecordKey, request: RunningRequest): Promise<ReadOutcome> {
-  const { self, metrics } = context;
+  const { self, store, metrics } = context;
+  const [{ id }, wasCounted] = [store, isCounted(context)];
   const { read, asked, hops } = await readMajority(context, key, request);
+  // This store has learned meanwhile that it was retired or is outdated, so its own reply may have a value that was deleted.
+  if (wasCounted && (store.id !== id || !isCounted(context))) return readOnce(context, key, request);
   const outcome = {
     record: read.merged,
-    ...self.whoAmI(),
+    node: self.node,
+    region: self.region,
+    store: store.id,
     asked,
     answered: read.replies.size,
     hops,
@@ -137,6 +146,7 @@ async function readOnceReady(context: NodeContext, key: RecordKey, request: Runn
   return readMajority(context, key, request);
 }
 
+/** Asks the nearest replicas that make a quorum. If one of them fails or is late, it asks all others too. */
 function gather(
   context: NodeContext,
   key: RecordKey,
@@ -146,25 +156,34 @@ function gather(
   peers: readonly Peer[],
   request: RunningRequest,
 ): Promise<MajorityRead> {
-  const { self, clock, localStore } = context;
-  const asked = peers.length + (isHere ? 1 : 0);
+  const { self, clock, hotRecords } = context;
   const hops: Hop[] = [];
   let read = startRead(
     replicas.map(({ store }) => store),
     quorum,
   );
-  let settled = 0;
-  let isOver = false;
-  let cancelRepair = (): void => {};
+  let [asked, settled, isOver] = [0, 0, false];
+  let first: { readonly bytes: Uint8Array; readonly record: VersionedRecord | undefined } | undefined;
+  /** Equal bytes give the same object, which needs no merge. */
+  const decode = (bytes: Uint8Array): VersionedRecord | undefined => {
+    if (first) return sameBytes(first.bytes, bytes) ? first.record : decodeStored(bytes);
+    first = { bytes, record: hotRecords.decode(key, bytes) };
+    return first.record;
+  };
+  const { nearest, spare } = chosenOf(context, peers, quorum, isHere);
   return new Promise((resolve, reject) => {
-    const onReply = (next: QuorumRead): void => {
-      read = next;
+    let cancelTimer: CancelTimer | undefined;
+    const askSpare = (): void => {
+      for (const peer of spare.splice(0)) askPeer(peer);
+    };
+    const onSettled = (): void => {
       settled += 1;
       if (!isOver && isReadDecided(read)) {
         isOver = true;
-        resolve({ read, asked, hops: [...hops] });
-        const repair = (): void => repairReplicas(context, key, read, request.requestId);
-        if (settled < asked) cancelRepair = clock.timer(REPAIR_WAIT_MS, repair);
+        cancelTimer?.();
+        resolve({ read, asked: asked + spare.length, hops: [...hops] });
+        if (settled < asked)
+          cancelTimer = clock.timer(REPAIR_WAIT_MS, () => repairReplicas(context, key, read, request.requestId));
       }
       if (!isOver && (settled === asked || isReadImpossible(read))) {
         isOver = true;
@@ -172,33 +191,80 @@ function gather(
         reject(quorumUnavailable(quorum, read.replies.size, missing, NOTHING_DONE));
       }
       if (isOver && settled === asked) {
-        cancelRepair();
+        cancelTimer?.();
         repairReplicas(context, key, read, request.requestId);
       }
     };
-    const ask = (store: StoreName, reply: Promise<VersionedRecord | undefined>): void => {
-      reply.then(
-        (record) => onReply(addReply(read, store, record)),
-        () => onReply(addReadFailure(read, store)),
+    const onFailure = (store: StoreName): void => {
+      read = addReadFailure(read, store);
+      if (!isOver) askSpare();
+      onSettled();
+    };
+    const onBytes = (store: StoreName, bytes: Uint8Array | null | undefined): void => {
+      try {
+        read = addReply(read, store, bytes ? decode(bytes) : undefined);
+      } catch (error) {
+        if (!(error instanceof MalformedBytes)) reject(error as Error);
+        onFailure(store);
+        return;
+      }
+      onSettled();
+    };
+    const askPeer = (peer: Peer): void => {
+      const startedAtMs = clock.monotonicMs();
+      asked += 1;
+      readFromPeer(context, peer, key, null, request).then(
+        ([bytes, , counts]) => {
+          // A store that is being filled does not count in a quorum.
+          if (!counts) return onFailure(peer.storeName);
+          hops.push(hopTo(context, peer, startedAtMs));
+          onBytes(peer.storeName, bytes);
+        },
+        () => onFailure(peer.storeName),
       );
     };
-    if (isHere) ask(self.store, storeWithin(context, request.deadline.leftMs, localStore.read(key)));
-    for (const peer of peers) ask(peer.storeName, quorumReply(context, peer, key, hops, request));
+    for (const peer of nearest) askPeer(peer);
+    if (spare.length > 0)
+      cancelTimer = clock.timer(
+        Math.min(request.deadline.leftMs / 4, Math.max(HEDGE_MS, ...nearest.map(patienceFor))),
+        askSpare,
+      );
+    if (!isHere) return;
+    asked += 1;
+    const here = bytesHere(context, key, request);
+    if (here instanceof Promise)
+      here.then(
+        (bytes) => onBytes(self.store, bytes),
+        () => onFailure(self.store),
+      );
+    else onBytes(self.store, here);
   });
 }
 
-async function quorumReply(
+/** Fails only by a promise. */
+function bytesHere(
   context: NodeContext,
-  peer: Peer,
   key: RecordKey,
-  hops: Hop[],
-  request: RunningRequest,
-): Promise<VersionedRecord | undefined> {
-  const startedAtMs = context.clock.monotonicMs();
-  const { bytes, isFilled } = await readFromPeer(context, peer, key, null, request);
-  if (!isFilled) throw new Error('A store that is being filled does not count in a quorum.');
-  hops.push(hopTo(context, peer, startedAtMs));
-  return bytes ? decodeRecord(bytes) : undefined;
+  { deadline }: RunningRequest,
+): ReturnType<LocalStore['readBytes']> {
+  try {
+    const bytes = context.localStore.readBytes(key);
+    return bytes instanceof Promise ? storeWithin(context, deadline.leftMs, bytes) : bytes;
+  } catch (error) {
+    return Promise.reject(error as Error);
+  }
+}
+
+/** Divides peers that are sorted by distance into those that complete a quorum, and the rest. One that has gone quiet is not relied on. */
+function chosenOf(context: NodeContext, peers: readonly Peer[], quorum: Quorum, isHere: boolean) {
+  const stores = new Set(isHere ? [context.self.store] : []);
+  let count = 0;
+  for (const peer of peers) {
+    if (isEnough(quorum, stores)) break;
+    if (!context.peers.isQuiet(peer)) stores.add(peer.storeName);
+    count += 1;
+  }
+  return { nearest: peers.slice(0, count), spare: peers.slice(count) };
 }
 
 /** Whether the other reachable stores fall short of a quorum, but form one together with this store. */

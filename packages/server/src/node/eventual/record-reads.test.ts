@@ -87,16 +87,16 @@ describe('a quorum read', () => {
   it('repairs replicas that answered with less, once', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       let merges = 0;
-      const stale = noChangesTo('ap-1');
+      const stale = noChangesTo('eu-1');
       cluster.passes = (from, to, message) => {
-        if (message[0] === REQUEST && message[4][0] === MERGE && to === 'ap-1') merges += 1;
+        if (message[0] === REQUEST && message[4][0] === MERGE && to === 'eu-1') merges += 1;
         return stale(from, to, message);
       };
       await cluster.put('us-1', 'other', 'value');
       expect(await cluster.get('us-1', 'other', { level: 'quorum' })).toEqual(['value']);
       await cluster.time.sleep(3_000);
       expect(merges).toBe(1);
-      expect(await cluster.get('ap-1', 'other')).toEqual(['value']);
+      expect(await cluster.get('eu-1', 'other')).toEqual(['value']);
     }));
 
   it('returns what one replica of a majority has, and counts the answers', () =>

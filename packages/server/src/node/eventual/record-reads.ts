@@ -1,9 +1,8 @@
 import { mergeRecords } from '@meridian/core/causality/merge';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import type { SessionToken } from '@meridian/core/coordination/session';
-import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
-import type { ReadCall } from '@meridian/core/wire/calls';
-import { decodeStored } from '@meridian/core/wire/stored-record';
+import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/ids';
+import type { ReadCall, ReadResult } from '@meridian/core/wire/calls';
 import { vectorOf } from '@meridian/core/wire/vector-entries';
 import type { RecentRecord } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -30,6 +29,8 @@ import type { AbsentRecords } from './absent-records.ts';
 import { readQuorum } from './quorum-reads.ts';
 
 export const NO_TOKEN: SessionToken = EMPTY_VECTOR;
+/** The most bytes of records in the answer to several reads. */
+const ANSWER_BYTES = 1024 * 1024;
 const NO_HOPS: readonly Hop[] = [];
 
 /**
@@ -136,14 +137,14 @@ export class RecordReads {
     // Measure the staleness before the read, because changes that arrive during the read may not be in its result.
     const behindMs = stalenessMs(this.#context, namespaceIdOf(key));
     const isEnough = token ? (claims: VersionVector) => coverage.isCopyEnough(claims, key, token) : undefined;
-    return localStore.readRecent(key, isEnough, (found) => this.#foundHere(found, behindMs));
+    return localStore.readRecent(key, isEnough, (found) => this.#foundHere(key, found, behindMs));
   }
 
-  #foundHere({ record, ageMs }: RecentRecord, behindMs: number | null): ReadOutcome {
-    const { self, localStore, metrics } = this.#context;
+  #foundHere(key: RecordKey, { record, ageMs }: RecentRecord, behindMs: number | null): ReadOutcome {
+    const { self, localStore, hotRecords, metrics } = this.#context;
     metrics.readsLocal += 1;
     return {
-      record: record && decodeStored(record),
+      record: record && hotRecords.decode(key, record),
       node: self.node,
       region: self.region,
       store: localStore.storeId,
@@ -168,24 +169,61 @@ export class RecordReads {
   }
 
   /** Answers a peer's read of one key. If the peer sends a session token, the answer waits until this store has the writes in it. */
-  async onCall([, key, cover]: ReadCall, deadline: Deadline) {
-    const { catalog, coverage, localStore } = this.#context;
+  async onCall([, key, cover]: ReadCall, deadline: Deadline): Promise<ReadResult | undefined> {
+    const { catalog, coverage } = this.#context;
     if (!catalog.isReplicaHere(key)) throw noReplicaHere();
     this.#context.lostKeys.refuse(key);
     if (cover) {
       const token = vectorOf(cover);
       if (!(await coverage.wait(() => coverage.isCovered(key, token), deadline.leftMs))) throw notCovered();
     }
+    return (await this.#answer([key]))[0];
+  }
+
+  /** Answers a peer's reads of several keys. Those that would fail, or make the answer too large, are handed back. */
+  async onManyCall(keys: readonly RecordKey[]): Promise<readonly (ReadResult | null)[]> {
+    const { catalog, lostKeys } = this.#context;
+    const held = keys.filter((key) => catalog.isReplicaHere(key) && !lostKeys.has(key));
+    // One damaged record must not fail the others. Asked alone, each key gets its own error.
+    const results = await this.#answer(held).catch((): readonly ReadResult[] => []);
+    let at = 0;
+    return keys.map((key) => (key === held[at] ? (results[at++] ?? null) : null));
+  }
+
+  /** Reads at least the first of the keys. */
+  async #answer(keys: readonly RecordKey[]): Promise<readonly ReadResult[]> {
+    const { localStore } = this.#context;
     const countedBefore = isCounted(this.#context);
-    const behindMs = stalenessMs(this.#context, namespaceIdOf(key));
-    const bytes = await localStore.readBytes(key);
-    return [
-      bytes ? this.#visible(key, bytes) : null,
-      localStore.storeId,
-      // The answer counts toward a quorum only if this store was filled and known to have lost no writes, both before and after the read.
-      countedBefore && isCounted(this.#context),
-      behindMs,
-    ];
+    const behindMs = new Map<NamespaceId, number | null>();
+    const reads: ReturnType<typeof localStore.readBytes>[] = [];
+    let bytes = 0;
+    for (const key of keys) {
+      if (bytes > ANSWER_BYTES) break;
+      const id = namespaceIdOf(key);
+      if (!behindMs.has(id)) behindMs.set(id, stalenessMs(this.#context, id));
+      const read = localStore.readBytes(key);
+      reads.push(read);
+      if (read instanceof Uint8Array) bytes += read.length;
+    }
+    const found = reads.some((read) => read instanceof Promise)
+      ? await Promise.all(reads.map((read) => Promise.resolve(read)))
+      : (reads as (Uint8Array | undefined)[]);
+    // The answer counts toward a quorum only if this store was filled and known to have lost no writes, both before and after the read.
+    const counts = countedBefore && isCounted(this.#context);
+    const results: ReadResult[] = [];
+    bytes = 0;
+    for (const [at, record] of found.entries()) {
+      const key = keys[at] as RecordKey;
+      bytes += record?.length ?? 0;
+      if (at > 0 && bytes > ANSWER_BYTES) break;
+      results.push([
+        record ? this.#visible(key, record) : null,
+        localStore.storeId,
+        counts,
+        behindMs.get(namespaceIdOf(key)) ?? null,
+      ]);
+    }
+    return results;
   }
 }
 

@@ -4,16 +4,18 @@ import { tokenAfterRead } from '@meridian/core/coordination/session';
 import { NO_SEQUENCE, type NodeName, type RecordKey } from '@meridian/core/ids';
 import type { Replica } from '@meridian/core/placement/by-distance';
 import { isEnough } from '@meridian/core/placement/quorum';
-import type { EditedWriteResult, WriteCall } from '@meridian/core/wire/calls';
+import type { EditedWriteResult, WriteCall, WriteManyCall } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
+import { type Extras, withExtras } from '@meridian/core/wire/extra-fields';
 import type { Request } from '@meridian/core/wire/messages';
-import type { NodeContext } from '../context.ts';
+import type { NodeContext, Self } from '../context.ts';
 import type { Deadline, RunningRequest } from '../deadline.ts';
 import { noReplicaHere, notReadyToWrite, outcomeUnknown } from '../errors.ts';
 import type { Served, WriteOutcome } from '../replicas/outcomes.ts';
 import type { Level } from '../service/request.ts';
 import { hasEdits, type KeyWrite, type LocalWriteResult } from '../store/next-record.ts';
 import { untilReady } from '../store/readiness.ts';
+import type { AwaitedClaims } from './awaited-claims.ts';
 import { forwardedWrite, resultOf, writeElsewhere } from './forward-write.ts';
 import { NOTHING_READ, type ReadBeforeWrite } from './read-before-write.ts';
 import { ensureReachable, replicateStored } from './replicate-write.ts';
@@ -25,13 +27,15 @@ import { ensureReachable, replicateStored } from './replicate-write.ts';
  *    the other stages.
  * 2. **Read before** from other replicas, if the write must follow something that this store may lack.
  * 3. **Store** the write. It is durable on this store when this stage ends.
- * 4. **Replicate** it, until as many replicas as the level requires have it on disk. The others get it from the stream of this store.
+ * 4. **Replicate** it, until as many replicas as the level requires have it on disk. All get it from the stream of this store.
  */
 export class RecordWrites {
   readonly #context: NodeContext;
   readonly #readBefore: ReadBeforeWrite;
+  readonly #claims: AwaitedClaims;
 
-  constructor(context: NodeContext, readBefore: ReadBeforeWrite) {
+  constructor(context: NodeContext, readBefore: ReadBeforeWrite, claims: AwaitedClaims) {
+    this.#claims = claims;
     this.#context = context;
     this.#readBefore = readBefore;
   }
@@ -41,7 +45,12 @@ export class RecordWrites {
     const { key } = write;
     const { level } = request;
     if (!catalog.isReplicaHere(key) || this.#mustAvoidLocalStore(key, level))
-      return writeElsewhere(this.#context, write, request);
+      return writeElsewhere(
+        this.#context,
+        write,
+        request,
+        !countsAllRegions(level) && !this.#readBefore.isNeeded(write, request),
+      );
     const written = this.#writeHere(write, this.#deciding(key, level), request);
     const { isChanging } = catalog.layout;
     if (!isChanging && !this.#mayAvoidLocalStore(level) && !hasEdits(write)) return written;
@@ -84,6 +93,28 @@ export class RecordWrites {
     );
   }
 
+  /** Applies the writes of a shared call that only need storing. The others, and those that are refused, are handed back. */
+  async onManyCall(
+    message: Request,
+    [, writes]: WriteManyCall,
+    deadline: Deadline,
+  ): Promise<readonly (EditedWriteResult | null)[]> {
+    const { localStore, self } = this.#context;
+    const [kind, id, requestId, timeoutMs] = message;
+    const results = writes.map(([call, extras]) => {
+      const { write, level } = forwardedWrite(
+        withExtras<Request>([kind, id, requestId, timeoutMs, call], extras as Extras),
+        call,
+      );
+      if (!this.#needsOnlyStoring(write, { requestId, level, timeoutMs, deadline })) return Promise.resolve(null);
+      return localStore
+        .write(write)
+        .then((stored) => resultOf(outcomeOf(stored, servedBy(self, stored, NOTHING_READ))), unlessUnknown);
+    });
+    // An error of the whole call must not say that nothing was written, so only unknown outcomes are thrown.
+    return deadline.race(Promise.all(results), () => storeUnconfirmed(deadline));
+  }
+
   /** Stores a write locally, and waits until a majority of `replicas` has it on disk. */
   async #writeHere(write: KeyWrite, replicas: readonly Replica[], request: RunningRequest): Promise<WriteOutcome> {
     const { self, localStore, catalog } = this.#context;
@@ -100,14 +131,13 @@ export class RecordWrites {
     if (this.#context.writesBlocked()) await untilReady(this.#context, request.deadline, notReadyToWrite);
     const stored = await request.deadline.race(localStore.write(write), () => storeUnconfirmed(request));
 
-    const { hops, rounds } = before;
-    const served = { node: self.node, region: self.region, store: stored.store, asked: 1, answered: 1, hops, rounds };
+    const served = servedBy(self, stored, before);
     // A refused change may need replication too. At level strong, a create may be answered with "the key exists" only once a majority has
     // the existing value.
     const mustReplicate = stored.sequence !== undefined || hasNewerThan(before.majority, stored);
     if (!quorum || !mustReplicate) return outcomeOf(stored, served);
     const durable = { key: write.key, stored, served, isEverywhere, request };
-    return outcomeOf(stored, await replicateStored(this.#context, durable, replicas, quorum));
+    return outcomeOf(stored, await replicateStored(this.#context, this.#claims, durable, replicas, quorum));
   }
 
   #needsOnlyStoring(write: KeyWrite, request: RunningRequest): boolean {
@@ -161,6 +191,20 @@ function hasNewerThan(majority: VersionVector | undefined, { record }: LocalWrit
   return record !== undefined && majority !== undefined && !descends(majority, record.vector);
 }
 
+function servedBy(
+  { node, region }: Self,
+  { store }: LocalWriteResult,
+  { hops, rounds }: Pick<Served, 'hops' | 'rounds'>,
+): Served {
+  return { node, region, store, asked: 1, answered: 1, hops, rounds };
+}
+
+/** Returns `null` for a failure after which nothing was written. */
+function unlessUnknown(error: unknown): null {
+  if (error instanceof MeridianError && error.code !== 'OUTCOME_UNKNOWN') return null;
+  throw error;
+}
+
 function outcomeOf(stored: LocalWriteResult, served: Served): WriteOutcome {
   const { record, sequence, context, existed, expiresAtMs, counter } = stored;
   return {
@@ -175,6 +219,6 @@ function outcomeOf(stored: LocalWriteResult, served: Served): WriteOutcome {
   };
 }
 
-function storeUnconfirmed({ timeoutMs }: RunningRequest): MeridianError {
+function storeUnconfirmed({ timeoutMs }: Pick<RunningRequest, 'timeoutMs'>): MeridianError {
   return outcomeUnknown(`The store did not confirm the write within ${timeoutMs} ms.`, { timeoutMs });
 }

@@ -22,6 +22,7 @@ import type { Hop } from '../service/key-values.ts';
 import type { LocalWriteResult } from '../store/next-record.ts';
 import { isReachable, storeWithin } from '../store/readiness.ts';
 import { roundMs } from '../timing.ts';
+import type { AwaitedClaims } from './awaited-claims.ts';
 
 export interface WriteToReplicate {
   readonly key: RecordKey;
@@ -73,12 +74,17 @@ export function ensureReachable(
  */
 export async function replicateStored(
   context: NodeContext,
+  claims: AwaitedClaims,
   write: StoredWrite,
   replicas: readonly Replica[],
   quorum: Quorum,
 ): Promise<Served> {
   const { catalog } = context;
-  let served = quorum.required > 1 ? await replicateOnce(context, write, write.served, replicas, quorum) : write.served;
+  let { served } = write;
+  if (quorum.required > 1)
+    served =
+      (await byClaims(claims, write, replicas, quorum)) ??
+      (await replicateOnce(context, write, served, replicas, quorum));
   // If the layout changed meanwhile, replicate to the new quorum too, because a later read may ask only the new replicas.
   for (let [asked, needed] = [replicas, quorum]; write.isEverywhere && !catalog.isInForce(write.key, asked, needed); ) {
     asked = catalog.replicas(write.key);
@@ -86,6 +92,39 @@ export async function replicateStored(
     served = await replicateOnce(context, write, served, asked, needed);
   }
   return served;
+}
+
+/** Waits for the streams to bring the write to a quorum. `undefined` if they cannot, or take too long. */
+function byClaims(
+  claims: AwaitedClaims,
+  { key, stored: { store, sequence }, served, request: { deadline } }: StoredWrite,
+  replicas: readonly Replica[],
+  quorum: Quorum,
+): Promise<Served | undefined> | undefined {
+  if (sequence === undefined || quorum.layouts) return undefined;
+  const startedAtMs = deadline.spentMs;
+  const write = {
+    key,
+    store,
+    sequence,
+    replicas,
+    needed: quorum.required - 1,
+    leftMs: deadline.timeoutMs - startedAtMs,
+  };
+  return claims.wait(write)?.then((peers) => {
+    if (!peers) return undefined;
+    const [round, atMs, ms] = [served.rounds + 1, roundMs(startedAtMs), roundMs(deadline.spentMs - startedAtMs)];
+    const hops = served.hops.concat(peers.map(({ node, region }) => ({ node, region, round, atMs, ms })));
+    return {
+      node: served.node,
+      region: served.region,
+      store,
+      asked: replicas.length,
+      answered: peers.length + 1,
+      hops,
+      rounds: round,
+    };
+  });
 }
 
 async function replicateOnce(
@@ -176,7 +215,7 @@ async function mergeAt(
   { key, bytes, request }: WriteToReplicate,
 ): Promise<Peer> {
   const asked = new Set<Peer>();
-  let failure: unknown = new CallFailed(`${store} has no node`, false);
+  let failure: unknown;
   for (let peer = peers.ofStore(store); peer; peer = otherNode(peers, store, asked)) {
     asked.add(peer);
     try {
@@ -186,7 +225,7 @@ async function mergeAt(
       failure = error;
     }
   }
-  throw failure;
+  throw failure ?? new CallFailed(`${store} has no node`, false);
 }
 
 function otherNode(peers: Peers, store: StoreName, asked: ReadonlySet<Peer>): Peer | undefined {

@@ -16,6 +16,7 @@ import { MeridianError } from '@meridian/core/wire/errors';
 import { EXTRA, type Extras, extraOf, otherRequestIds } from '@meridian/core/wire/extra-fields';
 import type { Request } from '@meridian/core/wire/messages';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/wire/register-codec';
+import { whole } from '@meridian/core/wire/shape';
 import { vectorEntries, vectorOf } from '@meridian/core/wire/vector-entries';
 import type { NodeContext } from '../context.ts';
 import type { Deadline, RunningRequest } from '../deadline.ts';
@@ -78,8 +79,15 @@ export class RegisterRequests {
     const entries = vectorEntries(session);
     const versions = versionsToWire(condition);
     const call: ChangeCall = [CHANGE, key, idempotencyId, body, contentType, ttlMs, entries, condition.kind, versions];
-    const extras: Extras = otherIds ? [[EXTRA.otherIds, otherIds], ...ofChange] : ofChange;
-    const { result, hop } = await forwardWrite(this.#context, key, call, editedChangeResult, request, extras);
+    const versionBase = this.#context.catalog.versionBaseOf(key);
+    const extras: Extras = [
+      ...(otherIds ? [[EXTRA.otherIds, otherIds] as const] : []),
+      ...ofChange,
+      ...(versionBase > 0 ? [[EXTRA.versionBase, versionBase] as const] : []),
+    ];
+    const { result, hop } = await forwardWrite(this.#context, key, request, ({ node }) =>
+      this.#context.calls.call(node, request.requestId, request.deadline.leftMs, call, editedChangeResult, extras),
+    );
     const [store, kind, version, timeMs, expiresAtMs, existed, writer, rounds, asked, answered, seen, counter] = result;
     const verdict = {
       kind: kind as VerdictKind,
@@ -108,7 +116,8 @@ export class RegisterRequests {
     const { change } = changeOf(message, { body, contentType, ttlMs }, 'put');
     const condition = conditionFromWire(kind, versions);
     const otherIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
-    const proposed = { change, condition, session: vectorOf(session), idempotencyId, otherIds };
+    const versionBase = extraOf(message, EXTRA.versionBase, whole);
+    const proposed = { change, condition, session: vectorOf(session), idempotencyId, otherIds, versionBase };
     const answer = await this.#registers.change(key, proposed, requestId, deadline);
     const { kind: verdictKind, version, timeMs, expiresAtMs, existed, writer, seen, counter } = answer.verdict;
     const { store, rounds, asked, answered } = answer;

@@ -8,7 +8,7 @@ import { startChanges, startIdentity, startRead } from '@meridian/core/coordinat
 import type { RegisterValue } from '@meridian/core/coordination/paxos/register';
 import { addReply, replyAt } from '@meridian/core/coordination/paxos/tally';
 import { isInCatalog } from '@meridian/core/definitions/namespace-definition';
-import { namespaceIdOf, type RecordKey, type StoreId, type StoreName } from '@meridian/core/ids';
+import type { RecordKey, StoreId, StoreName } from '@meridian/core/ids';
 import type { Replica } from '@meridian/core/placement/by-distance';
 import { haveSameStores } from '@meridian/core/placement/quorum';
 import type { Random } from '../../ports/random.ts';
@@ -310,9 +310,9 @@ export class Registers {
   }
 
   #withVersionBase(key: RecordKey, requests: readonly ChangeRequest[]): readonly ChangeRequest[] {
-    const namespace = this.#context.catalog.byId(namespaceIdOf(key));
-    const versionBase = namespace === 'dropped' ? undefined : namespace?.versionBase;
-    return versionBase === undefined ? requests : requests.map((request) => ({ ...request, versionBase }));
+    const base = this.#context.catalog.versionBaseOf(key);
+    if (base === 0) return requests;
+    return requests.map((request) => ({ ...request, versionBase: Math.max(base, request.versionBase ?? 0) }));
   }
 
   #replicasOf(key: RecordKey): ReplicaSet {

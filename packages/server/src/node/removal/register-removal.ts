@@ -206,13 +206,13 @@ export class RegisterRemoval {
     const { store, localStore } = this.#context;
     if (view.store !== store.id || !isCurrent()) return { writes: [], result: [] };
     const floors: Floor[] = [];
-    const removed = tombstones.filter(({ row, ballot }, at) => {
+    const removed = tombstones.filter(({ row, ballot, state: scanned }, at) => {
       const bytes = view.record(at);
       const state = bytes && localStore.addChosen(row.key, decodeRegister(bytes));
       if (!state || state.missed) return false;
       if (ballot ? !sameBallot(removableProposal(state)?.ballot, ballot) : state.accepted) return false;
-      // The floor (the ballot promised for all keys without a row) must cover this row's Paxos promise. Use the row's current state,
-      // because it may have promised a higher ballot since the scan read it.
+      // A new promise means that a change is under way. The floor would refuse it, and its proposer could not tell whether it took effect.
+      if (!sameBallot(state.promised, scanned.promised)) return false;
       floors.push(floorFor(state));
       return true;
     });

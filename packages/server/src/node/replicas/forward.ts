@@ -3,7 +3,6 @@ import { preferenceList, type Replica } from '@meridian/core/placement/by-distan
 import type { Call } from '@meridian/core/wire/calls';
 import type { PeersKnow } from '@meridian/core/wire/change-entries';
 import { type ErrorCode, MeridianError } from '@meridian/core/wire/errors';
-import type { Extras } from '@meridian/core/wire/extra-fields';
 import { EXTRA_FIELDS_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
 import type { Shape } from '@meridian/core/wire/shape';
 import { CallFailed } from '../cluster/calls.ts';
@@ -49,7 +48,9 @@ export async function forwardRead<Result>(
     patienceMs: PATIENCE_MS + 3 * (peer.rttMs ?? 0),
     run: async () => {
       try {
-        return await sendTo(context, peer, call, shape, request);
+        return await timed(peer, request, ({ node }) =>
+          context.calls.call(node, request.requestId, request.deadline.leftMs, call, shape),
+        );
       } catch (error) {
         if (error instanceof MeridianError) refusal ??= error;
         throw error;
@@ -71,16 +72,14 @@ export function whatPeersKnow({ upgrade }: Pick<NodeContext, 'upgrade'>): PeersK
 
 /**
  * Sends a write that this node's store cannot serve to the replicas of the key, nearest first, until one serves it. A write that a
- * replica may have applied is sent to no other: it would be applied twice.
+ * replica may have applied is sent to no other: it would be applied twice. `ask` makes the call to one node.
  * @throws REPLICA_UNAVAILABLE, OUTCOME_UNKNOWN, or the error of the replica
  */
 export async function forwardWrite<Result>(
   context: NodeContext,
   key: RecordKey,
-  call: Call,
-  shape: Shape<Result>,
   request: RunningRequest,
-  extras: Extras = [],
+  ask: (peer: Peer) => Promise<Result>,
 ): Promise<Forwarded<Result>> {
   const { catalog, metrics } = context;
   metrics.writesPassedOn += 1;
@@ -88,7 +87,7 @@ export async function forwardWrite<Result>(
   for (const peer of targetsOf(context, key)) {
     if (request.deadline.isOver) break;
     try {
-      return await sendTo(context, peer, call, shape, request, extras);
+      return await timed(peer, request, ask);
     } catch (error) {
       if (error instanceof MeridianError && NOTHING_DONE.has(error.code)) refusal ??= error;
       else if (!(error instanceof CallFailed)) throw error;
@@ -116,15 +115,13 @@ function* targetsOf({ catalog, peers, self }: NodeContext, key: RecordKey): Gene
     if (peers.isStoreServing(store, replicas.length === 1)) yield peers.ofStore(store) as Peer;
 }
 
-async function sendTo<Result>(
-  { calls }: NodeContext,
-  { node, region }: Peer,
-  call: Call,
-  shape: Shape<Result>,
-  { requestId, deadline }: RunningRequest,
-  extras: Extras = [],
+async function timed<Result>(
+  peer: Peer,
+  { deadline }: RunningRequest,
+  ask: (peer: Peer) => Promise<Result>,
 ): Promise<Forwarded<Result>> {
+  const { node, region } = peer;
   const atMs = deadline.spentMs;
-  const result = await calls.call(node, requestId, deadline.leftMs, call, shape, extras);
+  const result = await ask(peer);
   return { result, hop: { node, region, round: 1, atMs: roundMs(atMs), ms: roundMs(deadline.spentMs - atMs) } };
 }

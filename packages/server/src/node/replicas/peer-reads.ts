@@ -1,11 +1,12 @@
 import type { SessionToken } from '@meridian/core/coordination/session';
 import type { RecordKey } from '@meridian/core/ids';
 import { preferenceList } from '@meridian/core/placement/by-distance';
-import { READ, type ReadCall, readResult } from '@meridian/core/wire/calls';
+import { READ, type ReadResult, readResult } from '@meridian/core/wire/calls';
 import { vectorEntries } from '@meridian/core/wire/vector-entries';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { RunningRequest } from '../deadline.ts';
+import { HEDGE_MS } from '../limits.ts';
 import type { Hop } from '../service/key-values.ts';
 import { roundMs } from '../timing.ts';
 
@@ -23,21 +24,25 @@ export function hopTo(context: NodeContext, peer: Peer, startedAtMs: number): Ho
   return { node: peer.node, region: peer.region, round: 1, atMs: 0, ms };
 }
 
-/** Asks another node what its store holds of a key. */
-export async function readFromPeer(
-  context: NodeContext,
+/** Asks another node what its store holds of a key. A read with a token may have to wait there, so it shares no call. */
+export function readFromPeer(
+  { calls, sharedCalls }: NodeContext,
   peer: Peer,
   key: RecordKey,
   token: SessionToken | null,
-  { requestId, deadline }: RunningRequest,
-) {
-  const call: ReadCall = [READ, key, token && vectorEntries(token)];
-  const [bytes, store, isFilled, stalenessMs] = await context.calls.call(
+  request: RunningRequest,
+): Promise<ReadResult> {
+  if (!token) return sharedCalls.reads.ask(peer, key, request);
+  return calls.call(
     peer.node,
-    requestId,
-    deadline.leftMs,
-    call,
+    request.requestId,
+    request.deadline.leftMs,
+    [READ, key, vectorEntries(token)],
     readResult,
   );
-  return { bytes, store, isFilled, stalenessMs };
+}
+
+/** How long a peer may take to answer before others are asked too. */
+export function patienceFor({ rttMs = HEDGE_MS }: Peer): number {
+  return 1.5 * rttMs + HEDGE_MS;
 }

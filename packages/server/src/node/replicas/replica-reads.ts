@@ -2,16 +2,14 @@ import type { SessionToken } from '@meridian/core/coordination/session';
 import type { RecordKey } from '@meridian/core/ids';
 import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { decodeStored } from '@meridian/core/wire/stored-record';
 import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { Deadline, RunningRequest } from '../deadline.ts';
 import { noneInTime, noReplicaReached, storeTooSlow } from '../errors.ts';
-import { HEDGE_MS } from '../limits.ts';
 import { damagedRecord, lostWithDamage } from '../store/store-errors.ts';
 import { type Attempt, firstSuccess } from '../timing.ts';
 import type { ReadOutcome } from './outcomes.ts';
-import { hopTo, liveReplicas, readFromPeer } from './peer-reads.ts';
+import { hopTo, liveReplicas, patienceFor, readFromPeer } from './peer-reads.ts';
 
 /**
  * Reads of a key from one other replica, in namespaces of both modes. They are hedged: the nearest replica is asked first, and the next one
@@ -107,18 +105,18 @@ function attemptsAtOthers(context: NodeContext, read: ReplicaRead): readonly Att
   return liveReplicas(context, read.key).map((peer) => attemptAt(context, peer, read));
 }
 
-/** One attempt of a hedged read, at `peer`. The next attempt starts if it takes longer than 1.5 round trips plus `HEDGE_MS`. */
+/** One attempt of a hedged read, at `peer`. */
 export function attemptAt(context: NodeContext, peer: Peer, read: ReplicaRead): Attempt<ReadOutcome> {
-  return { patienceMs: (peer.rttMs ?? HEDGE_MS) * 1.5 + HEDGE_MS, run: () => readAt(context, peer, read) };
+  return { patienceMs: patienceFor(peer), run: () => readAt(context, peer, read) };
 }
 
 async function readAt(context: NodeContext, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {
   const startedAtMs = context.clock.monotonicMs();
   const before = context.filling.isFilled() ? undefined : claimsOf(peer);
-  const { bytes, store, isFilled, stalenessMs } = await readFromPeer(context, peer, key, token, request);
+  const [bytes, store, isFilled, stalenessMs] = await readFromPeer(context, peer, key, token, request);
   const hop = hopTo(context, peer, startedAtMs);
   return {
-    record: bytes ? decodeStored(bytes) : undefined,
+    record: bytes ? context.hotRecords.decode(key, bytes) : undefined,
     mergedBefore: !bytes && isFilled && before?.id === store ? before.claims : undefined,
     node: peer.node,
     region: peer.region,

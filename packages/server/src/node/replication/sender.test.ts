@@ -53,6 +53,7 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
       limits: LIMITS,
       maySend: () => true,
       onOwnWriteMissing: () => undefined,
+      onClaim: () => undefined,
       learn: () => Promise.resolve(),
     },
   );
@@ -104,6 +105,31 @@ describe('sending from a store that other nodes write to', () => {
     sender.onCommit({ from: 5 as Sequence, upTo: 6 as Sequence, rows: [row(6)], isWhole: true });
     const [, , , from, upTo, isWhole, rows] = batches.at(-1) as Changes;
     expect([from, upTo, isWhole, rows.length]).toEqual([5, 6, true, 1]);
+  });
+
+  it('skips no row if the transport refuses a batch while the next page is being read', async () => {
+    const rows = [row(1)];
+    const { store, transport, sender, batches, run, follow } = shipping(1, rows);
+    follow();
+    await run(1);
+    // Row 2 is held back for the pace. Another node writes row 3, which must be read from the database.
+    rows.push(row(2), row(3));
+    store.sequence = 2 as Sequence;
+    sender.onCommit({ from: 1 as Sequence, upTo: 2 as Sequence, rows: [row(2)], isWhole: true });
+    store.sequence = 3 as Sequence;
+    const [{ changes }, { send }] = [store, transport];
+    store.changes = (after, limits) => {
+      transport.send = () => false;
+      sender.hurry({ node: US });
+      transport.send = send;
+      store.changes = changes;
+      return changes(after, limits);
+    };
+    for (let tick = 0; tick < 2; tick++) {
+      sender.onTick();
+      await run(1);
+    }
+    expect(batches.flatMap(([, , , , , , sent]) => sent.map(([key]) => key))).toEqual(rows.map(({ key }) => key));
   });
 });
 

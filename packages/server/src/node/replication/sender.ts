@@ -14,6 +14,7 @@ import { decodeVector } from '@meridian/core/wire/record-codec';
 import { decodeBallots, isRegisterBytes, isSettledRegister } from '@meridian/core/wire/register-codec';
 import type { Commit, StoredRow } from '../../ports/store.ts';
 import type { Transport } from '../../ports/transport.ts';
+import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { StreamLimits } from '../limits.ts';
 import { heldAtStart } from '../store/disk-notes.ts';
@@ -25,6 +26,9 @@ import { CommitTimes } from './commit-times.ts';
  * stream again.
  */
 const SILENCE_MS_MAX = 500;
+
+/** Under load, a follower that no write waits for gets one batch in this time, and so syncs its disk once for all of it. */
+const PACE_MS = 5;
 
 /** What this node knows of a follower: a node that reads this store's changes for its own store. */
 interface Follower {
@@ -62,6 +66,11 @@ interface Follower {
   isReading: boolean;
   /** The monotonic time at which the last batch was sent to the follower. */
   sentAtMs: number;
+  /** The rows between `sentTo` and `readTo` that wait for the next batch. They are never more than one batch. */
+  held: RowEntries[number][];
+  heldBytes: number;
+  /** Whether a timer runs that will send the held rows. */
+  isPaced: boolean;
 }
 
 interface SenderParts {
@@ -72,11 +81,13 @@ interface SenderParts {
   readonly onOwnWriteMissing: (seen: Sequence, isSurelyBehind: boolean) => void;
   /** Records on this store's disk the id of a peer that is about to be filled (bootstrapped) from this store. */
   readonly learn: (id: StoreId) => Promise<void>;
+  /** Called with each claim that a follower reports about the writes of the store `origin`. */
+  readonly onClaim: (peer: Peer, origin: StoreId, claim: Sequence) => void;
 }
 
 /**
- * The sending side of replication: it streams this store's changes to its followers. A follower that keeps up gets each commit at once. A
- * follower that is behind gets batches from the store's index of changes, in the order of their sequences.
+ * The sending side of replication: it streams this store's changes to its followers. A follower that keeps up gets each commit at once, or
+ * under load within `PACE_MS`. A follower that is behind gets batches from the store's index of changes, in the order of their sequences.
  *
  * Invariants:
  * - Only durable commits are sent.
@@ -116,7 +127,26 @@ export class StreamSender {
     for (const store of stores) this.#served.add(store);
   }
 
+  /** See `OwnStreams`. */
+  carries({ node, storeId }: Peer, sequence: Sequence): boolean {
+    const follower = this.#followers.get(node);
+    return (
+      follower !== undefined &&
+      follower.storeId === storeId &&
+      !follower.isFill &&
+      follower.isWhole &&
+      follower.readTo >= sequence
+    );
+  }
+
+  /** Sends the rows that wait for this peer. */
+  hurry({ node }: Pick<Peer, 'node'>): void {
+    const follower = this.#followers.get(node);
+    if (follower?.held.length && this.#parts.maySend()) this.#send(follower, follower.isWhole);
+  }
+
   stop(): void {
+    for (const follower of this.#followers.values()) this.hurry(follower);
     this.#isStopped = true;
     this.#followers.clear();
   }
@@ -186,6 +216,9 @@ export class StreamSender {
       inFlightBytes: 0,
       isReading: false,
       sentAtMs: this.#context.clock.monotonicMs(),
+      held: [],
+      heldBytes: 0,
+      isPaced: false,
     };
     this.#followers.set(node, follower);
     if (cursor < this.#context.store.sequence) {
@@ -237,6 +270,8 @@ export class StreamSender {
     const follower = this.#followers.get(node);
     if (!follower || origin !== this.#context.store.id || followerId !== follower.storeId) return;
     follower.claim = Math.max(follower.claim, applied) as Sequence;
+    const peer = this.#context.peers.get(node);
+    if (peer) this.#parts.onClaim(peer, origin, applied);
     while (follower.inFlight.length > 0 && (follower.inFlight[0]?.upTo ?? 0) <= cursor) {
       follower.inFlightBytes -= follower.inFlight.shift()?.bytes ?? 0;
     }
@@ -251,13 +286,14 @@ export class StreamSender {
     this.onApplied(node, [APPLIED, this.#context.store.id, followerId, applied, applied]);
   }
 
-  /** Sends a new commit at once to each follower that has been sent all earlier ones. The other followers catch up from the index. */
+  /** Sends a new commit to each follower that has been sent all earlier ones. The other followers catch up from the index. */
   onCommit(commit: Commit): void {
     this.#times.add(commit.upTo, this.#context.clock.monotonicMs());
     for (const follower of this.#followers.values()) {
       if (follower.isReading) continue;
       if (follower.readTo === commit.from && this.#knowsEnd(follower) && this.#hasRoom(follower)) {
-        this.#sendWanted(follower, commit.rows, commit.upTo, commit.isWhole);
+        this.#hold(follower, commit.rows, commit.upTo, commit.isWhole);
+        this.#sendPaced(follower);
       } else {
         if (commit.rows.some((row) => this.#isWantedBy(follower, row))) {
           this.#noteWanted(follower, commit.from, commit.upTo);
@@ -282,7 +318,7 @@ export class StreamSender {
     const isAtEnd = follower.readTo === this.#context.store.sequence && this.#knowsEnd(follower);
     const owesClaim = isAtEnd && (follower.wholeTo < follower.readTo || follower.isFill);
     if (follower.isReading || !this.#hasRoom(follower) || !(owesClaim || follower.sentTo < follower.readTo)) return;
-    this.#send(follower, [], follower.readTo, isAtEnd);
+    this.#send(follower, isAtEnd);
   }
 
   #hasRoom(follower: Follower): boolean {
@@ -325,32 +361,60 @@ export class StreamSender {
   }
 
   async #readOn(follower: Follower): Promise<void> {
-    const page = await this.#context.store.changes(follower.readTo, {
+    const before = follower.readTo;
+    const page = await this.#context.store.changes(before, {
       rowsMax: this.#parts.limits.batchRowsMax,
       bytesMax: this.#parts.limits.batchBytesMax,
     });
     follower.isReading = false;
     if (this.#isStopped || this.#followers.get(follower.node) !== follower) return;
-    const before = follower.readTo;
-    this.#sendWanted(follower, page.rows, page.upTo, page.isComplete);
+    // The transport has refused a batch meanwhile, so this page would leave a gap. The next tick reads again.
+    if (follower.readTo !== before) return;
+    this.#hold(follower, page.rows, page.upTo, page.isComplete);
+    if (follower.held.length > 0) this.#send(follower, follower.isWhole);
     // A long stretch of the index may have nothing for this follower. Report the progress, or it would consider the stream lost.
     const isSilent = this.#context.clock.monotonicMs() - follower.sentAtMs >= SILENCE_MS_MAX;
     if (isSilent && follower.sentTo < follower.readTo && this.#hasRoom(follower))
-      this.#send(follower, [], follower.readTo, follower.isWhole);
+      this.#send(follower, follower.isWhole);
     // Go on only if the stream has advanced. If the transport refused the batch, rereading the same page in a loop would starve client
     // requests, so wait for the next tick.
     if (follower.readTo > before) this.#pump(follower);
   }
 
-  #sendWanted(follower: Follower, rows: readonly StoredRow[], upTo: Sequence, isWhole: boolean): void {
+  /** Adds the rows that the follower needs to its next batch. Without any, a later batch or tick tells it how far the index was read. */
+  #hold(follower: Follower, rows: readonly StoredRow[], upTo: Sequence, isWhole: boolean): void {
     const wanted: RowEntries = rows
       .filter((row) => this.#isWantedBy(follower, row))
       .map((row) => [row.key, row.record] as const);
-    if (wanted.length > 0) this.#noteWanted(follower, follower.readTo, upTo);
+    const [from, bytes] = [follower.readTo, bytesOfRows(wanted)];
+    if (wanted.length > 0) this.#noteWanted(follower, from, upTo);
+    const isTooMuch = this.#isFull(follower.held.length + wanted.length, follower.heldBytes + bytes);
+    if (isTooMuch && follower.held.length > 0) this.#send(follower, follower.isWhole);
+    // If the transport has refused that batch, these rows are read from the index later.
+    if (follower.readTo !== from) return;
     follower.readTo = upTo;
     follower.isWhole = isWhole;
-    // If there are no rows for the follower, send nothing now. The next batch or tick tells it how far the index was read.
-    if (wanted.length > 0) this.#send(follower, wanted, upTo, isWhole);
+    for (const row of wanted) follower.held.push(row);
+    follower.heldBytes += bytes;
+  }
+
+  #isFull(rows: number, bytes: number): boolean {
+    return rows >= this.#parts.limits.batchRowsMax || bytes >= this.#parts.limits.batchBytesMax;
+  }
+
+  /** After a quiet time the rows leave at once. */
+  #sendPaced(follower: Follower): void {
+    if (follower.held.length === 0) return;
+    const { clock } = this.#context;
+    const waitMs = follower.sentAtMs + PACE_MS - clock.monotonicMs();
+    if (waitMs <= 0 || this.#isFull(follower.held.length, follower.heldBytes)) this.#send(follower, follower.isWhole);
+    else if (!follower.isPaced) {
+      follower.isPaced = true;
+      clock.timer(waitMs, () => {
+        follower.isPaced = false;
+        this.hurry(follower);
+      });
+    }
   }
 
   #isWantedBy(follower: Follower, row: StoredRow): boolean {
@@ -372,7 +436,11 @@ export class StreamSender {
     return committed !== undefined && proposerStoreOf(committed.proposer) === this.#context.store.id;
   }
 
-  #send(follower: Follower, rows: RowEntries, upTo: Sequence, isWhole: boolean): void {
+  /** Sends the held rows, which may be none, as the batch that ends where the index has been read to. */
+  #send(follower: Follower, isWhole: boolean): void {
+    const { held: rows, heldBytes: bytes, readTo: upTo } = follower;
+    follower.held = [];
+    follower.heldBytes = 0;
     const batch: StreamBatch = { from: follower.sentTo, upTo, isWhole };
     const isSent = this.#parts.transport.send(follower.node, [
       CHANGES,
@@ -391,7 +459,6 @@ export class StreamSender {
       follower.isWhole = false;
       return;
     }
-    const bytes = bytesOfRows(rows);
     follower.sentAtMs = this.#context.clock.monotonicMs();
     follower.sentTo = upTo;
     follower.inFlight.push({ upTo, bytes });

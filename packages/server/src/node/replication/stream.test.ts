@@ -64,7 +64,11 @@ describe('replication', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       const valuesSent = slowDown(cluster, 'us-1', 'eu-1', 2 * STREAM_STALL_MS);
       const large = keys.slice(0, 4);
-      for (const key of large) await cluster.put('us-1', key, 'x'.repeat(5_000));
+      for (const key of large) {
+        await cluster.put('us-1', key, 'x'.repeat(5_000));
+        // So that each has a batch of its own.
+        await cluster.time.sleep(10);
+      }
       await cluster.time.sleep((large.length + 1) * 2 * STREAM_STALL_MS);
       for (const key of large) expect(await cluster.get('eu-1', key)).toHaveLength(1);
       expect(valuesSent()).toBe(large.length);

@@ -5,6 +5,7 @@ import type { Deadline } from '../deadline.ts';
 import type { Served } from '../replicas/outcomes.ts';
 import type { AnswerHead, Receipt } from '../service/key-values.ts';
 import type { Level } from '../service/request.ts';
+import type { HotRecord } from '../store/hot-records.ts';
 import { roundMs } from '../timing.ts';
 import type { Tokens } from './tokens.ts';
 
@@ -22,6 +23,9 @@ export interface Seen {
   /** Appended to an ETag that is derived from the context. It makes the ETag change when a value expires, which the context does not. */
   readonly etagSuffix?: string;
   readonly version?: number;
+  /** Keeps the signed tokens, if they follow from this record alone. The session token does only if the read `beginsSession`. */
+  readonly hot?: HotRecord | undefined;
+  readonly beginsSession?: boolean;
 }
 
 /** Builds the metadata (*head*) of an answer about a key: its context, ETag, session token, and the receipt that says how it was served. */
@@ -69,7 +73,9 @@ class MadeWhenRead implements AnswerHead {
   }
 
   get context(): string {
-    this.#context ??= this.#tokens.context(this.#seen.key, this.#seen.context);
+    const { hot, key, context } = this.#seen;
+    this.#context ??= hot?.context ?? this.#tokens.context(key, context);
+    if (hot) hot.context = this.#context;
     return this.#context;
   }
 
@@ -78,7 +84,10 @@ class MadeWhenRead implements AnswerHead {
   }
 
   get session(): string {
-    return this.#tokens.session(this.#seen.token);
+    const { hot, beginsSession, token } = this.#seen;
+    if (!hot || !beginsSession) return this.#tokens.session(token);
+    hot.session ??= this.#tokens.session(token);
+    return hot.session;
   }
 
   get unsignedSession(): SessionToken {

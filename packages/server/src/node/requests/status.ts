@@ -1,6 +1,7 @@
 import { sequenceIn } from '@meridian/core/causality/version-vector';
 import type { Sequence } from '@meridian/core/ids';
 import type { LayoutNode } from '@meridian/core/placement/layout';
+import { PARTITIONS, type Partition } from '@meridian/core/placement/partition';
 import type { Size } from '@meridian/core/placement/plan/placement-groups';
 import { STATUS, statusResult } from '@meridian/core/wire/calls';
 import type { StoreFigures } from '../../ports/store.ts';
@@ -10,9 +11,11 @@ import type { LayoutAgreement } from '../layout/layout-agreement.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { StreamSender } from '../replication/sender.ts';
 import type { LayoutChangeStatus } from '../service/layout.ts';
+import type { RequestOptions } from '../service/request.ts';
 import type {
   BackupHealth,
   Health,
+  HeldPartitions,
   LayoutHealth,
   NamespaceUsage,
   PeerHealth,
@@ -283,6 +286,14 @@ export class Status implements StatusService {
     const { store } = this.#context;
     const figures = await store.figures();
     return [this.#keysIn(figures), Math.floor(figures.bytesUsed), store.sequence];
+  }
+
+  async partitions(name: string, options: RequestOptions): Promise<HeldPartitions> {
+    const { catalog, self } = this.#context;
+    const namespace = catalog.get(name) ?? (await this.#parts.namespaces.find(name, options));
+    const isHeld = (_none: unknown, partition: number): boolean =>
+      catalog.replicasAt(namespace, partition as Partition).some(({ store }) => store === self.store);
+    return { id: namespace.id, region: self.region, held: Array.from({ length: PARTITIONS }, isHeld) };
   }
 
   async ring(namespaceName: string, key: string): Promise<RingAnswer> {

@@ -10,6 +10,13 @@ import type { Seal } from '../../ports/seal.ts';
 import type { SessionService, WithSession } from '../service/key-values.ts';
 
 const writer = new ByteWriter();
+/** How many session tokens are remembered, which is more than a node has busy clients. */
+const SESSIONS_MAX = 2_048;
+
+interface Session {
+  readonly text: string;
+  readonly token: VersionVector;
+}
 
 /**
  * Encodes, signs and verifies the two kinds of tokens that clients send back: contexts (the versions of one key that a client has seen)
@@ -17,8 +24,10 @@ const writer = new ByteWriter();
  */
 export class Tokens implements SessionService {
   readonly #seal: Seal;
-  /** Caches the session token that was issued last, because most clients send it straight back. */
-  #lastSession: { readonly text: string; readonly token: VersionVector } = { text: '', token: EMPTY_VECTOR };
+  /** The session token that was opened or issued last. A read that shows nothing new answers with the same one. */
+  #lastSession: Session = { text: '', token: EMPTY_VECTOR };
+  /** Recent session tokens by their text, because clients send them straight back. */
+  #sessions = new Map<string, Session>();
 
   /** Caches the encoding of the last version vector, because most answers sign it twice: as context and as session token. */
   #lastWritten: { readonly vector: VersionVector; readonly bytes: Uint8Array } | undefined;
@@ -53,8 +62,14 @@ export class Tokens implements SessionService {
   session(token: VersionVector): string {
     if (token === this.#lastSession.token && this.#lastSession.text !== '') return this.#lastSession.text;
     const text = this.#seal.seal('session', this.#bytesOf(token));
-    this.#lastSession = { text, token };
+    this.#remember({ text, token });
     return text;
+  }
+
+  #remember(session: Session): void {
+    if (this.#sessions.size === SESSIONS_MAX) this.#sessions = new Map();
+    this.#sessions.set(session.text, session);
+    this.#lastSession = session;
   }
 
   /**
@@ -79,8 +94,14 @@ export class Tokens implements SessionService {
    */
   openSession(text: string | undefined): VersionVector {
     if (text === undefined || text === '') return EMPTY_VECTOR;
-    if (text === this.#lastSession.text) return this.#lastSession.token;
+    const known = this.#sessions.get(text);
+    if (known) {
+      this.#lastSession = known;
+      return known.token;
+    }
     const token = this.#open('session', text, readVector);
+    // While the secret is changed, the answer must have a token that is signed with the new one.
+    if (token && !this.#seal.others) this.#remember({ text, token });
     if (token) return token;
     const several = text.split(',');
     if (several.length === 1)

@@ -1,7 +1,7 @@
 import type { Grant } from '@meridian/core/access/grants';
 import type { AccessDefinition } from '@meridian/core/definitions/access-definition';
 import type { Caller, RequestOptions } from './request.ts';
-import { onAccess, onCluster, type Rights } from './rights.ts';
+import { onAccess, type Rights } from './rights.ts';
 
 /**
  * Manages API tokens and roles. Those in the cluster file can be changed only by editing that file; the others are managed through these
@@ -52,7 +52,7 @@ export const ACCESS_RIGHTS: Rights<AccessService> = {
   roles: onAccess(),
   putRole: onAccess('set role'),
   deleteRole: onAccess('delete role'),
-  restore: onCluster('admin', { act: 'restore roles and tokens' }),
+  restore: { ...onAccess(), act: 'restore roles and tokens' },
 };
 
 /** An API token, without its secret. */

@@ -15,6 +15,16 @@ export interface StatusService {
   isClusterWell(): boolean;
   regions(caller: Caller): Promise<readonly RegionStatus[]>;
   ring(namespace: string, key: string, caller: Caller): Promise<RingAnswer>;
+  /** Says which keys of a namespace this node serves without forwarding. */
+  partitions(namespace: string, options: RequestOptions): Promise<HeldPartitions>;
+}
+
+export interface HeldPartitions {
+  /** The id of the namespace, which is part of what is hashed. */
+  readonly id: string;
+  readonly region: string;
+  /** For each partition, whether this node's store is a replica of it. */
+  readonly held: readonly boolean[];
 }
 
 export const STATUS_RIGHTS: Rights<StatusService> = {
@@ -29,6 +39,7 @@ export const STATUS_RIGHTS: Rights<StatusService> = {
   isClusterWell: forEverybody,
   regions: onCluster('monitor'),
   ring: onKey('monitor'),
+  partitions: { check: (guard, caller, namespace: string) => guard.checkAnythingIn(namespace, caller) },
 };
 
 export interface SlowRequestService {

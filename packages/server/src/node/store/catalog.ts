@@ -218,6 +218,12 @@ export class Catalog extends KnownDefinitions {
     return this.isHeldBy(this.#self, key);
   }
 
+  /** The number that new versions of the key must be above: see `Namespace.versionBase`. */
+  versionBaseOf(key: RecordKey): number {
+    const namespace = this.byId(namespaceIdOf(key));
+    return namespace === 'dropped' ? 0 : (namespace?.versionBase ?? 0);
+  }
+
   /** Whether this store serves the key. */
   isReplicaHere(key: RecordKey): boolean {
     return this.change ? this.replicas(key).some(({ store }) => store === this.#self) : this.isHeldBy(this.#self, key);

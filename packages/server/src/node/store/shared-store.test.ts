@@ -76,6 +76,7 @@ describe('two nodes on one store', () => {
     onCluster(ONE_SHARED, async (cluster) => {
       for (const node of ['eu-1', 'eu-2']) cluster.split('us-1', node);
       for (let at = 0; at < 40; at++) await cluster.put('us-1', `key-${at}`, 'value');
+      await cluster.time.sleep(10);
       const before = sent(cluster, 'us-1');
       const { network } = cluster.simulated;
       const send = network.send.bind(network);

@@ -306,7 +306,7 @@ describe('changes that begin in one turn of the event loop', () => {
   it('do not send a value that no replica could read', async () => {
     const bench = new Bench((_name, _key, question) => acceptance(question));
     // The next version is 0, which is none.
-    const current = { ...writtenValue(3), version: -1 };
+    const current = { ...writtenValue(3), version: 0.5 };
     const outcomes = await Promise.all([bench.change('a', { current }), bench.change('b')]);
     expect(bench.asked[0]).toBe('us-1: accept b');
     // The second attempt goes by what the replicas hold.

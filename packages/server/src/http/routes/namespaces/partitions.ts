@@ -1,0 +1,37 @@
+import { Type } from 'typebox';
+import type { App, HttpContext } from '../../http-context.ts';
+import { namespaceOf } from '../../request/call.ts';
+import { jsonHandler } from '../../response/handler.ts';
+import { jsonAnswer, responses } from '../responses.ts';
+import { NamespaceParams, NoQuery, OptionsHeaders } from '../schemas.ts';
+
+const Partitions = Type.Object({
+  id: Type.String({
+    description: 'The partition of a key is the top 10 bits of the XXH3-64 of this id, a zero byte, and the key.',
+  }),
+  region: Type.String(),
+  held: Type.String({
+    description: 'A digit for each of the 1,024 partitions: 1 if this node serves it itself, and else 0.',
+  }),
+});
+
+export function partitionsRoute(app: App, http: HttpContext): void {
+  app.route({
+    method: 'GET',
+    url: '/namespaces/:ns/partitions',
+    schema: {
+      tags: ['Namespaces'],
+      operationId: 'getPartitions',
+      summary: 'Show which keys this node serves without forwarding',
+      description: 'Any node takes any request. A client that sends each to a node with its key only saves a hop.',
+      params: NamespaceParams,
+      querystring: NoQuery,
+      headers: OptionsHeaders,
+      response: responses({ 200: jsonAnswer('The partitions of this node.', Partitions) }, ['NAMESPACE_NOT_FOUND']),
+    },
+    handler: jsonHandler(http, async (service, options, request) => {
+      const { id, region, held } = await service.status.partitions(namespaceOf(request), options);
+      return { body: { id, region, held: held.map(Number).join('') } };
+    }),
+  });
+}

@@ -1,0 +1,131 @@
+import { MERGE, READ, READ_MANY, WRITE, WRITE_MANY } from '@meridian/core/wire/calls';
+import { APPLIED, CHANGES, REQUEST } from '@meridian/core/wire/messages';
+import { describe, expect, it } from 'vitest';
+import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+
+const KEYS = Array.from({ length: 20 }, (_none, at) => `key-${at}`);
+const NAMES = {
+  [READ]: 'read',
+  [READ_MANY]: 'reads',
+  [MERGE]: 'merge',
+  [WRITE]: 'write',
+  [WRITE_MANY]: 'writes',
+} as Record<number, string>;
+
+/** Notes the calls about keys, as "reads to eu-1". */
+function watchCalls(cluster: TestCluster, passes: TestCluster['passes'] = () => true): string[] {
+  const calls: string[] = [];
+  cluster.passes = (from, to, message) => {
+    if (message[0] === REQUEST && NAMES[message[4][0]]) calls.push(`${NAMES[message[4][0]]} to ${to}`);
+    return passes(from, to, message);
+  };
+  return calls;
+}
+
+const putAll = (cluster: TestCluster, more = {}) => Promise.all(KEYS.map((key) => cluster.put('us-1', key, key, more)));
+const getAll = (cluster: TestCluster, more = {}) => Promise.all(KEYS.map((key) => cluster.get('us-1', key, more)));
+const VALUES = KEYS.map((key) => [key]);
+
+describe('quorum reads of one turn', () => {
+  it('are one call, to the nearest replica', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await putAll(cluster);
+      await cluster.settle();
+      const calls = watchCalls(cluster);
+      expect(await getAll(cluster, { level: 'quorum' })).toEqual(VALUES);
+      expect(calls).toEqual(['reads to eu-1']);
+    }));
+
+  it('go on to the next replica if that one does not answer', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await putAll(cluster);
+      await cluster.settle();
+      watchCalls(cluster, (_from, to, [kind]) => to !== 'eu-1' || kind !== REQUEST);
+      const fromMs = cluster.time.nowMs;
+      expect(await getAll(cluster, { level: 'quorum', timeoutMs: 5_000 })).toEqual(VALUES);
+      expect(cluster.time.nowMs - fromMs).toBeLessThan(600);
+    }));
+
+  it('keep their own deadlines', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      const reads = [10, 5_000, 5_000].map((timeoutMs) => cluster.get('us-1', 'key', { level: 'quorum', timeoutMs }));
+      expect(await codeOf(reads[0]!)).toBe('QUORUM_UNAVAILABLE');
+      expect(await Promise.all(reads.slice(1))).toEqual([[], []]);
+    }));
+
+  it('get values that are too large for one answer', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      const large = Array.from({ length: 100_000 }, (_none, at) => (at * at).toString(36)).join();
+      for (const key of KEYS.slice(0, 12)) await cluster.put('eu-1', key, large, { level: 'quorum', timeoutMs: 5_000 });
+      const found = await getAll(cluster, { level: 'quorum', timeoutMs: 5_000 });
+      expect(found.filter(([value]) => value === large)).toHaveLength(12);
+    }));
+});
+
+describe('quorum writes', () => {
+  it('are confirmed by the streams, without a call', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await cluster.settle();
+      const calls = watchCalls(cluster);
+      await putAll(cluster, { level: 'quorum', timeoutMs: 5_000 });
+      expect(calls).toEqual([]);
+      expect(await cluster.get('eu-1', 'key-19')).toEqual(['key-19']);
+    }));
+
+  it('are sent by calls to a node with another cluster file, which may not keep the key', () =>
+    onCluster({ us: 1, eu: 1 }, async (cluster) => {
+      cluster.changeClusterFile((region) => ({
+        ...region,
+        stores: region.stores.map((one) => ({ ...one, capacity: 2 })),
+      }));
+      cluster.crash('eu-1');
+      await cluster.start('eu-1');
+      await cluster.settle();
+      const calls = watchCalls(cluster);
+      await codeOf(cluster.put('us-1', 'key', 'value', { level: 'quorum', timeoutMs: 5_000 }));
+      expect(calls).toContain('merge to eu-1');
+    }));
+
+  it.each([CHANGES, APPLIED])('are sent by calls if messages of kind %i are lost', (lost) =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await cluster.settle();
+      watchCalls(cluster, (_from, _to, [kind]) => kind !== lost);
+      await cluster.put('us-1', 'key', 'value', { level: 'quorum', timeoutMs: 5_000 });
+      expect(await cluster.get('eu-1', 'key')).toEqual(['value']);
+    }),
+  );
+});
+
+describe('forwarded writes of one turn', () => {
+  it('are one call, and one that is refused fails alone', () =>
+    onCluster({ us: 2 }, async (cluster) => {
+      await cluster.settle();
+      const calls = watchCalls(cluster);
+      await putAll(cluster);
+      expect(calls).toEqual(['writes to us-2']);
+      expect(await getAll(cluster)).toEqual(VALUES);
+      const { keyValues } = cluster.node('us-1').service;
+      const edits = [...KEYS, ...KEYS.map((key) => `count-${key}`)].map((key) =>
+        keyValues.edit('default', key, { kind: 'increment', by: 1 }, optionsOf()).then(
+          ({ counter }) => counter,
+          () => 'refused',
+        ),
+      );
+      expect(await Promise.all(edits)).toEqual([...KEYS.map(() => 'refused'), ...KEYS.map(() => '1')]);
+    }));
+});
+
+it('a busy store sends a follower few batches', () =>
+  onCluster(THREE_REGIONS, async (cluster) => {
+    await cluster.settle();
+    const sentAtMs: number[] = [];
+    cluster.passes = (from, to, message) => {
+      if (from === 'us-1' && to === 'ap-1' && message[0] === CHANGES && message[6].length > 0)
+        sentAtMs.push(cluster.time.nowMs);
+      return true;
+    };
+    for (const key of KEYS) await cluster.put('us-1', key, key);
+    await cluster.time.sleep(200);
+    expect(sentAtMs.length).toBeLessThan(KEYS.length);
+    expect(await cluster.get('ap-1', 'key-19')).toEqual(['key-19']);
+  }));

@@ -1,0 +1,154 @@
+import type { RecordKey } from '@meridian/core/ids';
+import {
+  type Call,
+  type EditedWriteResult,
+  editedWriteResult,
+  READ,
+  READ_MANY,
+  type ReadResult,
+  readManyResult,
+  readResult,
+  SHARED_MAX,
+  WRITE_MANY,
+  type WriteCall,
+  writeManyResult,
+} from '@meridian/core/wire/calls';
+import type { Extras } from '@meridian/core/wire/extra-fields';
+import { SHARED_CALLS_SINCE } from '@meridian/core/wire/protocol';
+import type { Shape } from '@meridian/core/wire/shape';
+import type { Clock } from '../../ports/clock.ts';
+import { CALLS_PENDING_MAX } from '../limits.ts';
+import { CallFailed, type Calls } from './calls.ts';
+import type { Peer } from './peer.ts';
+
+/** A request may lose this share of its time, because it shares a call with one that has less. */
+const DEADLINE_SHARE_LOST_MAX = 0.05;
+
+/** What a call needs to know of the request that it serves. */
+interface Asker {
+  readonly requestId: string;
+  readonly deadline: { readonly atMs: number; readonly timeoutMs: number; readonly leftMs: number };
+}
+
+/** A kind of call that has a form for one question, and a form for many. */
+interface Sharable<Question, Result> {
+  readonly alone: (question: Question) => readonly [Call, Extras];
+  readonly result: Shape<Result>;
+  readonly together: (questions: readonly Question[]) => Call;
+  readonly results: Shape<readonly (Result | null)[]>;
+}
+
+const READS: Sharable<RecordKey, ReadResult> = {
+  alone: (key) => [[READ, key, null], []],
+  result: readResult,
+  together: (keys) => [READ_MANY, keys],
+  results: readManyResult,
+};
+
+const WRITES: Sharable<readonly [WriteCall, Extras], EditedWriteResult> = {
+  alone: (write) => write,
+  result: editedWriteResult,
+  together: (writes) => [WRITE_MANY, writes],
+  results: writeManyResult,
+};
+
+interface Member<Question, Result> {
+  readonly question: Question;
+  readonly asker: Asker;
+  readonly resolve: (result: Result | Promise<Result>) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+interface Group<Question, Result> {
+  readonly peer: Peer;
+  readonly members: Member<Question, Result>[];
+  /** The deadline of the call, which is the earliest of its members. It must not be before `notBeforeMs`. */
+  atMs: number;
+  notBeforeMs: number;
+}
+
+/**
+ * Sends the questions that one turn of the event loop has for a peer in one call. Most of the cost of a small call is its message, its
+ * timer and its checks. A call is as slow as its slowest question, so the peer answers only those that need not wait for other nodes. It
+ * hands the others back, and they are sent again alone. So is a question that has no company, or whose peer runs release 0.3.0.
+ */
+class SharedCalls<Question, Result> {
+  readonly #kind: Sharable<Question, Result>;
+  readonly #calls: Calls;
+  readonly #clock: Clock;
+  #groups: Group<Question, Result>[] = [];
+  /** How many questions in shared calls wait for each peer. `Calls` counts such a call as one. */
+  readonly #waiting = new WeakMap<Peer, number>();
+
+  constructor(kind: Sharable<Question, Result>, calls: Calls, clock: Clock) {
+    this.#kind = kind;
+    this.#calls = calls;
+    this.#clock = clock;
+  }
+
+  /** @throws like `Calls.call` */
+  ask(peer: Peer, question: Question, asker: Asker): Promise<Result> {
+    if ((peer.protocol ?? 0) < SHARED_CALLS_SINCE) return this.#askAlone(peer, question, asker);
+    const { members } = this.#groupFor(peer, asker);
+    return new Promise((resolve, reject) => void members.push({ question, asker, resolve, reject }));
+  }
+
+  #groupFor(peer: Peer, { deadline: { atMs, timeoutMs } }: Asker): Group<Question, Result> {
+    const notBeforeMs = atMs - DEADLINE_SHARE_LOST_MAX * timeoutMs;
+    for (const group of this.#groups) {
+      if (group.peer !== peer || group.members.length === SHARED_MAX) continue;
+      if (atMs < group.notBeforeMs || group.atMs < notBeforeMs) continue;
+      group.atMs = Math.min(group.atMs, atMs);
+      group.notBeforeMs = Math.max(group.notBeforeMs, notBeforeMs);
+      return group;
+    }
+    const group = { peer, members: [], atMs, notBeforeMs };
+    if (this.#groups.push(group) === 1) this.#clock.soon(this.#sendAll);
+    return group;
+  }
+
+  readonly #sendAll = (): void => {
+    const groups = this.#groups;
+    this.#groups = [];
+    for (const group of groups) this.#send(group);
+  };
+
+  #send({ peer, members, atMs }: Group<Question, Result>): void {
+    const first = members[0] as Member<Question, Result>;
+    if (members.length === 1) {
+      first.resolve(this.#askAlone(peer, first.question, first.asker));
+      return;
+    }
+    const waiting = this.#waiting.get(peer) ?? 0;
+    if (waiting >= CALLS_PENDING_MAX) {
+      const failure = new CallFailed(`too many calls wait for ${peer.node}`, false);
+      for (const { reject } of members) reject(failure);
+      return;
+    }
+    this.#waiting.set(peer, waiting + members.length);
+    const end = (): void => void this.#waiting.set(peer, (this.#waiting.get(peer) ?? 0) - members.length);
+    const call = this.#kind.together(members.map(({ question }) => question));
+    const leftMs = Math.max(0, atMs - this.#clock.monotonicMs());
+    this.#calls.call(peer.node, first.asker.requestId, leftMs, call, this.#kind.results).then(
+      (results) => {
+        end();
+        for (const [at, { question, asker, resolve }] of members.entries())
+          resolve(results[at] ?? this.#askAlone(peer, question, asker));
+      },
+      (error: unknown) => {
+        end();
+        for (const { reject } of members) reject(error);
+      },
+    );
+  }
+
+  #askAlone({ node }: Peer, question: Question, { requestId, deadline }: Asker): Promise<Result> {
+    const [call, extras] = this.#kind.alone(question);
+    return this.#calls.call(node, requestId, deadline.leftMs, call, this.#kind.result, extras);
+  }
+}
+
+/** The calls of a node that are shared. */
+export function sharedCallsOf(calls: Calls, clock: Clock) {
+  return { reads: new SharedCalls(READS, calls, clock), writes: new SharedCalls(WRITES, calls, clock) };
+}
