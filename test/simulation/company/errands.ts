@@ -11,7 +11,7 @@ import { describeShown, type KeyHistory, SHOWN } from './key-history.ts';
 import { isFailure, type Operation } from './operation.ts';
 import type { Loser } from './oracle/effect.ts';
 import { hiddenValues, wholeValues } from './oracle/shown.ts';
-import { describe, fieldOf, isSame, type Shown } from './oracle/values.ts';
+import { describe, fieldOf, isObject, isSame, type Path, type Shown } from './oracle/values.ts';
 import { shownOf } from './reads.ts';
 
 /** So many of a store's latest changes are exported. */
@@ -45,7 +45,7 @@ export async function checkLedger(
   const losers: readonly Loser[] = [
     ...wholeValues(facts, nowMs, true).slice(1),
     ...hiddenValues(facts, nowMs),
-    ...moved,
+    ...moved.map((loser, at) => withoutObjectsLostBefore(loser, moved.slice(0, at))),
   ];
   const missing = losers.find((loser) => loser.endMs > nowMs && !isListed(loser, listed));
   if (missing)
@@ -73,6 +73,14 @@ export async function checkLedger(
       return 'done';
     },
   };
+}
+
+/** A write has one entry in the ledger, its first. So an object that it has lost is there without the later edits of its members. */
+function withoutObjectsLostBefore(loser: Loser, earlier: readonly Loser[]): Loser {
+  const hasLostObject = ({ value, lostAt, base }: Loser, path: Path): boolean =>
+    base === loser.base && isObject(fieldOf(value, path)) && !!lostAt?.some((lost) => lost.join() === path.join());
+  const isNew = (path: Path) => !hasLostObject(loser, path) || !earlier.some((one) => hasLostObject(one, path));
+  return loser.lostAt ? { ...loser, lostAt: loser.lostAt.filter(isNew) } : loser;
 }
 
 function isListed({ value, lostAt }: Loser, listed: readonly Shown[]): boolean {

@@ -293,8 +293,9 @@ function namesOneOfEqualValues(step: Step, history: KeyHistory, { vector, nowMs 
 }
 
 /** Writes of other stores do not make an update begin again. Its edits then meet those, and may find another type. */
-function hasChangedSinceRead({ read, glimpses, writes }: Contact): boolean {
-  return writes.length === 0 && glimpses.some(({ vector }) => read && !descends(read.vector, vector));
+function hasChangedSinceRead(contact: Contact): boolean {
+  const { read, glimpses } = contact;
+  return committed(contact).length === 0 && glimpses.some(({ vector }) => read && !descends(read.vector, vector));
 }
 
 /** One of these writes that the vector does not cover, and that has not been removed. */

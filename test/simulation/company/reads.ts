@@ -1,9 +1,10 @@
+import type { Totals } from '@meridian/core/causality/totals';
 import type { VersionVector } from '@meridian/core/causality/version-vector';
 import type { SeenValue } from '@meridian/server/node/service/key-values';
 import { contextIn } from '../requests.ts';
 import { describeShown, describeVector, type KeyHistory, SHOWN } from './key-history.ts';
 import type { KeptContext } from './operation.ts';
-import type { Seen } from './oracle/facts.ts';
+import type { Fact, Seen } from './oracle/facts.ts';
 import { fromBody, NEVER, type Shown, text } from './oracle/values.ts';
 import type { Extent } from './spy.ts';
 
@@ -63,9 +64,23 @@ export function seenIn(history: KeyHistory, vector: VersionVector): Seen {
   return { facts: new Set(history.writesIn(vector).flatMap(({ facts }) => facts)) };
 }
 
-export function keepContext({ contexts, key }: KeyHistory, { token, seen, ...rest }: KeptContext): void {
+/** The increments of the key that a write has replaced without having them. A client that has seen that write has seen them too. */
+function markedCounts({ writes }: KeyHistory, seen: Seen, totals: Totals | undefined): readonly Fact[] {
+  const known = writes.filter(({ facts }) => facts.some((fact) => seen.facts.has(fact)));
+  const replaced = new Set(known.flatMap(({ replaces }) => replaces));
+  return writes
+    .filter(({ dot }) => dot.sequence <= (totals?.get(dot.store)?.sequence ?? 0))
+    .flatMap(({ facts }) =>
+      facts.filter((fact) => fact.kind === 'count' && fact.path.length === 0 && replaced.has(fact)),
+    );
+}
+
+export function keepContext(history: KeyHistory, { token, seen, ...rest }: KeptContext): void {
+  const { contexts, key } = history;
   if (contexts.at(-1)?.token === token) return;
-  contexts.push({ ...rest, token, seen: { ...seen, hasTotals: Boolean(contextIn(key, token).totals?.size) } });
+  const { totals } = contextIn(key, token);
+  const facts = new Set([...seen.facts, ...markedCounts(history, seen, totals)]);
+  contexts.push({ ...rest, token, seen: { ...seen, facts, hasTotals: Boolean(totals?.size) } });
   if (contexts.length > CONTEXTS_KEPT) contexts.shift();
 }
 

@@ -36,6 +36,7 @@ export interface Writer {
 /** A value that belongs in the ledger. Of a version of an object, only the fields that it has lost matter. */
 export interface Loser extends Shown {
   readonly lostAt?: readonly Path[];
+  readonly base?: Fact | undefined;
 }
 
 export interface WriteEffect extends Effect {
