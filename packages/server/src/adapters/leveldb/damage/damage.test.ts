@@ -311,7 +311,9 @@ it.each([
   const store = await open();
   await Promise.all([store.requireVersion(version), write(store, KEYS, textOf)]);
   await store.close();
-  await zeroBlock(await fileLike(/\.ldb$/));
+  // A compaction that ends while the store closes leaves its old tables behind, so the largest one may be unused.
+  for (const name of await readdir(inRows()))
+    if (TABLE.test(name) && (await blocksOf(name)).length > 4) await zeroBlock(name);
   const salvaged = await expectSalvaged();
   await write(salvaged.store, KEYS, textOf);
   await salvaged.store.close();
