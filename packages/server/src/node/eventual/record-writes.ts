@@ -13,6 +13,7 @@ import type { Deadline, RunningRequest } from '../deadline.ts';
 import { noReplicaHere, notReadyToWrite, outcomeUnknown } from '../errors.ts';
 import type { Served, WriteOutcome } from '../replicas/outcomes.ts';
 import type { Level } from '../service/request.ts';
+import { SharedTimeouts } from '../shared-timeouts.ts';
 import { hasEdits, type KeyWrite, type LocalWriteResult } from '../store/next-record.ts';
 import { untilReady } from '../store/readiness.ts';
 import type { AwaitedClaims } from './awaited-claims.ts';
@@ -33,9 +34,11 @@ export class RecordWrites {
   readonly #context: NodeContext;
   readonly #readBefore: ReadBeforeWrite;
   readonly #claims: AwaitedClaims;
+  readonly #timeouts: SharedTimeouts;
 
   constructor(context: NodeContext, readBefore: ReadBeforeWrite, claims: AwaitedClaims) {
     this.#claims = claims;
+    this.#timeouts = new SharedTimeouts(context.clock);
     this.#context = context;
     this.#readBefore = readBefore;
   }
@@ -129,7 +132,9 @@ export class RecordWrites {
 
     // This check must come after the read from other replicas, because this store may learn meanwhile that its disk is outdated.
     if (this.#context.writesBlocked()) await untilReady(this.#context, request.deadline, notReadyToWrite);
-    const stored = await request.deadline.race(localStore.write(write), () => storeUnconfirmed(request));
+    const stored = await this.#timeouts.race(request.deadline, localStore.write(write), () =>
+      storeUnconfirmed(request),
+    );
 
     const served = servedBy(self, stored, before);
     // A refused change may need replication too. At level strong, a create may be answered with "the key exists" only once a majority has

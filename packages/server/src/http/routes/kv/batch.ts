@@ -150,16 +150,15 @@ async function runInKeyOrder(
 ): Promise<readonly Result[]> {
   const last = new Map<string, Promise<Result>>();
   const sessions = new Map<string, WithSession>();
-  const runNext = async (operation: SentOperation): Promise<Result> => {
-    const session = sessions.get(operation.key)?.session;
-    const result = await run(operation, session === undefined ? options : { ...options, session });
-    if (result.seen) sessions.set(operation.key, result.seen);
-    return result;
-  };
   const begin = (operation: SentOperation): Promise<Result> => {
-    const before = last.get(operation.key);
-    const result = before ? before.then(() => runNext(operation)) : runNext(operation);
-    last.set(operation.key, result);
+    const { key } = operation;
+    const result =
+      last.get(key)?.then(({ seen }) => {
+        if (seen) sessions.set(key, seen);
+        const session = sessions.get(key)?.session;
+        return run(operation, session === undefined ? options : { ...options, session });
+      }) ?? run(operation, options);
+    last.set(key, result);
     return result;
   };
   return Promise.all(await inTurns(beginAll(operations, begin)));

@@ -312,4 +312,22 @@ describe('changes that begin in one turn of the event loop', () => {
     // The second attempt goes by what the replicas hold.
     expect(outcomes[0]?.done.result).toMatchObject({ kind: 'change', verdicts: [{ kind: 'changed', version: 4 }] });
   });
+
+  const accepting: Answers = (_name, _key, question) => acceptance(question);
+
+  it('do not wait for a near replica beyond the quorum, which gets its accepts paced', async () => {
+    const bench = new Bench(accepting);
+    const ofSpare = () => bench.asked.filter((call) => call.startsWith(FAR.name));
+    await bench.change('a');
+    await bench.change('b');
+    expect(ofSpare()).toEqual(['ap-1: accept a']);
+    await expect.poll(ofSpare).toEqual(['ap-1: accept a', 'ap-1: accept b']);
+  });
+
+  it('are decided by the paced replica if another one is silent', async () => {
+    const bench = new Bench(accepting);
+    await bench.change('a');
+    bench.silent.add(NEAR.name);
+    expect((await bench.change('b')).done.result.kind).toBe('change');
+  });
 });

@@ -13,6 +13,8 @@ import type { ReplicaSet } from './replica-set.ts';
 const BYTES_MAX = 1024 * 1024;
 /** A read may first query only a quorum of the replicas. It waits this long, plus two round trips, before it queries the rest. */
 const SPARE_MS = 10;
+/** Under load, a replica that no quorum needs gets the accepts of this much time together, and so syncs its disk once for them. */
+const PACE_MS = 5;
 
 /** An operation on one register, as seen by the round that carries its messages. */
 export interface Participant {
@@ -65,6 +67,8 @@ export class Rounds {
   readonly #context: RoundContext;
   /** The rounds that are still collecting operations. They are sent at the end of this turn of the event loop. */
   #next = new Map<ReplicaSet, Round[]>();
+  /** The calls that wait for the end of the present interval of `PACE_MS`. It is `undefined` if no interval is running. */
+  #paced: (() => void)[] | undefined;
 
   constructor(context: RoundContext) {
     this.#context = context;
@@ -87,6 +91,26 @@ export class Rounds {
       rounds.push(round);
     }
     round.add({ participant, outgoing }, question);
+  }
+
+  /** Makes a call at once if there was none in the last `PACE_MS`, and otherwise together with the others of this interval. */
+  pace(call: () => void): void {
+    if (this.#paced) {
+      this.#paced.push(call);
+      return;
+    }
+    this.#beginInterval();
+    call();
+  }
+
+  #beginInterval(): void {
+    const calls: (() => void)[] = [];
+    this.#paced = calls;
+    this.#context.clock.timer(PACE_MS, () => {
+      this.#paced = undefined;
+      if (calls.length > 0) this.#beginInterval();
+      for (const call of calls) call();
+    });
   }
 
   #beginAll(): void {
@@ -147,7 +171,7 @@ class Round {
   /**
    * Sends the batch of messages. A read (`query`) goes first to just a quorum if all replicas are near and live, and the layout is not
    * changing. That saves work at the others. If the first replies do not decide it, the others are asked, which is quick because they are
-   * near.
+   * near. An accept goes to all, but those beyond such a quorum are paced.
    */
   begin(): void {
     const { clock, askReplicas } = this.#context;
@@ -156,9 +180,14 @@ class Round {
     const { requestId } = (this.#entries[0] as Entry).participant;
     const patienceMs = this.#replicas.patienceMs();
     this.#sentAtMs = clock.monotonicMs();
+    const needed = this.#kind === 'accept' ? this.#replicas.enoughOf(this.#to) : this.#asked;
     for (const member of this.#asked) {
-      const asking = askReplicas.ask(member.name, this.#keys, this.#questions, requestId, patienceMs);
-      void asking.then((replies) => this.#onAnswer({ member, replies, ms: clock.monotonicMs() - this.#sentAtMs }));
+      const ask = (): void => {
+        const asking = askReplicas.ask(member.name, this.#keys, this.#questions, requestId, patienceMs);
+        void asking.then((replies) => this.#onAnswer({ member, replies, ms: clock.monotonicMs() - this.#sentAtMs }));
+      };
+      if (needed.includes(member) || this.#isOwn(member)) ask();
+      else this.#rounds.pace(ask);
     }
     this.#cancelTimer = clock.timer(isQuery ? SPARE_MS + 2 * this.#replicas.farthestMs() : patienceMs, () =>
       this.#handOver(),
