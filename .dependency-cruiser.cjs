@@ -40,6 +40,7 @@ const NODE_FOLDERS = [
   'layout',
   'rebalance',
   'requests',
+  'watch',
   'connect',
 ];
 module.exports = {

@@ -1,5 +1,5 @@
 import { deadFromMs } from '@meridian/core/wire/stored-record';
-import { compareDeadOrder, type DeadOrder, deadPlaceOf, parseDeadPlace } from '@meridian/server/adapters/dead-place';
+import { compareDeadOrder, type DeadOrder, deadPlaceOf, parseDeadPlace } from '@meridian/server/ports/dead-place';
 import type { DeadPage, DeadPlace, PageLimits, StoredRow } from '@meridian/server/ports/store';
 
 /** The same bytes are asked for again and again, and decoding them would take a tenth of a simulated run. */

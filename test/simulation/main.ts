@@ -19,6 +19,7 @@ if (values.help) {
   npm run sim -- --seed 17              one seed, twice, with its story
   npm run sim -- --seeds 1000 --from 1  many
   npm run sim -- --from 3000001         seeds in which every operation meets all others
+  npm run sim -- --from 4000001         seeds with many watchers
   npm run sim -- --table                the bugs that the simulator must find, each a change to the source
   npm run sim -- --bug NAME             with one of these bugs, until a seed finds it
   npm run sim -- --bug NAME --seed 17   the same in one seed`);

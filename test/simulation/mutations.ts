@@ -6,6 +6,7 @@ import { LEASE_MUTATIONS } from './lease-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { REGISTER_MUTATIONS } from './register-mutations.ts';
 import { SHARING_MUTATIONS } from './sharing-mutations.ts';
+import { WATCH_MUTATIONS } from './watch/mutations.ts';
 
 const NODE = 'packages/server/src/node';
 const REGISTERS = `${NODE}/registers`;
@@ -16,6 +17,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...RESTORE_MUTATIONS,
   ...SHARING_MUTATIONS,
   ...COMPANY_MUTATIONS,
+  ...WATCH_MUTATIONS,
   ...COUNTER_MUTATIONS,
   ...LEASE_MUTATIONS,
   ...LAYOUT_MUTATIONS,

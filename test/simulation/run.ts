@@ -31,6 +31,9 @@ import { Trace } from './trace.ts';
 import { Upgrades } from './upgrades.ts';
 import { EPOCH_MS, VirtualTime } from './virtual-time.ts';
 import { RECOVERY_MS, until, untilLagEnds } from './waits.ts';
+import { runSeed as runWatchSeed } from './watch/run.ts';
+import { WATCH_SEEDS } from './watch/seeds.ts';
+import { Watchers } from './watch/watchers.ts';
 
 const SETUP_MS = 10_000;
 /** The others need time to remove deleted records without a retired store, before it comes back. */
@@ -65,6 +68,8 @@ const IN_FLIGHT_BYTES_MORE = 18_000;
 const INBOX_BYTES_MORE = 12_000;
 /** A change of the layout waits until all streams are at their end. With smaller windows they would never get there under load. */
 const LAYOUT_STREAM_LIMITS = { batchRowsMax: 16, batchBytesMax: 4_000, windowBytes: 12_000 };
+/** They watch only some namespaces, because a watched one writes its chosen flags sooner. */
+const WATCHERS = 2;
 /** Of the clients, one of each kind. */
 const FEW_CLIENTS = 4;
 
@@ -131,6 +136,7 @@ function hasLeases(seed: number): boolean {
 
 /** One run: starts a cluster, injects faults under load, ends them, waits, and checks. Depends on nothing but `seed`. */
 export async function runSeed(seed: number): Promise<RunResult> {
+  if (seed > WATCH_SEEDS) return runWatchSeed(seed);
   if (seed > COMPANY_SEEDS) return runCompanySeed(seed);
   const run = new Run(seed);
   const failure = await run.play().then(
@@ -275,6 +281,8 @@ class Run {
       frequentFaultOf(this.#seed) === 'long-splits' ? 6 : 1,
       (error) => (this.#broken ??= error),
     );
+    const watchers = new Watchers(this.#cluster, new SeededRandom(~this.#seed), (error) => (this.#broken ??= error));
+    watchers.start(WATCHERS, ALL_NAMESPACES);
     void this.#sample().catch((error: unknown) => (this.#broken ??= error));
     if (!isOnlyLayout(this.#seed)) void this.#faults.run();
     void this.#counters?.run(COUNTING_CLIENTS).catch((error: unknown) => (this.#broken ??= error));
@@ -307,6 +315,7 @@ class Run {
     await untilLagEnds(this.#cluster, 'lag to end again');
     await this.#cluster.caches?.readAll();
     await this.#untilEqual();
+    await watchers.finish();
     if (this.#seed % 5 === 2) await this.#playCalm();
     if (!this.#layouts) await this.#playLast();
     this.#check();

@@ -18,6 +18,7 @@ import {
   REMOVE_EVERY_MS,
   type StreamLimits,
   TOMBSTONES_KEPT_MS,
+  type WatchLimits,
 } from '@meridian/server/node/limits';
 import { MeridianNode } from '@meridian/server/node/node';
 import type { ClusterAlerts } from '@meridian/server/observability/alerts/cluster-alerts';
@@ -48,6 +49,9 @@ const STREAM_LIMITS: StreamLimits = { batchRowsMax: 4, batchBytesMax: 2_000, win
 /** Small, so that a few dozen keys fill several segments. */
 const SEGMENT_LIMITS = { segmentBytes: 600, page: { rowsMax: 3, bytesMax: 1_000 } };
 
+/** Small, so that a few dozen keys fill many pages, and a page is delivered in several turns. */
+const WATCH_LIMITS = { pageRowsMax: 4, pageBytesMax: 600, batchBytesMax: 400, watchersInTurn: 2, readersMax: 2 };
+
 /** Small, so that a few dozen keys have many digests. */
 const CHUNK_KEYS = 4;
 
@@ -71,6 +75,9 @@ export class SimulatedCluster {
   /** For nodes that start later. Often, so that records are removed while there are faults. */
   removeEveryMs = REMOVE_EVERY_MS;
   tombstonesKeptMs = TOMBSTONES_KEPT_MS;
+  /** For nodes that start later. None, so that short runs remove records. */
+  keepDeletedMs = 0;
+  watchLimits: Partial<WatchLimits> = WATCH_LIMITS;
   /** For nodes that start later. */
   compareEveryMs = COMPARE_EVERY_MS;
   /** For nodes that start later. */
@@ -231,6 +238,8 @@ export class SimulatedCluster {
       removeEveryMs: this.removeEveryMs,
       compareEveryMs: this.compareEveryMs,
       tombstonesKeptMs: this.tombstonesKeptMs,
+      keepDeletedMs: this.keepDeletedMs,
+      watchLimits: this.watchLimits,
       ...(this.meter ? { meter: this.meter } : {}),
       alertNews: alerts,
       // Simulated stores have no files to verify. `damageDisk` ends the node and salvages its store.

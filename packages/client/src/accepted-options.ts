@@ -1,5 +1,6 @@
 import type * as Options from './options.ts';
 import type { ListRange } from './types.ts';
+import type { LockOptions, MirrorOptions, WatchOptions } from './watch/types.ts';
 
 /** Names of options, and what to do instead of using them. The names are matched in lower case, without `_` and `-`. */
 export type Advice = readonly (readonly [names: RegExp, instead: string])[];
@@ -54,6 +55,7 @@ export const HINTS: Advice = [
   [/^(?:password|username|auth|apikey|token)$/, 'A client logs in with the option `token` of its constructor.'],
   [/^(?:url|host|port)$/, 'The option `endpoint` of the constructor names the node.'],
   [/^type$/, 'The result of `get` has the parsed `value`, and `getRaw` returns the bytes.'],
+  [/^wait/, 'To wait for a change, use `watch`.'],
   [/^cachettl$/, 'Use `maxStalenessMs` to say how old a value may be.'],
   [/^metadata$/, 'It is not stored: put it into the value.'],
 ];
@@ -112,6 +114,27 @@ export const RANGE = namesOf<ListRange>({
 export const LIST = reading([...RANGE, ...read, 'maxItems', 'batchSize', 'count'], FILTER);
 /** If a misspelt bound were ignored, the caller would go on to work on keys that it did not mean. */
 export const LIST_RANGE = reading(LIST.names, FILTER, [/(?:)/, `A range has \`${RANGE.join('`, `')}\`.`]);
+
+const following = { namespace: true, signal: true, onError: true } as const;
+const UNKNOWN_SCOPE: Advice[number] = [
+  /^(?:keys|start|end|rangeend|withprefix|recurse|recursive)$/,
+  'It takes one `prefix` or one `key`.',
+];
+export const WATCH = reading(
+  ['prefix', 'key', ...namesOf<WatchOptions>({ ...following, cursor: true, values: true, progressMs: true })],
+  [
+    /^(?:since|from|after|index|(?:start)?rev(?:ision)?|resume(?:after|token|from)?|lasteventid)$/,
+    'Use `cursor`, with that of an event.',
+  ],
+  UNKNOWN_SCOPE,
+  FILTER,
+);
+export const MIRROR = reading(['prefix', 'key', ...namesOf<MirrorOptions>(following)], UNKNOWN_SCOPE, FILTER);
+export const LOCK = writing(
+  namesOf<LockOptions>({ namespace: true, ttlSeconds: true, waitMs: true, signal: true }),
+  [/^(?:wait|retr|acquire)|timeout(?:ms)?$/, 'Use `waitMs` to limit the wait for the lock.'],
+  [/duration/, 'Use `ttlSeconds`.'],
+);
 
 export const RESTORE = writing(LEDGER.names);
 export const WRITE = writing(namesOf<Options.WriteOptions>(write));

@@ -90,7 +90,10 @@ export class Attempts {
 
   #onResult(result: AttemptResult): void {
     // This attempt was aborted, because another node answered first or the caller gave up.
-    if (this.#stop.signal.aborted) return;
+    if (this.#stop.signal.aborted) {
+      result.served?.answer.stream?.cancel().catch(() => undefined);
+      return;
+    }
     this.#running -= 1;
     const { outcome, served } = result;
     if (served && outcome === 'decided' && (served.answer.status < 400 || !this.#isInDoubt())) {

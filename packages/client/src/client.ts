@@ -20,6 +20,7 @@ import { type Digits, digitsIn } from './exact-json.ts';
 import { optionsOf, refusal, warnOnce } from './given-options.ts';
 import { jsonText } from './json-text.ts';
 import { checkBound, type Listing, listingOf, pageSizeOf } from './listing.ts';
+import { type LockedKey, withLock } from './lock.ts';
 import type {
   ClientOptions,
   ClusterOptions,
@@ -41,6 +42,9 @@ import { JSON_BODY, Requests } from './requests.ts';
 import type * as Api from './types.ts';
 import { update } from './update.ts';
 import { contextOfWinner, withText } from './values.ts';
+import { type Mirror, Mirrors } from './watch/mirror.ts';
+import type { HeldLock, LockOptions, MirrorOptions, Watch, Watched, WatchOptions } from './watch/types.ts';
+import { watch, watchedIn } from './watch/watch.ts';
 
 export type * from './options.ts';
 
@@ -62,6 +66,7 @@ const LIMIT_WARNING =
  */
 export class MeridianClient extends ClusterClient {
   readonly #requests: Requests;
+  readonly #mirrors: Mirrors;
   /** What was rounded when the keys at these paths were read, the latest last. */
   readonly #digits = new Map<string, Digits>();
 
@@ -69,6 +74,7 @@ export class MeridianClient extends ClusterClient {
     const requests = new Requests(options);
     super(requests);
     this.#requests = requests;
+    this.#mirrors = new Mirrors(requests);
   }
 
   /** The node that gets the requests. With several nodes, the one that is preferred at the moment. */
@@ -185,6 +191,7 @@ export class MeridianClient extends ClusterClient {
     const { min, max, create } = options;
     const change = { increment: by, min, max, create, ttl: ttlOf(options) };
     const answer = this.#requests.fromMeridian(ensureSuccess(await this.#edit(key, change, options)));
+    await this.#mirrored(key, headOf(answer), options);
     const { parse } = this.#requests;
     if (hasFields(by)) return sumsOf(by, exactValueIn(answer) ?? (await this.#exactValue(key, options)), parse);
     const sum = counterIn(answer, parse);
@@ -202,7 +209,7 @@ export class MeridianClient extends ClusterClient {
   async touch(key: string, ttlSeconds: number | null, given?: EditOptions): Promise<Api.Written | undefined> {
     const options = optionsOf('touch', given, Accepted.EDIT);
     const answer = unlessNotFound(await this.#edit(key, { ttl: ttlSeconds }, options));
-    return answer && this.#written(answer);
+    return answer && this.#written(key, answer, options);
   }
 
   /**
@@ -214,7 +221,7 @@ export class MeridianClient extends ClusterClient {
     const options = optionsOf('merge', given, Accepted.MERGE);
     // Nodes of earlier releases refuse `create`, even if it is false.
     const change = { merge: fields, create: options.create || undefined, ttl: ttlOf(options) };
-    return this.#written(ensureSuccess(await this.#edit(key, change, options)));
+    return this.#written(key, ensureSuccess(await this.#edit(key, change, options)), options);
   }
 
   /** Creates or replaces a JSON value. Its text is stored exactly as given. */
@@ -230,7 +237,7 @@ export class MeridianClient extends ClusterClient {
     // The server would read a body of this type as an envelope, and only an envelope can name a time.
     if (essenceOf(contentType) === JSON_MEDIA || 'expiresAt' in lifetimeFields(options))
       return this.#put(key, bytesFields(body, contentType), options);
-    return this.#write('PUT', this.#keyPath(key, options), body, contentType, options, ttlOf(options));
+    return this.#write('PUT', key, body, contentType, options, ttlOf(options));
   }
 
   /**
@@ -260,7 +267,8 @@ export class MeridianClient extends ClusterClient {
     const path = this.#keyPath(key, options);
     const headers = writeHeaders(options);
     const answer = await this.#requests.answer({ method: 'DELETE', path, headers }, options);
-    return { existed: this.#requests.fromMeridian(unlessNotFound(answer)) !== undefined, head: headOf(answer) };
+    const [existed, head] = [this.#requests.fromMeridian(unlessNotFound(answer)) !== undefined, headOf(answer)];
+    return { existed, head, ...(existed && (await this.#mirrored(key, head, options))) };
   }
 
   /**
@@ -356,7 +364,65 @@ export class MeridianClient extends ClusterClient {
       },
       options,
     );
-    return this.#requests.listIn<Api.BatchResult>(this.#requests.json(answer), 'results').map(withText);
+    const results = this.#requests.listIn<Api.BatchResult>(this.#requests.json(answer), 'results').map(withText);
+    // Only the result of a read says whether there is a conflict.
+    const writes = results.filter(({ status, conflict }) => Number(status) < 300 && conflict === undefined);
+    await Promise.all(writes.map((result) => this.#mirrored(result.key ?? '', result, options)));
+    return results;
+  }
+
+  /**
+   * Follows the keys with a prefix, or one `{ key }`: first their state, between the events `reset` and `ready`, and then their changes.
+   * Quick changes of a key may arrive as one, and a key never goes back to an older value, except after a `reset`.
+   *
+   * If the connection breaks, the watch goes on where it was, at any of the client's nodes. It fails only if its first connection does, or
+   * if a retry cannot help, as with a revoked token.
+   */
+  watch<Value = unknown>(watched?: string | (Partial<Watched> & WatchOptions), options?: WatchOptions): Watch<Value> {
+    return watch(this.#requests, ...watchedIn('watch', watched, options));
+  }
+
+  /**
+   * Keeps a copy of the keys with a prefix in memory, and resolves once it is complete. It answers without waiting, also while no node
+   * can be reached. Writes of this client wait until its mirrors show them, for a second at most.
+   */
+  async mirror<Value = unknown>(
+    watched?: string | (Partial<Watched> & MirrorOptions),
+    options?: MirrorOptions,
+  ): Promise<Mirror<Value>> {
+    return this.#mirrors.open(...watchedIn('mirror', watched, options, Accepted.MIRROR));
+  }
+
+  /**
+   * Waits for a lock, does `work` while it renews the lock, and releases it. It needs a namespace of mode strong. Waiters get the lock in no
+   * particular order, and a holder that asks for it again waits for itself.
+   * @throws MeridianRequestError LOCK_BUSY after `waitMs`; LOCK_LOST if the lock was lost before the work ended; what `work` throws
+   */
+  lock<Result>(key: string, options: LockOptions, work: (lock: HeldLock) => Result | Promise<Result>): Promise<Result>;
+  lock<Result>(key: string, work: (lock: HeldLock) => Result | Promise<Result>, options?: LockOptions): Promise<Result>;
+  async lock<Result>(key: string, second: unknown, third: unknown): Promise<Result> {
+    const [given, work] = typeof second === 'function' ? [third, second] : [second, third];
+    const options = optionsOf('lock', given as LockOptions | undefined, Accepted.LOCK);
+    return withLock(this.#lockedKey(key, options), options, work as (lock: HeldLock) => Result);
+  }
+
+  #lockedKey(key: string, { namespace }: LockOptions): LockedKey {
+    const strong = { namespace, consistency: 'strong' } as const;
+    return {
+      key,
+      create: (value, options) => this.put(key, value, { ...options, ...strong }),
+      read: (options) => this.get(key, { ...options, ...strong }),
+      touch: (ttlSeconds, options) => this.touch(key, ttlSeconds, { ...options, ...strong }),
+      delete: (options) => this.delete(key, { ...options, ...strong }),
+      untilFree: async (holdMs, options) => {
+        const query = { wait: `${Math.max(0, Math.ceil(holdMs))}ms` };
+        const request = { path: this.#keyPath(key, strong), query, headers: { 'if-none-match': '*' }, holdMs };
+        return (
+          unlessNotFound(await this.#requests.answer({ method: 'GET', ...request }, { ...options, ...strong })) ===
+          undefined
+        );
+      },
+    };
   }
 
   /** Lists the values of a key that lost a last-writer-wins conflict, latest first. */
@@ -394,27 +460,27 @@ export class MeridianClient extends ClusterClient {
 
   async #put(key: string, fields: EnvelopeTexts, options: WriteOptions): Promise<Api.Written> {
     const body = envelope({ ...fields, ...lifetimeFields(options) });
-    return this.#write('PUT', this.#keyPath(key, options), body, 'application/json', options);
+    return this.#write('PUT', key, body, 'application/json', options);
   }
 
   async #create(key: string, fields: EnvelopeTexts, options: WriteOptions): Promise<Api.Written> {
-    const path = this.#keyPath(key, options);
     const body = envelope({ key: JSON.stringify(key), ...fields, ...lifetimeFields(options) });
-    return this.#write('POST', path, body, 'application/json', options);
+    return this.#write('POST', key, body, 'application/json', options);
   }
 
   async #write(
     method: 'PUT' | 'POST',
-    path: string,
+    key: string,
     body: string | Uint8Array,
     contentType: string,
     options: WriteOptions,
     ttl?: number | null,
   ): Promise<Api.Written> {
+    const path = this.#keyPath(key, options);
     const headers = { 'content-type': contentType, ...writeHeaders(options) };
     const place = method === 'PUT' ? { path } : { path: this.#keysPath(options), keyPath: path };
     const query = { ttl: ttl === null ? 'null' : ttl };
-    return this.#written(await this.#requests.send({ method, ...place, body, headers, query }, options));
+    return this.#written(key, await this.#requests.send({ method, ...place, body, headers, query }, options), options);
   }
 
   async #edit(key: string, change: object, options: EditOptions): Promise<HttpAnswer> {
@@ -424,10 +490,21 @@ export class MeridianClient extends ClusterClient {
     return this.#requests.answer({ method: 'PATCH', path, body, headers }, options);
   }
 
-  #written(sent: HttpAnswer): Api.Written {
+  async #written(key: string, sent: HttpAnswer, options: RequestOptions): Promise<Api.Written> {
     const answer = this.#requests.fromMeridian(sent);
     const { expiresAt = null } = this.#requests.json(answer) as { readonly expiresAt?: string | null };
-    return { isNew: answer.status === 201, expiresAt, head: valueHeadOf(answer) };
+    const head = valueHeadOf(answer);
+    return { isNew: answer.status === 201, expiresAt, head, ...(await this.#mirrored(key, head, options)) };
+  }
+
+  /** Waits until this client's mirrors show a write. */
+  async #mirrored(
+    key: string,
+    head: Pick<Api.AnswerHead, 'context'>,
+    options: RequestOptions,
+  ): Promise<Pick<Api.Written, 'mirrored'>> {
+    const mirrored = await this.#mirrors.untilShown(this.#requests.namespaceOf(options), key, head);
+    return mirrored === undefined ? {} : { mirrored };
   }
 }
 

@@ -21,6 +21,10 @@ export interface HttpRequest {
   readonly timeoutMs?: number | undefined;
   /** How much longer the whole request may take. */
   readonly waitMs?: number;
+  /** For how long the server may hold a read back on purpose, because it waits for a change. Until then no other node is asked. */
+  readonly holdMs?: number;
+  /** The body of a successful answer is not read, but returned as `stream`. */
+  readonly isStream?: boolean;
   /** Aborts the wait. The server may still apply a change that was sent. */
   readonly signal?: AbortSignal | undefined;
   /** Called when an answer begins. The rest of a long answer may take a while. */
@@ -33,6 +37,8 @@ export interface HttpAnswer {
   readonly status: number;
   readonly headers: Headers;
   readonly bytes: Uint8Array;
+  /** See `isStream`. Whoever gets it must read it to its end, or cancel it. */
+  readonly stream?: ReadableStream<Uint8Array>;
 }
 
 /** How much longer the client waits than the server's deadline, for the time on the network. */
@@ -41,7 +47,7 @@ const TRAVEL_MS = 2_000;
 const BODY_BYTES_PER_MS = 125;
 
 /** The longest timeout that timers support. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
+export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Sends requests to one node, or to the best of several. */
 export interface Sender {
@@ -96,7 +102,12 @@ export class HttpConnection implements Sender {
   async #exchange(request: HttpRequest, timeoutMs: number): Promise<HttpAnswer> {
     request.signal?.throwIfAborted();
     const startedMs = performance.now();
-    let waitedMs = timeoutMs + (request.waitMs ?? 0) + TRAVEL_MS + (request.body?.length ?? 0) / BODY_BYTES_PER_MS;
+    let waitedMs =
+      timeoutMs +
+      (request.waitMs ?? 0) +
+      (request.holdMs ?? 0) +
+      TRAVEL_MS +
+      (request.body?.length ?? 0) / BODY_BYTES_PER_MS;
     const end = new AbortController();
     let isLate = false;
     const giveUpAfter = (ms: number) =>
@@ -119,6 +130,8 @@ export class HttpConnection implements Sender {
         ...(request.body === undefined ? {} : { body: request.body as string | Uint8Array<ArrayBuffer> }),
       });
       request.onHead?.();
+      if (request.isStream && response.status === 200 && response.body)
+        return { status: 200, headers: response.headers, bytes: new Uint8Array(), stream: response.body };
       clearTimeout(timer);
       waitedMs += Number(response.headers.get('content-length') ?? 0) / BODY_BYTES_PER_MS;
       timer = giveUpAfter(waitedMs - (performance.now() - startedMs));

@@ -56,14 +56,14 @@ export class Endpoints implements Sender {
 
   /** @throws like `HttpConnection.send`; if no node answered, one error that names all that were asked */
   async send(request: HttpRequest): Promise<HttpAnswer> {
-    const { timeoutMs = this.#timeoutMs, waitMs = 0 } = request;
+    const { timeoutMs = this.#timeoutMs, waitMs = 0, holdMs = 0 } = request;
     const startedMs = performance.now();
     if (startedMs >= this.#isDueAtMs) this.#comparison ??= this.#compare(Math.min(COMPARE_MS_MAX, timeoutMs / 2));
     await this.#comparison;
     const shareMs = (timeoutMs + waitMs) / 3;
     return this.#ask(request, {
       timeoutMs: timeoutMs - (performance.now() - startedMs),
-      patienceMs: request.method === 'GET' ? Math.min(SLOW_MS, shareMs) : shareMs,
+      patienceMs: request.method === 'GET' ? holdMs + Math.min(SLOW_MS, shareMs) : shareMs,
     });
   }
 
@@ -75,7 +75,7 @@ export class Endpoints implements Sender {
   /** What happens here says nothing about which node is the nearest. */
   async #askHolder(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const forget = (): void => this.#holders.forget(nodes[0] as HttpConnection);
-    const slow = setTimeout(forget, SLOW_MS);
+    const slow = setTimeout(forget, SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer, node } = await new Attempts(nodes, request, pace).run();
       if (node !== nodes[0] || answer.status >= 500) forget();
@@ -94,7 +94,7 @@ export class Endpoints implements Sender {
     const [preferred] = this.#nodes;
     const askedMs = performance.now();
     // If the node has stopped, only the requests that it has got by then wait for it.
-    const slow = setTimeout(() => this.#compareSoon(), SLOW_MS);
+    const slow = setTimeout(() => this.#compareSoon(), SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer, node } = await new Attempts(this.#nodes, request, pace).run();
       if (node !== preferred || answer.status >= 500) this.#compareSoon();

@@ -22,7 +22,7 @@ export interface ClientCertificate {
 
 /**
  * Returns a `fetch` that trusts only the root certificates of `ca`, and shows the client's certificate to the server. Node's own
- * `fetch` has no options for that, so this one uses `node:https`, for what the client needs: whole bodies and no redirects.
+ * `fetch` has no options for that, so this one uses `node:https`, for what the client needs: requests with whole bodies, and no redirects.
  * @throws TypeError on platforms without `node:https`, and if a certificate or key cannot be used
  */
 export function fetchOverTls({ ca, clientCertificate }: TlsOptions): typeof fetch {
@@ -104,7 +104,10 @@ function responseOf(answer: IncomingMessage, unpacker: (() => Transform) | undef
 function bodyOf(answer: IncomingMessage, content: Readable): ReadableStream<Uint8Array> {
   return new ReadableStream({
     start: (controller) => {
-      content.on('data', (part: Uint8Array) => controller.enqueue(part));
+      content.on('data', (part: Uint8Array) => {
+        controller.enqueue(part);
+        if ((controller.desiredSize ?? 0) <= 0) content.pause();
+      });
       content.on('end', () => controller.close());
       for (const stream of new Set([answer, content]))
         stream.on('error', (error) => {
@@ -112,6 +115,11 @@ function bodyOf(answer: IncomingMessage, content: Readable): ReadableStream<Uint
           content.destroy();
           controller.error(error);
         });
+    },
+    pull: () => void content.resume(),
+    cancel: () => {
+      content.removeAllListeners('data').removeAllListeners('end');
+      answer.destroy();
     },
   });
 }

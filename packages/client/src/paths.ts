@@ -9,6 +9,10 @@ export function keysPath(namespace: string): string {
   return namespace === DEFAULT_NAMESPACE ? '/kv/' : `${namespacePath(namespace)}/kv/`;
 }
 
+export function watchPath(namespace: string): string {
+  return namespace === DEFAULT_NAMESPACE ? '/watch' : `${namespacePath(namespace)}/watch`;
+}
+
 export function namespacePath(namespace: string): string {
   if (typeof namespace !== 'string' || ['', '.', '..'].includes(namespace) || !namespace.isWellFormed()) {
     throw new MeridianRequestError(

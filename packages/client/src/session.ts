@@ -51,12 +51,17 @@ function latest(tokens: readonly string[]): readonly string[] {
 /** The latest write of each store that the token covers, by the store's id. */
 function seenBy(token: string): ReadonlyMap<string, number> | undefined {
   try {
-    const base64 = token.slice(0, -SIGNATURE_LENGTH).replaceAll('-', '+').replaceAll('_', '/');
-    const reader = new ByteReader(Uint8Array.from(atob(base64), (unit) => unit.charCodeAt(0)));
+    const reader = new ByteReader(payloadOf(token));
     const seen = new Map<string, number>();
     for (let left = reader.count(); left > 0; left--) seen.set(reader.shortText(), reader.varint());
     return reader.isAtEnd ? seen : undefined;
   } catch {
     return undefined;
   }
+}
+
+/** The bytes of a session token or a context, without the signature. */
+export function payloadOf(token: string): Uint8Array {
+  const base64 = token.slice(0, -SIGNATURE_LENGTH).replaceAll('-', '+').replaceAll('_', '/');
+  return Uint8Array.from(atob(base64), (unit) => unit.charCodeAt(0));
 }

@@ -129,6 +129,8 @@ export interface Written {
    */
   readonly expiresAt: string | null;
   readonly head: ValueHead;
+  /** Only if this client has a mirror of the key: whether that shows the write. The call waits a second for it. */
+  readonly mirrored?: boolean;
 }
 
 export interface Updated<Value = unknown> extends Written {
@@ -153,6 +155,8 @@ export interface Deleted {
   /** True if the key had a live value before, as far as the node knew. If not, nothing was written. */
   readonly existed: boolean;
   readonly head: AnswerHead;
+  /** As in `Written`. */
+  readonly mirrored?: boolean;
 }
 
 export interface ListedKey<Value = unknown> extends Partial<Entry<Value>> {
@@ -255,6 +259,8 @@ export interface NamespaceSettings {
   readonly ledger?: { readonly keepSeconds: number };
   /** How many bytes the keys and values may take, each counted once. `null`: any number. Nodes before 0.2.0 do not support it. */
   readonly quotaBytes?: number | null;
+  /** How long deleted and expired keys stay on the disks, and so how long a watcher may be away without a reset. Without it, 30. */
+  readonly keepDeletedSeconds?: number;
   /** In mode strong: the regions that answer linearizable reads alone. Writes wait for all of them. */
   readonly localReads?: 'none' | 'all' | readonly string[];
 }

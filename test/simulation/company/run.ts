@@ -12,6 +12,7 @@ import { SimulatedCluster } from '../simulated-cluster.ts';
 import { Trace } from '../trace.ts';
 import { VirtualTime } from '../virtual-time.ts';
 import { until, untilLagEnds } from '../waits.ts';
+import { Watchers } from '../watch/watchers.ts';
 import type { StoreWatcher } from '../watched-store.ts';
 import { checkBackup, takeBackup } from './backup-check.ts';
 import { CompanyClient } from './company-client.ts';
@@ -29,6 +30,7 @@ const LONG_FAULTS_MS = 40_000;
 /** Enough to end a change of the layout, or to compare the records of a replaced store. */
 const SETTLED_MS = 60_000;
 const REMOVE_EVERY_MS = 250;
+const WATCHERS = 3;
 /** A change of the layout waits until all streams are at their end, which small windows would never reach under this load. */
 const STREAM_LIMITS = { batchRowsMax: 16, batchBytesMax: 8_000, windowBytes: 32_000 };
 
@@ -159,6 +161,8 @@ class CompanyRun {
   async #script(): Promise<void> {
     const [cluster, front, judge, layouts] = [this.#cluster, this.#front, this.#judge, this.#layouts];
     await this.#setUp();
+    const watchers = new Watchers(cluster, new SeededRandom(~this.#seed), this.#onBroken);
+    watchers.start(WATCHERS, NAMESPACES);
     let isOver = false;
     const working = Promise.all(this.#clients.map((client) => client.run(() => isOver)));
     for (const running of [working, this.#faults.run(), layouts?.run(), cluster.caches?.injectFaults()])
@@ -180,6 +184,7 @@ class CompanyRun {
       },
     );
     checkNothingIsLost(judge, front.nowMs);
+    await watchers.finish();
     front.mustSucceed = true;
     await Promise.all(this.#clients.map((client) => readEverywhere(front, judge, client)));
     await takeBackup(front);

@@ -6,6 +6,7 @@ import {
   type KeptDrop,
   lastGenerationOf,
   namespaceIdFor,
+  settingsOf,
 } from './namespace-definition.ts';
 
 /**
@@ -41,12 +42,9 @@ function nextVersionBase(others: readonly Pick<Former, 'versionBase'>[], nowMs: 
 
 /** The definition after its namespace is dropped. The data can be restored for `keepMs`; with 0 it is removed at once. */
 export function dropped(definition: Definition, nowMs: number, keepMs: number): Definition {
-  const { generation, mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes, localReads } =
-    definition;
   if (keepMs <= 0) return { ...definition, isDropped: true };
-  const settings = { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes, localReads };
-  const { versionBase } = definition;
-  const drop: KeptDrop = { generation, ...settings, versionBase, droppedAtMs: nowMs, keptUntilMs: nowMs + keepMs };
+  const { generation } = definition;
+  const drop: KeptDrop = { generation, ...settingsOf(definition), droppedAtMs: nowMs, keptUntilMs: nowMs + keepMs };
   return { ...definition, isDropped: true, kept: [...(definition.kept ?? []), drop].slice(-KEPT_MAX) };
 }
 
@@ -78,6 +76,7 @@ export function withFilling(
     ledgerKeepSeconds = former.ledgerKeepSeconds,
     quotaBytes = former.quotaBytes,
     localReads = former.localReads,
+    keepDeletedSeconds = former.keepDeletedSeconds,
   } = settings;
   const generation = Math.max(lastGenerationOf(former), inBackup.generation) + 1;
   const filling: KeptDrop = {
@@ -88,6 +87,7 @@ export function withFilling(
     defaultTtlSeconds,
     ledgerKeepSeconds,
     quotaBytes: quotaBytes ?? undefined,
+    keepDeletedSeconds,
     droppedAtMs: nowMs,
     keptUntilMs: nowMs + keepMs,
     isFilling: true,

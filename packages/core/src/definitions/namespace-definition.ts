@@ -69,11 +69,24 @@ export function namespaceNameOf(id: NamespaceId): string {
 
 /** Builds the `Namespace` object from the stored settings of a live namespace, or of a dropped one that can still be restored. */
 export function namespaceOf(name: string, definition: Definition | KeptDrop): Namespace {
-  const { generation, mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes, localReads } =
-    definition;
-  const id = namespaceIdFor(name, generation);
-  const settings = { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes, localReads };
-  return { id, name, ...settings, versionBase: definition.versionBase };
+  return { id: namespaceIdFor(name, definition.generation), name, ...settingsOf(definition) };
+}
+
+/** Takes the settings of a namespace from an object that has other fields too. */
+export function settingsOf(of: Settings): Settings {
+  const { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds } = of;
+  const { quotaBytes, localReads, keepDeletedSeconds, versionBase } = of;
+  return {
+    mode,
+    conflict,
+    placement,
+    defaultTtlSeconds,
+    ledgerKeepSeconds,
+    quotaBytes,
+    localReads,
+    keepDeletedSeconds,
+    versionBase,
+  };
 }
 
 export function lastGenerationOf({ generation, lastGeneration = 0 }: Definition): number {

@@ -31,6 +31,8 @@ export interface Namespace extends Placed {
   readonly quotaBytes?: number | undefined;
   /** The regions whose replicas hold leases, so that they answer strong reads without asking a quorum. `undefined` means none. */
   readonly localReads?: LocalReads | undefined;
+  /** How long deleted and expired keys stay at least, so that watchers can learn of them. `undefined` means the default. */
+  readonly keepDeletedSeconds?: number | undefined;
   /** Set if the namespace has come from a backup, or has replaced another one. Each change of a strong key gets a version above it. */
   readonly versionBase?: number | undefined;
 }
@@ -42,6 +44,8 @@ export function readsLocallyIn({ localReads }: Namespace, region: string): boole
 }
 
 export const DEFAULT_NAMESPACE = 'default';
+/** Enough for a watcher to notice that its node is gone, and to go on in another region. */
+export const KEEP_DELETED_SECONDS_DEFAULT = 30;
 export const LEDGER_KEEP_SECONDS_DEFAULT = 7 * 24 * 3600;
 
 /** Lists the placement of each namespace. For a namespace that is being moved to another placement, it lists both the new and the old. */

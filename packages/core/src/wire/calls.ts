@@ -1,5 +1,6 @@
 import type { ProposerId } from '../coordination/paxos/ballot.ts';
 import type { NamespaceId } from '../ids.ts';
+import type { ResetReason } from '../watch/position.ts';
 import {
   context,
   extraFields,
@@ -52,6 +53,7 @@ export const LEASE = 16;
 export const END_LEASE = 17;
 export const READ_MANY = 18;
 export const WRITE_MANY = 19;
+export const WATCH = 20;
 
 /**
  * Reads one key from a replica. Fields: the record key, and a session token whose writes the store must have before it answers. Result: the
@@ -189,11 +191,28 @@ const readMany = tuple(only(READ_MANY), list(recordKey, SHARED_MAX));
 /** Several WRITE calls, each with its extra fields. Result: `writeManyResult`. */
 const writeMany = tuple(only(WRITE_MANY), list(tuple(write, extraFields), SHARED_MAX));
 
+/** The most keys and prefixes that one WATCH call names. */
+export const WATCH_SCOPES_MAX = 64;
+/** The fields of a watcher's `Place`, in their order. */
+const watchPlace = tuple(sequence, whole, sequence, nullable(whole), nullable(text(1025)));
+/**
+ * Reads a page for watchers. Fields: the namespace, the id that the store must have, the keys (a text, and whether it is a prefix), the
+ * place to read from (null asks for the present place), and how long to wait for a change. Result: `watchResult`.
+ */
+const watch = tuple(
+  only(WATCH),
+  text<NamespaceId>(200),
+  storeId,
+  list(tuple(text(1024), flag), WATCH_SCOPES_MAX),
+  nullable(watchPlace),
+  whole,
+);
+
 const calls = [read, merge, write, scan, status, fetch, register, change, consult, latest] as const;
 /** The calls of protocol version 10: those of version 9, and four more. */
 export const callsOfVersion10 = [...calls, absent, digests, tombstones, removed] as const;
 export const callsOfVersion11 = [...callsOfVersion10, backup, scanBack, lease, endLease] as const;
-export const allCalls = [...callsOfVersion11, readMany, writeMany] as const;
+export const allCalls = [...callsOfVersion11, readMany, writeMany, watch] as const;
 export type Call = ValueOf<(typeof allCalls)[number]>;
 /** Checks a call of protocol version 9, in which unknown kinds of call are not allowed. */
 export const strictCall = oneOf(calls) as Shape<unknown> as Shape<Call>;
@@ -304,6 +323,25 @@ export const editedChangeResult = extended(changeResult, countedValue) as Shape<
 >;
 export type EditedChangeResult = ValueOf<typeof editedChangeResult>;
 
+/**
+ * The result of a WATCH call. Fields: the reason for a reset, the rows (list, key, sequence, time and record), the place after them, whether
+ * that is the end, the store's clock, its cut, its epoch, how long it has waited, and how stale it was then.
+ */
+export const watchResult = tuple(
+  nullable(text<ResetReason>(16)),
+  list(tuple(whole, recordKey, sequence, whole, bytes), 100_000),
+  watchPlace,
+  flag,
+  whole,
+  vector,
+  whole,
+  whole,
+  nullable(whole),
+);
+
+export type WatchCall = ValueOf<typeof watch>;
+export type WatchPlace = ValueOf<typeof watchPlace>;
+export type WatchResult = ValueOf<typeof watchResult>;
 export type ReadCall = ValueOf<typeof read>;
 export type ReadResult = ValueOf<typeof readResult>;
 export type WriteManyCall = ValueOf<typeof writeMany>;

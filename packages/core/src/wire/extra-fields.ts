@@ -94,6 +94,8 @@ export const EXTRA = {
   fieldContext: 23,
   /** REQUEST with a CHANGE: the sender's `Namespace.versionBase`, for the receiver may not know of a restore yet. The shape is `whole`. */
   versionBase: 24,
+  /** PING: whether stores may lack something that the sender's stream does not carry. The value has the shape `toldUnstreamed`. */
+  unstreamed: 25,
 } as const;
 /**
  * The versions that a node announces. Fields:
@@ -154,6 +156,8 @@ export const changedLinks = text(100_000);
 export const requestEpoch = whole;
 export const leavesOutDeleted = flag;
 export const hasUntold = flag;
+/** For records, and for registers. See `Unstreamed`. */
+export const toldUnstreamed = tuple(flag, flag);
 export const promisedPast = whole;
 export const neededByAll = whole;
 export const isNeverFilled = flag;

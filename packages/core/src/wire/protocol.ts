@@ -17,7 +17,7 @@
  *     (SCAN_BACK) and changed in place (`EXTRA.edit`), and records can have the subtotals of counters, and packed values. Stores
  *     grant each other leases (LEASE, END_LEASE).
  * 12. Records can have changes in place (record format 3). Edits can create a key, count in fields, and change hashes and sets.
- *     Reads and forwarded writes can share a call (READ_MANY, WRITE_MANY).
+ *     Reads and forwarded writes can share a call (READ_MANY, WRITE_MANY). Nodes read each other's changes for watchers (WATCH).
  */
 export const PROTOCOL_VERSION = 12;
 
@@ -68,3 +68,6 @@ export const MERGING_SINCE = 12;
 
 /** The first version whose nodes take several reads or writes in one call. */
 export const SHARED_CALLS_SINCE = 12;
+
+/** The first version whose nodes serve watchers, and keep what these need to know of removed records. */
+export const WATCH_SINCE = 12;

@@ -32,6 +32,7 @@ export function restoredSettings(definition: Definition, placement: Placement, r
     defaultTtl: defaultTtlSeconds,
     quotaBytes,
     ...(mode === 'strong' ? { localReads: readers.length > 0 ? readers : 'none' } : {}),
+    ...(definition.keepDeletedSeconds === undefined ? {} : { keepDeletedSeconds: definition.keepDeletedSeconds }),
     formerGeneration: definition.lastGeneration ?? definition.generation,
     ...(definition.versionBase === undefined ? {} : { formerVersionBase: definition.versionBase }),
   };

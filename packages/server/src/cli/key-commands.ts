@@ -1,6 +1,13 @@
 import type { Command } from 'commander';
 import type { Dependencies } from './dependencies.ts';
-import { addExplainOption, addKeyOptions, addReceiptOption, addWriteOptions, examples } from './options.ts';
+import {
+  addExplainOption,
+  addKeyOptions,
+  addReceiptOption,
+  addWatchOptions,
+  addWriteOptions,
+  examples,
+} from './options.ts';
 
 const MAX_STALENESS = [
   '--max-staleness <TIME>',
@@ -107,6 +114,31 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     )
     .action(async (prefix: string | undefined, flags) =>
       (await import('./commands/list.ts')).list(prefix, flags, dependencies),
+    );
+
+  addWatchOptions(
+    root
+      .command('watch')
+      .argument('[PREFIX]', 'only keys that begin with this text')
+      .summary('print keys as they change')
+      .description(
+        'Prints the keys and their values, and then each change, until it is stopped. It connects again by itself.',
+      ),
+  )
+    .option('--key <KEY>', 'only this key')
+    .option('--cursor <CURSOR>', 'go on from the cursor of an event of --json, or from "now" without the present keys')
+    .option('--no-values', 'print only the keys')
+    .option('--json', 'print one JSON object for each event')
+    .addHelpText(
+      'after',
+      examples(
+        'meridian watch flags/',
+        'meridian watch --key config --cursor now',
+        'meridian watch order: --json | jq .key',
+      ),
+    )
+    .action(async (prefix: string | undefined, flags) =>
+      (await import('./commands/watch.ts')).watch(prefix, flags, dependencies),
     );
 
   addKeyOptions(

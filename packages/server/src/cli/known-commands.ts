@@ -18,8 +18,9 @@ const SYNONYMS: readonly (readonly string[])[] = [
   'demo start run up',
   'serve server daemon',
   'token auth login user users',
-  // There is nothing like these.
-  'watch subscribe publish',
+  'watch subscribe psubscribe tail follow monitor',
+  // There is nothing like this.
+  'publish',
 ].map((line) => line.split(' '));
 
 /** @throws CommandFailure if the command line names a command that does not exist */

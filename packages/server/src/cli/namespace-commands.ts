@@ -54,6 +54,11 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
       seconds,
     )
     .option(
+      '--keep-deleted <SECONDS>',
+      'how long deleted and expired keys stay on the disks, so that watchers can be away that long: seconds, or 10m, 1d (default: 30)',
+      (text: string) => (text === '0' ? 0 : seconds(text)),
+    )
+    .option(
       '--quota <SIZE>',
       'refuse writes once keys and values take this much, each counted once: bytes, KiB, MiB or GiB; null for no quota',
       quota,

@@ -46,6 +46,10 @@ export function addKeyOptions(command: Command): Command {
   );
 }
 
+export function addWatchOptions(command: Command): Command {
+  return addSettings(command, [...CONNECTION, 'namespace', 'timeoutMs']);
+}
+
 /** For commands whose answers have receipts. Answers to batches have none. */
 export function addReceiptOption(command: Command): Command {
   return command.option(

@@ -91,6 +91,15 @@ export const SETTINGS = {
     unit: 'connections',
     description: 'How many of them may come from one address. Raise it behind a proxy',
   },
+  watchersMax: {
+    scope: 'node',
+    kind: integer(0, 1_000_000),
+    placeholder: 'COUNT',
+    fallback: '10000',
+    unit: 'connections',
+    description:
+      'How many watchers and waiting reads the node takes. Their connections do not count for the two limits above',
+  },
   queueMsMax: {
     scope: 'node',
     kind: integer(0, 10_000),

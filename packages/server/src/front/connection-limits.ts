@@ -33,10 +33,21 @@ export class ConnectionLimits {
   /** Must be called once for each new connection. */
   readonly admit = (connection: LimitedConnection): void => {
     const { address } = connection;
+    connection.onClose(() => this.#forget(connection, address));
+    this.#count(connection, address);
+  };
+
+  /** Leaves a connection out of the count, because another limit applies to it. Returns what counts it again, while it is still open. */
+  setAside(connection: LimitedConnection): () => void {
+    const { address } = connection;
+    this.#forget(connection, address);
+    return () => this.#count(connection, address);
+  }
+
+  #count(connection: LimitedConnection, address: string): void {
     const ofAddress = this.#byAddress.get(address) ?? new Group(this.#perAddressMax);
     this.#byAddress.set(address, ofAddress);
     for (const group of [ofAddress, this.#all]) group.members.add(connection);
-    connection.onClose(() => this.#forget(connection, address));
     for (const group of [ofAddress, this.#all]) {
       if (group.members.size <= group.max) continue;
       const closing = group.longestIdle() ?? connection;
@@ -44,7 +55,7 @@ export class ConnectionLimits {
       closing.destroy();
       if (closing === connection) return;
     }
-  };
+  }
 
   #forget(connection: LimitedConnection, address: string): void {
     this.#all.members.delete(connection);

@@ -14,6 +14,7 @@ import type { ClientCertificates } from '../ports/client-certificates.ts';
 import type { Compressor } from '../ports/compressor.ts';
 import type { Log } from '../ports/log.ts';
 import type { ArrivingBodies, UnsentAnswers } from './connection/client-memory.ts';
+import type { LongRequests } from './connection/long-requests.ts';
 import type { HttpLimits } from './limits.ts';
 import type { ClientAddresses, RequestIds } from './request/client.ts';
 import type { CorsOrigins } from './response/cors.ts';
@@ -58,6 +59,7 @@ export interface HttpContext {
   readonly limits: HttpLimits;
   readonly unsent: UnsentAnswers;
   readonly arriving: ArrivingBodies;
+  readonly longRequests: LongRequests;
   readonly pauses: Pauses;
   readonly compressor: Compressor;
   readonly log: Log;

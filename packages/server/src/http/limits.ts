@@ -63,6 +63,10 @@ export const BODY_BYTES_PER_SECOND_MIN = 8 * 1024;
 export const HEADER_BYTES_MAX = 16 * 1024;
 export const CONTENT_TYPE_LENGTH_MAX = 200;
 export const OPERATION_TIMEOUT_MS_MAX = 30_000;
+/** The longest that a read may wait for a change. */
+export const WAIT_MS_MAX = 600_000;
+/** How often a watcher is told of progress. Proxies close connections that are silent for a minute. */
+export const PROGRESS_MS = { min: 1_000, usual: 5_000, max: 600_000 } as const;
 export const LIST_LIMIT_DEFAULT = 100;
 export const LIST_LIMIT_MAX = 1000;
 export const BATCH_OPERATIONS_MAX = 1000;

@@ -1,7 +1,6 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { ConnectionLimits } from '../front/connection-limits.ts';
 import { takeTls } from '../front/tls-connections.ts';
 import { answerClientError, answerConnect, answerWithoutTls } from './client-errors.ts';
 import { closeUnlessAnswered, closeWhenSent } from './connection/closing.ts';
@@ -68,7 +67,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   });
   server.answerPlain({
     handle: handle as unknown as PlainHandling['handle'],
-    admit: new ConnectionLimits(limits.connectionsMax, limits.connectionsPerAddressMax).admit,
+    admit: http.longRequests.admit,
     isPlain: plainAt(http),
     headersTimeoutMs: limits.headersTimeoutMs,
     idleTimeoutMs: limits.idleTimeoutMs,

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import { addressBlock } from '@meridian/core/access/address-block';
 import fastify from 'fastify';
+import { ConnectionLimits } from '../front/connection-limits.ts';
 import { Pauses } from '../front/pauses.ts';
 import type { TlsHandshakes } from '../front/tls-connections.ts';
 import type { RequestLimits } from '../node/service/request-limits.ts';
@@ -14,6 +15,7 @@ import type { Compressor } from '../ports/compressor.ts';
 import type { Log } from '../ports/log.ts';
 import { authenticated } from './authentication.ts';
 import { ArrivingBodies, UnsentAnswers } from './connection/client-memory.ts';
+import { LongRequests } from './connection/long-requests.ts';
 import type { App, HttpContext, MetricsSource, WanLab } from './http-context.ts';
 import { HEADER_BYTES_MAX, HTTP_LIMITS, type HttpLimits } from './limits.ts';
 import { createListener } from './listener.ts';
@@ -90,6 +92,7 @@ export class HttpServer {
     if (forMs === 0 || !server.listening) return;
     await pause(forMs / 2, hurry);
     this.#http.closesConnections = true;
+    this.#http.longRequests.endAll();
     await pause(forMs / 2, hurry);
     if (hurry.aborted) return;
     this.#stopListening();
@@ -105,6 +108,7 @@ export class HttpServer {
     if (!this.#http.isStopping) {
       this.#http.isStopping = true;
       this.#http.closesConnections = true;
+      this.#http.longRequests.endAll();
       this.#stopListening();
       if (this.#closed) await drain(this.app.server, this.#closed, this.#http.limits.lingerMs, graceMs);
     }
@@ -173,6 +177,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     limits,
     unsent: new UnsentAnswers(limits.unsentBytesMax, clientOf),
     arriving: new ArrivingBodies(limits.arrivingBytesMax, clientOf),
+    longRequests: new LongRequests(new ConnectionLimits(limits.connectionsMax, limits.connectionsPerAddressMax)),
     pauses: new Pauses(limits.pauseMsMin),
     compressor: options.compressor,
     refusedForLoad: 0,

@@ -59,6 +59,7 @@ export function backgroundTasks(parts: NodeParts, transport: Transport): readonl
     // Tasks stop from the bottom of this list up. The tasks below stop before this flush, because they would begin new work. The tasks
     // above stop after it, because they send the last writes and replies.
     { stop: () => flush(parts, transport) },
+    parts.watches,
     parts.heldLeases,
     parts.pendingComparisons,
     parts.backgroundCount,

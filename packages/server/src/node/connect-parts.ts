@@ -1,5 +1,6 @@
 import { Calls } from './cluster/calls.ts';
 import { ClockWatch } from './cluster/clock-watch.ts';
+import type { Unstreamed } from './cluster/peer.ts';
 import { buildContext } from './connect/context.ts';
 import { connectLayout } from './connect/layout.ts';
 import { connectRegisters } from './connect/registers.ts';
@@ -34,10 +35,14 @@ export function connectParts(options: NodeOptions) {
     onDamaged: (key) => upkeep.damagedRecords.onDamaged(key),
     mayLack: (key) => layout.arrivals.mayLack(key),
     hasPendingComparisons: () => upkeep.pendingComparisons.hasAny,
+    unstreamed: (): Unstreamed => ({
+      records: upkeep.pendingComparisons.hasAny || answering.service.recordImport.isSpreading,
+      registers: registers.chosenFlags.isOverdue || registers.unfinished.isOverdue,
+    }),
     inheritedClaims: () => streams.receiver.inheritedClaims(),
     removeAbsent: (heldData, mayLack) => upkeep.removeAbsent(heldData, mayLack),
   });
-  const registers = connectRegisters(context, options, () => upkeep.backups.copiedUpTo() < context.store.sequence);
+  const registers = connectRegisters(context, options);
   const streams = connectStreams(context, options, gate, registers.knownStores, (...replaced) =>
     upkeep.pendingComparisons.onStoreReplaced(...replaced),
   );

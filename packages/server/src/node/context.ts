@@ -9,6 +9,7 @@ import type { Store } from '../ports/store.ts';
 import type { RequestLimits } from './access/request-limits.ts';
 import type { Calls } from './cluster/calls.ts';
 import type { ClusterClock } from './cluster/cluster-clock.ts';
+import type { Unstreamed } from './cluster/peer.ts';
 import type { Peers } from './cluster/peers.ts';
 import type { sharedCallsOf } from './cluster/shared-calls.ts';
 import type { Upgrade } from './cluster/upgrade.ts';
@@ -103,6 +104,7 @@ export interface NodeContext {
   readonly alertNews: AlertNews | undefined;
   /** Lists problems of the adapters for operators, such as a certificate that is about to expire. Each is a phrase, as in `problemsOf`. */
   readonly adapterProblems: () => readonly string[];
+  readonly unstreamed: () => Unstreamed;
   /**
    * While the store may not take writes, returns a promise to wait for. Otherwise it returns `undefined`. After a start, writes are blocked
    * until the store has checked with its peers that it has lost none, or has taken a new id.

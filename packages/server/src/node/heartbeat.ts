@@ -189,6 +189,7 @@ export class Heartbeat {
     const problems = problemsOf(this.#context)
       .slice(0, PROBLEMS_MAX)
       .map((problem) => problem.slice(0, PROBLEM_LENGTH_MAX));
+    const { records, registers } = this.#context.unstreamed();
     const always: Extras = [
       [EXTRA.versions, upgrade.announced()],
       [EXTRA.neededByAll, upgrade.neededByAll],
@@ -196,6 +197,7 @@ export class Heartbeat {
       [EXTRA.layout, layout],
       ...(problems.length === 0 ? [] : [[EXTRA.problems, problems] as const]),
       ...(peers.hasUntold ? [[EXTRA.untold, true] as const] : []),
+      ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
       ...(isBackWithNewDisk ? [[EXTRA.neverFilled, true] as const] : []),
     ];
     if (catalog.layout.epoch === 0) return always;

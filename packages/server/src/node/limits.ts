@@ -144,3 +144,27 @@ export const LEASE_KEPT_MS = 2_500;
  * plus the key.
  */
 export const CONFIRMED_KEYS_MAX = 100_000;
+
+/** The limits of watching. The simulator uses small ones, so that a few keys fill many pages. */
+export interface WatchLimits {
+  /** How many watchers and waiting reads a node has at most. Each takes about 25 KiB, mostly for its connection. */
+  readonly watchersMax: number;
+  /** The most rows and uncompressed bytes that a store gives to watchers at once. */
+  readonly pageRowsMax: number;
+  readonly pageBytesMax: number;
+  /** Before each so many bytes of events, the node checks that the watcher's connection has room. */
+  readonly batchBytesMax: number;
+  /** How many watchers get a page before other work has its turn. That takes about 2 ms. */
+  readonly watchersInTurn: number;
+  /** How many watchers that are new or behind read pages of their own at the same time. */
+  readonly readersMax: number;
+}
+
+export const WATCH_LIMITS: WatchLimits = {
+  watchersMax: 10_000,
+  pageRowsMax: 512,
+  pageBytesMax: 512 * 1024,
+  batchBytesMax: 16 * 1024,
+  watchersInTurn: 128,
+  readersMax: 8,
+};

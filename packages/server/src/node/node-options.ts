@@ -16,7 +16,7 @@ import type { Seal } from '../ports/seal.ts';
 import type { Store } from '../ports/store.ts';
 import type { Transport } from '../ports/transport.ts';
 import type { SegmentLimits } from './backup/copy-store.ts';
-import type { StreamLimits } from './limits.ts';
+import type { StreamLimits, WatchLimits } from './limits.ts';
 
 /** What a node is built from. `serve/assemble-node.ts` chooses the adapters; the simulator passes its own. */
 export interface NodeOptions {
@@ -59,6 +59,10 @@ export interface NodeOptions {
   readonly compareEveryMs?: number;
   /** The minimum time for which tombstones of strong namespaces are kept. Default: `TOMBSTONES_KEPT_MS`. */
   readonly tombstonesKeptMs?: number;
+  /** How long deleted and expired keys stay in namespaces that do not say. Default: `KEEP_DELETED_SECONDS_DEFAULT`. */
+  readonly keepDeletedMs?: number;
+  /** How many watchers the node takes, and the sizes of their pages. Default: `WATCH_LIMITS`. */
+  readonly watchLimits?: Partial<WatchLimits>;
   /** The batch and window sizes of replication streams. Default: `STREAM_LIMITS`. */
   readonly streamLimits?: StreamLimits;
   /** The average number of keys that one anti-entropy digest covers. It must be the same on all nodes. Default: `CHUNK_KEYS`. */

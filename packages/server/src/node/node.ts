@@ -99,6 +99,7 @@ export class MeridianNode {
     if (hasRegisters) unfinished.onRows(rows);
     sender.onCommit(hasRegisters ? { ...commit, rows: chosenFlags.newToSome(rows) } : commit);
     context.coverage.onProgress();
+    this.#parts.watches.onCommit(commit);
   };
 
   #onPlacementChange(namespace: Namespace): void {
@@ -146,6 +147,7 @@ export class MeridianNode {
       sequence: this.#options.store.sequence,
       unsettled: this.#parts.unfinished.count,
       removal: this.#parts.removal.figures(),
+      watch: this.#parts.watches.figures(),
       backups: this.#parts.backups.health(),
       namespacesWithoutBackup: this.#parts.backups.uncovered(),
       version: this.#options.version,

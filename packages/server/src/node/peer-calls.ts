@@ -25,6 +25,7 @@ import type { TombstoneQuestions } from './removal/tombstone-questions.ts';
 import { answerDigests } from './repair/digest-comparison.ts';
 import type { Listing } from './requests/listing.ts';
 import type { Status } from './requests/status.ts';
+import type { Watches } from './watch/watches.ts';
 
 export interface CallTargets {
   readonly recordReads: RecordReads;
@@ -39,6 +40,7 @@ export interface CallTargets {
   readonly tombstoneQuestions: TombstoneQuestions;
   readonly backups: Backups;
   readonly grants: Grantor;
+  readonly watches: Watches;
 }
 
 const NO_KEYS: readonly RecordKey[] = [];
@@ -173,7 +175,7 @@ export class PeerCalls {
     // own data.
     if (!peer?.isFilled || !peers.isRetired(peer)) return false;
     if (call[0] === asked.REGISTER || call[0] === asked.READ_MANY) return !call[1].every(isInCatalog);
-    if (call[0] === asked.SCAN_BACK) return true;
+    if (call[0] === asked.SCAN_BACK || call[0] === asked.WATCH) return true;
     return (call[0] === asked.READ && !isInCatalog(call[1])) || (call[0] === asked.SCAN && !call[6]);
   }
 
@@ -221,6 +223,8 @@ export class PeerCalls {
         return Promise.resolve(this.#targets.grants.onLease(from, call));
       case asked.END_LEASE:
         return this.#targets.grants.onEnd(call);
+      case asked.WATCH:
+        return this.#targets.watches.onCall(call);
       default:
         // From protocol version 10 on, a newer release may send kinds of calls that this one does not know.
         return Promise.reject(new MeridianError('NOT_BUILT', `${this.#context.self.node} does not know this call.`));

@@ -78,10 +78,12 @@ export class Metrics {
       'Bytes sent to other stores and not acknowledged yet',
       (now) => now.sender.inFlightBytes,
     );
+    add('watchers', 'Watchers and waiting reads at this node', (now) => now.watch.watchers);
+    add('watch_resets_total', 'Times that a watcher could not go on from its cursor', (now) => now.watch.resets);
     add('records_removed_total', 'Deleted and expired records removed from this store', (now) => now.removal.removed);
     add(
       'removal_waiting_keys',
-      'Deleted and expired keys that stay until other stores have seen that they are gone',
+      'Deleted and expired keys that stay for watchers, or until other stores have seen that they are gone',
       (now) => now.removal.waitingKeys,
     );
     add('removal_waiting_bytes', 'Bytes of these keys and their records', (now) => now.removal.waitingBytes);

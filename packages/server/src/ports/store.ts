@@ -89,7 +89,7 @@ export interface ChangesPage extends RowPage {
   readonly upTo: Sequence;
 }
 
-/** An opaque cursor for paging through `deadRows`. It stays valid after a restart. */
+/** A place in the order of `deadRows` (see dead-place.ts). It stays valid after a restart. */
 export type DeadPlace = string;
 
 export interface DeadPage {
@@ -291,8 +291,8 @@ export interface Store {
   changes(after: Sequence, limits: PageLimits): Promise<ChangesPage>;
   /**
    * Pages through the rows that are deleted or expired at `atMs`, as `deadFromMs` (`core/wire/stored-record`) defines it. They are ordered
-   * by their time of death and then by sequence, so deleted rows come first. Pages are not one consistent view: a row that was rewritten
-   * may be missed in one pass. Rows that an earlier release wrote may be missing until the store has scanned all of its records.
+   * by their time of death and then by sequence, so deleted rows come first. Pages are not one consistent view: a row that is written
+   * meanwhile may be missed, but no other, wherever the first page begins. Rows that an earlier release wrote may be missing until the store has scanned all of its records.
    */
   deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage>;
   /** Gives the store a new id before the next update. Sequences continue, and the store records that it has all writes of its old id. */

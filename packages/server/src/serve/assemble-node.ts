@@ -145,6 +145,7 @@ async function assembleNode(options: NodeStart) {
       clock: systemClock,
     }),
     meter: metrics.meter,
+    watchLimits: { watchersMax: settings.watchersMax },
     dropRetentionMs: settings.dropRetentionSeconds * 1_000,
   });
   const limits = limitsOf(settings);

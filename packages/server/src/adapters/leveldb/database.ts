@@ -1,9 +1,9 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import { ClassicLevel, type Iterator } from 'classic-level';
+import type { DeadEntry, DeadOrder } from '../../ports/dead-place.ts';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Row, StoreState } from '../commit-batch.ts';
-import type { DeadEntry, DeadOrder } from '../dead-place.ts';
 import { Batch } from './batch.ts';
 import { isCorruption } from './damage/damaged-file.ts';
 import type { TableSizes } from './damage/table-watch.ts';

@@ -211,7 +211,10 @@ export class EmbeddedStore implements Store {
   }
 
   deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
-    return this.#read(() => this.#logged.pages().deadRows(atMs, after, limits));
+    return this.#read(async () => {
+      while (this.#logged.searchDead()) await new Promise(setImmediate);
+      return this.#logged.pages().deadRows(atMs, after, limits);
+    });
   }
 
   renewId(): Promise<void> {

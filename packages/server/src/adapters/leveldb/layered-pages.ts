@@ -1,4 +1,11 @@
 import { keyOrder, type RecordKey, type Sequence } from '@meridian/core/ids';
+import {
+  compareDeadOrder,
+  type DeadEntry,
+  type DeadOrder,
+  deadPlaceOf,
+  parseDeadPlace,
+} from '../../ports/dead-place.ts';
 import type {
   ChangesPage,
   DeadPage,
@@ -10,7 +17,6 @@ import type {
   StoredRow,
 } from '../../ports/store.ts';
 import type { Row } from '../commit-batch.ts';
-import { compareDeadOrder, type DeadEntry, type DeadOrder, deadPlaceOf, parseDeadPlace } from '../dead-place.ts';
 import type { Database } from './database.ts';
 import { overlaid } from './overlaid.ts';
 import type { PendingRow, PendingRows } from './pending-rows.ts';

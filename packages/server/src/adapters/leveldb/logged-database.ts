@@ -209,6 +209,11 @@ export class LoggedDatabase {
     return new LayeredPages(() => this.#below, this.#frozen?.rows, this.#active, this);
   }
 
+  /** See `PendingRows.searchDead`. */
+  searchDead(): boolean {
+    return this.#frozen?.rows.searchDead() || this.#active.searchDead();
+  }
+
   /** See `Database.tables`. */
   tables(): TableSizes | undefined {
     return this.#database.tables();

@@ -1,7 +1,7 @@
 import { NO_SEQUENCE, type RecordKey, type Sequence } from '@meridian/core/ids';
 import { deadFromMs } from '@meridian/core/wire/stored-record';
+import { compareDeadOrder, type DeadEntry, type DeadOrder } from '../../ports/dead-place.ts';
 import type { CommitChanges, Row, StoreState } from '../commit-batch.ts';
-import { compareDeadOrder, type DeadEntry, type DeadOrder } from '../dead-place.ts';
 import { KeyFilter } from '../key-hash.ts';
 import { SortedKeys } from './sorted-keys.ts';
 
@@ -165,18 +165,16 @@ export class PendingRows {
   /**
    * Yields the rows that are deleted or expired at `atMs`, in the order in which they died. Some may have been replaced since.
    *
-   * Such rows are searched for here, so that commits do not pay for it. One call examines a limited number of new rows, so a recent row may
-   * appear only in a later call.
+   * Such rows are searched for only now, so that commits do not pay for it. Call `searchDead` first, until it returns `false`.
    */
   *dead(atMs: number, after: DeadOrder | undefined): Generator<DeadEntry> {
     const dead = this.#dead;
-    if (this.#findDead()) dead.sort(compareDeadOrder);
     let place = after ? firstPlace(dead.length, (at) => compareDeadOrder(dead[at] as DeadEntry, after) > 0) : 0;
     for (let entry = dead[place]; entry && entry.deadFromMs <= atMs; entry = dead[++place]) yield entry;
   }
 
-  /** Examines the next rows of `#inOrder`, and adds those that are deleted or will expire to `#dead`. Returns whether it found any. */
-  #findDead(): boolean {
+  /** Examines the next rows of `#inOrder`, and adds those that are deleted or will expire to `#dead`. Returns whether rows are left. */
+  searchDead(): boolean {
     const known = this.#dead.length;
     const end = Math.min(this.#inOrder.length, this.#deadLookedAt + LOOKED_AT_MAX);
     for (; this.#deadLookedAt < end; this.#deadLookedAt++) {
@@ -184,7 +182,8 @@ export class PendingRows {
       const fromMs = row?.record && deadFromMs(row.record);
       if (row && fromMs !== undefined) this.#dead.push({ deadFromMs: fromMs, sequence: row.sequence, key: row.key });
     }
-    return this.#dead.length > known;
+    if (this.#dead.length > known) this.#dead.sort(compareDeadOrder);
+    return end < this.#inOrder.length;
   }
 }
 

@@ -1,8 +1,8 @@
 import type { RecordKey, Sequence } from '@meridian/core/ids';
 import { deadFromMs } from '@meridian/core/wire/stored-record';
+import { type DeadOrder, deadPlaceOf, parseDeadPlace } from '../../ports/dead-place.ts';
 import type { DeadPage, DeadPlace, PageLimits, StoredRow } from '../../ports/store.ts';
 import { BackgroundSteps } from '../background-steps.ts';
-import { type DeadOrder, deadPlaceOf, parseDeadPlace } from '../dead-place.ts';
 import { bigintArray, byteaArray } from './binary-array.ts';
 import { type DeadStatements, HIDDEN } from './dead-statements.ts';
 import { type BoundStatement, bind } from './pipeline.ts';
@@ -11,6 +11,8 @@ import { type Cells, keyBytes } from './rows.ts';
 
 const START: DeadOrder = { deadFromMs: 0, sequence: 0 as Sequence };
 const LAST_KEY = '\u{10ffff}' as RecordKey;
+/** An entry that is due within this time is always kept up to date (`dead-statements.ts`). */
+const CLOCK_JUMP_MS = 60_000;
 /** What a step of the walk reads at most. */
 const STEP = { rowsMax: 1_000, bytesMax: 1024 * 1024 };
 
@@ -58,6 +60,9 @@ export class DeadRows {
   readonly #reads: Reads;
   readonly #statements: DeadStatements;
   readonly #walk = new BackgroundSteps(() => this.#step());
+  /** Up to this time, each entry has the time at which its present row dies. */
+  #correctedToMs = 0;
+  #correcting: Promise<void> | undefined;
 
   constructor(reads: Reads, statements: DeadStatements) {
     this.#reads = reads;
@@ -66,6 +71,25 @@ export class DeadRows {
 
   async page(atMs: number, place: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
     if (place === undefined) this.#walk.start();
+    // The entry of a renewed value still has its old time, which may be before `place`.
+    while (this.#correctedToMs < atMs) {
+      this.#correcting ??= this.#correctUpTo(atMs).finally(() => {
+        this.#correcting = undefined;
+      });
+      await this.#correcting;
+    }
+    // If the clock has gone back, entries before the earlier time can become outdated again.
+    if (atMs > 0 && atMs < this.#correctedToMs - CLOCK_JUMP_MS) this.#correctedToMs = 0;
+    return this.#page(atMs, place, limits);
+  }
+
+  async #correctUpTo(atMs: number): Promise<void> {
+    let place: DeadPlace | undefined = deadPlaceOf({ ...START, deadFromMs: Math.floor(this.#correctedToMs) + 1 });
+    while (place !== undefined) place = (await this.#page(atMs, place, STEP)).next;
+    this.#correctedToMs = atMs;
+  }
+
+  async #page(atMs: number, place: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
     const after = place === undefined ? START : parseDeadPlace(place);
     const [rows, bytes] = pageValues(limits);
     const values = [Math.floor(atMs), after.deadFromMs, after.sequence, rows, bytes];

@@ -71,7 +71,11 @@ async function printPageReceipt(
   else await printReceipt(receipt, flags, dependencies);
 }
 
-function lineFor(item: ListedKey, flags: ListFlags, dependencies: Dependencies): string {
+export function lineFor(
+  item: ListedKey,
+  flags: Pick<ListFlags, 'json' | 'values'>,
+  dependencies: Dependencies,
+): string {
   if (flags.json) return JSON.stringify(item);
   const { out } = styles(dependencies);
   const isTerminal = dependencies.stdout.isTTY === true;

@@ -13,6 +13,7 @@ import { placementText } from '../placement.ts';
 interface CreateFlags extends ClientFlags, Pick<NamespaceSettings, 'mode' | 'conflict' | 'placement'> {
   readonly defaultTtl?: number | 'null';
   readonly ledgerKeep?: number;
+  readonly keepDeleted?: number;
   readonly quota?: number | 'null';
   readonly localReads?: string;
   readonly update?: boolean;
@@ -35,13 +36,14 @@ const DROPPED_COLUMNS: readonly Column[] = [
 
 export async function create(name: string, flags: CreateFlags, dependencies: Dependencies): Promise<void> {
   const client = clientOf(flags, dependencies);
-  const { mode, conflict, placement, defaultTtl, ledgerKeep, quota, localReads } = flags;
+  const { mode, conflict, placement, defaultTtl, ledgerKeep, keepDeleted, quota, localReads } = flags;
   const settings: NamespaceSettings = {
     ...(mode === undefined ? {} : { mode }),
     ...(conflict === undefined ? {} : { conflict }),
     ...(placement === undefined ? {} : { placement }),
     ...(defaultTtl === undefined ? {} : { defaultTtl: defaultTtl === 'null' ? null : defaultTtl }),
     ...(ledgerKeep === undefined ? {} : { ledger: { keepSeconds: ledgerKeep } }),
+    ...(keepDeleted === undefined ? {} : { keepDeletedSeconds: keepDeleted }),
     ...(quota === undefined ? {} : { quotaBytes: quota === 'null' ? null : quota }),
     ...(localReads === undefined
       ? {}
@@ -80,6 +82,8 @@ export async function show(name: string, flags: ClientFlags, dependencies: Depen
   const titles = [...COLUMNS.map(({ title }) => title.toLowerCase()), 'ledger'];
   const lines = titles.map((title, at) => `${out('dim', title.padEnd(12))}${values[at]}`);
   if (found.localReads) lines.push(`${out('dim', 'local reads ')}${[found.localReads].flat().join(',')}`);
+  if (found.keepDeletedSeconds !== undefined)
+    lines.push(`${out('dim', 'deleted keys')} stay for ${durationText(found.keepDeletedSeconds * 1_000)}`);
   await printOutcome(lines.join('\n'), found, flags, dependencies);
 }
 

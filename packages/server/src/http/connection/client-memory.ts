@@ -152,6 +152,14 @@ export class UnsentAnswers {
     share.bytes = bytes;
   }
 
+  /** For a stream, once the client has received all that was counted. */
+  release(raw: ServerResponse): void {
+    const share = this.#bySocket.get(raw.req.socket)?.get(raw);
+    if (!share) return;
+    this.#room.release(share.client, share.bytes);
+    share.bytes = 0;
+  }
+
   #unsentOn(socket: Socket): Map<ServerResponse, Share> {
     const known = this.#bySocket.get(socket);
     if (known) return known;

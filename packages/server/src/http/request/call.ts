@@ -5,7 +5,8 @@ import { STALENESS, stalenessOf } from '@meridian/core/wire/staleness';
 import type { FastifyRequest } from 'fastify';
 import { checkKey, KEY_BYTES_MAX } from '../../front/check-key.ts';
 import type { Caller, Level, RequestOptions } from '../../node/service/request.ts';
-import type { Service } from '../../node/service/service.ts';
+import type { Identity, Service } from '../../node/service/service.ts';
+import type { Reidentify } from '../../node/service/watch.ts';
 import type { HttpContext } from '../http-context.ts';
 import { keptService } from './client.ts';
 
@@ -102,6 +103,39 @@ export function serviceOf({ access }: HttpContext, { raw, headers }: FastifyRequ
   // Only requests without a connection (`app.inject`) do not come through `authenticated`.
   const identity = access.identify(headers.authorization);
   return ('service' in identity && identity.service) || access.publicService;
+}
+
+/** For a request that lasts so long that its client's token may expire or be revoked meanwhile. */
+export function reidentifier(
+  { access, tls }: HttpContext,
+  { raw, headers }: FastifyRequest,
+  caller: Caller,
+): Reidentify {
+  const { authorization } = headers;
+  const certificate = authorization === undefined ? tls?.certificateOf(raw.socket) : undefined;
+  const serviceIn = (identity: Identity): Service => {
+    if (identity.service) return identity.service;
+    throw access.refuse(identity, caller);
+  };
+  return () => {
+    const identity = access.identify(authorization, certificate);
+    return identity instanceof Promise ? identity.then(serviceIn) : serviceIn(identity);
+  };
+}
+
+/** Parses a parameter such as `30s`. @throws INVALID_PARAMETER */
+export function durationOf(
+  parameter: string,
+  text: string,
+  { min, max }: { readonly min: number; readonly max: number },
+): number {
+  const ms = stalenessOf(text);
+  if (ms !== undefined && ms >= min && ms <= max) return ms;
+  throw new MeridianError(
+    'INVALID_PARAMETER',
+    `"${parameter}" must be a time with its unit, such as 30s or 2m, from ${min / 1_000}s to ${max / 60_000}m.`,
+    { parameter },
+  );
 }
 
 /**

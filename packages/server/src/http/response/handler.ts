@@ -39,6 +39,8 @@ export function routeHandler(http: HttpContext, call: Call): Handler {
       try {
         const running = call(http, request, reply);
         if (!running) return;
+        // A read that waits for a change is meant to take long.
+        if ((request.query as { wait?: string }).wait !== undefined) return void running.catch(fail);
         const startedMs = performance.now();
         void running.catch(fail).then(() => {
           const tookMs = performance.now() - startedMs;

@@ -110,7 +110,7 @@ export function abort(http: HttpContext, request: IncomingMessage, thrown: unkno
 }
 
 /** For Node's `writeHead`: name, value, name, value. */
-function pairsOf(headers: string): string[] {
+export function pairsOf(headers: string): string[] {
   const lines = headers.split('\r\n').slice(0, -1);
   return lines.flatMap((line) => {
     const end = line.indexOf(': ');

@@ -18,6 +18,7 @@ import type { Caller } from '../service/request.ts';
 import type { Guard, Right, Rights, Wanted, WantedSomewhere } from '../service/rights.ts';
 import type { Service } from '../service/service.ts';
 import { SLOW_REQUEST_RIGHTS, STATUS_RIGHTS, UPGRADE_RIGHTS } from '../service/status.ts';
+import { WATCH_RIGHTS } from '../service/watch.ts';
 import { forbidden, unauthenticated } from './access-errors.ts';
 import type { AccessLog } from './access-log.ts';
 
@@ -37,6 +38,7 @@ type Part = Exclude<keyof Service, 'node' | 'region' | 'client' | 'permit' | 'ch
 const RIGHTS: { readonly [Name in Part]: Rights<Service[Name]> } = {
   keyValues: KEY_VALUE_RIGHTS,
   listing: LISTING_RIGHTS,
+  watches: WATCH_RIGHTS,
   tokens: SESSION_RIGHTS,
   namespaces: NAMESPACE_RIGHTS,
   drops: DROP_RIGHTS,

@@ -69,6 +69,7 @@ export class Peer {
   registersFreshAtMs: number | undefined;
   /** Whether the peer knows of a chosen register value that it could not announce to all replicas. See `Peers.onUntold`. */
   hasUntold = false;
+  unstreamed: Unstreamed = ALL_STREAMED;
   /** The offset of the peer's wall clock from this node's monotonic clock, for `ClusterClock`. `undefined` before its first ping. */
   clockAheadMs: number | undefined;
   /** The protocol version of the connection to the peer. `undefined` until it has connected. */
@@ -89,6 +90,16 @@ export class Peer {
     this.http = http;
   }
 }
+
+/** Whether stores may differ in a way that no replication stream mends, as far as one node knows. A store's claims then prove too little. */
+export interface Unstreamed {
+  /** A comparison is pending, or an import is under way. */
+  readonly records: boolean;
+  /** A chosen value has not been flagged in time. */
+  readonly registers: boolean;
+}
+
+const ALL_STREAMED: Unstreamed = { records: false, registers: false };
 
 /** How far a store has got in an online change of the layout. */
 export interface LayoutProgress {

@@ -13,6 +13,7 @@ import {
   isNeverFilled,
   neededByAll,
   promisedPast,
+  toldUnstreamed,
 } from '@meridian/core/wire/extra-fields';
 import type { Greeting, Ping } from '@meridian/core/wire/messages';
 import { vectorSince } from '@meridian/core/wire/vector-entries';
@@ -304,6 +305,8 @@ export class Peers {
     peer.copied = { keys, bytes };
     peer.isServing = isServing;
     peer.hasUntold = extraOf(ping, EXTRA.untold, hasUntold) ?? false;
+    const [records, registers] = extraOf(ping, EXTRA.unstreamed, toldUnstreamed) ?? [false, false];
+    peer.unstreamed = { records, registers };
     peer.neverFilledAs = extraOf(ping, EXTRA.neverFilled, isNeverFilled) ? storeId : undefined;
     this.#reported(peer, storeId, sequence, isFilled, applied);
   }

@@ -29,6 +29,7 @@ import type { WriteGate } from '../store/write-gate.ts';
 export interface LaterParts extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing' | 'onDamaged'> {
   readonly mayLack: (key: RecordKey) => boolean;
   readonly hasPendingComparisons: () => boolean;
+  readonly unstreamed: NodeContext['unstreamed'];
   readonly inheritedClaims: () => VersionVector;
   readonly removeAbsent: RemoveAbsent;
 }
@@ -101,6 +102,7 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
     metrics: newMetrics(),
     alertNews: options.alertNews,
     adapterProblems: options.adapterProblems ?? (() => []),
+    unstreamed: later.unstreamed,
     writesBlocked: gate.wait,
   };
 }

@@ -5,6 +5,7 @@ import { definesStranded } from '../layout/stranded-namespaces.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { ChosenFlags } from '../registers/chosen/chosen-flags.ts';
 import { ChosenNotices } from '../registers/chosen/chosen-notices.ts';
+import { PromptFlags } from '../registers/chosen/prompt-flags.ts';
 import { UnfinishedProposals } from '../registers/chosen/unfinished-proposals.ts';
 import { VisibleRegister } from '../registers/chosen/visible-register.ts';
 import { DurableAcceptor } from '../registers/durable-acceptor.ts';
@@ -22,9 +23,9 @@ import { RelaxedReads } from '../registers/relaxed-reads.ts';
 import { floorOf } from '../store/register-floors.ts';
 
 /** Builds the parts that read records of eventual namespaces, and those that run consensus and leases for strong namespaces. */
-export function connectRegisters(context: NodeContext, { transport, random }: NodeOptions, isCopying: () => boolean) {
+export function connectRegisters(context: NodeContext, { transport, random }: NodeOptions) {
   const { store, peers, catalog, clock, log } = context;
-  const absentRecords = new AbsentRecords(context, isCopying);
+  const absentRecords = new AbsentRecords(context);
   const recordReads = new RecordReads(context, absentRecords, (key, bytes) => view.ofBytes(key, bytes));
   const knownStores = new KnownStores(store, peers, (id, write) => {
     if (write) heldLeases.drop();
@@ -49,7 +50,9 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
     log,
     (key, ballot) => unfinished.forget(key, ballot),
     (key, ballot) => unfinished.note(key, ballot, true),
+    (key) => promptFlags.onUnwritten(key),
   );
+  const promptFlags = new PromptFlags(chosenFlags, acceptor, clock);
   const view = new VisibleRegister(chosenFlags, (key) => floorOf(store, key).round);
   const notices = new ChosenNotices(context, transport, chosenFlags);
   const registers = new Registers(context, acceptor, knownStores, notices, new LeaseEnds(context, grants), random);
@@ -66,6 +69,7 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
     recordReads,
     acceptor,
     chosenFlags,
+    promptFlags,
     view,
     notices,
     registers,

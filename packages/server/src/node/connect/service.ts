@@ -3,7 +3,7 @@ import { ClosedAccess, openAccess } from '../access/closed-access.ts';
 import type { NodeContext } from '../context.ts';
 import { ReadBeforeWrite } from '../eventual/read-before-write.ts';
 import { RecordWrites } from '../eventual/record-writes.ts';
-import { DROP_RETENTION_MS } from '../limits.ts';
+import { DROP_RETENTION_MS, WATCH_LIMITS } from '../limits.ts';
 import { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { NamespaceDrops } from '../namespaces/namespace-drops.ts';
 import type { NodeOptions } from '../node-options.ts';
@@ -24,6 +24,7 @@ import { Tokens } from '../requests/tokens.ts';
 import type { Service, ServiceAccess } from '../service/service.ts';
 import type { WriteGate } from '../store/write-gate.ts';
 import { WriteProbe } from '../store/write-probe.ts';
+import { Watches } from '../watch/watches.ts';
 import { Writes } from '../write.ts';
 import type { LayoutParts } from './layout.ts';
 import type { RegisterParts } from './registers.ts';
@@ -36,7 +37,17 @@ export function connectService(
   options: NodeOptions,
   gate: WriteGate,
   { identity, sender, awaitedClaims }: Streams,
-  { registers, recordReads, absentRecords, view, registerRequests, relaxedReads, grants, heldLeases }: RegisterParts,
+  {
+    registers,
+    recordReads,
+    absentRecords,
+    view,
+    registerRequests,
+    relaxedReads,
+    grants,
+    heldLeases,
+    promptFlags,
+  }: RegisterParts,
   { definitions, namespaces, layoutAgreement, layoutRequests }: LayoutParts,
   { backups, storeComparison, removedKeys, removal }: UpkeepParts,
 ) {
@@ -54,6 +65,8 @@ export function connectService(
   const slowRequests = new SlowRequests(context.clock);
   const { meter } = options;
   const keyValues = new KeyValues(context, { namespaces, reads, writes, meter, slowRequests });
+  const watchLimits = { ...WATCH_LIMITS, ...options.watchLimits };
+  const watches = new Watches(context, { namespaces, keyValues, promptFlags, tokens }, watchLimits);
   const writeProbe = new WriteProbe(context);
   const service = {
     node: context.self.node,
@@ -64,6 +77,7 @@ export function connectService(
     checkAhead: () => {},
     keyValues,
     listing: new Listing(context, namespaces, keyValues, view, tokens),
+    watches,
     tokens,
     namespaces,
     drops: new NamespaceDrops(context, definitions, options.dropRetentionMs ?? DROP_RETENTION_MS),
@@ -102,5 +116,5 @@ export function connectService(
       readTokens: (timeoutMs) => service.access.refresh(timeoutMs),
     });
   const access: ServiceAccess = closedAccess ?? openAccess(service);
-  return { service, access, closedAccess, recordWrites, catalogWatch, writeProbe };
+  return { service, access, closedAccess, recordWrites, catalogWatch, writeProbe, watches };
 }

@@ -1,3 +1,4 @@
+import { KEEP_DELETED_SECONDS_DEFAULT } from '@meridian/core/placement/namespace';
 import { Backups } from '../backup/backups.ts';
 import type { NodeContext } from '../context.ts';
 import { COMPARE_EVERY_MS, REMOVE_EVERY_MS, TOMBSTONES_KEPT_MS } from '../limits.ts';
@@ -5,6 +6,7 @@ import { Purge } from '../namespaces/purge.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { ClaimReports } from '../removal/claim-reports.ts';
 import { ExpiryPromises } from '../removal/expiry-promises.ts';
+import { KeptRows } from '../removal/kept-rows.ts';
 import { RegisterRemoval } from '../removal/register-removal.ts';
 import { Removal } from '../removal/removal.ts';
 import { learnRemovals } from '../removal/removed-elsewhere.ts';
@@ -57,6 +59,7 @@ export function connectUpkeep(
     reports: claimReports,
     promises: expiryPromises,
     removedKeys,
+    keptRows: new KeptRows(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000),
     registerRemoval,
     linkOwner,
     isUpToDate: identity.maySend,

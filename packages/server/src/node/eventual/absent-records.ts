@@ -26,14 +26,8 @@ const KEYS_MAX = 1_000;
  */
 export class AbsentRecords {
   readonly #context: NodeContext;
-  readonly #isCopying: () => boolean;
 
-  /**
-   * `isCopying` says whether a backup has yet to copy this store's latest changes. While it does, this class leaves deleted and expired
-   * records in place, so that the backup gets them. The regular removal of tombstones takes them later.
-   */
-  constructor(context: NodeContext, isCopying: () => boolean) {
-    this.#isCopying = isCopying;
+  constructor(context: NodeContext) {
     this.#context = context;
   }
 
@@ -86,7 +80,7 @@ export class AbsentRecords {
   /**
    * Removes local values that a peer has already deleted and garbage-collected. The caller must have found that the peer has no record of
    * `keys`, although it had merged all writes up to `claims`. Returns the keys that are dealt with: their record is gone, or only waits for
-   * a backup to copy it.
+   * the regular removal.
    */
   async remove(keys: readonly RecordKey[], claims: VersionVector): Promise<ReadonlySet<RecordKey>> {
     if (keys.length === 0 || claims.size === 0) return new Set();
@@ -100,26 +94,23 @@ export class AbsentRecords {
     const writes: RecordWrite[] = [];
     const { localStore, clusterClock } = this.#context;
     const nowMs = clusterClock.wallMs();
-    const isCopying = this.#isCopying();
     const awaited: RecordKey[] = [];
-    let isUntraced = false;
     const removed = keys.flatMap((key, at) => {
       const bytes = view.record(at);
       if (bytes === undefined || isRegisterBytes(bytes)) return [];
       const record = decodeRecord(bytes);
       const left = withoutRemoved(record, claims);
       if (left === record) return [];
-      const isDead = (deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= nowMs;
-      if (isCopying && isDead) {
+      // Backups and watchers may have yet to read a deleted or expired record, so it is left to the regular removal.
+      if ((deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= nowMs) {
         awaited.push(key);
         return [];
       }
-      isUntraced ||= !isDead;
       writes.push({ key, record: left ? encodeRecord(left) : null });
       return left ? [] : [{ key, sequence: (view.nextSequence - 1) as Sequence, vector: record.vector }];
     });
     const notes = new Map(localStore.removedNotes.after(view, removedOf(removed)));
-    if (isUntraced) notes.set(...untracedRemoval(nowMs));
+    if (writes.length > 0) notes.set(...untracedRemoval(nowMs));
     return { writes, notes, result: new Set([...awaited, ...removed.map(({ key }) => key)]) };
   }
 

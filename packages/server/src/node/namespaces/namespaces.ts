@@ -16,6 +16,7 @@ import {
   LAYOUT_DEFINITION_SINCE,
   LEASES_SINCE,
   QUOTAS_SINCE,
+  WATCH_SINCE,
 } from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../context.ts';
 import type { NamespaceChange, NamespaceService } from '../service/namespaces.ts';
@@ -101,6 +102,7 @@ export class Namespaces implements NamespaceService {
     if (change.placement !== undefined) ensurePlacement(change.placement, this.#context);
     checkSeconds('defaultTtl', change.defaultTtlSeconds);
     checkSeconds('ledger.keepSeconds', change.ledgerKeepSeconds);
+    checkSeconds('keepDeletedSeconds', change.keepDeletedSeconds, 0);
     checkQuota(change.quotaBytes);
     // Quotas need a finished upgrade. Nodes of the previous release would ignore a quota, and lose it when they drop the namespace.
     let request = change.quotaBytes
@@ -110,6 +112,8 @@ export class Namespaces implements NamespaceService {
       ensureRegions(change.localReads, this.#context);
       request = await this.#context.upgrade.ensureOn(LEASES_SINCE, 'Namespaces can be read locally', request);
     }
+    if (change.keepDeletedSeconds !== undefined)
+      request = await this.#context.upgrade.ensureOn(WATCH_SINCE, 'Namespaces can keep deleted keys', request);
     if (change.placement !== undefined) await this.#movePlacement(name, change, request);
     let isNew = false;
     const definition = await this.#definitions.change(name, request, (found) => {
@@ -166,6 +170,7 @@ function changed(former: Definition | undefined, change: NamespaceChange): Defin
     ...(change.placement === undefined || !isNew ? {} : { placement: change.placement }),
     ...(change.defaultTtlSeconds === undefined ? {} : { defaultTtlSeconds: change.defaultTtlSeconds }),
     ...(change.ledgerKeepSeconds === undefined ? {} : { ledgerKeepSeconds: change.ledgerKeepSeconds }),
+    ...(change.keepDeletedSeconds === undefined ? {} : { keepDeletedSeconds: change.keepDeletedSeconds }),
     ...(change.quotaBytes === undefined ? {} : { quotaBytes: change.quotaBytes ?? undefined }),
     ...(change.localReads === undefined
       ? {}
@@ -191,12 +196,12 @@ function otherMode({ name, mode }: Namespace): MeridianError {
   );
 }
 
-function checkSeconds(field: string, seconds: number | null | undefined): void {
+function checkSeconds(field: string, seconds: number | null | undefined, min = 1): void {
   if (seconds === undefined || seconds === null) return;
-  if (!Number.isInteger(seconds) || seconds < 1 || seconds > TTL_SECONDS_MAX) {
+  if (!Number.isInteger(seconds) || seconds < min || seconds > TTL_SECONDS_MAX) {
     throw new MeridianError(
       'INVALID_NAMESPACE',
-      `"${field}" must be a whole number of seconds from 1 to ${TTL_SECONDS_MAX}.`,
+      `"${field}" must be a whole number of seconds from ${min} to ${TTL_SECONDS_MAX}.`,
       { field },
     );
   }

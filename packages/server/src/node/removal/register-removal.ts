@@ -216,7 +216,11 @@ export class RegisterRemoval {
       floors.push(floorFor(state));
       return true;
     });
-    const rows = removed.map(({ row }) => ({ ...row, vector: EMPTY_VECTOR }));
+    const rows = removed.map(({ row }) => ({
+      ...row,
+      vector: EMPTY_VECTOR,
+      unshownAtMs: decodeRegister(row.record).committed?.value?.body ? this.#context.clusterClock.wallMs() : undefined,
+    }));
     return {
       writes: removed.map(({ row }) => ({ key: row.key, record: null })),
       notes: new Map([

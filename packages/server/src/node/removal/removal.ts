@@ -14,6 +14,7 @@ import { inBackground, restAfter } from '../timing.ts';
 import type { ClaimReports } from './claim-reports.ts';
 import { type RemovableRow, sortDeadRows, type WaitingRow } from './dead-rows.ts';
 import type { ExpiryPromises } from './expiry-promises.ts';
+import type { KeptRows } from './kept-rows.ts';
 import { confirmOverdue } from './overdue-rows.ts';
 import type { RegisterRemoval } from './register-removal.ts';
 import type { RemovedKeys } from './removed-keys.ts';
@@ -49,6 +50,7 @@ interface RemovalParts {
   readonly reports: ClaimReports;
   readonly promises: ExpiryPromises;
   readonly removedKeys: RemovedKeys;
+  readonly keptRows: KeptRows;
   readonly registerRemoval: RegisterRemoval;
   readonly linkOwner: LinkOwner;
   /** Whether it is certain that this store has lost none of the writes that it sent to peers, as a restore from an old copy would. */
@@ -65,6 +67,7 @@ interface RemovalParts {
  * Invariants:
  * - A record is removed only when every replica has merged all its writes (`core/replication/removal.ts`), never by age alone.
  * - An expired record also needs every replica's promise not to prolong it (`core/replication/expiry-promise.ts`).
+ * - A row stays for its namespace's `keepDeletedSeconds` (`KeptRows`).
  * - Nothing is removed while this store is being filled or the layout is changing.
  *
  * Rows that wait for an absent store are skipped by later passes, until that store is back or `LOOK_AGAIN_MS` has passed.
@@ -130,6 +133,7 @@ export class Removal {
       this.#waiting = new WaitingRows();
       return;
     }
+    this.#parts.keptRows.sample();
     this.#startOverIfDue();
     const found = new WaitingRows();
     const end = await this.#passSection(this.#deleted, 0, this.#deleted.after, found);
@@ -178,7 +182,9 @@ export class Removal {
       // handled them.
       const rows = atMs === 0 ? page.rows : page.rows.filter(({ record }) => deadFromMs(record) !== 0);
       const upTo = this.#parts.mayRemoveUpTo();
-      const copied = rows.filter(({ sequence }) => sequence <= upTo);
+      const { kept = [], old = [] } = Object.groupBy(rows, (row) => (this.#parts.keptRows.has(row) ? 'kept' : 'old'));
+      waiting.add(kept.map((row) => ({ ...row, waitsFor: [] })));
+      const copied = old.filter(({ sequence }) => sequence <= upTo);
       // An expired row may be removed only after every replica, this store included, has promised not to prolong it. So handle only the
       // rows that this store's promise covers already. For the rest, raise the promise now. The other replicas follow suit, and a later
       // pass removes those rows.
@@ -265,7 +271,8 @@ export class Removal {
       return sameVector(decodeVector(bytes), vector) && descends(applied, vector);
     });
     const writes = removed.map(({ key }): RecordWrite => ({ key, record: null }));
-    const notes = this.#context.localStore.removedNotes.after(view, removedOf(removed));
+    const summary = removedOf(removed.map((row) => ({ ...row, expiredAtMs: deadFromMs(row.record) })));
+    const notes = this.#context.localStore.removedNotes.after(view, summary, this.#context.clusterClock.wallMs());
     return { writes, notes, result: removed };
   }
 }

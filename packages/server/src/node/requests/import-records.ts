@@ -52,6 +52,7 @@ function hasKinds({ siblings, ledger = [] }: PortableRecord): boolean {
 /** Imports versioned records (POST /replicate): from an export, a backup or another cluster. */
 export class RecordImport implements ImportService {
   readonly #context: NodeContext;
+  #spreading = 0;
   readonly #namespaces: Namespaces;
   readonly #quotaCheck: QuotaCheck;
 
@@ -223,7 +224,21 @@ export class RecordImport implements ImportService {
     return [...groups.values()];
   }
 
+  /** Whether some replicas may have imported records that others still lack. */
+  get isSpreading(): boolean {
+    return this.#spreading > 0;
+  }
+
   async #mergeEverywhere(rows: readonly RowToMerge[], options: RequestOptions): Promise<ImportCounts> {
+    this.#spreading += 1;
+    try {
+      return await this.#spread(rows, options);
+    } finally {
+      this.#spreading -= 1;
+    }
+  }
+
+  async #spread(rows: readonly RowToMerge[], options: RequestOptions): Promise<ImportCounts> {
     const { localStore } = this.#context;
     const groups = this.#groupsOf(rows);
     const unreached = groups

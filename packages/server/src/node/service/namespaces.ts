@@ -70,6 +70,7 @@ export interface NamespaceChange {
   readonly ledgerKeepSeconds?: number | undefined;
   /** The limit on the namespace's size, or `null` for no limit. */
   readonly quotaBytes?: number | null | undefined;
+  readonly keepDeletedSeconds?: number | undefined;
   readonly localReads?: LocalReads | 'none' | undefined;
 }
 

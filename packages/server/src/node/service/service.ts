@@ -10,6 +10,7 @@ import type { ChangeService, ComparisonService, ImportService } from './replicat
 import type { Caller } from './request.ts';
 import type { Wanted, WantedSomewhere } from './rights.ts';
 import type { SlowRequestService, StatusService, UpgradeService } from './status.ts';
+import type { WatchService } from './watch.ts';
 
 /**
  * Everything that a front end (HTTP or Redis) can ask of a node, grouped by the part of the node that answers. Calls fail with a
@@ -19,6 +20,7 @@ export interface Service {
   /** Reads and writes of single keys. They throw REPLICA_UNAVAILABLE while this node's store is not part of the cluster's layout. */
   readonly keyValues: KeyValueService;
   readonly listing: ListingService;
+  readonly watches: WatchService;
   readonly tokens: SessionService;
   readonly namespaces: NamespaceService;
   readonly drops: DropService;

@@ -8,6 +8,10 @@ export interface Removed {
   readonly upTo: Sequence;
   /** The join of the version vectors of all removed records. */
   readonly seen: VersionVector;
+  /** The latest time at which a removed row had expired. */
+  readonly expiredUpToMs?: number | undefined;
+  /** When a register was last removed whose row still showed a value, because only the node's memory knew of its deletion. */
+  readonly unshownAtMs?: number | undefined;
 }
 
 interface Known {
@@ -32,21 +36,29 @@ export class RemovedNotes {
     if (text === undefined) return undefined;
     const known = this.#known.get(id);
     if (known?.text === text) return known.removed;
-    const { upTo, seen } = JSON.parse(text) as { readonly upTo: Sequence; readonly seen: [StoreId, Sequence][] };
-    const removed = { upTo, seen: new Map(seen) };
+    const noted = JSON.parse(text) as Omit<Removed, 'seen'> & { readonly seen: [StoreId, Sequence][] };
+    const removed = { ...noted, seen: new Map(noted.seen) };
     this.#known.set(id, { text, removed });
     return removed;
   }
 
   /** The metadata entries with the updated summaries of removed records. Store them in the transaction that removes the records. */
-  after(view: Pick<UpdateView, 'note'>, removed: ReadonlyMap<NamespaceId, Removed>): ReadonlyMap<string, string> {
+  after(
+    view: Pick<UpdateView, 'note'>,
+    removed: ReadonlyMap<NamespaceId, Removed>,
+    nowMs = Number.POSITIVE_INFINITY,
+  ): ReadonlyMap<string, string> {
     const notes = new Map<string, string>();
     for (const [id, now] of removed) {
       const before = this.of(view, id);
       const upTo = Math.max(now.upTo, before?.upTo ?? 0);
       const seen = before ? join(before.seen, now.seen) : now.seen;
-      if (before?.upTo !== upTo || before.seen !== seen)
-        notes.set(PREFIX + id, JSON.stringify({ upTo, seen: [...seen] }));
+      // A time from a clock that was ahead must not hide all later ones.
+      const earlierMs = now.expiredUpToMs && (before?.expiredUpToMs ?? 0) > nowMs ? 0 : before?.expiredUpToMs;
+      const expiredUpToMs = Math.max(earlierMs ?? 0, now.expiredUpToMs ?? 0) || undefined;
+      const unshownAtMs = now.unshownAtMs ?? before?.unshownAtMs;
+      const text = JSON.stringify({ upTo, seen: [...seen], expiredUpToMs, unshownAtMs });
+      if (text !== view.note(PREFIX + id)) notes.set(PREFIX + id, text);
     }
     return notes;
   }
@@ -67,17 +79,25 @@ export function untracedRemovalMs(store: Pick<UpdateView, 'note'>): number {
   return Number(store.note(UNTRACED) ?? 0);
 }
 
-/** Summarizes the rows that are being removed, for each namespace: their highest sequence, and the join of their version vectors. */
-export function removedOf(
-  rows: readonly { readonly key: RecordKey; readonly sequence: Sequence; readonly vector: VersionVector }[],
-): Map<NamespaceId, Removed> {
+interface RemovedRow {
+  readonly key: RecordKey;
+  readonly sequence: Sequence;
+  readonly vector: VersionVector;
+  readonly expiredAtMs?: number | undefined;
+  readonly unshownAtMs?: number | undefined;
+}
+
+/** Summarizes the rows that are being removed, for each namespace. */
+export function removedOf(rows: readonly RemovedRow[]): Map<NamespaceId, Removed> {
   const removed = new Map<NamespaceId, Removed>();
-  for (const { key, sequence, vector } of rows) {
+  for (const { key, sequence, vector, expiredAtMs = 0, unshownAtMs } of rows) {
     const id = namespaceIdOf(key);
     const before = removed.get(id);
     removed.set(id, {
       upTo: before && before.upTo > sequence ? before.upTo : sequence,
       seen: before ? join(before.seen, vector) : vector,
+      expiredUpToMs: Math.max(before?.expiredUpToMs ?? 0, expiredAtMs),
+      unshownAtMs: unshownAtMs ?? before?.unshownAtMs,
     });
   }
   return removed;

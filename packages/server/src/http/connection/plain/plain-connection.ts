@@ -28,7 +28,7 @@ const READS = /^(?:GET|HEAD) /;
 
 export interface PlainHandling {
   /** Called for each new connection, which it may close. */
-  readonly admit: (connection: PlainConnection) => void;
+  readonly admit: (connection: PlainConnection, socket: Socket) => void;
   readonly handle: (request: PlainRequest, response: PlainResponse) => void;
   /** Whether `PlainResponse` can send the answer to this request. Otherwise Node's server handles it. */
   readonly isPlain: (request: PlainRequest) => boolean;
@@ -43,10 +43,10 @@ export interface PlainHandling {
 }
 
 /**
- * Paths whose answers are sent as a whole: all except the documentation pages, which Fastify streams from files. Unusual
- * spellings do not match, because the router decodes a path and may find a documentation page.
+ * Paths whose answers are sent as a whole: all except watches, and the documentation pages, which Fastify streams from files. Unusual
+ * spellings do not match, because the router decodes a path and may find one of these.
  */
-const ANSWERED_WHOLE = /^\/(?!docs\b)[a-z.]+(?:[/?]|$)/;
+const ANSWERED_WHOLE = /^\/(?!docs\b|watch\b|namespaces\/[^/]*\/[w%])[a-z.]+(?:[/?]|$)/;
 
 /** Decides which requests this reader answers. It leaves those that need CORS headers to Node's server, and all once the node stops. */
 export function plainAt(server: {

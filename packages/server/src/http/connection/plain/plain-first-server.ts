@@ -26,7 +26,7 @@ export class PlainFirstServer extends Server {
       const connection = new PlainConnection(socket, handling, toNode);
       this.#plain.add(connection);
       socket.once('close', () => this.#plain.delete(connection));
-      handling.admit(connection);
+      handling.admit(connection, socket);
     });
     const watching = setInterval(() => {
       for (const connection of this.#plain) connection.watch(WATCH_MS);

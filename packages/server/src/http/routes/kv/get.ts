@@ -4,10 +4,12 @@ import { JSON_MEDIA } from '@meridian/core/wire/media-types';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import type { AnswerHead, ReadAnswer, SeenValue } from '../../../node/service/key-values.ts';
+import type { RequestOptions } from '../../../node/service/request.ts';
 import { accepts } from '../../codings.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { JsonWriter } from '../../json/writer.ts';
-import { keyOf, namespaceOf, readOptionsOf, serviceOf } from '../../request/call.ts';
+import { WAIT_MS_MAX } from '../../limits.ts';
+import { durationOf, keyOf, namespaceOf, readOptionsOf, reidentifier, serviceOf } from '../../request/call.ts';
 import { wantedForm } from '../../request/media.ts';
 import { isAllowedPage } from '../../response/cors.ts';
 import {
@@ -37,6 +39,12 @@ import {
 const ReadQuery = strictObject({
   ...ReadingQuery.properties,
   raw: Type.Optional(oneOf(['', '1', 'true'], { description: 'Returns only the value, with its own type.' })),
+  wait: Type.Optional(
+    Type.String({
+      description:
+        'Waits this long for a change, such as `30s`: while `If-None-Match` fits, or without that header while the key has no value. If nothing changes, the answer is that of a read without it.',
+    }),
+  ),
 });
 
 /** A browser must neither guess the type of a raw value nor run it. */
@@ -74,15 +82,40 @@ function read(http: HttpContext, request: FastifyRequest, reply: FastifyReply): 
   const codings = request.headers['accept-encoding'];
   const takesPacked = (type: string): boolean =>
     (type === JSON_MEDIA || formOf(request, type) === 'bytes') && accepts(codings as string, 'zstd');
-  const { keyValues } = serviceOf(http, request);
-  const answer = keyValues.get(
-    namespaceOf(request),
-    key,
-    codings === undefined ? options : { ...options, takesPacked },
-  );
+  const asked = codings === undefined ? options : { ...options, takesPacked };
+  const { wait } = request.query as { wait?: string };
+  const answer =
+    wait === undefined
+      ? serviceOf(http, request).keyValues.get(namespaceOf(request), key, asked)
+      : readWhenChanged(http, request, key, durationOf('wait', wait, { min: 0, max: WAIT_MS_MAX }), asked);
   return answer instanceof Promise
     ? answer.then((later) => sendAnswer(http, request, reply, key, later))
     : sendAnswer(http, request, reply, key, answer);
+}
+
+async function readWhenChanged(
+  http: HttpContext,
+  request: FastifyRequest,
+  key: string,
+  waitMs: number,
+  options: RequestOptions,
+): Promise<ReadAnswer> {
+  const known = request.headers['if-none-match'];
+  const isNews = ({ values, head }: ReadAnswer): boolean =>
+    known === undefined ? values.length > 0 : values.length === 0 || !namesVersion(known, head.etag);
+  const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+  const waiting = {
+    waitMs: http.closesConnections ? 0 : waitMs,
+    isNews,
+    ended,
+    reidentify: reidentifier(http, request, options),
+  };
+  const finish = http.longRequests.begin(request.raw.socket, end);
+  try {
+    return await serviceOf(http, request).watches.readWhenChanged(namespaceOf(request), key, waiting, options);
+  } finally {
+    finish();
+  }
 }
 
 function sendAnswer(

@@ -13,6 +13,7 @@ import { NamespaceParams, NoQuery, OptionsHeaders, oneOf, refTo, strictObject } 
 import {
   DefaultTtl,
   DroppedJson,
+  KeepDeletedSeconds,
   KeepSeconds,
   LocalReads,
   NamespaceJson,
@@ -31,6 +32,7 @@ export const NamespaceBody = strictObject({
   ledger: Type.Optional(strictObject({ keepSeconds: Type.Optional(KeepSeconds) })),
   quotaBytes: Type.Optional(QuotaBytes),
   localReads: Type.Optional(LocalReads),
+  keepDeletedSeconds: Type.Optional(KeepDeletedSeconds),
 });
 
 const ListQuery = strictObject({
@@ -127,5 +129,6 @@ export function changeOf(sent: Static<typeof NamespaceBody>): NamespaceChange {
     ledgerKeepSeconds: sent.ledger?.keepSeconds,
     quotaBytes: sent.quotaBytes,
     localReads: sent.localReads,
+    keepDeletedSeconds: sent.keepDeletedSeconds,
   };
 }

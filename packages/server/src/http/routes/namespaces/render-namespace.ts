@@ -1,5 +1,5 @@
 import type { DroppedNamespace as Dropped } from '@meridian/core/definitions/namespace-definition';
-import type { Namespace } from '@meridian/core/placement/namespace';
+import { KEEP_DELETED_SECONDS_DEFAULT, type Namespace } from '@meridian/core/placement/namespace';
 import { Type } from 'typebox';
 import { TTL_SECONDS_MAX } from '../../limits.ts';
 import { timeText } from '../../response/envelope.ts';
@@ -22,6 +22,11 @@ export const DefaultTtl = nullable(
   }),
 );
 export const KeepSeconds = Type.Integer({ minimum: 1, maximum: TTL_SECONDS_MAX });
+export const KeepDeletedSeconds = Type.Integer({
+  minimum: 0,
+  maximum: TTL_SECONDS_MAX,
+  description: `How long deleted and expired keys stay on the disks, and so how long a watcher may be away without a reset. Without it, ${KEEP_DELETED_SECONDS_DEFAULT}.`,
+});
 export const QuotaBytes = nullable(
   Type.Integer({
     minimum: 1,
@@ -48,6 +53,7 @@ export const NamespaceJson = Type.Object(
     ledger: Type.Object({ keepSeconds: KeepSeconds }),
     quotaBytes: QuotaBytes,
     localReads: Type.Optional(LocalReads),
+    keepDeletedSeconds: Type.Optional(KeepDeletedSeconds),
   },
   { $id: 'Namespace' },
 );
@@ -63,6 +69,7 @@ export function renderNamespace(namespace: Namespace): object {
     ledger: { keepSeconds: namespace.ledgerKeepSeconds },
     quotaBytes: namespace.quotaBytes ?? null,
     ...(namespace.localReads === undefined ? {} : { localReads: namespace.localReads }),
+    ...(namespace.keepDeletedSeconds === undefined ? {} : { keepDeletedSeconds: namespace.keepDeletedSeconds }),
   };
 }
 

@@ -32,6 +32,7 @@ function flagsOf({ acceptor, clock, store, node }: AcceptorAlone) {
     silent,
     (key, { round }) => known.push(`${key.split('\0')[1]}@${round}`),
     () => undefined,
+    () => undefined,
   );
   store.onCommit(({ rows }) => {
     for (const { key, record } of rows) {
@@ -243,6 +244,7 @@ describe('a flag for a chosen ballot', () => {
         silent,
         () => undefined,
         onMissed,
+        () => undefined,
       );
       flags.start();
       for (let at = 0; at < 70_000; at++) flags.add(`${KEY}-${at}` as RecordKey, ballot(1));

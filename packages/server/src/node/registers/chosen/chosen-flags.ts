@@ -17,6 +17,7 @@ import type { DurableAcceptor } from '../durable-acceptor.ts';
  */
 const KEPT_MS = 5_000;
 const LOOK_MS = 250;
+const OVERDUE_MS = KEPT_MS + 1_000;
 /** With more flags than this in memory, the oldest are written without waiting for `KEPT_MS`. */
 const KEYS_MAX = 32_768;
 /**
@@ -61,6 +62,7 @@ export class ChosenFlags {
   readonly #log: Log;
   readonly #onKnown: (key: RecordKey, ballot: Ballot) => void;
   readonly #onMissed: (key: RecordKey, ballot: Ballot) => void;
+  readonly #onUnwritten: (key: RecordKey) => void;
   /** The flags that are not yet in their rows, oldest first. */
   readonly #flags = new AgedMap<RecordKey, ChosenFlag>();
   #isWriting = false;
@@ -73,6 +75,7 @@ export class ChosenFlags {
   #missedNotices = 0;
   /** Set when writing flags has failed. It pauses further batches until the next timer tick. */
   #hasFailed = false;
+  #failedAtMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
   #keptMs = KEPT_MS;
@@ -80,7 +83,7 @@ export class ChosenFlags {
   /**
    * `onKnown` is called when the store that proposed a ballot reports it as chosen. `onMissed` is called when a chosen value must be read
    * from other replicas. That happens if this store never accepted the value, or if its flag was dropped from memory before it was
-   * written.
+   * written. `onUnwritten` is called when a flag could be written to its row.
    */
   constructor(
     acceptor: DurableAcceptor,
@@ -88,7 +91,9 @@ export class ChosenFlags {
     log: Log,
     onKnown: (key: RecordKey, ballot: Ballot) => void,
     onMissed: (key: RecordKey, ballot: Ballot) => void,
+    onUnwritten: (key: RecordKey) => void,
   ) {
+    this.#onUnwritten = onUnwritten;
     this.#acceptor = acceptor;
     this.#clock = clock;
     this.#log = log;
@@ -111,6 +116,18 @@ export class ChosenFlags {
 
   get count(): number {
     return this.#flags.size;
+  }
+
+  /** Whether a flag may have stayed in memory for much longer than `KEPT_MS`, because the disk is slow or has failed. */
+  get isOverdue(): boolean {
+    const { oldest } = this.#flags;
+    const flag = oldest === undefined ? undefined : this.#flags.get(oldest);
+    const dueMs = this.#clock.monotonicMs() - OVERDUE_MS;
+    return (flag !== undefined && flag.queuedAtMs < dueMs) || this.#failedAtMs > dueMs;
+  }
+
+  *keys(): Generator<RecordKey> {
+    for (const [key] of this.#flags) yield key;
   }
 
   /**
@@ -147,6 +164,7 @@ export class ChosenFlags {
     if (namespaceIdOf(key) === CATALOG_NAMESPACE) this.#write(new Map([[key, ballot]]));
     else if (this.#flags.size > KEYS_MAX) this.#writeDue();
     if (this.#flags.size > KEYS_HELD_MAX) this.#letGo();
+    this.#onUnwritten(key);
   }
 
   #letGo(): void {
@@ -229,6 +247,8 @@ export class ChosenFlags {
       this.#flags.take(key);
       return;
     }
+    // The notice has overtaken the value.
+    if (sameBallot(accepted, ballot)) this.#onUnwritten(key);
     const isPast =
       earlier &&
       ((committed && compareBallots(earlier, committed) <= 0) || (accepted && compareBallots(earlier, accepted) < 0));
@@ -263,6 +283,7 @@ export class ChosenFlags {
         },
         (error: unknown) => {
           this.#hasFailed = true;
+          this.#failedAtMs = this.#clock.monotonicMs();
           this.#log.debug({ reason: (error as Error).message }, 'cannot write which values are chosen');
           const queuedAtMs = this.#clock.monotonicMs();
           for (const [key, ballot] of taken)

@@ -49,6 +49,7 @@ export class UnfinishedProposals {
   #hasMore = true;
   #isScanning = false;
   #running = 0;
+  #settledAtMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
 
@@ -75,6 +76,12 @@ export class UnfinishedProposals {
 
   get count(): number {
     return this.#unsettled.size;
+  }
+
+  /** Whether a value may have been chosen long ago, although no store replicates it yet. That holds until after the retry of a failure. */
+  get isOverdue(): boolean {
+    const hasJustSettled = this.#context.clock.monotonicMs() - this.#settledAtMs < UNSETTLED_MS + 2 * LOOK_MS;
+    return this.#hasMore || this.#isScanning || this.#running > 0 || hasJustSettled;
   }
 
   mayHave(key: RecordKey): boolean {
@@ -152,6 +159,7 @@ export class UnfinishedProposals {
       )
       .finally(() => {
         this.#running -= 1;
+        this.#settledAtMs = this.#context.clock.monotonicMs();
         this.#settleDue();
       });
   }

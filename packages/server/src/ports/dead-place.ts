@@ -1,5 +1,5 @@
 import type { RecordKey, Sequence } from '@meridian/core/ids';
-import type { DeadPlace } from '../ports/store.ts';
+import type { DeadPlace } from './store.ts';
 
 /** The sort key of `Store.deadRows`: the time from which a row is dead (deleted or expired), then its sequence. */
 export interface DeadOrder {

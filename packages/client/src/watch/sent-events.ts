@@ -1,0 +1,42 @@
+/** One server-sent event. */
+export interface SentEvent {
+  readonly type: string;
+  readonly data: string;
+  readonly id: string | undefined;
+}
+
+/** Reads server-sent events from text that arrives in pieces. Lines end with LF or CR LF. */
+export class SentEvents {
+  /** The beginning of a line. A long one arrives in many pieces, which are joined only once. */
+  #pieces: string[] = [];
+  #fields = new Map<string, string>();
+
+  /** Returns the events that end in this piece. */
+  take(piece: string): readonly SentEvent[] {
+    const events: SentEvent[] = [];
+    const lines = piece.split('\n');
+    const rest = lines.pop() as string;
+    for (const end of lines) {
+      const line = this.#pieces.length === 0 ? end : this.#pieces.splice(0).join('') + end;
+      if (line !== '' && line !== '\r') this.#addField(line.endsWith('\r') ? line.slice(0, -1) : line);
+      else events.push(...this.#end());
+    }
+    if (rest !== '') this.#pieces.push(rest);
+    return events;
+  }
+
+  #addField(line: string): void {
+    const colon = line.indexOf(':');
+    if (colon <= 0) return;
+    const [name, text] = [line.slice(0, colon), line.slice(line[colon + 1] === ' ' ? colon + 2 : colon + 1)];
+    const before = name === 'data' ? this.#fields.get(name) : undefined;
+    this.#fields.set(name, before === undefined ? text : `${before}\n${text}`);
+  }
+
+  #end(): readonly SentEvent[] {
+    const fields = this.#fields;
+    const data = fields.get('data');
+    this.#fields = new Map();
+    return data === undefined ? [] : [{ type: fields.get('event') ?? 'message', data, id: fields.get('id') }];
+  }
+}

@@ -1,0 +1,26 @@
+import { ByteReader } from '../../../core/src/wire/bytes.ts';
+import { payloadOf } from '../session.ts';
+
+/** What says how new an event or a write is. Only strong namespaces have a `version`. */
+export interface Versioned {
+  readonly context: string;
+  readonly version?: number | undefined;
+}
+
+/** Whether `one` has all writes of the key that `other` has. */
+export function includes(one: Versioned, other: Versioned): boolean {
+  if (one.version !== undefined) return Number(one.version) >= Math.max(0, ...writesIn(other.context).values());
+  if (one.context === other.context) return true;
+  const own = writesIn(one.context);
+  return [...writesIn(other.context)].every(([store, sequence]) => sequence <= (own.get(store) ?? 0));
+}
+
+/** A context begins with the latest write of each store, and may name one more write after that. */
+function writesIn(context: string): ReadonlyMap<string, number> {
+  const reader = new ByteReader(payloadOf(context));
+  const writes = new Map<string, number>();
+  for (let left = reader.count(); left > 0; left--) writes.set(reader.shortText(), reader.varint());
+  if (reader.isAtEnd) return writes;
+  const store = reader.shortText();
+  return writes.set(store, Math.max(reader.varint(), writes.get(store) ?? 0));
+}

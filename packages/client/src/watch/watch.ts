@@ -1,0 +1,64 @@
+import { WATCH } from '../accepted-options.ts';
+import { optionsOf, refusal } from '../given-options.ts';
+import { checkBound } from '../listing.ts';
+import type { Requests } from '../requests.ts';
+import { EventOrder } from './event-order.ts';
+import { sentEvents } from './stream.ts';
+import type { Watch, WatchEvent, Watched, WatchOptions } from './types.ts';
+
+type Given = WatchOptions & { readonly prefix?: string | undefined; readonly key?: string | undefined };
+
+/** Reads the arguments of `watch` or `mirror`. A text is a prefix, and each option counts in either argument. */
+export function watchedIn(
+  method: string,
+  target: unknown,
+  given: object | undefined,
+  accepted = WATCH,
+): readonly [Watched, WatchOptions] {
+  if (Array.isArray(target) || (typeof (target ?? '') !== 'string' && typeof target !== 'object'))
+    throw refusal(
+      'prefix',
+      `\`${method}\` takes one prefix, such as 'flags/', or \`{ key }\`. For several keys, use a prefix that they share.`,
+    );
+  if (typeof given === 'function')
+    throw refusal(
+      'options',
+      `\`${method}\` takes no callback. Use \`for await\` with a watch, or \`onChange\` of a mirror.`,
+    );
+  const first: Given =
+    typeof target === 'string' ? { prefix: target } : optionsOf(method, target as Given | undefined, accepted);
+  const { prefix, key, ...options } = { ...first, ...optionsOf<Given>(method, given, accepted) };
+  if (key !== undefined && prefix !== undefined)
+    throw refusal('key', `\`${method}\` takes either \`key\` or \`prefix\`.`);
+  checkBound(key === undefined ? 'prefix' : 'key', key ?? prefix ?? '');
+  return [key === undefined ? { prefix: String(prefix ?? '') } : { key: String(key) }, options];
+}
+
+/** See `MeridianClient.watch`. */
+export function watch<Value>(requests: Requests, watched: Watched, options: WatchOptions): Watch<Value> {
+  const closing = new AbortController();
+  const signal = options.signal ? AbortSignal.any([options.signal, closing.signal]) : closing.signal;
+  const cursor = options.cursor || undefined;
+  async function* events(): AsyncGenerator<WatchEvent<Value>, undefined> {
+    const order = new EventOrder<Value>(requests.parse, cursor);
+    try {
+      for await (const sent of sentEvents(requests, watched, { ...options, cursor, signal }))
+        for (const event of order.take(sent))
+          if (event.type !== 'progress' || options.progressMs !== undefined) yield event;
+    } catch (error) {
+      if (!closing.signal.aborted) throw error;
+    }
+  }
+  const generator = events();
+  const watching: Watch<Value> = {
+    next: () => generator.next(),
+    // A generator would end only after its next event.
+    return: () => {
+      closing.abort();
+      return generator.return(undefined);
+    },
+    close: () => closing.abort(),
+    [Symbol.asyncIterator]: () => watching,
+  };
+  return watching;
+}

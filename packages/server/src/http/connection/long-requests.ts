@@ -1,0 +1,43 @@
+import type { Socket } from 'node:net';
+import type { ConnectionLimits, LimitedConnection } from '../../front/connection-limits.ts';
+
+/**
+ * Watches and waiting reads. The node limits their number itself, so their connections do not count for the limit of all others: watchers
+ * must not lock writers out. They end first when the node stops, because they would not end by themselves.
+ */
+export class LongRequests {
+  readonly #limits: ConnectionLimits;
+  readonly #connections = new WeakMap<Socket, LimitedConnection>();
+  readonly #running = new Set<() => void>();
+
+  constructor(limits: ConnectionLimits) {
+    this.#limits = limits;
+  }
+
+  /** Must be called once for each new connection. */
+  readonly admit = (connection: LimitedConnection, socket: Socket): void => {
+    this.#connections.set(socket, connection);
+    this.#limits.admit(connection);
+  };
+
+  /** `end` is called if the connection closes or the node stops. Returns what must be called when the request is over. */
+  begin(socket: Socket, end: () => void): () => void {
+    const connection = this.#connections.get(socket);
+    // Requests that are pipelined share a connection, and only the first sets it aside.
+    this.#connections.delete(socket);
+    const countAgain = connection && this.#limits.setAside(connection);
+    this.#running.add(end);
+    socket.once('close', end);
+    return () => {
+      if (!this.#running.delete(end)) return;
+      socket.off('close', end);
+      if (!connection || socket.destroyed) return;
+      this.#connections.set(socket, connection);
+      countAgain?.();
+    };
+  }
+
+  endAll(): void {
+    for (const end of [...this.#running]) end();
+  }
+}

@@ -1,0 +1,128 @@
+import type { ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { MeridianError } from '@meridian/core/wire/errors';
+import type { Reidentify, Watch, WatchEvent, WatchSink } from '../../node/service/watch.ts';
+import type { HttpContext } from '../http-context.ts';
+import { binaryText } from '../json/writer.ts';
+import { eventText, linesOf } from './event-text.ts';
+import { publicError, renderProblem } from './problem.ts';
+import { NOT_EMBEDDABLE, pairsOf, sendFailure } from './send.ts';
+
+/** Proxies must neither collect the events nor compress them. nginx has a header of its own for that. */
+const HEADERS = `Content-Type: text/event-stream\r\nCache-Control: no-cache, no-store, no-transform\r\nX-Accel-Buffering: no\r\nX-Content-Type-Options: nosniff\r\n${NOT_EMBEDDABLE}`;
+/** A connection takes no more events while this much waits in memory, because the system's buffer is full. TLS always keeps the last writes. */
+const UNSENT_BYTES_MAX = { plain: 1, tls: 64 * 1024 };
+
+/** Sends the events of a watch to a client, as server-sent events. Until the first one, a failure is an ordinary error answer. */
+export class EventStream implements WatchSink {
+  readonly reidentify: Reidentify;
+  readonly #http: HttpContext;
+  readonly #raw: ServerResponse;
+  readonly #socket: Socket;
+  readonly #requestId: string;
+  readonly #withValues: boolean;
+  readonly #finish: () => void;
+  #watch: Watch | undefined;
+  #isOver = false;
+
+  constructor(http: HttpContext, raw: ServerResponse, requestId: string, withValues: boolean, reidentify: Reidentify) {
+    this.reidentify = reidentify;
+    this.#http = http;
+    this.#raw = raw;
+    this.#socket = raw.req.socket;
+    this.#requestId = requestId;
+    this.#withValues = withValues;
+    const end = (): void =>
+      this.fail(new MeridianError('SHUTTING_DOWN', 'This node is stopping. Go on at another node.'));
+    this.#finish = http.longRequests.begin(this.#socket, end);
+    if (http.closesConnections) end();
+    // A client that has closed its side has left, unless it has only sent a request in this way and waits for the first answer.
+    else if (raw.socket) this.#socket.once('end', () => raw.headersSent && this.#socket.destroy());
+    else
+      this.fail(new MeridianError('INVALID_REQUEST', 'A watch needs its connection for itself. Do not pipeline it.'));
+  }
+
+  follow(watch: Watch): void {
+    this.#watch = watch;
+    if (this.#isOver) watch.close();
+  }
+
+  hasRoom(): boolean {
+    return this.#socket.writableLength < ('encrypted' in this.#socket ? UNSENT_BYTES_MAX.tls : UNSENT_BYTES_MAX.plain);
+  }
+
+  onRoom(then: () => void): void {
+    this.#socket.write('', () => this.#isOver || then());
+  }
+
+  send(events: readonly WatchEvent[], cursor: string | undefined): void {
+    if (this.#isOver) return;
+    if (!this.#raw.headersSent) this.#begin();
+    let text = '';
+    for (const [at, event] of events.entries()) {
+      const lines = eventText(event, this.#withValues);
+      if (typeof lines === 'string') text += lines;
+      else if (this.#writeLarge(text, lines)) text = '';
+      else return;
+      text += cursor !== undefined && at === events.length - 1 ? `id: ${cursor}\n\n` : '\n';
+    }
+    this.#write(text);
+  }
+
+  #begin(): void {
+    const raw = this.#raw;
+    raw.shouldKeepAlive = false;
+    raw.writeHead(
+      200,
+      pairsOf(
+        `${HEADERS}X-Request-Id: ${this.#requestId}\r\n${this.#isChunked ? 'Transfer-Encoding: chunked\r\n' : ''}`,
+      ),
+    );
+    raw.flushHeaders();
+  }
+
+  /** nginx speaks HTTP/1.0 by default, which has no chunks. */
+  get #isChunked(): boolean {
+    return this.#raw.req.httpVersion === '1.1';
+  }
+
+  /** Writes past Node's response, which would take four writes for a chunk, and hide whether the system has taken it. */
+  #write(text: string): void {
+    if (text === '') return;
+    this.#socket.write(this.#isChunked ? `${text.length.toString(16)}\r\n${text}\r\n` : text, 'latin1');
+  }
+
+  /** Returns `false` if the node has no memory left for what clients have not received. The watch has ended then. */
+  #writeLarge(before: string, lines: Buffer): boolean {
+    const { unsent } = this.#http;
+    this.#write(before);
+    try {
+      unsent.admit(this.#raw, lines.length);
+    } catch (error) {
+      this.fail(error);
+      return false;
+    }
+    if (this.#isChunked) this.#socket.write(`${lines.length.toString(16)}\r\n`);
+    this.#socket.write(lines, () => unsent.release(this.#raw));
+    if (this.#isChunked) this.#socket.write('\r\n');
+    return true;
+  }
+
+  fail(thrown: unknown): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#watch?.close();
+    this.#finish();
+    const [http, raw, requestId] = [this.#http, this.#raw, this.#requestId];
+    if (this.#socket.destroyed) return;
+    if (!raw.headersSent) {
+      sendFailure(http, raw, requestId, thrown);
+      return;
+    }
+    const error = publicError(thrown);
+    if (error.code === 'INTERNAL') http.log.error({ requestId, err: thrown }, 'watch failed');
+    // A client that does not read would keep the connection, and with it a node that stops.
+    if (this.#socket.writableLength > UNSENT_BYTES_MAX.tls || (http.isStopping && !this.hasRoom())) raw.destroy();
+    else raw.end(`${linesOf('error', binaryText(renderProblem(error, requestId)))}\n`, 'latin1');
+  }
+}

@@ -1,0 +1,43 @@
+import { completed } from '@meridian/core/steps';
+import type { WatchEvent } from '../../node/service/watch.ts';
+import { asBuffer, JsonWriter, jsonString } from '../json/writer.ts';
+import { versionText, writeEnvelope } from './envelope.ts';
+
+/** A longer event is kept as a buffer, so that all connections that have yet to send it share its memory. */
+const TEXT_BYTES_MAX = 16 * 1024;
+const LINE_BREAKS = /[\r\n]/g;
+
+const [withValuesOf, withoutValuesOf] = [
+  new WeakMap<WatchEvent, string | Buffer>(),
+  new WeakMap<WatchEvent, string | Buffer>(),
+];
+
+/** The lines `event` and `data` of a server-sent event, as binary text. They are made once for all watchers. */
+export function eventText(event: WatchEvent, withValues: boolean): string | Buffer {
+  if (!('key' in event)) return linesOf(event.type, JSON.stringify({ ...event, type: undefined }));
+  const known = withValues ? withValuesOf : withoutValuesOf;
+  let text = known.get(event);
+  if (text === undefined) {
+    const lines = linesOf(event.type, dataOf(event, withValues));
+    text = lines.length > TEXT_BYTES_MAX ? Buffer.from(lines, 'latin1') : lines;
+    known.set(event, text);
+  }
+  return text;
+}
+
+export function linesOf(type: string, data: string): string {
+  return `event: ${type}\ndata: ${data}\n`;
+}
+
+function dataOf(event: Extract<WatchEvent, { readonly key: string }>, withValues: boolean): string {
+  const context = withValues ? event.context : event.bareContext;
+  if (event.type === 'delete')
+    return `{"key":${jsonString(event.key)},"context":"${context}","expired":${event.isExpired}${versionText(event.version)}}`;
+  const json = new JsonWriter();
+  json.ascii('{');
+  writeEnvelope(json, { ...event, context }, withValues);
+  const parts = (json.isFinished ? json : completed(json.finish())).take();
+  const text = parts.map((part) => (typeof part === 'string' ? part : asBuffer(part).toString('latin1'))).join('');
+  // JSON is stored as it was sent. It can have line breaks only between its tokens, and there they would end the event.
+  return text.replace(LINE_BREAKS, ' ');
+}

@@ -1,0 +1,82 @@
+import { MeridianError } from '@meridian/core/wire/errors';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { type Static, Type } from 'typebox';
+import { checkKey } from '../../../front/check-key.ts';
+import type { WatchRequest } from '../../../node/service/watch.ts';
+import type { App, HttpContext } from '../../http-context.ts';
+import { PROGRESS_MS } from '../../limits.ts';
+import { checkBound, durationOf, namespaceOf, optionsOf, reidentifier, serviceOf } from '../../request/call.ts';
+import { EventStream } from '../../response/event-stream.ts';
+import { routeHandler } from '../../response/handler.ts';
+import { responses } from '../responses.ts';
+import { type Base, NamespaceParams, NoParams, oneOf, strictObject } from '../schemas.ts';
+
+const WatchQuery = strictObject({
+  prefix: Type.Optional(
+    Type.String({ description: 'The keys that begin with this. Without `prefix` and `key`: all keys.' }),
+  ),
+  key: Type.Optional(Type.String({ description: 'This one key.' })),
+  cursor: Type.Optional(
+    Type.String({
+      description: 'The `id` of an earlier event, from any node, to go on from there. `now` skips the state.',
+    }),
+  ),
+  values: Type.Optional(oneOf(['true', 'false'], { default: 'true', description: '`false` leaves the values out.' })),
+  progress: Type.Optional(
+    Type.String({ default: '5s', description: 'How often `progress` comes, from `1s` to `10m`.' }),
+  ),
+});
+const WatchHeaders = Type.Object({
+  'Last-Event-ID': Type.Optional(
+    Type.String({ description: 'Takes the place of `cursor`. Browsers send it when they reconnect.' }),
+  ),
+});
+
+export function watchRoute(app: App, http: HttpContext, base: Base): void {
+  app.route({
+    method: 'GET',
+    url: `${base}/watch`,
+    exposeHeadRoute: false,
+    schema: {
+      tags: ['Keys and values'],
+      operationId: 'watch',
+      summary: 'Watch keys',
+      description:
+        'The state of a key or a prefix, and then its changes, as server-sent events: `put` with an envelope, `delete`, `reset`, `ready`, `moved`, `progress`, and `error` with a problem, which ends the stream. After `reset` comes the whole state, and keys that it has not named by `ready` are gone.',
+      params: base === '' ? NoParams : NamespaceParams,
+      querystring: WatchQuery,
+      headers: WatchHeaders,
+      response: responses(
+        { 200: { description: 'The events.', content: { 'text/event-stream': { schema: Type.String() } } } },
+        ['INVALID_KEY', 'INVALID_CURSOR', 'NAMESPACE_NOT_FOUND', 'QUORUM_UNAVAILABLE', 'UPGRADE_NOT_READY'],
+      ),
+    },
+    handler: routeHandler(http, watch),
+  });
+}
+
+async function watch(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
+  const asked = askedIn(request);
+  const options = { ...optionsOf(http, request), timeoutMs: http.limits.operationTimeoutMs };
+  const stream = new EventStream(http, reply.raw, request.id, asked.withValues, reidentifier(http, request, options));
+  try {
+    stream.follow(await serviceOf(http, request).watches.open(namespaceOf(request), asked, stream, options));
+  } catch (error) {
+    stream.fail(error);
+  }
+}
+
+function askedIn({ query, headers }: FastifyRequest): WatchRequest {
+  const { prefix, key, cursor, values, progress } = query as Static<typeof WatchQuery>;
+  if (key !== undefined && prefix !== undefined)
+    throw new MeridianError('INVALID_PARAMETER', 'A watch has either "key" or "prefix", not both.', {
+      parameter: 'key',
+    });
+  checkBound('prefix', prefix ?? '');
+  return {
+    scope: key === undefined ? { text: prefix ?? '', isPrefix: true } : { text: checkKey(key), isPrefix: false },
+    cursor: (headers['last-event-id'] as string | undefined) || cursor,
+    withValues: values !== 'false',
+    progressMs: progress === undefined ? PROGRESS_MS.usual : durationOf('progress', progress, PROGRESS_MS),
+  };
+}

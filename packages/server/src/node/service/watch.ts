@@ -1,0 +1,100 @@
+import type { ResetReason } from '@meridian/core/watch/position';
+import type { Scope } from '@meridian/core/watch/scope';
+import type { ReadAnswer, SeenValue } from './key-values.ts';
+import type { RequestOptions } from './request.ts';
+import { onKey, type Rights, type Wanted } from './rights.ts';
+
+export interface WatchService {
+  /**
+   * Sends the state of some keys to `sink`, and then their changes, until the watch is closed or fails. Events may come before this resolves.
+   * @throws INVALID_CURSOR, NAMESPACE_NOT_FOUND, UPGRADE_NOT_READY, REPLICA_UNAVAILABLE, and RATE_LIMITED if the node has too many watchers
+   */
+  open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch>;
+  /** Reads a key again and again, until the answer is news to the client or its time is over. Returns the last answer. */
+  readWhenChanged(namespace: string, key: string, waiting: Waiting, options: RequestOptions): Promise<ReadAnswer>;
+}
+
+export interface WatchRequest {
+  readonly scope: Scope;
+  /** Where to go on. `now` skips the state. */
+  readonly cursor?: string | undefined;
+  readonly withValues: boolean;
+  readonly progressMs: number;
+}
+
+export interface Watch {
+  close(): void;
+}
+
+/** What can check the rights of a client. */
+export interface RightsCheck {
+  checkAhead(wanted: Wanted, caller: RequestOptions): void;
+}
+
+/**
+ * Identifies a client again, because connections outlive tokens. Returns the same object for as long as its rights are the same.
+ * @throws UNAUTHENTICATED
+ */
+export type Reidentify = () => RightsCheck | Promise<RightsCheck>;
+
+/** The connection of a watcher. The node never queues events for it: if it has no room, the node reads them again later. */
+export interface WatchSink {
+  readonly reidentify: Reidentify;
+  hasRoom(): boolean;
+  /** Calls `then` once, when the connection has room again. */
+  onRoom(then: () => void): void;
+  /** `cursor` covers these events and all earlier ones. The same event objects go to all watchers, so their encoding can be shared. */
+  send(events: readonly WatchEvent[], cursor: string | undefined): void;
+  /** The watch has ended. It can go on from its last cursor, if the error allows a retry. */
+  fail(error: unknown): void;
+}
+
+export interface Waiting {
+  readonly waitMs: number;
+  readonly isNews: (answer: ReadAnswer) => boolean;
+  readonly reidentify: Reidentify;
+  /** Resolves if the wait must end early, because the client has left or the node stops. */
+  readonly ended: Promise<void>;
+}
+
+interface OfKey {
+  readonly key: string;
+  readonly context: string;
+  /** The context for a client that may only list the key. */
+  readonly bareContext: string;
+  /** Only strong namespaces have one. */
+  readonly version: number | undefined;
+}
+
+export type KeyEvent =
+  | (OfKey & { readonly type: 'put'; readonly values: readonly SeenValue[] })
+  | (OfKey & { readonly type: 'delete'; readonly isExpired: boolean });
+
+export type WatchEvent =
+  | KeyEvent
+  /** The whole state follows. Keys that it does not name are gone. */
+  | { readonly type: 'reset'; readonly reason: ResetReason }
+  /** The watcher has caught up. */
+  | { readonly type: 'ready'; readonly stalenessMs: number | null }
+  /** Other stores are read from now on, so changes may come again, and older ones too. */
+  | { readonly type: 'moved' }
+  | { readonly type: 'progress'; readonly stalenessMs: number | null };
+
+/** The rights that a watch needs, at its start and before each batch of events. */
+export function wantedToWatch(
+  namespace: string,
+  { scope, withValues }: Pick<WatchRequest, 'scope' | 'withValues'>,
+): readonly Wanted[] {
+  if (!scope.isPrefix) return [{ verb: 'read', namespace, key: scope.text }];
+  const verbs = withValues ? (['list', 'read'] as const) : (['list'] as const);
+  return verbs.map((verb) => ({ verb, namespace, prefix: scope.text }));
+}
+
+export const WATCH_RIGHTS: Rights<WatchService> = {
+  open: {
+    check: (guard, caller, namespace: string, asked: WatchRequest) => {
+      for (const wanted of wantedToWatch(namespace, asked)) guard.check(wanted, caller);
+    },
+  },
+  readWhenChanged: onKey('read'),
+};

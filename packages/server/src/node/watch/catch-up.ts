@@ -1,0 +1,137 @@
+import type { StoreId } from '@meridian/core/ids';
+import { type Place, placeBefore } from '@meridian/core/watch/place';
+import { basisOf, type ResetReason, stepFrom } from '@meridian/core/watch/position';
+import { isInScope } from '@meridian/core/watch/scope';
+import type { Clock } from '../../ports/clock.ts';
+import type { WantedKeys } from './page.ts';
+import type { FetchedPage, Pages } from './pages.ts';
+import { afterPage, placeIn, type Reading, readingAt, stalenessOf, withPlace } from './reading.ts';
+import type { NamespaceView, Views } from './views.ts';
+import type { Watcher } from './watcher.ts';
+
+/** The pause after a source has failed or has asked for a reset, and while its clock is behind the watcher's place. */
+const RETRY_MS = 100;
+
+/** What a watcher does after its turn: read on, read on after a pause, wait for its client, or join the feed. */
+type Next = 'again' | 'later' | 'blocked' | 'caught up';
+
+interface CatchUpParts {
+  readonly clock: Clock;
+  readonly views: Views;
+  readonly pages: Pages;
+  readonly readersMax: number;
+  readonly onReset: () => void;
+  readonly onCaughtUp: (watcher: Watcher, view: NamespaceView, reading: Reading) => void;
+}
+
+/** Brings watchers up to date that are new, have moved, or were too slow for their feed. They read pages of their own, a few at a time. */
+export class CatchUp {
+  readonly #parts: CatchUpParts;
+  /** In the order of their turns. */
+  readonly #waiting = new Set<Watcher>();
+  #readers = 0;
+
+  constructor(parts: CatchUpParts) {
+    this.#parts = parts;
+  }
+
+  add(watcher: Watcher): void {
+    if (watcher.isOver) return;
+    this.#waiting.add(watcher);
+    if (this.#readers < this.#parts.readersMax) void this.#read();
+  }
+
+  addWhenItTakesEvents(watcher: Watcher): void {
+    watcher.whenItTakesEvents(() => this.add(watcher));
+  }
+
+  async #read(): Promise<void> {
+    const { clock } = this.#parts;
+    this.#readers += 1;
+    for (const watcher of this.#waiting) {
+      this.#waiting.delete(watcher);
+      // A store may answer without a turn of the event loop, and requests must get theirs.
+      await new Promise<void>((resolve) => clock.soon(resolve));
+      const next = await this.#turn(watcher).catch((error: unknown) => watcher.fail(error));
+      if (next === 'again') this.#waiting.add(watcher);
+      if (next === 'later') clock.timer(RETRY_MS, () => this.add(watcher));
+      if (next === 'blocked') this.addWhenItTakesEvents(watcher);
+    }
+    this.#readers -= 1;
+  }
+
+  /** Reads one page from each source. */
+  async #turn(watcher: Watcher): Promise<Next> {
+    if (!watcher.takesEvents()) return 'blocked';
+    const { views, pages, clock } = this.#parts;
+    const view = views.of(watcher.namespace);
+    const { scope } = watcher.asked;
+    const keys: WantedKeys = { scopes: [scope], has: (key) => isInScope(key, scope) };
+    const begun = await this.#begin(watcher, view, keys);
+    if (!begun) return 'later';
+    const fetched = await Promise.all(
+      view.sources.map((source) => pages.fetch(view, source, keys, placeIn(begun, source))),
+    );
+    for (const page of fetched) {
+      if (page?.reset) {
+        watcher.own = page.reset;
+        return 'later';
+      }
+      if (page && !(await this.#deliver(watcher, view, page, keys))) return 'blocked';
+    }
+    if (fetched.includes(undefined)) return 'later';
+    if (!fetched.every((page) => page?.isComplete)) return 'again';
+    const reading = watcher.own as Reading;
+    if (!watcher.isReady)
+      watcher.tell({ type: 'ready', stalenessMs: stalenessOf(reading, clock.monotonicMs()) }, reading.position);
+    watcher.isReady = true;
+    if (fetched.some((page) => page && page.shownAtMs > page.clockMs)) return 'later';
+    if (!watcher.isOver) this.#parts.onCaughtUp(watcher, view, reading);
+    return 'caught up';
+  }
+
+  /** Finds the watcher's places in the sources of this view. Returns `undefined` if one of them has not answered. */
+  async #begin(watcher: Watcher, view: NamespaceView, keys: WantedKeys): Promise<Reading | undefined> {
+    const { own } = watcher;
+    if (typeof own === 'string') return this.#beginAnew(watcher, view, keys, own);
+    const step = stepFrom(own.position, view);
+    if (step.kind === 'reset') return this.#beginAnew(watcher, view, keys, step.reason);
+    watcher.own = step.kind === 'stays' ? { ...own, position: step.position } : readingAt(step.position);
+    if (step.kind === 'moves') watcher.tell({ type: 'moved' }, step.position);
+    return watcher.own;
+  }
+
+  /** The places are taken before the first key is read, so that no change during the walk is missed. */
+  async #beginAnew(
+    watcher: Watcher,
+    view: NamespaceView,
+    keys: WantedKeys,
+    why: ResetReason | 'now',
+  ): Promise<Reading | undefined> {
+    const places = new Map<StoreId, Place>();
+    for (const page of await Promise.all(
+      view.sources.map((source) => this.#parts.pages.fetch(view, source, keys, null)),
+    )) {
+      if (!page) return undefined;
+      places.set(page.source, { ...page.to, walkFrom: why === 'now' ? null : '' });
+    }
+    const reading = readingAt({ ...basisOf(view), places, cut: undefined });
+    watcher.own = reading;
+    watcher.isReady = false;
+    if (why !== 'now') watcher.tell({ type: 'reset', reason: why }, reading.position);
+    if (why !== 'now' && why !== 'start') this.#parts.onReset();
+    return reading;
+  }
+
+  /** Returns whether the client has taken the whole page. */
+  async #deliver(watcher: Watcher, view: NamespaceView, page: FetchedPage, keys: WantedKeys): Promise<boolean> {
+    const entries = await this.#parts.pages.entriesOf(view, page, keys, watcher.asked.withValues);
+    const before = watcher.own as Reading;
+    const after = afterPage(before, page, view.epoch);
+    const left = watcher.deliver(entries, after.position);
+    watcher.own = left
+      ? withPlace(before, page.source, placeBefore(left, placeIn(before, page.source), page.to))
+      : after;
+    return !left;
+  }
+}

@@ -1,0 +1,100 @@
+import type { NamespaceId, Sequence, StoreId } from '@meridian/core/ids';
+import type { Place } from '@meridian/core/watch/place';
+import type { Position } from '@meridian/core/watch/position';
+import type { Scope } from '@meridian/core/watch/scope';
+import { ByteReader, ByteWriter } from '@meridian/core/wire/bytes';
+import { MeridianError } from '@meridian/core/wire/errors';
+import type { Hashes } from '../../ports/hash.ts';
+import type { Seal } from '../../ports/seal.ts';
+
+/** It names the format too, so a cursor of another format causes a reset. */
+const PURPOSE = 'watch 1';
+const CURSOR = /^([\w-]+)\.([0-9a-z]{1,7})$/;
+const writer = new ByteWriter();
+const [encoder, decoder] = [new TextEncoder(), new TextDecoder('utf-8', { ignoreBOM: true })];
+
+/**
+ * A cursor is a signed position, a dot, and a hash of the watched keys. All watchers of a feed share the first part, so it is made once for
+ * them. The signature finds a damaged cursor, which could otherwise skip changes.
+ */
+export class Cursors {
+  readonly #seal: Seal;
+  readonly #hashes: Hashes;
+  readonly #texts = new WeakMap<Position, string>();
+
+  constructor(seal: Seal, hashes: Hashes) {
+    this.#seal = seal;
+    this.#hashes = hashes;
+  }
+
+  tagOf(namespace: string, { text, isPrefix }: Scope): string {
+    return BigInt.asUintN(32, this.#hashes.text(`${namespace}\0${isPrefix}\0${text}`)).toString(36);
+  }
+
+  textOf(position: Position, tag: string): string {
+    const text = this.#texts.get(position) ?? this.#seal.seal(PURPOSE, encoded(position));
+    this.#texts.set(position, text);
+    return `${text}.${tag}`;
+  }
+
+  /**
+   * Returns `undefined` for a cursor that is damaged, or signed with another secret.
+   * @throws INVALID_CURSOR if the text is no cursor at all, or one for other keys
+   */
+  open(text: string, tag: string): Position | undefined {
+    const [, signed, itsTag] = CURSOR.exec(text) ?? [];
+    if (signed === undefined) throw invalid('This is not the cursor of a watch. Send the "id" of an event, or "now".');
+    const bytes = this.#seal.open(PURPOSE, signed);
+    if (bytes && itsTag !== tag) throw invalid('This cursor belongs to a watch of another namespace, prefix or key.');
+    return bytes && decoded(new ByteReader(bytes));
+  }
+}
+
+function invalid(detail: string): MeridianError {
+  return new MeridianError('INVALID_CURSOR', `${detail} Leave it out to get the whole state.`);
+}
+
+/** Numbers that may be missing are written plus one, so that 0 stands for none. */
+function encoded({ namespace, isLww, file, epoch, assignment, ids, places, cut }: Position): Uint8Array {
+  writer.shortText(namespace);
+  for (const number of [Number(isLww), file, epoch, assignment, (cut?.epoch ?? -1) + 1, ids.length])
+    writer.varint(number);
+  for (const id of ids) {
+    const place = places.get(id);
+    writer.shortText(id);
+    writer.varint((cut?.sequences.get(id) ?? -1) + 1);
+    writer.varint((place?.sequence ?? -1) + 1);
+    if (!place) continue;
+    for (const number of [place.timeMs, place.expiredUpTo, (place.untraced ?? -1) + 1, Number(place.walkFrom !== null)])
+      writer.varint(number);
+    if (place.walkFrom !== null) writer.blob(encoder.encode(place.walkFrom));
+  }
+  return writer.take();
+}
+
+function decoded(reader: ByteReader): Position {
+  const optional = (): number | null => {
+    const number = reader.varint();
+    return number === 0 ? null : number - 1;
+  };
+  const namespace = reader.shortText() as NamespaceId;
+  const basis = {
+    namespace,
+    isLww: reader.varint() === 1,
+    file: reader.varint(),
+    epoch: reader.varint(),
+    assignment: reader.varint(),
+  };
+  const cutEpoch = optional();
+  const [ids, sequences, places] = [[] as StoreId[], new Map<StoreId, Sequence>(), new Map<StoreId, Place>()];
+  for (let left = reader.count(); left > 0; left--) {
+    const id = reader.shortText() as StoreId;
+    const [inCut, sequence] = [optional(), optional()] as [Sequence | null, Sequence | null];
+    ids.push(id);
+    if (inCut !== null) sequences.set(id, inCut);
+    if (sequence === null) continue;
+    const place = { sequence, timeMs: reader.varint(), expiredUpTo: reader.varint() as Sequence, untraced: optional() };
+    places.set(id, { ...place, walkFrom: reader.varint() === 1 ? decoder.decode(reader.blob()) : null });
+  }
+  return { ...basis, ids, places, cut: cutEpoch === null ? undefined : { sequences, epoch: cutEpoch } };
+}

@@ -1,0 +1,99 @@
+import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
+import type { Sequence, StoreId } from '@meridian/core/ids';
+import type { Namespace } from '@meridian/core/placement/namespace';
+import type { Peer, Unstreamed } from '../cluster/peer.ts';
+import type { NodeContext } from '../context.ts';
+import { PING_MS, UNFLAGGED_MS } from '../limits.ts';
+import { replicasPerRegion } from '../store/catalog.ts';
+import { stalenessMs } from '../store/staleness.ts';
+
+/** More than are taken while one of them waits for `UNFLAGGED_MS`. */
+const REPORTS_MAX = (2 * UNFLAGGED_MS) / PING_MS;
+
+interface Tracked {
+  /** One of the namespaces that have this mode and these regions. */
+  readonly namespace: Namespace;
+  /** The sequences that the peers had reported by some recent moments, the oldest first. */
+  reports: { readonly atMs: number; readonly sequences: VersionVector }[];
+  cut: VersionVector;
+}
+
+/**
+ * Finds the *cut* of this store: for each other store, a sequence up to which this one has all that the other has. A watcher that has read
+ * this store to its end can go on at any other store from there.
+ *
+ * The sequences come from pings. They count once this store has merged all writes that any store had made by a later time. Claims would not
+ * do, because a store's index also has the writes of others, and ones that its claims do not cover yet.
+ */
+export class Cuts {
+  readonly #context: NodeContext;
+  #byKind = new Map<string, Tracked>();
+  #definitions: number | undefined;
+  #storeId: StoreId | undefined;
+
+  constructor(context: NodeContext) {
+    this.#context = context;
+  }
+
+  of(namespace: Namespace): VersionVector {
+    const isOfThisDisk = this.#storeId === this.#context.store.id;
+    return (isOfThisDisk && this.#byKind.get(this.#kindOf(namespace))?.cut) || EMPTY_VECTOR;
+  }
+
+  onTick(): void {
+    const { catalog, store, localStore } = this.#context;
+    if (this.#definitions !== catalog.fingerprint || this.#storeId !== store.id) this.#trackAll();
+    const own = localStore.isSurelyFilled() ? this.#context.unstreamed() : { records: true, registers: true };
+    for (const tracked of this.#byKind.values()) this.#advance(tracked, own);
+  }
+
+  #trackAll(): void {
+    const { catalog, store } = this.#context;
+    const before = this.#storeId === store.id ? this.#byKind : undefined;
+    this.#definitions = catalog.fingerprint;
+    this.#storeId = store.id;
+    this.#byKind = new Map(
+      catalog.all().map((namespace) => {
+        const kind = this.#kindOf(namespace);
+        return [kind, { reports: [], cut: EMPTY_VECTOR, ...before?.get(kind), namespace }];
+      }),
+    );
+  }
+
+  #kindOf(namespace: Namespace): string {
+    const regions = this.#context.placement.layout.regions.filter(({ name }) => replicasPerRegion(namespace, name) > 0);
+    return [namespace.mode, ...regions.map(({ name }) => name)].join(' ');
+  }
+
+  #advance(tracked: Tracked, own: Unstreamed): void {
+    const { peers, clock } = this.#context;
+    const { namespace } = tracked;
+    const isStrong = namespace.mode === 'strong';
+    const isInDoubt = ({ records, registers }: Unstreamed): boolean => records || (isStrong && registers);
+    const isOfDoubt = (peer: Peer): boolean =>
+      peer.isUp && (isInDoubt(peer.unstreamed) || (isStrong && peer.hasUntold));
+    if (isInDoubt(own) || [...peers.all()].some(isOfDoubt)) {
+      tracked.reports = [];
+      return;
+    }
+    const nowMs = clock.monotonicMs();
+    const freshAtMs = nowMs - (stalenessMs(this.#context, namespace.id) ?? Number.POSITIVE_INFINITY);
+    // A stream carries a chosen value only once it is flagged. A node that takes longer than this for it says so in its pings.
+    const marginMs = isStrong ? UNFLAGGED_MS : 0;
+    const counted = tracked.reports.findLastIndex(({ atMs }) => atMs + marginMs < freshAtMs);
+    tracked.cut = tracked.reports[counted]?.sequences ?? tracked.cut;
+    const waiting = tracked.reports.slice(counted + 1).slice(-REPORTS_MAX);
+    tracked.reports = [...waiting, { atMs: nowMs, sequences: this.#reported(namespace) }];
+  }
+
+  #reported(namespace: Namespace): VersionVector {
+    const { peers } = this.#context;
+    const sequences = new Map<StoreId, Sequence>();
+    for (const [name] of peers.otherStores()) {
+      const peer = peers.ofStore(name);
+      if (peer?.storeId && peer.isFilled && replicasPerRegion(namespace, peer.region) > 0)
+        sequences.set(peer.storeId, peer.sequence);
+    }
+    return sequences;
+  }
+}

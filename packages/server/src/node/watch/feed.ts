@@ -1,0 +1,221 @@
+import { plainKeyOf, type RecordKey, type StoreId } from '@meridian/core/ids';
+import { earlierOf, isBeyond, isSamePlace, placeBefore, WRITTEN } from '@meridian/core/watch/place';
+import { isInScope, type Scope, ScopeIndex } from '@meridian/core/watch/scope';
+import { WATCH_SCOPES_MAX } from '@meridian/core/wire/calls';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import { PING_MS } from '../limits.ts';
+import type { CatchUp } from './catch-up.ts';
+import type { WantedKeys } from './page.ts';
+import type { Entry, FetchedPage, Pages } from './pages.ts';
+import { afterPage, placeIn, type Reading, withPlace } from './reading.ts';
+import type { NamespaceView } from './views.ts';
+import type { Watcher } from './watcher.ts';
+
+/** How long a source waits for a change. After that it says what has expired, and how stale it is. */
+const WAIT_MS = PING_MS / 2;
+const RETRY_MS = 100;
+/** Of how many keys a feed remembers the last version. */
+const VERSIONS_MAX = 4_096;
+
+export interface FeedParts {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly pages: Pages;
+  readonly catchUp: CatchUp;
+  readonly watchersInTurn: number;
+  /** Whether the node still reads the namespace in this way. */
+  readonly isCurrent: (view: NamespaceView) => boolean;
+  readonly onEnd: (feed: Feed) => void;
+}
+
+interface Member {
+  readonly watcher: Watcher;
+  /** Its own reading, until it is at the feed's places in all sources. */
+  own: Reading | undefined;
+  /** The sources from which it has not had a complete page of the feed. */
+  unserved: Set<StoreId> | undefined;
+}
+
+/**
+ * Reads the end of each source once for all watchers of a namespace that have caught up, and shares the events and the cursor among them.
+ *
+ * A watcher joins at its own places, which are a moment behind the feed's or ahead of them. The feed then reads its next page from the
+ * earlier place, and gives each watcher the rows beyond its own. A watcher whose connection is full leaves, and catches up alone later.
+ */
+export class Feed {
+  readonly view: NamespaceView;
+  readonly #parts: FeedParts;
+  readonly #members = new Set<Member>();
+  readonly #byScope = new ScopeIndex<Member>();
+  /** The members that have a reading of their own. */
+  readonly #joining = new Set<Member>();
+  /** What the sources are asked for. It may have keys of members that have left. */
+  #scopes: readonly Scope[] | undefined;
+  #reading: Reading;
+  /** Rows of registers are written several times for one value. */
+  #versions = new Map<RecordKey, number>();
+  /** Pages are delivered one at a time, so that the cursor of one never covers another that is half delivered. */
+  #delivered: Promise<unknown> = Promise.resolve();
+  /** For each source that waits for a change, what gives up that wait. */
+  readonly #interrupts = new Map<StoreId, () => void>();
+  #isOver = false;
+
+  constructor(view: NamespaceView, reading: Reading, parts: FeedParts) {
+    this.view = view;
+    this.#reading = reading;
+    this.#parts = parts;
+  }
+
+  /** Call it after the first watcher has joined. */
+  start(): void {
+    for (const source of this.view.sources)
+      this.#follow(source).catch((error: unknown) => {
+        this.#parts.log.error({ err: error }, 'a feed of watchers failed');
+        this.end();
+      });
+  }
+
+  join(watcher: Watcher, own: Reading): void {
+    const member: Member = { watcher, own, unserved: new Set(this.view.sources) };
+    const { scope } = watcher.asked;
+    this.#members.add(member);
+    this.#joining.add(member);
+    this.#byScope.add(scope, member);
+    if (!this.#scopes?.some((asked) => covers(asked, scope))) this.#scopes = undefined;
+    watcher.membership = { reading: () => member.own ?? this.#reading, leave: () => this.#remove(member) };
+    for (const interrupt of this.#interrupts.values()) interrupt();
+  }
+
+  #remove(member: Member, reading = member.own ?? this.#reading): void {
+    const { watcher } = member;
+    this.#members.delete(member);
+    this.#joining.delete(member);
+    this.#byScope.delete(watcher.asked.scope, member);
+    watcher.membership = undefined;
+    watcher.own = reading;
+    if (this.#members.size === 0) this.end();
+    else if (this.#members.size < (this.#scopes?.length ?? 0)) this.#scopes = undefined;
+  }
+
+  /** Each watcher goes on alone. It finds out by itself whether it has to move, or needs a reset. */
+  end(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#parts.onEnd(this);
+    for (const member of this.#members) {
+      this.#remove(member);
+      this.#parts.catchUp.add(member.watcher);
+    }
+  }
+
+  async #follow(source: StoreId): Promise<void> {
+    const { pages, clock, isCurrent } = this.#parts;
+    while (!this.#isOver && isCurrent(this.view)) {
+      // Only those who are here now get this page. It may begin too late for others, or lack their keys.
+      const joining = new Set(this.#joining);
+      let [from, waitMs] = [placeIn(this.#reading, source), WAIT_MS];
+      for (const { own, unserved } of joining) {
+        from = earlierOf(from, placeIn(own as Reading, source));
+        if (unserved?.has(source)) waitMs = 0;
+      }
+      const keys = this.#keys();
+      const page = await new Promise<FetchedPage | 'interrupted' | undefined>((resolve, reject) => {
+        if (waitMs > 0) this.#interrupts.set(source, () => resolve('interrupted'));
+        pages.fetch(this.view, source, keys, from, waitMs).then(resolve, reject);
+      });
+      this.#interrupts.delete(source);
+      if (page && page !== 'interrupted') await this.#take(page, keys, joining);
+      await new Promise<void>((resolve) => (page ? clock.soon(resolve) : void clock.timer(RETRY_MS, resolve)));
+    }
+    this.end();
+  }
+
+  #keys(): WantedKeys {
+    this.#scopes ??= this.#byScope.covering(WATCH_SCOPES_MAX);
+    return { scopes: this.#scopes, has: (key) => this.#byScope.has(key) };
+  }
+
+  async #take(page: FetchedPage, keys: WantedKeys, joining: ReadonlySet<Member>): Promise<void> {
+    if (page.reset || isBehind(page, this.#reading)) return this.end();
+    const entries = await this.#parts.pages.entriesOf(this.view, page, keys);
+    const delivered = this.#delivered.then(() => this.#deliver(page, entries, joining));
+    this.#delivered = delivered;
+    await delivered;
+  }
+
+  async #deliver(page: FetchedPage, entries: readonly Entry[], joining: ReadonlySet<Member>): Promise<void> {
+    const { clock, watchersInTurn } = this.#parts;
+    const after = afterPage(this.#reading, page, this.view.epoch);
+    let served = 0;
+    for (const [member, its] of this.#batchesOf(page, entries, joining)) {
+      if (++served % watchersInTurn === 0) await new Promise<void>((resolve) => clock.soon(resolve));
+      if (this.#members.has(member)) this.#serve(member, page, its, after);
+    }
+    this.#reading = after;
+    for (const member of joining) {
+      const { own, unserved } = member;
+      if (!own || unserved?.size || !this.view.sources.every((id) => isSamePlace(placeIn(own, id), placeIn(after, id))))
+        continue;
+      member.own = undefined;
+      member.unserved = undefined;
+      this.#joining.delete(member);
+    }
+  }
+
+  /** The entries that are new to each member. Joining members are listed even without any, because their readings must advance. */
+  #batchesOf(
+    { source }: FetchedPage,
+    entries: readonly Entry[],
+    joining: ReadonlySet<Member>,
+  ): ReadonlyMap<Member, readonly Entry[]> {
+    const batches = new Map<Member, Entry[]>([...joining].map((member) => [member, []]));
+    const place = placeIn(this.#reading, source);
+    for (const entry of entries) {
+      const isNew = isBeyond(entry, place) && !this.#isRepeated(entry);
+      for (const member of this.#byScope.itemsOf(plainKeyOf(entry.key))) {
+        if (!(member.own ? joining.has(member) && isBeyond(entry, placeIn(member.own, source)) : isNew)) continue;
+        const batch = batches.get(member);
+        if (batch) batch.push(entry);
+        else batches.set(member, [entry]);
+      }
+    }
+    return batches;
+  }
+
+  #isRepeated({ list, key, event: { version } }: Entry): boolean {
+    if (version === undefined || list !== WRITTEN) return false;
+    if (this.#versions.get(key) === version) return true;
+    if (this.#versions.size === VERSIONS_MAX) this.#versions = new Map();
+    this.#versions.set(key, version);
+    return false;
+  }
+
+  #serve(member: Member, page: FetchedPage, entries: readonly Entry[], ofFeed: Reading): void {
+    const { watcher, own } = member;
+    const before = own ?? this.#reading;
+    if (own && isBehind(page, own)) {
+      this.#remove(member);
+      this.#parts.catchUp.add(watcher);
+      return;
+    }
+    const after = own ? afterPage(own, page, this.view.epoch) : ofFeed;
+    const left = watcher.deliver(entries, after.position);
+    if (left && !watcher.isOver) {
+      this.#remove(member, withPlace(before, page.source, placeBefore(left, placeIn(before, page.source), page.to)));
+      this.#parts.catchUp.addWhenItTakesEvents(watcher);
+    } else if (own) {
+      member.own = after;
+      if (page.isComplete) member.unserved?.delete(page.source);
+    }
+  }
+}
+
+function covers(asked: Scope, scope: Scope): boolean {
+  return isInScope(scope.text, asked) && (asked.isPrefix || !scope.isPrefix);
+}
+
+/** Whether the page may show values that have expired for a reader, because the source's clock has gone back. */
+function isBehind({ source, shownAtMs }: FetchedPage, reading: Reading): boolean {
+  return shownAtMs < placeIn(reading, source).timeMs - 1;
+}

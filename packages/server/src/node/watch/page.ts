@@ -1,0 +1,95 @@
+import type { VersionVector } from '@meridian/core/causality/version-vector';
+import type { NamespaceId, StoreId } from '@meridian/core/ids';
+import type { Place, RowPlace } from '@meridian/core/watch/place';
+import type { ResetReason } from '@meridian/core/watch/position';
+import { type Scope, ScopeIndex } from '@meridian/core/watch/scope';
+import { WATCH, type WatchCall, type WatchPlace, type WatchResult } from '@meridian/core/wire/calls';
+import { vectorEntries, vectorOf } from '@meridian/core/wire/vector-entries';
+
+/** The keys that a page is read for. `scopes` may cover more keys than `has` accepts. */
+export interface WantedKeys {
+  readonly scopes: readonly Scope[];
+  readonly has: (key: string) => boolean;
+}
+
+export interface PageRequest {
+  readonly namespace: NamespaceId;
+  readonly store: StoreId;
+  readonly keys: WantedKeys;
+  /** `null` asks for the store's present place, and for no rows. */
+  readonly from: Place | null;
+  /** How long to wait if there is nothing new. */
+  readonly waitMs: number;
+}
+
+export interface PageRow extends RowPlace {
+  readonly record: Uint8Array;
+}
+
+/** What a store has for watchers after some place. */
+export interface Page {
+  /** Set if the store cannot tell all that has happened since that place. The page has no rows then. */
+  readonly reset: ResetReason | null;
+  readonly rows: readonly PageRow[];
+  readonly to: Place;
+  /** Whether a watcher at `to` has all that the store shows. */
+  readonly isComplete: boolean;
+  /** The store's clock. It may be behind `to`, if that comes from another store. */
+  readonly clockMs: number;
+  /** The store's cut and epoch before it read the page. */
+  readonly cut: VersionVector;
+  readonly epoch: number;
+  readonly waitedMs: number;
+  /** How stale the store was after the wait. */
+  readonly stalenessMs: number | null;
+}
+
+export function keysIn(scopes: readonly Scope[]): WantedKeys {
+  const index = new ScopeIndex<true>();
+  for (const scope of scopes) index.add(scope, true);
+  return { scopes, has: (key) => index.has(key) };
+}
+
+export function callOf({ namespace, store, keys, from, waitMs }: PageRequest): WatchCall {
+  const scopes = keys.scopes.map(({ text, isPrefix }) => [text, isPrefix] as const);
+  return [WATCH, namespace, store, scopes, from && sentPlace(from), waitMs];
+}
+
+export function requestIn([, namespace, store, scopes, from, waitMs]: WatchCall): PageRequest {
+  const keys = keysIn(scopes.map(([text, isPrefix]) => ({ text, isPrefix })));
+  return { namespace, store, keys, from: from && placeIn(from), waitMs };
+}
+
+export function resultOf({
+  reset,
+  rows,
+  to,
+  isComplete,
+  clockMs,
+  cut,
+  epoch,
+  waitedMs,
+  stalenessMs,
+}: Page): WatchResult {
+  const sent = rows.map(({ list, key, sequence, timeMs, record }) => [list, key, sequence, timeMs, record] as const);
+  return [reset, sent, sentPlace(to), isComplete, clockMs, vectorEntries(cut), epoch, waitedMs, stalenessMs];
+}
+
+export function pageIn([reset, sent, to, isComplete, clockMs, cut, epoch, waitedMs, stalenessMs]: WatchResult): Page {
+  const rows = sent.map(([list, key, sequence, timeMs, record]) => ({
+    list: list as RowPlace['list'],
+    key,
+    sequence,
+    timeMs,
+    record,
+  }));
+  return { reset, rows, to: placeIn(to), isComplete, clockMs, cut: vectorOf(cut), epoch, waitedMs, stalenessMs };
+}
+
+function sentPlace({ sequence, timeMs, expiredUpTo, untraced, walkFrom }: Place): WatchPlace {
+  return [sequence, timeMs, expiredUpTo, untraced, walkFrom];
+}
+
+function placeIn([sequence, timeMs, expiredUpTo, untraced, walkFrom]: WatchPlace): Place {
+  return { sequence, timeMs, expiredUpTo, untraced, walkFrom };
+}

@@ -1,0 +1,136 @@
+import type { VersionedRecord } from '@meridian/core/causality/record';
+import { plainKeyOf, type RecordKey, type Sequence, type StoreId, storeNameOf } from '@meridian/core/ids';
+import { contextOfAll } from '@meridian/core/shown/contexts';
+import { isPlainRecord } from '@meridian/core/shown/key-parts';
+import { isShown } from '@meridian/core/shown/whole-values';
+import type { Place, RowPlace } from '@meridian/core/watch/place';
+import { watchResult } from '@meridian/core/wire/calls';
+import { decodeStored } from '@meridian/core/wire/stored-record';
+import type { NodeContext } from '../context.ts';
+import { noneInTime } from '../errors.ts';
+import { ABSENT_ENTRY } from '../registers/conditions.ts';
+import { seenValues, showingOf } from '../requests/seen-values.ts';
+import type { Tokens } from '../requests/tokens.ts';
+import type { SeenValue } from '../service/key-values.ts';
+import type { KeyEvent } from '../service/watch.ts';
+import { within } from '../timing.ts';
+import { callOf, type Page, type PageRequest, pageIn, type WantedKeys } from './page.ts';
+import type { WatchSource } from './source.ts';
+import type { NamespaceView, Views } from './views.ts';
+
+/** How long a store may take for a page, besides the time that it waits for a change. */
+const PAGE_MS = 2_000;
+/** An event takes about this many bytes besides its key and its values. */
+const EVENT_BYTES = 200;
+
+/** A page as it has come from one source. */
+export interface FetchedPage extends Page {
+  readonly source: StoreId;
+  /** The time by which its values are shown. */
+  readonly shownAtMs: number;
+  /** On this node's monotonic clock, the time as of which the source had all writes. */
+  readonly freshAtMs: number | null;
+}
+
+/** A row of a page, as watchers get it. */
+export interface Entry extends RowPlace {
+  readonly event: KeyEvent;
+  readonly bytes: number;
+}
+
+/** Fetches pages from this node's store or from a peer, and makes events of their rows. */
+export class Pages {
+  readonly #context: NodeContext;
+  readonly #source: WatchSource;
+  readonly #views: Views;
+  readonly #tokens: Tokens;
+
+  constructor(context: NodeContext, source: WatchSource, views: Views, tokens: Tokens) {
+    this.#context = context;
+    this.#source = source;
+    this.#views = views;
+    this.#tokens = tokens;
+  }
+
+  /** Returns `undefined` if the source has not answered. Ask for the view again before the next try, because it may be another. */
+  async fetch(
+    view: NamespaceView,
+    source: StoreId,
+    keys: WantedKeys,
+    from: Place | null,
+    waitMs = 0,
+  ): Promise<FetchedPage | undefined> {
+    const askedAtMs = this.#context.clock.monotonicMs();
+    const page = await this.#ask({ namespace: view.namespace, store: source, keys, from, waitMs }).catch(
+      (error: unknown) => {
+        this.#context.log.debug({ source, reason: (error as Error).message }, 'no page for watchers');
+      },
+    );
+    // A store that is two phases further may have deleted keys that it has handed over.
+    if (!page || Math.abs(page.epoch - view.epoch) > 1) {
+      this.#views.onFailure(source);
+      return undefined;
+    }
+    this.#views.onPage(source);
+    const freshAtMs = page.stalenessMs === null ? null : askedAtMs + page.waitedMs - page.stalenessMs;
+    // What has expired for this watcher must not come back because the source's clock is behind.
+    return { ...page, source, shownAtMs: Math.max(page.clockMs, (from?.timeMs ?? 0) - 1), freshAtMs };
+  }
+
+  async #ask(request: PageRequest): Promise<Page> {
+    const { self, peers, calls, clock } = this.#context;
+    const [name, timeoutMs] = [storeNameOf(request.store), request.waitMs + PAGE_MS];
+    if (name === self.store) return within(clock, timeoutMs, this.#source.page(request), noneInTime);
+    const peer = peers.ofStore(name);
+    if (!peer) throw noneInTime();
+    return pageIn(await calls.call(peer.node, 'watch', timeoutMs + (peer.rttMs ?? 0), callOf(request), watchResult));
+  }
+
+  /** Shows the rows as a read would. Those of other keys are left out, and so are those of which another store is the source. */
+  async entriesOf(
+    view: NamespaceView,
+    page: FetchedPage,
+    keys: WantedKeys,
+    withValues = true,
+  ): Promise<readonly Entry[]> {
+    const entries = page.rows.flatMap(({ list, key, sequence, timeMs, record: bytes }) => {
+      const record = keys.has(plainKeyOf(key)) && view.sourceOf(key) === page.source && decodeStored(bytes);
+      if (!record) return [];
+      const event = this.#eventOf(view, key, record, page.shownAtMs);
+      const size = valuesOf(event).reduce(
+        (sum, { plainBytes, body }) => sum + (plainBytes ?? body.length),
+        EVENT_BYTES,
+      );
+      return { list, key, sequence, timeMs, event, bytes: key.length + (withValues ? size : EVENT_BYTES) };
+    });
+    const values = withValues ? entries.flatMap(({ event }) => valuesOf(event)) : [];
+    if (values.every(({ plainBytes }) => plainBytes === undefined)) return entries;
+    const plain = (await this.#context.packer.unpack(values))[Symbol.iterator]();
+    return entries.map((entry) => {
+      const { event } = entry;
+      return event.type === 'put'
+        ? { ...entry, event: { ...event, values: event.values.map(() => plain.next().value as SeenValue) } }
+        : entry;
+    });
+  }
+
+  #eventOf({ of: namespace }: NamespaceView, key: RecordKey, record: VersionedRecord, nowMs: number): KeyEvent {
+    const showing = { ...showingOf(this.#context, namespace, record), nowMs };
+    const values = seenValues(this.#context, this.#tokens, key, record, showing);
+    const [first] = record.siblings;
+    const isStrong = namespace.mode === 'strong';
+    const seen =
+      isStrong && first?.body === null
+        ? { vector: new Map([...record.vector, [ABSENT_ENTRY, 1 as Sequence]]) }
+        : contextOfAll(record);
+    const context = this.#tokens.context(key, seen);
+    const bareContext = isPlainRecord(record) ? context : this.#tokens.context(key, contextOfAll(record, false));
+    const ofKey = { key: plainKeyOf(key), context, bareContext, version: isStrong ? first?.dot.sequence : undefined };
+    if (values.length > 0) return { type: 'put', ...ofKey, values };
+    return { type: 'delete', ...ofKey, isExpired: isShown(record, { ...showing, nowMs: 0 }) };
+  }
+}
+
+function valuesOf(event: KeyEvent): readonly SeenValue[] {
+  return event.type === 'put' ? event.values : [];
+}

@@ -1,0 +1,53 @@
+import type { StoreId } from '@meridian/core/ids';
+import { laterOf, type Place } from '@meridian/core/watch/place';
+import { type Cut, commonCut, isWalking, type Position } from '@meridian/core/watch/position';
+import type { FetchedPage } from './pages.ts';
+
+/** What a source has vouched for with its last complete page. */
+interface Vouched {
+  readonly cut: Cut;
+  readonly freshAtMs: number | null;
+}
+
+/** How far a watcher has got, or all watchers of a feed: the position for its cursor, and what its sources have vouched for. Immutable. */
+export interface Reading {
+  readonly position: Position;
+  readonly vouched: ReadonlyMap<StoreId, Vouched>;
+}
+
+export function readingAt(position: Position): Reading {
+  return { position, vouched: new Map() };
+}
+
+export function placeIn({ position }: Reading, source: StoreId): Place {
+  return position.places.get(source) as Place;
+}
+
+export function withPlace({ position, vouched }: Reading, source: StoreId, place: Place): Reading {
+  return { position: { ...position, places: new Map(position.places).set(source, place) }, vouched };
+}
+
+/** After all events of a page. `epoch` is the one in which this node has asked for it. */
+export function afterPage(before: Reading, page: FetchedPage, epoch: number): Reading {
+  const { source, to, freshAtMs } = page;
+  const reading = withPlace(before, source, laterOf(placeIn(before, source), to));
+  // Rows move in the index, so only its end proves that the watcher has all that the source had.
+  if (!page.isComplete) return reading;
+  const cut = { sequences: new Map(page.cut).set(source, to.sequence), epoch: Math.min(epoch, page.epoch) };
+  const vouched = new Map(before.vouched).set(source, { cut, freshAtMs });
+  const { position } = reading;
+  if (vouched.size < position.places.size || isWalking(position)) return { position, vouched };
+  const common = commonCut([...vouched.values()].map((one) => one.cut));
+  return { position: { ...position, epoch: common.epoch, cut: newerOf(position.cut, common) }, vouched };
+}
+
+/** A node that has just started has no cut yet. The watcher's own still holds then, because it has only gone on from there. */
+function newerOf(before: Cut | undefined, now: Cut): Cut {
+  return before && now.sequences.size === 1 && before.sequences.size > 1 ? before : now;
+}
+
+/** The watcher has every write that any region had acknowledged this long ago. */
+export function stalenessOf({ position, vouched }: Reading, nowMs: number): number | null {
+  const times = [...position.places.keys()].map((source) => vouched.get(source)?.freshAtMs ?? null);
+  return times.includes(null) ? null : Math.max(0, Math.ceil(nowMs - Math.min(...(times as number[]))));
+}

@@ -1,0 +1,164 @@
+import { endOfNamespace, NO_SEQUENCE, namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/ids';
+import { endOfPrefix } from '@meridian/core/placement/key-range';
+import { EXISTING, EXPIRED, isBeyond, type Place, WRITTEN } from '@meridian/core/watch/place';
+import type { Scope } from '@meridian/core/watch/scope';
+import { deadFromMs, unseenFromMs } from '@meridian/core/wire/stored-record';
+import { deadPlaceOf, parseDeadPlace } from '../../ports/dead-place.ts';
+import type { PageLimits, Store, StoredRow } from '../../ports/store.ts';
+import { above } from '../store/pages.ts';
+import type { PageRequest, PageRow } from './page.ts';
+import type { PartialExpiries } from './partial-expiries.ts';
+
+/** One page for watchers passes over at most this many pages of the index, if they have few rows that are wanted. */
+const INDEX_PAGES_MAX = 16;
+/** While pages follow each other quickly, the expired rows are read only this often. */
+const EXPIRED_EVERY_MS = 100;
+/** A watcher that is further behind in time tries to catch up by key. */
+const BEHIND_MS = 1_000;
+
+/** Some rows of one list, the part of a place that follows them, and whether that is the end of the list. */
+interface Part<Fields extends keyof Place> {
+  readonly rows: readonly PageRow[];
+  readonly to: Pick<Place, Fields>;
+  readonly isComplete: boolean;
+}
+
+type Written = Part<'sequence'>;
+type Expired = Part<'timeMs' | 'expiredUpTo'>;
+
+/** The key range of a scope, from the key `fromKey` on. */
+export function rangeOf(
+  { namespace }: PageRequest,
+  { text, isPrefix }: Scope,
+  fromKey = '',
+): readonly [RecordKey, RecordKey] {
+  const first = recordKey(namespace, text);
+  const end = isPrefix ? endOfPrefix(text) : undefined;
+  const to = !isPrefix ? above(first) : end === undefined ? endOfNamespace(namespace) : recordKey(namespace, end);
+  return [fromKey === '' ? first : recordKey(namespace, fromKey), to];
+}
+
+export function isWanted({ namespace, keys }: PageRequest, key: RecordKey): boolean {
+  return namespaceIdOf(key) === namespace && keys.has(plainKeyOf(key));
+}
+
+/** Reads the three lists of a page from the store. */
+export class SourceRows {
+  readonly #store: Store;
+  readonly #limits: PageLimits;
+  readonly #partial: PartialExpiries;
+
+  constructor(store: Store, limits: PageLimits, partial: PartialExpiries) {
+    this.#store = store;
+    this.#limits = limits;
+    this.#partial = partial;
+  }
+
+  async after(request: PageRequest, from: Place, nowMs: number): Promise<Part<keyof Place>> {
+    const [written, whole] = (await this.#byKey(request, from, nowMs)) ?? [
+      await this.#written(request, from),
+      await this.#expired(request, from, nowMs),
+    ];
+    const expired = await this.#withPartial(request, from, whole);
+    const isAtEnd = written.isComplete && expired.isComplete;
+    // The walk goes on only at the end of the index, or the removal of deleted rows could overtake a long walk.
+    const existing = isAtEnd && from.walkFrom !== null ? await this.#existing(request, from.walkFrom) : undefined;
+    const to = { ...from, ...written.to, ...expired.to, ...existing?.to };
+    return {
+      rows: [...written.rows, ...expired.rows, ...(existing?.rows ?? [])],
+      to,
+      isComplete: isAtEnd && to.walkFrom === null,
+    };
+  }
+
+  /** A watcher of few keys that is far behind reads these keys, and not all that the store has written meanwhile. */
+  async #byKey(request: PageRequest, from: Place, nowMs: number): Promise<readonly [Written, Expired] | undefined> {
+    const { sequence } = this.#store;
+    const [scope, another] = request.keys.scopes;
+    const isBehind = sequence - from.sequence > this.#limits.rowsMax || nowMs - from.timeMs > BEHIND_MS;
+    if (!scope || another || !isBehind || sequence < from.sequence) return undefined;
+    const page = await this.#store.scan(...rangeOf(request, scope), this.#limits);
+    if (!page.isComplete) return undefined;
+    const rows = page.rows
+      .filter(({ key }) => isWanted(request, key))
+      .sort((one, other) => one.sequence - other.sequence);
+    const written = rows.filter((row) => row.sequence > from.sequence).map((row) => listed(WRITTEN, row));
+    const expired = expiredOf(rows.filter((row) => row.sequence <= from.sequence)).filter(
+      (row) => row.timeMs <= nowMs && isBeyond(row, from),
+    );
+    return [
+      { rows: written, to: { sequence }, isComplete: true },
+      { rows: expired, to: timeAfter(from, nowMs), isComplete: true },
+    ];
+  }
+
+  async #written(request: PageRequest, from: Place): Promise<Written> {
+    const rows: PageRow[] = [];
+    for (let [sequence, pages] = [from.sequence, 1]; ; pages++) {
+      const { upTo, isComplete, rows: found } = await this.#store.changes(sequence, this.#limits);
+      for (const row of found) if (isWanted(request, row.key)) rows.push(listed(WRITTEN, row));
+      if (isComplete || pages === INDEX_PAGES_MAX || this.#isFull(rows))
+        return { rows, to: { sequence: upTo }, isComplete };
+      sequence = upTo;
+    }
+  }
+
+  #isFull(rows: readonly PageRow[]): boolean {
+    return (
+      rows.length >= this.#limits.rowsMax ||
+      rows.reduce((sum, { record }) => sum + record.length, 0) >= this.#limits.bytesMax
+    );
+  }
+
+  async #expired(request: PageRequest, from: Place, nowMs: number): Promise<Expired> {
+    const { timeMs, expiredUpTo } = from;
+    if (nowMs < timeMs + (request.waitMs > 0 && expiredUpTo === NO_SEQUENCE ? EXPIRED_EVERY_MS : 0))
+      return { rows: [], to: { timeMs, expiredUpTo }, isComplete: true };
+    const page = await this.#store.deadRows(
+      nowMs,
+      deadPlaceOf({ deadFromMs: timeMs, sequence: expiredUpTo }),
+      this.#limits,
+    );
+    const rows = expiredOf(page.rows.filter(({ key }) => isWanted(request, key)));
+    if (page.next === undefined) return { rows, to: timeAfter(from, nowMs), isComplete: true };
+    const next = parseDeadPlace(page.next);
+    return { rows, to: { timeMs: next.deadFromMs, expiredUpTo: next.sequence }, isComplete: false };
+  }
+
+  /** Adds the rows of which a part has expired in the same time, and sorts all. */
+  async #withPartial(request: PageRequest, from: Place, expired: Expired): Promise<Expired> {
+    const to = { ...from, ...expired.to };
+    if (to.timeMs === from.timeMs && to.expiredUpTo === from.expiredUpTo) return expired;
+    const due = [...this.#partial.between(from.timeMs, to.timeMs)].filter(
+      (one) => isWanted(request, one.key) && isBeyond(one, from) && !isBeyond(one, to),
+    );
+    const rows = [...expired.rows];
+    for (const one of due) {
+      const row = await this.#store.getRow(one.key);
+      if (row?.sequence === one.sequence) rows.push({ ...one, record: row.record });
+    }
+    return { ...expired, rows: rows.sort((one, other) => one.timeMs - other.timeMs || one.sequence - other.sequence) };
+  }
+
+  /** Deleted rows are included. A watcher needs their versions, to know an older value that another store sends later. */
+  async #existing(request: PageRequest, walkFrom: string): Promise<Part<'walkFrom'>> {
+    const range = rangeOf(request, request.keys.scopes[0] as Scope, walkFrom);
+    const { rows, isComplete } = await this.#store.scan(...range, this.#limits);
+    const last = isComplete ? undefined : rows.at(-1);
+    const to = { walkFrom: last ? plainKeyOf(above(last.key)) : null };
+    return { rows: rows.map((row) => listed(EXISTING, row)), to, isComplete };
+  }
+}
+
+function listed(list: PageRow['list'], { key, sequence, record }: StoredRow, timeMs = 0): PageRow {
+  return { list, key, sequence, timeMs, record };
+}
+
+/** Those that had a value. The tombstone of a register is listed at the time when it forgets its idempotency keys. */
+function expiredOf(rows: readonly StoredRow[]): readonly PageRow[] {
+  return rows.flatMap((row) => (unseenFromMs(row.record) ? listed(EXPIRED, row, deadFromMs(row.record)) : []));
+}
+
+function timeAfter({ timeMs, expiredUpTo }: Place, nowMs: number): Expired['to'] {
+  return nowMs < timeMs ? { timeMs, expiredUpTo } : { timeMs: nowMs + 1, expiredUpTo: NO_SEQUENCE };
+}

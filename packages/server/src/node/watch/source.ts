@@ -1,0 +1,215 @@
+import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
+import { NO_SEQUENCE, type Sequence } from '@meridian/core/ids';
+import type { Namespace } from '@meridian/core/placement/namespace';
+import { type Place, placeBefore } from '@meridian/core/watch/place';
+import type { ResetReason } from '@meridian/core/watch/position';
+import { MeridianError } from '@meridian/core/wire/errors';
+import { WATCH_SINCE } from '@meridian/core/wire/protocol';
+import { isReadable, plainLengthOf } from '@meridian/core/wire/stored-record';
+import type { Commit } from '../../ports/store.ts';
+import type { NodeContext } from '../context.ts';
+import { notReady } from '../errors.ts';
+import type { WatchLimits } from '../limits.ts';
+import type { PromptFlags } from '../registers/chosen/prompt-flags.ts';
+import { untracedRemovalMs } from '../store/removed-notes.ts';
+import { stalenessMs } from '../store/staleness.ts';
+import { asMeridianError } from '../store/store-errors.ts';
+import type { Cuts } from './cuts.ts';
+import type { Page, PageRequest, PageRow } from './page.ts';
+import { PartialExpiries } from './partial-expiries.ts';
+import { isWanted, rangeOf, SourceRows } from './source-rows.ts';
+
+/** The clocks of two nodes differ by less than this. A place that is further ahead comes from a clock that was wrong. */
+const CLOCKS_APART_MS = 5_000;
+
+interface Waiter {
+  readonly request: PageRequest;
+  /** No row up to this sequence is wanted. */
+  sequence: Sequence;
+  readonly wake: () => void;
+}
+
+/** This node's store as a source of watchers, those of this node and of others. It keeps nothing for a watcher between two pages. */
+export class WatchSource {
+  readonly #context: NodeContext;
+  readonly #cuts: Cuts;
+  readonly #flags: PromptFlags;
+  readonly #limits: WatchLimits;
+  readonly #partial = new PartialExpiries();
+  readonly #rows: SourceRows;
+  readonly #waiters = new Set<Waiter>();
+
+  constructor(context: NodeContext, cuts: Cuts, flags: PromptFlags, limits: WatchLimits) {
+    this.#context = context;
+    this.#cuts = cuts;
+    this.#flags = flags;
+    this.#limits = limits;
+    this.#rows = new SourceRows(
+      context.store,
+      { rowsMax: limits.pageRowsMax, bytesMax: limits.pageBytesMax },
+      this.#partial,
+    );
+  }
+
+  /** @throws REPLICA_UNAVAILABLE, STORE_UNAVAILABLE */
+  async page(request: PageRequest): Promise<Page> {
+    const { clock, store } = this.#context;
+    const beganAtMs = clock.monotonicMs();
+    const namespace = this.#ensureServing(request);
+    const flagged = namespace.mode === 'strong' ? this.#flags.watch(namespace.id) : undefined;
+    // A watcher that catches up must see a write that this node has just acknowledged.
+    if (request.waitMs === 0) await flagged;
+    try {
+      if (!request.from) return await this.#present(request);
+      const isAtEnd =
+        request.waitMs > 0 && request.from.sequence === store.sequence && request.from.expiredUpTo === NO_SEQUENCE;
+      const first = isAtEnd ? undefined : await this.#read(request, request.from, beganAtMs);
+      if (first && (request.waitMs === 0 || first.rows.length > 0 || !first.isComplete)) return first;
+      return await this.#read(request, await this.#untilWanted(request, first?.to ?? request.from), beganAtMs);
+    } catch (error) {
+      return asMeridianError(error);
+    }
+  }
+
+  /** A commit only wakes those who wait. They read its rows from the store, which may have later ones by then. */
+  onCommit({ from, upTo, rows, isWhole }: Commit): void {
+    for (const waiter of this.#waiters) {
+      if (upTo <= waiter.sequence) continue;
+      if (!isWhole || from > waiter.sequence || rows.some(({ key }) => isWanted(waiter.request, key))) waiter.wake();
+      else waiter.sequence = upTo;
+    }
+  }
+
+  stop(): void {
+    for (const waiter of this.#waiters) waiter.wake();
+  }
+
+  /** Waits for a commit with a wanted row, and returns the place before it. */
+  #untilWanted(request: PageRequest, place: Place): Promise<Place> {
+    const { clock, store } = this.#context;
+    if (store.sequence > place.sequence) return Promise.resolve(place);
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        cancelTimer();
+        this.#waiters.delete(waiter);
+        resolve({ ...place, sequence: waiter.sequence });
+      };
+      const waiter: Waiter = { request, sequence: place.sequence, wake };
+      const cancelTimer = clock.timer(request.waitMs, wake);
+      this.#waiters.add(waiter);
+    });
+  }
+
+  #ensureServing(request: PageRequest): Namespace {
+    const { catalog, store, localStore, lostKeys, upgrade } = this.#context;
+    const namespace = catalog.byId(request.namespace);
+    if (store.id !== request.store || !localStore.isSurelyFilled()) throw notReady();
+    if (!namespace || namespace === 'dropped' || !upgrade.isRequired(WATCH_SINCE))
+      throw new MeridianError('REPLICA_UNAVAILABLE', 'This store does not hold the namespace. Try again later.');
+    for (const scope of request.keys.scopes) lostKeys.refuse(...rangeOf(request, scope));
+    return namespace;
+  }
+
+  async #present(request: PageRequest): Promise<Page> {
+    const { store, clusterClock, catalog } = this.#context;
+    await store.shared?.refresh();
+    this.#ensureServing(request);
+    const clockMs = clusterClock.wallMs();
+    const untraced = sumOf(this.#untracedTimes(request, clockMs));
+    const to = { sequence: store.sequence, timeMs: clockMs + 1, expiredUpTo: NO_SEQUENCE, untraced, walkFrom: null };
+    const { epoch } = catalog.layout;
+    return {
+      reset: null,
+      rows: [],
+      to,
+      isComplete: false,
+      clockMs,
+      cut: EMPTY_VECTOR,
+      epoch,
+      waitedMs: 0,
+      stalenessMs: null,
+    };
+  }
+
+  async #read(request: PageRequest, from: Place, beganAtMs: number): Promise<Page> {
+    const { store, catalog, clock, clusterClock } = this.#context;
+    const namespace = this.#ensureServing(request);
+    // What the page vouches for must be found before it is read.
+    const before = {
+      clockMs: clusterClock.wallMs(),
+      cut: this.#cuts.of(namespace),
+      epoch: catalog.layout.epoch,
+      waitedMs: Math.floor(clock.monotonicMs() - beganAtMs),
+      stalenessMs: stalenessMs(this.#context, namespace.id),
+    };
+    const found = await this.#rows.after(request, from, before.clockMs);
+    // And what was removed must be looked at afterwards.
+    await store.shared?.refreshNotes(0);
+    this.#ensureServing(request);
+    if (catalog.layout.epoch > before.epoch + 1) throw notReady();
+    const untracedTimes = this.#untracedTimes(request, before.clockMs);
+    const to = { ...found.to, untraced: sumOf(untracedTimes) };
+    const reset = to.sequence < from.sequence ? 'disk' : this.#whyReset(request, from, untracedTimes, before.clockMs);
+    if (reset) return { ...before, reset, rows: [], to: from, isComplete: false };
+    const rows = this.#fitting(found.rows);
+    const next = found.rows[rows.length];
+    const served = rows.filter((row) => this.#isServed(row));
+    return {
+      ...before,
+      reset,
+      rows: served,
+      to: next ? placeBefore(next, { ...from, untraced: to.untraced }, to) : to,
+      isComplete: found.isComplete && !next,
+    };
+  }
+
+  #whyReset(
+    { namespace }: PageRequest,
+    from: Place,
+    untracedTimes: readonly number[],
+    clockMs: number,
+  ): ResetReason | null {
+    if (from.timeMs > clockMs + CLOCKS_APART_MS) return 'clock';
+    const { upTo = 0, expiredUpToMs = 0 } = this.#context.localStore.removedFrom(namespace) ?? {};
+    if (upTo > from.sequence) return 'removed';
+    if (expiredUpToMs >= from.timeMs && expiredUpToMs <= clockMs + CLOCKS_APART_MS) return 'removed';
+    const isUntraced =
+      from.untraced === null
+        ? Math.max(...untracedTimes) > from.timeMs - CLOCKS_APART_MS
+        : from.untraced !== sumOf(untracedTimes);
+    return isUntraced ? 'removed' : null;
+  }
+
+  /** The last times at which values went in a way that no place can be compared with. A time from a wrong clock is one of them. */
+  #untracedTimes({ namespace }: PageRequest, clockMs: number): readonly number[] {
+    const { unshownAtMs = 0, expiredUpToMs = 0 } = this.#context.localStore.removedFrom(namespace) ?? {};
+    return [
+      untracedRemovalMs(this.#context.store),
+      unshownAtMs,
+      expiredUpToMs > clockMs + CLOCKS_APART_MS ? expiredUpToMs : 0,
+    ];
+  }
+
+  /** Values count with their uncompressed size, because the watcher's node will unpack them. */
+  #fitting(rows: readonly PageRow[]): readonly PageRow[] {
+    let bytes = 0;
+    const end = rows.findIndex(({ record }) => {
+      const isFull = bytes >= this.#limits.pageBytesMax;
+      bytes += isFull ? 0 : plainLengthOf(record);
+      return isFull;
+    });
+    return end < 0 ? rows : rows.slice(0, end);
+  }
+
+  /** A damaged row is left out. It is replaced from the other replicas, and then comes as a change. */
+  #isServed(row: PageRow): boolean {
+    const isWhole = isReadable(row.record);
+    if (isWhole) this.#partial.onServed(row);
+    else this.#context.localStore.onDamaged(row.key);
+    return isWhole;
+  }
+}
+
+function sumOf(numbers: readonly number[]): number {
+  return numbers.reduce((sum, number) => sum + Math.floor(number), 0);
+}

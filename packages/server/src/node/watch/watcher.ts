@@ -1,0 +1,148 @@
+import type { Position, ResetReason } from '@meridian/core/watch/position';
+import type { Clock } from '../../ports/clock.ts';
+import type { RequestOptions } from '../service/request.ts';
+import {
+  type RightsCheck,
+  type WatchEvent,
+  type WatchRequest,
+  type WatchSink,
+  wantedToWatch,
+} from '../service/watch.ts';
+import type { Cursors } from './cursors.ts';
+import type { Entry } from './pages.ts';
+import { type Reading, stalenessOf } from './reading.ts';
+
+export interface WatcherParts {
+  readonly clock: Clock;
+  readonly cursors: Cursors;
+  readonly batchBytesMax: number;
+  readonly onEnd: (watcher: Watcher) => void;
+}
+
+/** The feed that a watcher is in, as the watcher sees it. */
+export interface Membership {
+  readonly reading: () => Reading;
+  readonly leave: () => void;
+}
+
+/**
+ * One client's watch. It writes to the client's connection, and checks its rights and its room before each batch. It either reads pages of
+ * its own (`CatchUp`), or is in a `Feed`, or waits until its client takes events again. It never holds events.
+ */
+export class Watcher {
+  readonly namespace: string;
+  readonly asked: WatchRequest;
+  /** How far it is while it is in no feed. Before it has places: why it needs the whole state, or that it wants none. */
+  own: Reading | ResetReason | 'now';
+  membership: Membership | undefined;
+  /** Whether it has got `ready` since it began or was reset. */
+  isReady = false;
+  isOver = false;
+  readonly #sink: WatchSink;
+  readonly #options: RequestOptions;
+  readonly #parts: WatcherParts;
+  readonly #tag: string;
+  /** The client as it was when its rights were checked last. */
+  #checked: RightsCheck | undefined;
+  #checking: Promise<void> | undefined;
+  #progressDueAtMs: number;
+
+  constructor(
+    namespace: string,
+    asked: WatchRequest,
+    own: Watcher['own'],
+    sink: WatchSink,
+    options: RequestOptions,
+    parts: WatcherParts,
+  ) {
+    this.namespace = namespace;
+    this.asked = asked;
+    this.own = own;
+    this.#sink = sink;
+    this.#options = options;
+    this.#parts = parts;
+    this.#tag = parts.cursors.tagOf(namespace, asked.scope);
+    this.#progressDueAtMs = parts.clock.monotonicMs() + asked.progressMs;
+  }
+
+  /** Whether the client may get events now. If it has lost its rights, the watch ends. */
+  takesEvents(): boolean {
+    return !this.isOver && this.#sink.hasRoom() && this.#isAllowed();
+  }
+
+  /** Calls `then` once the client may take events again, unless the watch ends. */
+  whenItTakesEvents(then: () => void): void {
+    const goOn = (): void => void (this.isOver || then());
+    if (this.#checking) void this.#checking.then(goOn);
+    else if (!this.isOver) this.#sink.onRoom(goOn);
+  }
+
+  #isAllowed(): boolean {
+    if (this.#checking) return false;
+    try {
+      const client = this.#sink.reidentify();
+      if (!(client instanceof Promise)) return this.#check(client);
+      this.#checking = client
+        .then((later) => void this.#check(later))
+        .catch((error: unknown) => this.fail(error))
+        .finally(() => {
+          this.#checking = undefined;
+        });
+    } catch (error) {
+      this.fail(error);
+    }
+    return false;
+  }
+
+  #check(client: RightsCheck): true {
+    if (client !== this.#checked)
+      for (const wanted of wantedToWatch(this.namespace, this.asked)) client.checkAhead(wanted, this.#options);
+    this.#checked = client;
+    return true;
+  }
+
+  /** Sends the events of a page, and after the last one the cursor of `end`. Returns the first entry that the client has not taken. */
+  deliver(entries: readonly Entry[], end: Position): Entry | undefined {
+    for (let at = 0; at < entries.length; ) {
+      if (!this.takesEvents()) return entries[at];
+      const events: WatchEvent[] = [];
+      for (let bytes = 0; at < entries.length && bytes < this.#parts.batchBytesMax; at++) {
+        const entry = entries[at] as Entry;
+        events.push(entry.event);
+        bytes += entry.bytes;
+      }
+      this.#sink.send(events, at === entries.length ? this.#cursorOf(end) : undefined);
+    }
+    return undefined;
+  }
+
+  /** Sends an event that is about the stream, and not about a key. It is small, so it needs no room. */
+  tell(event: WatchEvent, position: Position | undefined): void {
+    if (!this.isOver) this.#sink.send([event], position && this.#cursorOf(position));
+  }
+
+  tellProgressIfDue(nowMs: number): void {
+    if (nowMs < this.#progressDueAtMs || !this.takesEvents()) return;
+    // Count from when it was due, or each interval would be rounded up to the node's ticks.
+    this.#progressDueAtMs = Math.max(this.#progressDueAtMs + this.asked.progressMs, nowMs);
+    const reading = this.membership?.reading() ?? (typeof this.own === 'string' ? undefined : this.own);
+    const stalenessMs = reading && this.isReady ? stalenessOf(reading, nowMs) : null;
+    this.tell({ type: 'progress', stalenessMs }, reading?.position);
+  }
+
+  #cursorOf(position: Position): string {
+    return this.#parts.cursors.textOf(position, this.#tag);
+  }
+
+  fail(error: unknown): void {
+    if (this.isOver) return;
+    this.close();
+    this.#sink.fail(error);
+  }
+
+  close(): void {
+    this.isOver = true;
+    this.membership?.leave();
+    this.#parts.onEnd(this);
+  }
+}

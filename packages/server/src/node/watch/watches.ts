@@ -1,0 +1,206 @@
+import type { WatchCall, WatchResult } from '@meridian/core/wire/calls';
+import { MeridianError } from '@meridian/core/wire/errors';
+import { WATCH_SINCE } from '@meridian/core/wire/protocol';
+import type { Commit } from '../../ports/store.ts';
+import type { NodeContext } from '../context.ts';
+import type { WatchLimits } from '../limits.ts';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import type { PromptFlags } from '../registers/chosen/prompt-flags.ts';
+import type { KeyValues } from '../requests/key-values.ts';
+import type { Tokens } from '../requests/tokens.ts';
+import type { ReadAnswer } from '../service/key-values.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { Waiting, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
+import { inBackground } from '../timing.ts';
+import { CatchUp } from './catch-up.ts';
+import { Cursors } from './cursors.ts';
+import { Cuts } from './cuts.ts';
+import { Feed, type FeedParts } from './feed.ts';
+import { requestIn, resultOf } from './page.ts';
+import { Pages } from './pages.ts';
+import { type Reading, readingAt } from './reading.ts';
+import { WatchSource } from './source.ts';
+import { type NamespaceView, Views } from './views.ts';
+import { readWhenChanged } from './waiting-read.ts';
+import { Watcher, type WatcherParts } from './watcher.ts';
+
+interface WatchParts {
+  readonly namespaces: Namespaces;
+  readonly keyValues: KeyValues;
+  readonly promptFlags: PromptFlags;
+  readonly tokens: Tokens;
+}
+
+/**
+ * The watchers of this node. A new one reads pages of its own until it has caught up (`CatchUp`), and then joins the `Feed` of its namespace.
+ * The pages come from `WatchSource`, at this node or at another. docs/internals/watch.md has the rules.
+ */
+export class Watches implements WatchService {
+  readonly #context: NodeContext;
+  readonly #parts: WatchParts;
+  readonly #limits: WatchLimits;
+  readonly #cuts: Cuts;
+  readonly #source: WatchSource;
+  readonly #views: Views;
+  readonly #catchUp: CatchUp;
+  readonly #watcherParts: WatcherParts;
+  readonly #feedParts: FeedParts;
+  readonly #watchers = new Set<Watcher>();
+  readonly #feeds = new Map<NamespaceView, Feed>();
+  /** The reads that wait without a watcher, because none could be opened. */
+  #polling = 0;
+  #resets = 0;
+  #isTicking = false;
+
+  constructor(context: NodeContext, parts: WatchParts, limits: WatchLimits) {
+    const { clock, log, seal, hashes } = context;
+    this.#context = context;
+    this.#parts = parts;
+    this.#limits = limits;
+    this.#cuts = new Cuts(context);
+    this.#source = new WatchSource(context, this.#cuts, parts.promptFlags, limits);
+    const views = new Views(context);
+    const pages = new Pages(context, this.#source, views, parts.tokens);
+    const catchUp = new CatchUp({
+      clock,
+      views,
+      pages,
+      readersMax: limits.readersMax,
+      onReset: () => this.#resets++,
+      onCaughtUp: (...caughtUp) => this.#join(...caughtUp),
+    });
+    this.#views = views;
+    this.#catchUp = catchUp;
+    this.#watcherParts = {
+      clock,
+      cursors: new Cursors(seal, hashes),
+      batchBytesMax: limits.batchBytesMax,
+      onEnd: (watcher) => this.#watchers.delete(watcher),
+    };
+    this.#feedParts = {
+      clock,
+      log,
+      pages,
+      catchUp,
+      watchersInTurn: limits.watchersInTurn,
+      isCurrent: (view) => this.#isCurrent(view),
+      onEnd: (feed) => this.#feeds.delete(feed.view),
+    };
+  }
+
+  figures(): { readonly watchers: number; readonly resets: number } {
+    return { watchers: this.#watchers.size + this.#polling, resets: this.#resets };
+  }
+
+  async open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
+    const { cursors } = this.#watcherParts;
+    const { cursor } = asked;
+    await this.#context.upgrade.ensureOn(WATCH_SINCE, 'Keys can be watched', options);
+    await this.#parts.namespaces.find(namespace, options);
+    const position =
+      cursor && cursor !== 'now' ? cursors.open(cursor, cursors.tagOf(namespace, asked.scope)) : undefined;
+    this.#views.of(namespace);
+    this.#ensureRoom();
+    const anew = cursor === 'now' ? 'now' : cursor ? 'cursor' : 'start';
+    const watcher = new Watcher(
+      namespace,
+      asked,
+      position ? readingAt(position) : anew,
+      sink,
+      options,
+      this.#watcherParts,
+    );
+    this.#watchers.add(watcher);
+    this.#catchUp.add(watcher);
+    return watcher;
+  }
+
+  readWhenChanged(namespace: string, key: string, waiting: Waiting, options: RequestOptions): Promise<ReadAnswer> {
+    const asked = {
+      scope: { text: key, isPrefix: false },
+      cursor: 'now',
+      withValues: false,
+      progressMs: waiting.waitMs,
+    };
+    return readWhenChanged(this.#context.clock, waiting, {
+      read: (client) => {
+        client?.checkAhead({ verb: 'read', namespace, key }, options);
+        return this.#parts.keyValues.get(namespace, key, options);
+      },
+      watch: (sink) => this.open(namespace, asked, sink, options),
+      poll: () => {
+        this.#ensureRoom();
+        this.#polling += 1;
+        return { close: () => this.#polling-- };
+      },
+    });
+  }
+
+  #ensureRoom(): void {
+    const { watchersMax } = this.#limits;
+    if (this.#context.lifecycle.isStopping) throw stopping();
+    if (this.figures().watchers < watchersMax) return;
+    throw new MeridianError(
+      'RATE_LIMITED',
+      `This node has ${watchersMax} watchers and waiting reads, which is its limit (--watchers-max). Try again later, or at another node.`,
+      { watchersMax },
+    );
+  }
+
+  #join(watcher: Watcher, view: NamespaceView, reading: Reading): void {
+    const running = this.#feeds.get(view);
+    const feed = running ?? new Feed(view, reading, this.#feedParts);
+    this.#feeds.set(view, feed);
+    feed.join(watcher, reading);
+    if (!running) feed.start();
+  }
+
+  #isCurrent(view: NamespaceView): boolean {
+    try {
+      return this.#views.of(view.of.name) === view;
+    } catch (error) {
+      if (error instanceof MeridianError) return false;
+      throw error;
+    }
+  }
+
+  async onCall(call: WatchCall): Promise<WatchResult> {
+    return resultOf(await this.#source.page(requestIn(call)));
+  }
+
+  onCommit(commit: Commit): void {
+    this.#source.onCommit(commit);
+  }
+
+  onTick(): void {
+    this.#cuts.onTick();
+    for (const feed of this.#feeds.values()) if (!this.#isCurrent(feed.view)) feed.end();
+    if (this.#watchers.size > 0 && !this.#isTicking)
+      inBackground(this.#context.log, 'telling watchers of progress', this.#tellProgress());
+  }
+
+  async #tellProgress(): Promise<void> {
+    const { clock } = this.#context;
+    this.#isTicking = true;
+    try {
+      let [nowMs, count] = [clock.monotonicMs(), 0];
+      for (const watcher of this.#watchers) {
+        watcher.tellProgressIfDue(nowMs);
+        if (++count % this.#limits.watchersInTurn !== 0) continue;
+        await new Promise<void>((resolve) => clock.soon(resolve));
+        nowMs = clock.monotonicMs();
+      }
+    } finally {
+      this.#isTicking = false;
+    }
+  }
+
+  stop(): void {
+    for (const watcher of this.#watchers) watcher.fail(stopping());
+    this.#source.stop();
+  }
+}
+
+function stopping(): MeridianError {
+  return new MeridianError('SHUTTING_DOWN', 'This node is stopping. Go on at another node.');
+}
