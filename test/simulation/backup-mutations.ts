@@ -6,8 +6,8 @@ const seeds = (knownSeed: number) => ({ module: 'test/simulation/backups.ts', se
 
 const REMOVAL_WITHOUT_WAITING = {
   file: 'packages/server/src/node/removal/removal.ts',
-  find: 'rows.filter(({ sequence }) => sequence <= upTo)',
-  replacement: 'rows.filter(() => upTo >= 0)',
+  find: 'old.filter(({ sequence }) => sequence <= upTo)',
+  replacement: 'old.filter(() => upTo >= 0)',
 };
 
 /** Bugs in copying stores to a backup. */

@@ -165,7 +165,7 @@ class WatchRun {
     if (variant === 'swaps') return this.#swapNamespace();
     const nothing = async () => undefined;
     const frequent: FrequentFault = variant === 'usual' || variant === 'layouts' ? undefined : variant;
-    const faults = new Faults(cluster, random.fork(), this.#tell, nothing, frequent);
+    const faults = new Faults(cluster, random.fork(), this.#tell, () => undefined, frequent);
     Object.assign(faults, {
       restMs: variant === 'layouts' ? 15_000 : 8_000,
       mayDamage: variant !== 'layouts',
@@ -173,7 +173,9 @@ class WatchRun {
     });
     const noKeys = () => ({ run: nothing, writeAt: nothing, useBusyAt: nothing });
     const layouts =
-      variant === 'layouts' ? new LayoutChanges(cluster, random.fork(), noKeys, this.#tell, nothing) : undefined;
+      variant === 'layouts'
+        ? new LayoutChanges(cluster, random.fork(), noKeys, this.#tell, () => undefined)
+        : undefined;
     if (!layouts || random.chance(0.3)) faults.run().catch(this.#onBroken);
     layouts?.run().catch(this.#onBroken);
     await this.#time.sleep(FAULTS_MS);

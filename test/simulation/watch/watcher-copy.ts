@@ -66,7 +66,7 @@ export class WatcherCopy {
   }
 
   #passToClient(event: WatchEvent): void {
-    const [sent] = new SentEvents().take(`${Buffer.from(eventText(event, true) as string, 'latin1')}\n`);
+    const [sent] = new SentEvents().take(`${Buffer.from(eventText(event, true) as string, 'latin1').toString()}\n`);
     for (const { key, type } of this.#order.take(sent!)) {
       if (key === undefined) continue;
       if (type === 'delete') this.ofClient.delete(key);
