@@ -78,9 +78,9 @@ describe('the packages, installed outside of the checkout', () => {
       await meridian('put', 'price', '1.0');
       expect((await meridian('get', 'price')).trim()).toBe('1.0');
 
-      for (const page of ['client', 'recipes'])
+      for (const page of ['client', 'recipes', 'watch'])
         await writeFile(join(client, `${page}.ts`), await examplesOf(page, endpoints));
-      await compile(client, main, 'typed.ts', 'client.ts', 'recipes.ts');
+      await compile(client, main, 'typed.ts', 'client.ts', 'recipes.ts', 'watch.ts');
       const printed = async (page: string) => (await runProgram(client, process.execPath, [`${page}.ts`])).split('\n');
       const nodes = expect.stringMatching(/^http:/) as string;
       expect(await printed('client')).toEqual(['3', 'cart:7', '2 7.9', nodes, "{ name: 'Ada' }", '']);
@@ -96,9 +96,11 @@ describe('the packages, installed outside of the checkout', () => {
         "[ [ 'bulb' ], [ 'lamp' ] ]",
         '1',
         '2',
-        'KEY_EXISTS',
+        'true',
+        'leader 1',
         '',
       ]);
+      expect(await printed('watch')).toEqual(['4', 'order/17 { items: 2 }', 'order/17', 'written by holder 1', '']);
     });
   });
 
