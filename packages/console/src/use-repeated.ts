@@ -1,6 +1,9 @@
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { needsToken } from './failure.ts';
 
+/** After a failure, the pause is never longer than this. */
+const RETRY_MS = 10_000;
+
 export interface Repeated<Value> {
   /** The last answer. It stays when a later request fails. */
   readonly value: Value | undefined;
@@ -8,6 +11,8 @@ export interface Repeated<Value> {
   readonly error: unknown;
   /** Asks again at once. Resolves when the answer is there. */
   readonly refresh: () => Promise<void>;
+  /** Shortens the next pause to `pauseMs`. Many calls make one request, which begins after the last of them. */
+  readonly refreshSoon: (pauseMs: number) => void;
 }
 
 /**
@@ -15,38 +20,88 @@ export interface Repeated<Value> {
  * another token.
  */
 export function useRepeated<Value>(ask: () => Promise<Value>, everyMs: number): Repeated<Value> {
-  const [state, setState] = useState<{ readonly value?: Value; readonly error?: unknown }>({});
-  const again = useRef<() => Promise<void>>(async () => undefined);
+  const [state, setState] = useState<Outcome<Value>>({});
+  const current = useRef<Repetition<Value>>(undefined);
   useEffect(() => {
-    let isOver = false;
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    let running = 0;
-    const run = async (): Promise<void> => {
-      clearTimeout(timer);
-      running++;
-      const number = running;
-      const outcome = await ask().then(
-        (value) => ({ value, error: undefined }),
-        (error: unknown) => ({ error }),
-      );
-      // A later request has begun.
-      if (isOver || number !== running) return;
-      setState((before) => ({ ...before, ...outcome }));
-      if (!document.hidden && !needsToken(outcome.error)) timer = setTimeout(() => void run(), everyMs);
-    };
+    const repetition = new Repetition(ask, (outcome) => setState((before) => ({ ...before, ...outcome })));
     const onVisibility = (): void => {
-      if (!document.hidden) void run();
+      if (!document.hidden) void repetition.run();
     };
-    again.current = run;
+    current.current = repetition;
     setState({});
-    void run();
+    void repetition.run();
     document.addEventListener('visibilitychange', onVisibility);
     return () => {
-      isOver = true;
-      clearTimeout(timer);
+      repetition.stop();
       document.removeEventListener('visibilitychange', onVisibility);
     };
-  }, [ask, everyMs]);
-  const refresh = useCallback(() => again.current(), []);
-  return { value: state.value, error: state.error, refresh };
+  }, [ask]);
+  useEffect(() => current.current?.repeatEvery(everyMs), [ask, everyMs]);
+  const refresh = useCallback(async () => current.current?.run(), []);
+  const refreshSoon = useCallback((pauseMs: number) => current.current?.shortenPause(pauseMs), []);
+  return { value: state.value, error: state.error, refresh, refreshSoon };
+}
+
+interface Outcome<Value> {
+  readonly value?: Value;
+  readonly error?: unknown;
+}
+
+class Repetition<Value> {
+  readonly #ask: () => Promise<Value>;
+  readonly #onOutcome: (outcome: Outcome<Value>) => void;
+  #everyMs = RETRY_MS;
+  /** Holds for the next pause only. */
+  #pauseMsMax = Number.POSITIVE_INFINITY;
+  /** Not while a request is under way, or once the repetition has stopped. */
+  #pausedAtMs: number | undefined;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #requests = 0;
+  #isOver = false;
+
+  constructor(ask: () => Promise<Value>, onOutcome: (outcome: Outcome<Value>) => void) {
+    this.#ask = ask;
+    this.#onOutcome = onOutcome;
+  }
+
+  async run(): Promise<void> {
+    if (this.#isOver) return;
+    clearTimeout(this.#timer);
+    this.#pausedAtMs = undefined;
+    this.#pauseMsMax = Number.POSITIVE_INFINITY;
+    this.#requests++;
+    const number = this.#requests;
+    const outcome = await this.#ask().then(
+      (value) => ({ value, error: undefined }),
+      (error: unknown) => ({ error }),
+    );
+    // A later request has begun.
+    if (this.#isOver || number !== this.#requests) return;
+    this.#onOutcome(outcome);
+    if (needsToken(outcome.error)) return;
+    this.#pausedAtMs = performance.now();
+    this.shortenPause(outcome.error === undefined ? Number.POSITIVE_INFINITY : RETRY_MS);
+  }
+
+  repeatEvery(everyMs: number): void {
+    this.#everyMs = everyMs;
+    this.#schedule();
+  }
+
+  shortenPause(pauseMs: number): void {
+    this.#pauseMsMax = Math.min(this.#pauseMsMax, pauseMs);
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#isOver = true;
+    clearTimeout(this.#timer);
+  }
+
+  #schedule(): void {
+    clearTimeout(this.#timer);
+    if (this.#pausedAtMs === undefined || document.hidden) return;
+    const dueAtMs = this.#pausedAtMs + Math.min(this.#everyMs, this.#pauseMsMax);
+    this.#timer = setTimeout(() => void this.run(), dueAtMs - performance.now());
+  }
 }

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import type { RegionStatus } from '@meridian/client/types';
-import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
+import { type Browser, type BrowserContextOptions, chromium, type Page, type Request } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { type Demo, startDemo } from '../../support/demo.ts';
@@ -156,6 +156,36 @@ describe('the console of the demo', () => {
     await button(page, 'Save').click();
     await button(page, 'Cancel').waitFor({ state: 'detached' });
     expect((await client.get('note'))?.value).toBe('typed');
+  });
+
+  it('follows changes from another region over one stream, and polls if the watch is refused', async () => {
+    const far = demo.client('eu-central');
+    const page = await open(demo.urls['us-east']);
+    const streams = new Set<Request>();
+    page.on('request', (request) => request.url().includes('/watch?') && streams.add(request));
+    page.on('requestfailed', (request) => streams.delete(request));
+    await button(page, 'Keys').click();
+    await page.getByText('Live', { exact: true }).waitFor();
+    await page.getByLabel('Begins with').fill('live:');
+    await expect.poll(() => [...streams].map((stream) => stream.url())).toEqual([expect.stringContaining('live')]);
+    await page.getByText('Live', { exact: true }).waitFor();
+    await far.put('live:1', 1);
+    await page.locator('.changed', { hasText: 'live:1' }).click();
+    await page.getByLabel('Value').waitFor();
+    await far.put('live:1', 2);
+    await expect.poll(() => page.getByLabel('Value').inputValue()).toBe('2');
+    await page.getByLabel('Value').fill('"typed"');
+    await far.put('live:1', 3);
+    await page.getByText('Somebody has changed this key meanwhile.').waitFor();
+    expect([await page.getByLabel('Value').inputValue(), streams.size]).toEqual(['"typed"', 1]);
+    await button(page, 'Requests').click();
+    await expect.poll(() => streams.size).toBe(0);
+
+    await page.route('**/watch?*', (route) => route.fulfill({ status: 404 }));
+    await button(page, 'Keys').click();
+    await page.getByText('Not live').waitFor();
+    await far.put('live:2', 1);
+    await button(page, 'live:2').waitFor();
   });
 
   it('says how many keys begin with a text, and then deletes them', async () => {

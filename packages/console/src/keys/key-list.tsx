@@ -1,35 +1,25 @@
-import type { ListedKey, ListPage } from '@meridian/client/types';
 import type { VNode } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';
+import type { Liveness } from './follow-changes.ts';
+import type { Changes } from './use-changes.ts';
+import type { Listing } from './use-listing.ts';
 
 interface KeyListProps {
-  /** The first page. It is asked for again and again. */
-  readonly first: ListPage | undefined;
-  readonly error: unknown;
-  readonly ask: (cursor: string) => Promise<ListPage>;
+  readonly listing: Listing;
+  readonly recent: Changes['recent'];
   readonly selected: string | undefined;
   readonly onSelect: (key: string) => void;
 }
 
-export function KeyList({ first, error, ask, selected, onSelect }: KeyListProps): VNode {
-  const [further, setFurther] = useState<readonly ListPage[]>([]);
-  const [failure, setFailure] = useState<unknown>();
-  useEffect(() => setFurther([]), [ask]);
-  if (!first) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Asking for the keys…'}</p>;
-  const items = uniqueKeys([first, ...further]);
-  const { cursor } = further.at(-1) ?? first;
-  const more = async (): Promise<void> => {
-    if (cursor === undefined) return;
-    setFailure(undefined);
-    await ask(cursor).then((page) => setFurther([...further, page]), setFailure);
-  };
+export function KeyList({ listing: { value, error, more }, recent, selected, onSelect }: KeyListProps): VNode {
+  if (!value) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Asking for the keys…'}</p>;
+  const { items, cursor } = value;
   return (
     <div class="list">
       {items.length === 0 && <p class="hint">{cursor === undefined ? 'There is no such key.' : 'None so far.'}</p>}
       <ul>
         {items.map(({ key, conflict }) => (
-          <li key={key}>
+          <li key={key} class={recent.has(key) ? 'changed' : undefined}>
             <button type="button" aria-current={key === selected} onClick={() => onSelect(key)}>
               <bdi>{key}</bdi>
               {conflict && <span class="badge warn">conflict</span>}
@@ -42,12 +32,23 @@ export function KeyList({ first, error, ask, selected, onSelect }: KeyListProps)
           Look for more
         </button>
       )}
-      {(failure ?? error) !== undefined && <p class="failure">{failureText(failure ?? error)}</p>}
+      {error !== undefined && <p class="failure">{failureText(error)}</p>}
     </div>
   );
 }
 
-/** Keys that were written since can move from one page to the next. */
-function uniqueKeys(pages: readonly ListPage[]): readonly ListedKey[] {
-  return [...new Map(pages.flatMap(({ items }) => items).map((item) => [item.key, item])).values()];
+const LIVENESS_TEXTS: Readonly<Record<Liveness, string>> = {
+  connecting: 'Connecting…',
+  live: 'Live',
+  flooded: 'Too many changes: refreshes every few seconds',
+  unavailable: 'Not live: refreshes every few seconds',
+};
+
+export function LivenessNote({ liveness }: { readonly liveness: Liveness }): VNode {
+  return (
+    <p class="hint" role="status">
+      <span class={liveness === 'live' ? 'dot' : 'dot idle'} />
+      {LIVENESS_TEXTS[liveness]}
+    </p>
+  );
 }

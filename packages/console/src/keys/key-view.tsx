@@ -1,18 +1,26 @@
 import type { MeridianClient } from '@meridian/client/client';
 import type { Finding, ReadEntry, ValueSeen } from '@meridian/client/types';
 import type { VNode } from 'preact';
-import { useCallback, useRef, useState } from 'preact/hooks';
+import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';
-import { useRepeated } from '../use-repeated.ts';
+import { type Repeated, useRepeated } from '../use-repeated.ts';
 import { Editor } from './editor.tsx';
 import { Siblings } from './siblings.tsx';
+import { WATCHED_EVERY_MS } from './use-changes.ts';
 import { SHOWN_MAX, shownValue } from './value-text.ts';
 
+/** Without a watch. */
 const EVERY_MS = 3_000;
+/** The least pause between two reads of a key that keeps changing. */
+const [PAUSE_MS, LARGE_PAUSE_MS] = [500, 10_000];
 
 interface KeyViewProps {
   readonly client: MeridianClient;
   readonly name: string;
+  /** Whether `changedAtMs` tells of each change. */
+  readonly isWatched: boolean;
+  /** Only for a moment after a change. */
+  readonly changedAtMs: number | undefined;
   /** Whether the client may do this with the key. */
   readonly may: (verb: 'read' | 'write' | 'delete') => boolean;
   /** The key was written, or deleted if no name is given. */
@@ -26,27 +34,22 @@ interface Draft {
 }
 
 /** A key with its value, or with all of them if there are several. */
-export function KeyView({ client, name, may, onChange }: KeyViewProps): VNode {
-  const large = useRef<Finding>(undefined);
-  const ask = useCallback(async () => {
-    if (large.current) return large.current;
-    const found = await client.read(name);
-    if (found.entry && shownValue(found.entry).bytes > SHOWN_MAX) large.current = found;
-    return found;
-  }, [client, name]);
-  const { value: found, error, refresh } = useRepeated(ask, EVERY_MS);
+export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }: KeyViewProps): VNode {
+  const { value: found, error, refresh } = useKey(client, name, isWatched, changedAtMs);
   const [draft, setDraft] = useState<Draft>();
   const [failure, setFailure] = useState<unknown>();
+  const [isActing, setIsActing] = useState(false);
   const act = async (change: () => Promise<unknown>, after: () => void): Promise<void> => {
     setFailure(undefined);
+    setIsActing(true);
     try {
       await change();
-      large.current = undefined;
       await refresh();
       after();
     } catch (error) {
       setFailure(error);
     }
+    setIsActing(false);
   };
   const entry = found?.entry;
   // What somebody types stays, whatever happens to the key meanwhile.
@@ -77,7 +80,8 @@ export function KeyView({ client, name, may, onChange }: KeyViewProps): VNode {
         <Editor
           entry={edited}
           draft={draft?.text}
-          isOutdated={edited.head.etag !== entry?.head.etag}
+          // The watch can tell of a save before its answer is there.
+          isOutdated={!isActing && edited.head.etag !== entry?.head.etag}
           onDraft={(text) => {
             setDraft(text === undefined ? undefined : { text, from: edited });
             if (text === undefined) setFailure(undefined);
@@ -106,6 +110,43 @@ export function KeyView({ client, name, may, onChange }: KeyViewProps): VNode {
       )}
     </article>
   );
+}
+
+/** Reads a key, and again when it changes. A large value is never polled. */
+function useKey(
+  client: MeridianClient,
+  name: string,
+  isWatched: boolean,
+  changedAtMs: number | undefined,
+): Omit<Repeated<Finding>, 'refreshSoon'> {
+  const changes = useRef(0);
+  const large = useRef<{ readonly found: Finding; readonly changes: number }>(undefined);
+  const ask = useCallback(async () => {
+    const before = changes.current;
+    if (large.current?.changes === before) return large.current.found;
+    const found = await client.read(name);
+    large.current = found.entry && shownValue(found.entry).bytes > SHOWN_MAX ? { found, changes: before } : undefined;
+    return found;
+  }, [client, name]);
+  const { value, error, refresh, refreshSoon } = useRepeated(ask, isWatched ? WATCHED_EVERY_MS : EVERY_MS);
+  const readSoon = (): void => {
+    changes.current++;
+    refreshSoon(large.current ? LARGE_PAUSE_MS : PAUSE_MS);
+  };
+  // A watch does not tell what has changed before it began. A key that is opened later is read anyway.
+  const wasWatched = useRef(isWatched);
+  useEffect(() => {
+    if (isWatched && !wasWatched.current) readSoon();
+    wasWatched.current = isWatched;
+  }, [isWatched]);
+  useEffect(() => {
+    if (changedAtMs !== undefined) readSoon();
+  }, [changedAtMs]);
+  const readNow = (): Promise<void> => {
+    changes.current++;
+    return refresh();
+  };
+  return { value, error, refresh: readNow };
 }
 
 /** What a changed value keeps. */

@@ -1,19 +1,14 @@
 import type { NamespaceInfo } from '@meridian/client/types';
 import type { VNode } from 'preact';
-import { useCallback, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
 import type { Rights } from '../rights.ts';
-import { useRepeated } from '../use-repeated.ts';
-import { conflictsPage } from './conflicts-page.ts';
-import { KeyList } from './key-list.tsx';
+import { KeyList, LivenessNote } from './key-list.tsx';
 import { KeyView } from './key-view.tsx';
 import { NewKey } from './new-key.tsx';
 import { PrefixDeletion } from './prefix-deletion.tsx';
-
-const EVERY_MS = 3_000;
-const PAGE_SIZE = 200;
-/** A search for conflicts reads more. */
-const [SEARCH_EVERY_MS, SEARCH_PAGE_SIZE] = [10_000, 1_000];
+import { useChanges } from './use-changes.ts';
+import { useListing } from './use-listing.ts';
 
 interface KeysProps {
   readonly connection: Connection;
@@ -31,22 +26,14 @@ export function Keys({ connection, namespaces, rights, namespace, onNamespace }:
   const [isSearch, setIsSearch] = useState(false);
   const [open, setOpen] = useState<Open>();
   const client = connection.client(namespace);
-  const ask = useCallback(
-    (cursor?: string) => {
-      const pageSize = isSearch ? SEARCH_PAGE_SIZE : PAGE_SIZE;
-      const list = (from?: string) => client.listPage({ prefix, pageSize, values: false }, from);
-      return isSearch ? conflictsPage(list, cursor) : list(cursor);
-    },
-    [client, prefix, isSearch],
-  );
-  const askFirst = useCallback(() => ask(), [ask]);
-  const first = useRepeated(askFirst, isSearch ? SEARCH_EVERY_MS : EVERY_MS);
+  const changes = useChanges(client, prefix, rights.may('read', namespace, prefix));
+  const listing = useListing(client, prefix, isSearch, changes);
   const changed = (key?: string): void => {
     setOpen(key === undefined ? undefined : { key });
-    void first.refresh();
+    void listing.refresh();
   };
   // A list of conflicts shows only some of the keys that would be deleted.
-  const isWholeList = prefix !== '' && !isSearch && (first.value?.items.length ?? 0) > 0;
+  const isWholeList = prefix !== '' && !isSearch && (listing.value?.items.length ?? 0) > 0;
   const mayDeleteAll = isWholeList && rights.may('delete', namespace, prefix);
   return (
     <div class={open ? 'keys opened' : 'keys'}>
@@ -86,11 +73,11 @@ export function Keys({ connection, namespaces, rights, namespace, onNamespace }:
         )}
       </form>
       {mayDeleteAll && <PrefixDeletion key={prefix} client={client} prefix={prefix} onDeleted={() => changed()} />}
+      <LivenessNote liveness={changes.liveness} />
       <div class="columns">
         <KeyList
-          first={first.value}
-          error={first.error}
-          ask={ask}
+          listing={listing}
+          recent={changes.recent}
           selected={typeof open === 'object' ? open.key : undefined}
           onSelect={(key) => setOpen({ key })}
         />
@@ -100,7 +87,7 @@ export function Keys({ connection, namespaces, rights, namespace, onNamespace }:
               ← All keys
             </button>
           )}
-          {open === undefined && first.value?.items.length !== 0 && (
+          {open === undefined && listing.value?.items.length !== 0 && (
             <p class="hint nothing">Choose a key to see its value.</p>
           )}
           {open === 'new' && <NewKey client={client} onCreated={changed} />}
@@ -109,6 +96,8 @@ export function Keys({ connection, namespaces, rights, namespace, onNamespace }:
               key={`${namespace}/${open.key}`}
               client={client}
               name={open.key}
+              isWatched={changes.liveness === 'live' && open.key.startsWith(prefix)}
+              changedAtMs={changes.recent.get(open.key)}
               may={(verb) => rights.may(verb, namespace, open.key)}
               onChange={changed}
             />

@@ -1,0 +1,76 @@
+import type { MeridianClient } from '@meridian/client/client';
+
+/** So that typing a prefix does not open a stream for each letter. */
+const START_AFTER_MS = 250;
+/** The pause after a refusal or a flood. */
+const RETRY_MS = 30_000;
+/** Only `progress` tells that the client has connected again. */
+const PROGRESS_MS = 5_000;
+/** Beyond this, polling costs the node and the page less than the stream. That includes the whole state after a reset. */
+const CHANGES_PER_SECOND_MAX = 1_000;
+
+/** Unless it is `live`, changes may go untold. */
+export type Liveness = 'connecting' | 'live' | 'flooded' | 'unavailable';
+
+export interface Follower {
+  readonly onLiveness: (liveness: Liveness) => void;
+  /** The key was written or deleted, or has expired. */
+  readonly onChange: (key: string) => void;
+}
+
+/** Tells of changes below `prefix`, from one stream at a time, until `signal` aborts. Never fails: it tries again later. */
+export async function followChanges(
+  client: MeridianClient,
+  prefix: string,
+  follower: Follower,
+  signal: AbortSignal,
+): Promise<void> {
+  follower.onLiveness('connecting');
+  await pause(START_AFTER_MS, signal);
+  while (!signal.aborted) {
+    const end = await untilFlooded(client, prefix, follower, signal).then<Liveness, Liveness>(
+      () => 'flooded',
+      () => 'unavailable',
+    );
+    if (signal.aborted) return;
+    follower.onLiveness(end);
+    await pause(RETRY_MS, signal);
+  }
+}
+
+async function untilFlooded(
+  client: MeridianClient,
+  prefix: string,
+  { onLiveness, onChange }: Follower,
+  signal: AbortSignal,
+): Promise<void> {
+  const onError = (): void => onLiveness('connecting');
+  const events = client.watch({ prefix }, { cursor: 'now', values: false, progressMs: PROGRESS_MS, signal, onError });
+  let second = { endsAtMs: 0, changes: 0 };
+  let isResetting = false;
+  for await (const event of events) {
+    if (event.key === undefined) {
+      isResetting = event.type === 'reset' || (isResetting && event.type !== 'ready');
+      if (event.type !== 'moved') onLiveness(isResetting ? 'connecting' : 'live');
+      continue;
+    }
+    if (performance.now() > second.endsAtMs) second = { endsAtMs: performance.now() + 1_000, changes: 0 };
+    second.changes++;
+    if (second.changes > CHANGES_PER_SECOND_MAX) return;
+    // A reset names all keys, changed or not.
+    if (!isResetting) onChange(event.key);
+  }
+}
+
+/** Ends early if `signal` aborts. */
+function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      signal.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = setTimeout(end, ms);
+    signal.addEventListener('abort', end);
+  });
+}

@@ -1,0 +1,66 @@
+import type { MeridianClient } from '@meridian/client/client';
+import { useEffect, useState } from 'preact/hooks';
+import { followChanges, type Liveness } from './follow-changes.ts';
+
+/** Changes are gathered for so long, and then drawn together. */
+const BATCH_MS = 200;
+/** Long enough for a new key to be listed, and then seen. */
+const RECENT_MS = 2_500;
+
+/** A watched key is still read this often, because one of several concurrent values expires without an event. */
+export const WATCHED_EVERY_MS = 60_000;
+
+export interface Changes {
+  readonly liveness: Liveness;
+  /** The keys that have just changed, each with the time of its last change. */
+  readonly recent: ReadonlyMap<string, number>;
+  /** The time of the last change of any key. */
+  readonly lastAtMs: number | undefined;
+}
+
+const NONE: Omit<Changes, 'liveness'> = { recent: new Map(), lastAtMs: undefined };
+
+/** Watches a prefix while the page is visible. Use it once in a page: a browser has only six connections to a host. */
+export function useChanges(client: MeridianClient, prefix: string, isAllowed: boolean): Changes {
+  const [liveness, setLiveness] = useState<Liveness>('connecting');
+  const [changes, setChanges] = useState(NONE);
+  const isVisible = useIsVisible();
+  useEffect(() => {
+    if (!isAllowed || !isVisible) return;
+    const closing = new AbortController();
+    const recent = new Map<string, number>();
+    let lastAtMs: number | undefined;
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const publish = (): void => {
+      const oldMs = performance.now() - RECENT_MS;
+      const before = new Map(recent);
+      for (const [key, atMs] of recent) if (atMs < oldMs) recent.delete(key);
+      setChanges({ recent: before, lastAtMs });
+      timer = before.size > 0 ? setTimeout(publish, BATCH_MS) : undefined;
+    };
+    const onChange = (key: string): void => {
+      lastAtMs = performance.now();
+      recent.set(key, lastAtMs);
+      timer ??= setTimeout(publish);
+    };
+    void followChanges(client, prefix, { onLiveness: setLiveness, onChange }, closing.signal);
+    return () => {
+      closing.abort();
+      clearTimeout(timer);
+      setLiveness('connecting');
+      setChanges(NONE);
+    };
+  }, [client, prefix, isAllowed, isVisible]);
+  return { liveness: isAllowed ? liveness : 'unavailable', ...changes };
+}
+
+function useIsVisible(): boolean {
+  const [isVisible, setIsVisible] = useState(!document.hidden);
+  useEffect(() => {
+    const follow = (): void => setIsVisible(!document.hidden);
+    follow();
+    document.addEventListener('visibilitychange', follow);
+    return () => document.removeEventListener('visibilitychange', follow);
+  }, []);
+  return isVisible;
+}
