@@ -24,12 +24,12 @@ export interface Etcd {
   stop(): Promise<void>;
 }
 
-/** Starts three members on this machine. */
-export async function startEtcd(session: Session): Promise<Etcd> {
-  const port = await freeBasePort(MEMBERS);
+/** Starts a cluster on this machine, by default of three members. */
+export async function startEtcd(session: Session, size = MEMBERS): Promise<Etcd> {
+  const port = await freeBasePort(size);
   const clientUrl = (at: number): string => `http://127.0.0.1:${port + at}`;
   const peerUrl = (at: number): string => `http://127.0.0.1:${port + 1_000 + at}`;
-  const members = Array.from({ length: MEMBERS }, (_none, at) => at);
+  const members = Array.from({ length: size }, (_none, at) => at);
   const cluster = members.map((at) => `m${at}=${peerUrl(at)}`).join(',');
   const log = openSync(join(session.folder, 'etcd.log'), 'a');
   const children = members.map((at) =>

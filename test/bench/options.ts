@@ -15,6 +15,7 @@ export const PARTS = [
   'strong',
   'rounds',
   'lag',
+  'watch',
   'catch-up',
   'layout',
   'compare',
