@@ -45,6 +45,7 @@ export function unpackDebianPackages(folder: string, program: string, packages: 
   rmSync(downloads, { recursive: true });
 
   const libraries = globSync('root/{usr/,}lib/*-linux-*', { cwd: folder }).map((path) => `\${0%/*}/${path}`);
-  const script = `#!/bin/sh\nLD_LIBRARY_PATH="${libraries.join(':')}" exec "\${0%/*}/root/usr/bin/${program}" "$@"\n`;
+  const [binary] = globSync(`root/usr/{s,}bin/${program}`, { cwd: folder });
+  const script = `#!/bin/sh\nLD_LIBRARY_PATH="${libraries.join(':')}" exec "\${0%/*}/${binary}" "$@"\n`;
   writeFileSync(join(folder, program), script, { mode: 0o755 });
 }

@@ -20,6 +20,7 @@ const PROGRAMS = {
   chromium: { debian: ['chromium'], mustBeInstalled: true },
   curl: { debian: ['curl'] },
   faketime: { debian: ['faketime'], mustBeInstalled: true },
+  nginx: { debian: ['nginx'] },
   openssl: { debian: ['openssl'] },
   promtool: { debian: ['prometheus'] },
   'redis-server': { debian: ['redis-server', 'redis-tools'], conda: 'redis-server' },
@@ -101,6 +102,6 @@ function condaPrograms(packageName: string): string {
 }
 
 function canRun(program: string): boolean {
-  const version = program.endsWith('openssl') ? 'version' : '--version';
+  const version = program.endsWith('openssl') ? 'version' : program.endsWith('nginx') ? '-v' : '--version';
   return spawnSync(program, [version], { stdio: 'ignore' }).status === 0;
 }

@@ -1,6 +1,8 @@
 import type { Sibling } from '@meridian/core/causality/record';
 import { dot, record, sibling } from '@meridian/core/causality/record.testing';
+import { NO_SEQUENCE } from '@meridian/core/ids';
 import { encodeRecord } from '@meridian/core/wire/record-codec';
+import { deadPlaceOf } from '@meridian/server/ports/dead-place';
 import type { PageLimits, Store } from '@meridian/server/ports/store';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -137,6 +139,17 @@ export function describeDeadRows(
       await remove(subject.store, 'b');
       const rest = await subject.store.deadRows(NOW_MS, first.next, ALL);
       expect(rest.rows.map((row) => row.key)).toEqual(['c', 'd', 'e']);
+    });
+
+    it('can be read from a time on, which finds a value that was prolonged beyond it', async () => {
+      await write(subject.store, 'a', DELETED);
+      await write(subject.store, 'b', expiring(500));
+      await write(subject.store, 'c', expiring(600));
+      await write(subject.store, 'd', expiring(NOW_MS + 100));
+      const from = deadPlaceOf({ deadFromMs: 600, sequence: NO_SEQUENCE });
+      await write(subject.store, 'b', expiring(700));
+      const { rows } = await subject.store.deadRows(NOW_MS, from, ALL);
+      expect(rows.map((row) => row.key)).toEqual(['c', 'b']);
     });
   });
 }

@@ -1,12 +1,13 @@
 import { dot, record, sibling } from '@meridian/core/causality/record.testing';
-import type { RecordKey, StoreName } from '@meridian/core/ids';
+import { NO_SEQUENCE, type RecordKey, type StoreName } from '@meridian/core/ids';
 import { encodeRecord } from '@meridian/core/wire/record-codec';
 import { HIDDEN } from '@meridian/server/adapters/postgres/dead-statements';
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
+import { deadPlaceOf } from '@meridian/server/ports/dead-place';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { deadPagesOf, remove } from '../../conformance/store/moves.ts';
+import { ALL, deadPagesOf, remove } from '../../conformance/store/moves.ts';
 import { releasedProgram } from '../../released/program.ts';
 import { LAST_WITH_LMDB } from '../../released/releases.ts';
 import { newCluster } from '../../support/cluster.ts';
@@ -72,6 +73,12 @@ describe('a value with a lifetime that is written again', () => {
     await write(endMs, endMs + MINUTE_MS);
     await deadAt(endMs + 2 * HOUR_MS);
     expect(await deadAt(endMs + 2 * HOUR_MS)).toEqual([2]);
+  });
+
+  it('is found by a watcher that reads from a time after its entry', async () => {
+    await write(endMs, endMs + MINUTE_MS);
+    const from = deadPlaceOf({ deadFromMs: endMs + 1, sequence: NO_SEQUENCE });
+    expect((await store.deadRows(endMs + MINUTE_MS, from, ALL)).rows).toMatchObject([{ sequence: 2 }]);
   });
 
   it('is found earlier if it lives shorter, or is deleted', async () => {

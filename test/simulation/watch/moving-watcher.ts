@@ -9,6 +9,7 @@ import type { Member, Process } from '../member.ts';
 import type { SeededRandom } from '../seeded-random.ts';
 import { SEAL, type SimulatedCluster } from '../simulated-cluster.ts';
 import { SimulatedServer } from '../simulated-database.ts';
+import type { SimulatedNamespace } from '../targets.ts';
 import { checkChosen, checkCursor, differenceOf } from './watch-checks.ts';
 import { WatcherCopy, watchBroken } from './watcher-copy.ts';
 
@@ -21,6 +22,8 @@ const REVOKED: RightsCheck = {
   },
 };
 const LOOK_MS = 200;
+
+export type WatchedNamespace = Pick<SimulatedNamespace, 'name' | 'placement'>;
 
 interface Connection {
   readonly member: Member;
@@ -41,6 +44,8 @@ export class MovingWatcher {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #namespace: string;
+  /** Whether a region has two replicas of a key. The cursor does not say which of them is its source. */
+  readonly #isDoubled: boolean;
   readonly #scope: Scope;
   readonly #onBroken: (error: unknown) => void;
   readonly #copy = new WatcherCopy();
@@ -56,13 +61,14 @@ export class MovingWatcher {
   constructor(
     cluster: SimulatedCluster,
     random: SeededRandom,
-    namespace: string,
+    { name, placement }: WatchedNamespace,
     scope: Scope,
     onBroken: (error: unknown) => void,
   ) {
     this.#cluster = cluster;
     this.#random = random;
-    this.#namespace = namespace;
+    this.#namespace = name;
+    this.#isDoubled = placement !== 'all' && Object.values(placement).some((replicas) => replicas > 1);
     this.#scope = scope;
     this.#onBroken = onBroken;
     this.#restlessness = random.pick([0.02, 0.04, 0.08]);
@@ -133,7 +139,8 @@ export class MovingWatcher {
       this.#position = CURSORS.open(cursor, CURSORS.tagOf(this.#namespace, this.#scope))!;
       if (events[0]?.type === 'ready' && (this.#position.cut?.sequences.size ?? 0) < this.#position.ids.length)
         this.#count('ready without a cut');
-      checkCursor(this.#cluster, this.#position, this.#scope, this.#copy);
+      if (!this.#isDoubled || this.#position.places.size === 1)
+        checkCursor(this.#cluster, this.#position, this.#scope, this.#copy);
     }
     if (!this.isSettled && this.#random.chance(this.#slowness))
       connection.fullUntilMs = this.#cluster.time.nowMs + this.#random.between(1, 800);

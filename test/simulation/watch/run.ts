@@ -33,8 +33,8 @@ const DOUBLE: SimulatedNamespace = {
   mode: 'eventual',
 };
 const WATCHERS = 6;
-/** Enough for the first cut of a strong namespace. */
-const WARM_UP_MS = 18_000;
+/** Enough for the first cut of a strong namespace, which also waits until the proposals of the nodes' start are settled. */
+const WARM_UP_MS = 24_000;
 const FAULTS_MS = 40_000;
 const SETTLED_MS = 60_000;
 const OPTIONS = { requestId: 'writer', level: 'eventual', isDefaultLevel: true, timeoutMs: 2_000 } as const;

@@ -2,7 +2,7 @@ import type { Scope } from '@meridian/core/watch/scope';
 import type { SeededRandom } from '../seeded-random.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 import { RECOVERY_MS } from '../waits.ts';
-import { MovingWatcher } from './moving-watcher.ts';
+import { MovingWatcher, type WatchedNamespace } from './moving-watcher.ts';
 import { watchBroken } from './watcher-copy.ts';
 
 export const ALL_KEYS: Scope = { text: '', isPrefix: true };
@@ -21,10 +21,10 @@ export class Watchers {
   }
 
   /** Starts watchers, each in one of these namespaces and with one of these scopes. */
-  start(count: number, namespaces: readonly { readonly name: string }[], scopes = [ALL_KEYS]): void {
+  start(count: number, namespaces: readonly WatchedNamespace[], scopes = [ALL_KEYS]): void {
     for (let left = count; left > 0; left--) {
-      const [{ name }, scope] = [this.#random.pick(namespaces), this.#random.pick(scopes)];
-      const watcher = new MovingWatcher(this.#cluster, this.#random.fork(), name, scope, this.#onBroken);
+      const [namespace, scope] = [this.#random.pick(namespaces), this.#random.pick(scopes)];
+      const watcher = new MovingWatcher(this.#cluster, this.#random.fork(), namespace, scope, this.#onBroken);
       this.all.push(watcher);
       watcher.run().catch(this.#onBroken);
     }

@@ -20,7 +20,7 @@ export const ERRORS = {
   INVALID_PARAMETER: kind(400, 'A query parameter or header is not valid', 'fix'),
   INVALID_CONTEXT: kind(400, 'The context was not issued by this cluster for this key', 'fix'),
   INVALID_SESSION: kind(400, 'The session token was not issued by this cluster', 'fix'),
-  INVALID_CURSOR: kind(400, 'The cursor was not issued by this cluster for this listing', 'fix'),
+  INVALID_CURSOR: kind(400, 'The cursor was not issued by this cluster for this listing or watch', 'fix'),
   INVALID_NAMESPACE: kind(400, 'The name or a setting of the namespace is not valid', 'fix'),
   UNAUTHENTICATED: kind(401, 'The request has no valid credentials', 'fix'),
   FORBIDDEN: kind(403, 'The client does not have the right to do this', 'fix'),

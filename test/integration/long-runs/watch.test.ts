@@ -1,0 +1,170 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MeridianClient } from '@meridian/client/client';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { type Cluster, newCluster } from '../../support/cluster.ts';
+import { eventually } from '../../support/eventually.ts';
+import { freeBasePort } from '../../support/free-ports.ts';
+import { PostgresServer } from '../../support/postgres.ts';
+import { requireSystemPackage } from '../../support/system-packages.ts';
+import { Watching } from '../../support/watching.ts';
+
+const NAMESPACES = ['default', 'exact'];
+/** Longer than a strong namespace needs for its first cut. */
+const SETTLE_MS = 12_000;
+
+/** Writes and deletes 50 keys while `work` runs, and returns what they hold afterwards. */
+async function whileWriting(writer: MeridianClient, prefix: string, work: () => Promise<unknown>) {
+  const state = new Map<string, unknown>();
+  let isOver = false;
+  const working = work().finally(() => (isOver = true));
+  for (let n = 0; !isOver; n++) {
+    const key = `${prefix}${n % 50}`;
+    const write = () => (n % 7 === 0 ? writer.delete(key) : writer.put(key, n));
+    await eventually(write, { what: `a write of ${key}` });
+    if (n % 7 === 0) state.delete(key);
+    else state.set(key, n);
+    await sleep(20);
+  }
+  await working;
+  return state;
+}
+
+async function expectToFollow(watching: Watching, state: ReadonlyMap<string, unknown>): Promise<void> {
+  await expect.poll(() => watching.state, { timeout: 60_000 }).toEqual(state);
+  expect(watching.resets).toEqual(['start']);
+  const last = new Map<string, number>();
+  for (const { type, key, value } of watching.events) {
+    if (type !== 'put') continue;
+    expect(value).toBeGreaterThan(last.get(key) ?? -1);
+    last.set(key, value as number);
+  }
+}
+
+describe('in three regions, of which one has two stores and one has two nodes on PostgreSQL', () => {
+  let postgres: PostgresServer;
+  let cluster: Cluster;
+  const at = (namespace: string, ...nodes: string[]) =>
+    new MeridianClient({ endpoints: nodes.map((node) => cluster.url(node)), namespace });
+  const restart = async (...nodes: string[]) => {
+    await Promise.all(nodes.map((node) => cluster.start(node)));
+    await cluster.waitUntilConnected();
+  };
+
+  beforeAll(async () => {
+    postgres = await PostgresServer.start();
+    const store = postgres.url(await postgres.newDatabase());
+    const shared = ['eu-1', 'eu-2'].map((name) => ({ name, store }));
+    cluster = await newCluster({ us: ['us-1'], eu: shared, ap: ['ap-1', 'ap-2'] }, 20);
+    await cluster.startAll();
+    await cluster.client('us-1').putNamespace('exact', { mode: 'strong' });
+  });
+  afterAll(async () => {
+    await cluster?.remove();
+    await postgres?.remove();
+  });
+
+  it.each(NAMESPACES)('a watcher and a mirror of %s go on elsewhere if their region is killed', async (namespace) => {
+    const reader = at(namespace, 'ap-1', 'eu-1');
+    using watching = new Watching(reader.watch('kill/'));
+    const mirror = await reader.mirror('kill/');
+    onTestFinished(() => mirror.close());
+    const state = await whileWriting(at(namespace, 'us-1'), 'kill/', async () => {
+      await sleep(SETTLE_MS);
+      await Promise.all(['ap-1', 'ap-2'].map((node) => cluster.process(node).kill()));
+      await watching.until('moved');
+    });
+    await expectToFollow(watching, state);
+    await expect.poll(() => new Map(mirror), { timeout: 60_000 }).toEqual(state);
+    await restart('ap-1', 'ap-2');
+    await eventually(async () => mirror.stalenessMs < 5_000, { what: 'a fresh mirror' });
+  });
+
+  it.each(NAMESPACES)('a watcher of %s goes on at the other node of its database', async (namespace) => {
+    using watching = new Watching(at(namespace, 'eu-1', 'eu-2').watch('shared/'));
+    await watching.until('ready');
+    const state = await whileWriting(at(namespace, 'eu-2'), 'shared/', async () => {
+      await watching.until('put', 'shared/20');
+      await cluster.process('eu-1').kill();
+      await sleep(2_000);
+    });
+    await expectToFollow(watching, state);
+    await restart('eu-1');
+  });
+
+  it('a watcher waits for its only node to restart, and learns what was deleted and has expired meanwhile', async () => {
+    const writer = at('default', 'eu-1');
+    using watching = new Watching(at('default', 'us-1').watch('restart/'));
+    await Promise.all([writer.put('restart/1', 1), writer.put('restart/2', 2, { ttlSeconds: 5 })]);
+    await Promise.all([watching.until('put', 'restart/1'), watching.until('put', 'restart/2')]);
+    await cluster.process('us-1').stop();
+    await Promise.all([writer.delete('restart/1'), writer.put('restart/3', 3), sleep(5_000)]);
+    await restart('us-1');
+    await expectToFollow(watching, new Map([['restart/3', 3]]));
+  });
+
+  it('events pass nginx with its default buffering, and with compression', async () => {
+    requireSystemPackage('nginx');
+    const port = await freeBasePort(1);
+    const folders = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path ${kind};`);
+    const config = join(cluster.folder, 'nginx.conf');
+    await writeFile(
+      config,
+      `daemon off; master_process off; pid nginx.pid; events {}
+      http { access_log off; ${folders.join(' ')} gzip on; gzip_types *; gzip_proxied any;
+        server { listen 127.0.0.1:${port}; location / { proxy_pass ${cluster.url('us-1')}; } } }`,
+    );
+    const nginx = spawn('nginx', ['-p', cluster.folder, '-c', config, '-e', 'stderr'], { stdio: 'inherit' });
+    onTestFinished(() => void nginx.kill());
+    const client = new MeridianClient({ endpoint: `http://127.0.0.1:${port}` });
+    await eventually(() => client.put('proxy/1', 1), { what: 'nginx' });
+    const failures: Error[] = [];
+    using watching = new Watching(client.watch('proxy/', { onError: (error) => failures.push(error) }));
+    await watching.until('ready');
+    await client.put('proxy/2', 2);
+    await watching.until('put', 'proxy/2');
+    expect([watching.state.size, failures]).toEqual([2, []]);
+  });
+
+  it('a holder that was paused finds its lock lost, and leaves the next holder alone', async () => {
+    const program = `
+      import { MeridianClient } from '@meridian/client/client';
+      const client = new MeridianClient({ endpoint: process.argv[1], namespace: 'exact' });
+      const work = ({ fence, signal }) => new Promise((done) => { signal.onabort = done; console.log(fence); });
+      await client.lock('paused', { ttlSeconds: 3 }, work).catch(({ code }) => console.log(code));`;
+    const holder = spawn(process.execPath, ['--input-type=module', '-e', program, cluster.url('us-1')], {
+      cwd: import.meta.dirname,
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
+    onTestFinished(() => void holder.kill('SIGKILL'));
+    const [lines, exited] = [createInterface(holder.stdout)[Symbol.asyncIterator](), once(holder, 'exit')];
+    const first = Number((await lines.next()).value);
+    holder.kill('SIGSTOP');
+    const next = at('exact', 'ap-1');
+    await next.lock('paused', {}, async ({ fence }) => {
+      expect(fence).toBeGreaterThan(first);
+      holder.kill('SIGCONT');
+      expect((await lines.next()).value).toBe('LOCK_LOST');
+      await exited;
+      expect(await next.get('paused')).toBeDefined();
+    });
+  });
+
+  it('a holder that is cut off is told to stop before another gets the lock', async () => {
+    const order: string[] = [];
+    let other: Promise<unknown> | undefined;
+    const held = at('exact', 'us-1').lock('split', { ttlSeconds: 6 }, async ({ signal }) => {
+      other = at('exact', 'eu-1').lock('split', {}, () => order.push('taken'));
+      await cluster.process('us-1').kill();
+      await once(signal, 'abort');
+      order.push('stopped');
+    });
+    await expect(held).rejects.toMatchObject({ code: 'LOCK_LOST' });
+    await other;
+    expect(order).toEqual(['stopped', 'taken']);
+  });
+});
