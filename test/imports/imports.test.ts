@@ -27,6 +27,7 @@ const FOLDERS = [
   'layout',
   'rebalance',
   'requests',
+  'watch',
   'connect',
 ];
 

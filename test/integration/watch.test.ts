@@ -90,6 +90,25 @@ it('resets a damaged cursor, and refuses one of other keys and text that is none
   await expect(client.watch('c/', { cursor: '17' }).next()).rejects.toMatchObject({ code: 'INVALID_CURSOR' });
 });
 
+it('lets a worker get ahead that takes one event on each connection', async () => {
+  using first = new Watching(client.watch('step/'));
+  let { cursor } = await first.until('ready');
+  const keys = ['step/1', 'step/2', 'step/3'];
+  for (const key of keys) await client.put(key, 1);
+  for (const key of keys)
+    for await (const event of client.watch('step/', { cursor })) {
+      expect(event.key).toBe(key);
+      cursor = event.cursor;
+      break;
+    }
+});
+
+it('refuses calls that would silently watch other keys than were meant', () => {
+  const watch = client.watch.bind(client) as (...given: unknown[]) => unknown;
+  for (const given of [[{ key: undefined }], [/a/], [['a', 'b']], ['a/', {}, () => 1]])
+    expect(() => watch(...given)).toThrow(/`watch`/);
+});
+
 it('ends the watch of a revoked token before the next event', async () => {
   const { id, token } = await client.createToken('watcher', { roles: ['reader'] });
   using watching = new Watching(cluster.client('us-1', { token }).watch('secret/'));
@@ -114,7 +133,7 @@ it('gives a lock to one at a time, with rising fences', async () => {
     ),
   );
   expect([turns.join(' '), new Set(fences).size]).toEqual(['in out in out in out', 3]);
-  await expect(client.lock('turn', {}, () => 1)).rejects.toMatchObject({ code: 'CONDITION_NEEDS_STRONG_NAMESPACE' });
+  await expect(client.lock('turn', {}, () => 1)).rejects.toThrow('A lock needs a namespace of mode strong');
 });
 
 it('renews a lock beyond its lifetime, and aborts the work once somebody has taken its key', async () => {

@@ -133,6 +133,7 @@ export const MIRROR = reading(['prefix', 'key', ...namesOf<MirrorOptions>(follow
 export const LOCK = writing(
   namesOf<LockOptions>({ namespace: true, ttlSeconds: true, waitMs: true, signal: true }),
   [/^(?:wait|retr|acquire)|timeout(?:ms)?$/, 'Use `waitMs` to limit the wait for the lock.'],
+  [/available|blocking/, 'Use `waitMs: 0` to try only once.'],
   [/duration/, 'Use `ttlSeconds`.'],
 );
 

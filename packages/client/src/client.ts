@@ -378,8 +378,10 @@ export class MeridianClient extends ClusterClient {
    * If the connection breaks, the watch goes on where it was, at any of the client's nodes. It fails only if its first connection does, or
    * if a retry cannot help, as with a revoked token.
    */
-  watch<Value = unknown>(watched?: string | (Partial<Watched> & WatchOptions), options?: WatchOptions): Watch<Value> {
-    return watch(this.#requests, ...watchedIn('watch', watched, options));
+  watch<Value = unknown>(
+    ...given: [watched?: string | (Partial<Watched> & WatchOptions), options?: WatchOptions]
+  ): Watch<Value> {
+    return watch(this.#requests, ...watchedIn('watch', given));
   }
 
   /**
@@ -387,10 +389,9 @@ export class MeridianClient extends ClusterClient {
    * can be reached. Writes of this client wait until its mirrors show them, for a second at most.
    */
   async mirror<Value = unknown>(
-    watched?: string | (Partial<Watched> & MirrorOptions),
-    options?: MirrorOptions,
+    ...given: [watched?: string | (Partial<Watched> & MirrorOptions), options?: MirrorOptions]
   ): Promise<Mirror<Value>> {
-    return this.#mirrors.open(...watchedIn('mirror', watched, options, Accepted.MIRROR));
+    return this.#mirrors.open(...watchedIn('mirror', given, Accepted.MIRROR));
   }
 
   /**

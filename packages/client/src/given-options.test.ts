@@ -29,13 +29,13 @@ const fetch: typeof globalThis.fetch = async (input, { body } = {}) => {
   const others = { context: 'c', results: [], deleted: 0, token: 't', preferenceList: [] };
   const entry = { key: 'k', value: 1, context: 'c', time: IN_2100, region: 'us', conflict: false, expiresAt: null };
   const answer = url.pathname.endsWith('/kv/k') ? entry : { value: 1, ...page, ...others };
-  return Response.json(answer, { headers: { 'meridian-region': 'us', 'meridian-context': 'c', etag: '"1"' } });
+  return Response.json(answer, { headers: { 'meridian-region': 'us', 'meridian-context': 'c', etag: '"v1.1"' } });
 };
 const client = new MeridianClient({ endpoint: 'http://a', fetch });
 
 async function call(...[method, ...given]: Call): Promise<unknown> {
   const result: unknown = await (client as unknown as Untyped)[method](...given);
-  if (method !== 'list') return result;
+  if (method !== 'list' && method !== 'watch') return result;
   const keys: string[] = [];
   for await (const { key } of result as AsyncIterable<{ key: string }>) keys.push(key);
   return keys;
@@ -70,6 +70,11 @@ const ABOUT_KEYS: readonly Call[] = [
   ['restore', 'k', 'id'],
   ['ring', 'k'],
 ];
+const LASTING: readonly Call[] = [
+  ['watch', 'k'],
+  ['mirror', 'k'],
+  ['lock', 'k', () => 1],
+];
 const ABOUT_THE_CLUSTER: readonly Call[] = [
   ...(['namespaces', 'droppedNamespaces', 'health', 'regions', 'slowRequests', 'grants', 'tokens', 'roles'] as const),
   ...(['upgradeStatus', 'finishUpgrade', 'layout', 'layoutChange', 'metrics', 'backups'] as const),
@@ -89,7 +94,7 @@ const ABOUT_THE_CLUSTER: readonly Call[] = [
 
 describe('an option that nobody knows', () => {
   it('warns once in every method, and the request is sent', async () => {
-    const calls = [...ABOUT_KEYS, ...ABOUT_THE_CLUSTER];
+    const calls = [...ABOUT_KEYS, ...LASTING, ...ABOUT_THE_CLUSTER];
     const methods = [MeridianClient, ClusterClient].flatMap(({ prototype }) => Object.getOwnPropertyNames(prototype));
     expect(calls.map(([method]) => method).sort()).toEqual(
       methods.filter((name) => !['constructor', 'endpoint', 'session'].includes(name)).sort(),

@@ -11,7 +11,7 @@ const TTL_SECONDS = 15;
 /** The holder gives up this long before the lifetime ends, because nodes decide that by their own clocks. At most a third of it. */
 const MARGIN_MS_MAX = 2_000;
 /** One read waits this long for the lock to become free. After that, a node that has stopped is noticed. */
-const HOLD_MS = 10_000;
+const HOLD_MS = 5_000;
 const RETRY_MS = 250;
 const REQUEST_MS_MAX = 10_000;
 
@@ -46,15 +46,28 @@ export async function withLock<Result>(
     );
   if (!Number.isInteger(ttlSeconds) || ttlSeconds < 1)
     throw refusal('ttlSeconds', 'The lifetime of a lock must be whole seconds, 1 or more.');
+  if (!(waitMs >= 0)) throw refusal('waitMs', '`waitMs` must be a number of milliseconds, 0 or more.');
   const lock = new Lock(key, ttlSeconds);
+  const fence = await lock.acquire(waitMs, signal).catch((error: unknown) => {
+    // A request without an answer may have taken the lock. The caller need not wait for the node that has failed.
+    void lock.release();
+    throw needsStrongNamespace(error) ?? error;
+  });
   try {
-    const fence = await lock.acquire(waitMs, signal);
     const result = await work({ fence, signal: signal ? AbortSignal.any([signal, lock.lost]) : lock.lost });
     lock.ensureHeld();
     return result;
   } finally {
     await lock.release();
   }
+}
+
+/** The node's own message is about the conditions of the request, which the caller has not written. */
+function needsStrongNamespace(error: unknown): MeridianRequestError | undefined {
+  if (!(error instanceof MeridianRequestError) || error.code !== 'CONDITION_NEEDS_STRONG_NAMESPACE') return undefined;
+  const detail =
+    "A lock needs a namespace of mode strong. Create one with `putNamespace('locks', { mode: 'strong' })`, and pass `{ namespace: 'locks' }`.";
+  return new MeridianRequestError(error.status, error.code, detail, error.figures);
 }
 
 /**
@@ -96,7 +109,7 @@ class Lock {
         if (fence !== undefined) return fence;
         hasAnswered = true;
         do if (waited() >= waitMs) throw this.#error('LOCK_BUSY', 'Somebody else holds the lock.');
-        while (!(await this.#key.untilFree(Math.min(HOLD_MS, waitMs - waited()), { signal })));
+        while (!(await this.#key.untilFree(Math.min(HOLD_MS, waitMs - waited()), this.#optionsOfRequest(signal))));
       } catch (error) {
         hasAnswered ||= error instanceof MeridianRequestError || this.#age !== undefined;
         if (!isPassing(error) || !hasAnswered || waited() >= waitMs) throw error;
@@ -109,15 +122,17 @@ class Lock {
     const [age, wasInDoubt] = [stopwatch(), this.#age !== undefined];
     let head: Written['head'] | undefined;
     try {
-      const conditions = { ifNoneMatch: '*', ttlSeconds: this.#ttlSeconds, signal } as const;
+      const conditions = { ifNoneMatch: '*', ttlSeconds: this.#ttlSeconds, ...this.#optionsOfRequest(signal) } as const;
       ({ head } = await this.#key.create({ holder: this.#holder }, conditions));
       this.#age = age;
     } catch (error) {
       if (mayBeApplied(error)) this.#age ??= age;
       if (!isRefusal(error)) throw error;
-      head = wasInDoubt ? await this.#ownHead({ signal }) : undefined;
+      head = wasInDoubt ? await this.#ownHead(this.#optionsOfRequest(signal)) : undefined;
     }
     if (!head) return undefined;
+    if (head.version === undefined)
+      throw refusal('endpoint', 'A lock needs the `ETag` of the answer, but a proxy has removed or replaced it.');
     this.#etag = head.etag;
     // The answer may have taken so long that too little of the lifetime is left for any work.
     if (this.#leftMs() < this.#safeMs / 2 && !(await this.#renew(signal))) return undefined;

@@ -13,6 +13,7 @@ import { PostgresServer } from '../../support/postgres.ts';
 import { requireSystemPackage } from '../../support/system-packages.ts';
 import { Watching } from '../../support/watching.ts';
 
+const WAN = { args: ['--wan-lab'] };
 const NAMESPACES = ['default', 'exact'];
 /** Longer than a strong namespace needs for its first cut. */
 const SETTLE_MS = 12_000;
@@ -24,7 +25,7 @@ async function whileWriting(writer: MeridianClient, prefix: string, work: () => 
   const working = work().finally(() => (isOver = true));
   for (let n = 0; !isOver; n++) {
     const key = `${prefix}${n % 50}`;
-    const write = () => (n % 7 === 0 ? writer.delete(key) : writer.put(key, n));
+    const write = (): Promise<object> => (n % 7 === 0 ? writer.delete(key) : writer.put(key, n));
     await eventually(write, { what: `a write of ${key}` });
     if (n % 7 === 0) state.delete(key);
     else state.set(key, n);
@@ -51,7 +52,7 @@ describe('in three regions, of which one has two stores and one has two nodes on
   const at = (namespace: string, ...nodes: string[]) =>
     new MeridianClient({ endpoints: nodes.map((node) => cluster.url(node)), namespace });
   const restart = async (...nodes: string[]) => {
-    await Promise.all(nodes.map((node) => cluster.start(node)));
+    await Promise.all(nodes.map((node) => cluster.start(node, WAN)));
     await cluster.waitUntilConnected();
   };
 
@@ -60,7 +61,7 @@ describe('in three regions, of which one has two stores and one has two nodes on
     const store = postgres.url(await postgres.newDatabase());
     const shared = ['eu-1', 'eu-2'].map((name) => ({ name, store }));
     cluster = await newCluster({ us: ['us-1'], eu: shared, ap: ['ap-1', 'ap-2'] }, 20);
-    await cluster.startAll();
+    await cluster.startAll(WAN);
     await cluster.client('us-1').putNamespace('exact', { mode: 'strong' });
   });
   afterAll(async () => {
@@ -105,6 +106,23 @@ describe('in three regions, of which one has two stores and one has two nodes on
     await Promise.all([writer.delete('restart/1'), writer.put('restart/3', 3), sleep(5_000)]);
     await restart('us-1');
     await expectToFollow(watching, new Map([['restart/3', 3]]));
+  });
+
+  it('a mirror follows its client from a node that is cut off', async () => {
+    const client = at('exact', 'us-1', 'eu-1');
+    await cluster.process('eu-1').stop();
+    const mirror = await client.mirror('cut/');
+    onTestFinished(() => mirror.close());
+    await restart('eu-1');
+    await cluster.changeWan({
+      split: [
+        ['us', 'eu'],
+        ['us', 'ap'],
+      ],
+    });
+    onTestFinished(() => cluster.changeWan({ heal: true }).then(() => cluster.waitUntilConnected()));
+    await eventually(async () => (await client.put('cut/flag', 2)).mirrored, { what: 'a mirrored write' });
+    expect(mirror.get('cut/flag')).toBe(2);
   });
 
   it('events pass nginx with its default buffering, and with compression', async () => {
@@ -152,6 +170,14 @@ describe('in three regions, of which one has two stores and one has two nodes on
       await exited;
       expect(await next.get('paused')).toBeDefined();
     });
+  });
+
+  it('the signal of a lock ends the wait for a node that hangs', async () => {
+    const { pid } = cluster.process('ap-2');
+    process.kill(pid, 'SIGSTOP');
+    onTestFinished(() => void process.kill(pid, 'SIGCONT'));
+    const locking = at('exact', 'ap-2').lock('hung', { ttlSeconds: 60, signal: AbortSignal.timeout(100) }, () => 1);
+    await expect(Promise.race([locking, sleep(8_000)])).rejects.toMatchObject({ name: 'TimeoutError' });
   });
 
   it('a holder that is cut off is told to stop before another gets the lock', async () => {

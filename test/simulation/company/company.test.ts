@@ -16,6 +16,8 @@ const CALLS_LEFT_OUT: Readonly<Record<string, string>> = {
   layout: 'It moves whole records. `layout-changes.ts` and `retirement.ts` do that in some seeds of this run.',
   storeComparison: 'It merges whole records. Nodes do the same by themselves after a lost disk.',
   upgrade: 'Nodes write the released forms until it is finished. `upgrades.ts` does that.',
+  watches:
+    'It changes no key. The watchers of `../watch` follow the keys of this run, and its own seeds have reads that wait.',
   'backupRestore.prepare': 'It only creates an empty namespace.',
 };
 

@@ -25,8 +25,8 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${WATCH}/watcher.ts`,
-        find: 'at === entries.length ? this.#cursorOf(end) : undefined',
-        replacement: 'this.#cursorOf(end)',
+        find: 'at === entries.length ? end : before?.(entries[at] as Entry)',
+        replacement: 'end',
       },
     ],
     ...seeds(1),
@@ -236,6 +236,17 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
       { file: `${WATCH}/watcher.ts`, find: 'client !== this.#checked', replacement: 'this.#checked === undefined' },
     ],
     ...seeds(1),
+  },
+  'waiting-read-sleeps-on': {
+    rule: 'a read that waits reads again once its watch is ready',
+    edits: [
+      {
+        file: `${WATCH}/waiting-read.ts`,
+        find: "type === 'progress'",
+        replacement: "type === 'progress' || type === 'ready'",
+      },
+    ],
+    ...alike(10),
   },
   'deleted-keys-are-not-kept': {
     rule: 'deleted keys stay long enough for a watcher that keeps up',

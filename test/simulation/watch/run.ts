@@ -14,6 +14,7 @@ import { ALL_NAMESPACES, type SimulatedNamespace } from '../targets.ts';
 import { Trace } from '../trace.ts';
 import { VirtualTime } from '../virtual-time.ts';
 import { until, untilLagEnds } from '../waits.ts';
+import { checkWaitingRead } from './waiting-reads.ts';
 import { watchBroken } from './watcher-copy.ts';
 import { Watchers } from './watchers.ts';
 
@@ -160,7 +161,7 @@ class WatchRun {
 
   async #injectFaults(): Promise<void> {
     const [cluster, random, variant] = [this.#cluster, this.#random, this.#variant];
-    if (variant === 'calm') return this.#time.sleep(FAULTS_MS);
+    if (variant === 'calm') return this.#keepWaiting();
     if (variant === 'late-flags') return this.#delayFlags();
     if (variant === 'swaps') return this.#swapNamespace();
     const nothing = async () => undefined;
@@ -183,6 +184,12 @@ class WatchRun {
     layouts?.stop();
     this.#tell('all faults have ended');
     await until(this.#time, 'the layout to be changed', SETTLED_MS, () => layouts?.isDone !== false);
+  }
+
+  async #keepWaiting(): Promise<void> {
+    const write = (member: Member, key: string) => this.#write(member, key, false, null);
+    for (const endMs = this.#time.nowMs + FAULTS_MS; this.#time.nowMs < endMs; )
+      await checkWaitingRead(this.#cluster, this.#random, this.#namespace.name, write);
   }
 
   /**

@@ -1,8 +1,8 @@
-import { warnOnce } from '../given-options.ts';
+import { refusal, warnOnce } from '../given-options.ts';
 import type { Requests } from '../requests.ts';
 import type { Entry, ValueSeen } from '../types.ts';
 import { EventOrder } from './event-order.ts';
-import { isPassing, sentEvents } from './stream.ts';
+import { type Connected, isPassing, sentEvents } from './stream.ts';
 import type { KeyEvent, MirrorOptions, PutEvent, WatchEvent, Watched } from './types.ts';
 import type { Versioned } from './versions.ts';
 
@@ -19,6 +19,7 @@ export interface Mirror<Value = unknown> extends Iterable<readonly [key: string,
   has(key: string): boolean;
   /** The value with its siblings, its context and its expiry. */
   entry(key: string): Entry<Value> | undefined;
+  readonly size: number;
   /** In no particular order. */
   entries(): IterableIterator<readonly [key: string, value: Value]>;
   /** Calls `listener` after each change. Returns what ends that. */
@@ -75,6 +76,7 @@ class WatchedCopy<Value> implements Mirror<Value> {
   readonly #listeners = new Set<(event: KeyEvent<Value>) => void>();
   /** Called after each event, for the writes that wait to be shown. */
   readonly #checks = new Set<() => void>();
+  #connection: Connected | undefined;
   #isReady = false;
   #clockAheadMs = 0;
   /** By both clocks: one can be set back, and the other stands still while the machine sleeps. */
@@ -97,9 +99,18 @@ class WatchedCopy<Value> implements Mirror<Value> {
 
   entry(key: string): Entry<Value> | undefined {
     const held = this.#held.get(key);
+    if (!held && !this.#isWatched(key))
+      warnOnce(
+        'outside of a mirror',
+        'A mirror was asked for a key that it does not follow. Name the whole key, with the prefix.',
+      );
     if (!held || held.changesAtMs === Number.POSITIVE_INFINITY) return held?.entry;
     const nowMs = Date.now() + this.#clockAheadMs;
     return nowMs < held.changesAtMs ? held.entry : withoutExpired(held.entry, nowMs);
+  }
+
+  get size(): number {
+    return [...this.entries()].length;
   }
 
   *entries(): IterableIterator<readonly [key: string, value: Value]> {
@@ -114,6 +125,8 @@ class WatchedCopy<Value> implements Mirror<Value> {
   }
 
   onChange(listener: (event: KeyEvent<Value>) => void): () => void {
+    if (typeof listener !== 'function')
+      throw refusal('listener', '`onChange` takes one function, which gets the changes of all keys.');
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
@@ -131,11 +144,19 @@ class WatchedCopy<Value> implements Mirror<Value> {
   async follow(onReady: () => void): Promise<void> {
     const { namespace, signal: given } = this.#options;
     const signal = given ? AbortSignal.any([given, this.#closing.signal]) : this.#closing.signal;
-    const onDate = (timeMs: number): void => {
-      const aheadMs = timeMs - Date.now();
+    const onConnected = (connection: Connected): void => {
+      this.#connection = connection;
+      const aheadMs = connection.timeMs - Date.now();
       this.#clockAheadMs = Math.abs(aheadMs) > CLOCK_ERROR_MS ? aheadMs : 0;
     };
-    const options = { namespace, signal, progressMs: PROGRESS_MS, neverGivesUp: true, onError: this.#report, onDate };
+    const options = {
+      namespace,
+      signal,
+      progressMs: PROGRESS_MS,
+      neverGivesUp: true,
+      onError: this.#report,
+      onConnected,
+    };
     for await (const sent of sentEvents(this.#requests, this.#watched, options)) {
       for (const event of this.#order.take(sent)) this.#apply(event);
       for (const check of this.#checks) check();
@@ -173,13 +194,13 @@ class WatchedCopy<Value> implements Mirror<Value> {
   }
 
   follows(namespace: string, key: string): boolean {
-    const { prefix, key: only } = this.#watched;
     const isOpen = this.#isReady && !this.#closing.signal.aborted;
-    return (
-      isOpen &&
-      namespace === this.#requests.namespaceOf(this.#options) &&
-      (prefix === undefined ? key === only : key.startsWith(prefix))
-    );
+    return isOpen && namespace === this.#requests.namespaceOf(this.#options) && this.#isWatched(key);
+  }
+
+  #isWatched(key: string): boolean {
+    const { prefix, key: only } = this.#watched;
+    return prefix === undefined ? key === only : String(key).startsWith(prefix);
   }
 
   untilShown(key: string, write: Versioned): Promise<boolean> {
@@ -187,6 +208,8 @@ class WatchedCopy<Value> implements Mirror<Value> {
       const end = (isShown: boolean): void => {
         clearTimeout(timer);
         this.#checks.delete(check);
+        // The client has turned to another node, and the mirror's may be cut off from it.
+        if (!isShown && this.#connection?.endpoint !== this.#requests.connection.endpoint) this.#connection?.drop();
         resolve(isShown);
       };
       const check = (): void => void (this.#order.has(key, write) && end(true));

@@ -19,8 +19,15 @@ export interface StreamOptions extends WatchOptions {
   readonly signal: AbortSignal;
   /** Go on even after a refusal that would need a fix, such as a revoked token. */
   readonly neverGivesUp?: boolean;
-  /** Called for each connection, with the time of the node's clock in whole seconds. */
-  readonly onDate?: (timeMs: number) => void;
+  readonly onConnected?: (connection: Connected) => void;
+}
+
+export interface Connected {
+  readonly endpoint: string;
+  /** By the node's clock, in whole seconds. */
+  readonly timeMs: number;
+  /** Ends this connection, so that the next one goes to the node that the client prefers now. */
+  readonly drop: () => void;
 }
 
 /**
@@ -40,7 +47,11 @@ export async function* sentEvents(
       const answer = await connect(requests, watched, { ...options, cursor });
       [isConnected, hasBegun] = [true, true];
       const { endpoint } = requests.connection;
-      for await (const event of eventsIn(answer, endpoint, Math.max(SILENCE_MS_MIN, 3 * progressMs), signal)) {
+      const dropping = new AbortController();
+      const timeMs = Date.parse(answer.headers.get('date') ?? '');
+      options.onConnected?.({ endpoint, timeMs, drop: () => dropping.abort() });
+      const ended = AbortSignal.any([signal, dropping.signal]);
+      for await (const event of eventsIn(answer, endpoint, Math.max(SILENCE_MS_MIN, 3 * progressMs), ended)) {
         if (event.type === 'error') throw errorIn(event);
         if (event.type === 'ready') failures = 0;
         yield event;
@@ -70,7 +81,6 @@ async function connect(requests: Requests, watched: Watched, options: StreamOpti
     }),
   );
   if (answer.stream && answer.headers.get('content-type')?.startsWith('text/event-stream')) {
-    options.onDate?.(Date.parse(answer.headers.get('date') ?? ''));
     return answer;
   }
   await answer.stream?.cancel();

@@ -1,5 +1,5 @@
 import { WATCH } from '../accepted-options.ts';
-import { optionsOf, refusal } from '../given-options.ts';
+import { optionsOf, refusal, warnOnce } from '../given-options.ts';
 import { checkBound } from '../listing.ts';
 import type { Requests } from '../requests.ts';
 import { EventOrder } from './event-order.ts';
@@ -11,25 +11,32 @@ type Given = WatchOptions & { readonly prefix?: string | undefined; readonly key
 /** Reads the arguments of `watch` or `mirror`. A text is a prefix, and each option counts in either argument. */
 export function watchedIn(
   method: string,
-  target: unknown,
-  given: object | undefined,
+  [target, given, third]: readonly unknown[],
   accepted = WATCH,
 ): readonly [Watched, WatchOptions] {
-  if (Array.isArray(target) || (typeof (target ?? '') !== 'string' && typeof target !== 'object'))
+  if (
+    Array.isArray(target) ||
+    target instanceof RegExp ||
+    (typeof (target ?? '') !== 'string' && typeof target !== 'object')
+  )
     throw refusal(
       'prefix',
       `\`${method}\` takes one prefix, such as 'flags/', or \`{ key }\`. For several keys, use a prefix that they share.`,
     );
-  if (typeof given === 'function')
+  if (typeof given === 'function' || typeof third === 'function')
     throw refusal(
       'options',
       `\`${method}\` takes no callback. Use \`for await\` with a watch, or \`onChange\` of a mirror.`,
     );
   const first: Given =
     typeof target === 'string' ? { prefix: target } : optionsOf(method, target as Given | undefined, accepted);
-  const { prefix, key, ...options } = { ...first, ...optionsOf<Given>(method, given, accepted) };
+  const { prefix, key, ...options } = { ...first, ...optionsOf(method, given as Given | undefined, accepted) };
   if (key !== undefined && prefix !== undefined)
     throw refusal('key', `\`${method}\` takes either \`key\` or \`prefix\`.`);
+  if (key === undefined && prefix === undefined && Object.hasOwn(target ?? {}, 'key'))
+    throw refusal('key', `The \`key\` of \`${method}\` is undefined. For all keys, pass the prefix ''.`);
+  if (String(prefix).endsWith('*'))
+    warnOnce(`${method} *`, `\`${method}\` takes a prefix, not a pattern, so \`*\` is part of it.`);
   checkBound(key === undefined ? 'prefix' : 'key', key ?? prefix ?? '');
   return [key === undefined ? { prefix: String(prefix ?? '') } : { key: String(key) }, options];
 }

@@ -22,7 +22,7 @@ const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
   9: '27f4e6bd89222cacb8fd303b0b42956e4f2b0c5776c1e4704784cf077a36685d',
   10: 'd86de674af0e5485f253ef2ed1c84af1291d1458afb2a1bcbdf57abc859e6317',
   11: 'a0491fbb0667e1c21e566b2548c812edbd06bff326b2dec29fdefe675abecf17',
-  12: '49768cd84e4118b09ee7f59883e60b782c571590a4e801c5cd0e43bfd9629eb3',
+  12: 'bf1b80e44f99b0345bfa068e923264fa7d12f227523fd816381ce34f9e5e04b4',
 };
 
 /** All versions that this program supports. */
@@ -212,7 +212,7 @@ describe('an invalid message', () => {
       [0],
       1.5,
       -1,
-      20,
+      40,
       Number.NaN,
       Number.POSITIVE_INFINITY,
       {},
@@ -221,7 +221,7 @@ describe('an invalid message', () => {
       for (const rest of [[], [1], [1, 'a', 'b', 7, 5]]) {
         expect(isMessage([kind, ...rest], 9)).toBe(false);
         expect(isMessage(request([kind, ...rest]), 9)).toBe(false);
-        if (kind === 20) continue;
+        if (kind === 40) continue;
         expect(isMessage([kind, ...rest])).toBe(false);
         expect(isMessage(request([kind, ...rest]))).toBe(false);
       }
@@ -229,8 +229,8 @@ describe('an invalid message', () => {
   });
 
   it('is accepted from version 10 on if its kind may be of a later program', () => {
-    expect(isMessage([20, 'new', 1])).toBe(true);
-    expect(isMessage(request([20, 'new', 1]))).toBe(true);
+    expect(isMessage([40, 'new', 1])).toBe(true);
+    expect(isMessage(request([40, 'new', 1]))).toBe(true);
   });
 
   it('never makes the check fail with another error', () => {

@@ -134,7 +134,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
       examples(
         'meridian watch flags/',
         'meridian watch --key config --cursor now',
-        'meridian watch order: --json | jq .key',
+        "meridian watch order: --json | jq 'select(.key)'",
       ),
     )
     .action(async (prefix: string | undefined, flags) =>

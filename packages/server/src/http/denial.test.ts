@@ -155,7 +155,14 @@ function keyCalls(base: '' | '/namespaces/{ns}'): Record<string, readonly Asked[
       { path: `${at}/hidden-key`, headers: `If-None-Match: "${etag}"\r\n` },
       { path: `${at}/hidden-key`, headers: 'If-Match: "v7"\r\n' },
       { path: `${at}/hidden-key`, headers: 'Accept: image/png\r\n' },
+      { path: `${at}/hidden-key?wait=1ms` },
     ],
+    // The wrong cursor ends the answer to an administrator.
+    [`GET ${base}/watch`]: ['', 'prefix=hidden&', 'prefix=m&values=false&', 'key=hidden-key&'].map((keys) => ({
+      path: `${base.replace('{ns}', 'vault')}/watch?${keys}cursor=wrong`,
+      headers: 'Connection: close\r\n',
+      tells: base !== '',
+    })),
     [`PUT ${base}/kv/{key}`]: [
       { path: `${at}/hidden-key`, body: VALUE },
       { path: `${at}/hidden-key`, body: VALUE, headers: `Meridian-Context: ${context}\r\n` },
@@ -458,7 +465,8 @@ describe.each(READERS)('read by the %s HTTP reader, a client', (_reader, again, 
           const [held, nothing] = await Promise.all(
             [full, empty].map((opened) => answerOf(opened, method, asked, again, credentials)),
           );
-          expect(readByNode, 'the other reader got the request').toBe(2 * byNode);
+          // Only the other reader can stream an answer.
+          expect(readByNode, 'the other reader got the request').toBe(call.endsWith('/watch') ? 2 : 2 * byNode);
           const which = `${method} ${asked.path}`;
           expect(
             full.node.namesOfCalls.slice(callsBefore).filter((name) => !HARMLESS.includes(name)),

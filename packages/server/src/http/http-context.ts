@@ -14,8 +14,8 @@ import type { ClientCertificates } from '../ports/client-certificates.ts';
 import type { Compressor } from '../ports/compressor.ts';
 import type { Log } from '../ports/log.ts';
 import type { ArrivingBodies, UnsentAnswers } from './connection/client-memory.ts';
-import type { LongRequests } from './connection/long-requests.ts';
 import type { HttpLimits } from './limits.ts';
+import type { LongRequests } from './long-requests.ts';
 import type { ClientAddresses, RequestIds } from './request/client.ts';
 import type { CorsOrigins } from './response/cors.ts';
 

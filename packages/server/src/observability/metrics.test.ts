@@ -71,6 +71,7 @@ const nodeFigures = {
   readsByLease: 0,
   packedBytes: { before: 0, after: 0 },
   leases: [],
+  watch: { watchers: 0, resets: 0 },
   quotas: [{ name: 'carts', bytes: 410, quotaBytes: 500 }],
 } as unknown as ReturnType<MeridianNode['figures']>;
 

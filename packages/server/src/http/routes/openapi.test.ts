@@ -36,6 +36,8 @@ const CONTRACT = {
   '/namespaces/{ns}/kv/{key}': ['get', 'put', 'patch', 'delete'],
   '/namespaces/{ns}/kv/': ['get', 'post', 'delete'],
   '/namespaces/{ns}/kv/batch': ['post'],
+  '/watch': ['get'],
+  '/namespaces/{ns}/watch': ['get'],
   '/namespaces': ['get'],
   '/namespaces/{ns}': ['get', 'put', 'delete'],
   '/namespaces/{ns}/ledger': ['get'],

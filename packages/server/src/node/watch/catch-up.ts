@@ -1,10 +1,10 @@
 import type { StoreId } from '@meridian/core/ids';
 import { type Place, placeBefore } from '@meridian/core/watch/place';
-import { basisOf, type ResetReason, stepFrom } from '@meridian/core/watch/position';
+import { basisOf, isWalking, type ResetReason, stepFrom } from '@meridian/core/watch/position';
 import { isInScope } from '@meridian/core/watch/scope';
 import type { Clock } from '../../ports/clock.ts';
 import type { WantedKeys } from './page.ts';
-import type { FetchedPage, Pages } from './pages.ts';
+import type { Entry, FetchedPage, Pages } from './pages.ts';
 import { afterPage, placeIn, type Reading, readingAt, stalenessOf, withPlace } from './reading.ts';
 import type { NamespaceView, Views } from './views.ts';
 import type { Watcher } from './watcher.ts';
@@ -128,10 +128,12 @@ export class CatchUp {
     const entries = await this.#parts.pages.entriesOf(view, page, keys, watcher.asked.withValues);
     const before = watcher.own as Reading;
     const after = afterPage(before, page, view.epoch);
-    const left = watcher.deliver(entries, after.position);
-    watcher.own = left
-      ? withPlace(before, page.source, placeBefore(left, placeIn(before, page.source), page.to))
-      : after;
+    const upTo = (entry: Entry): Reading =>
+      withPlace(before, page.source, placeBefore(entry, placeIn(before, page.source), page.to));
+    // A client that takes only a few events on each connection must get ahead too. The whole state is taken in one go.
+    const isStepwise = !watcher.isReady && !isWalking(before.position);
+    const left = watcher.deliver(entries, after.position, isStepwise ? (entry) => upTo(entry).position : undefined);
+    watcher.own = left ? upTo(left) : after;
     return !left;
   }
 }

@@ -101,17 +101,22 @@ export class Watcher {
     return true;
   }
 
-  /** Sends the events of a page, and after the last one the cursor of `end`. Returns the first entry that the client has not taken. */
-  deliver(entries: readonly Entry[], end: Position): Entry | undefined {
+  /**
+   * Sends the events of a page, and after the last one the cursor of `end`. With `before`, each event gets a cursor of its own. Returns the
+   * first entry that the client has not taken.
+   */
+  deliver(entries: readonly Entry[], end: Position, before?: (entry: Entry) => Position): Entry | undefined {
+    const batchBytesMax = before ? 1 : this.#parts.batchBytesMax;
     for (let at = 0; at < entries.length; ) {
       if (!this.takesEvents()) return entries[at];
       const events: WatchEvent[] = [];
-      for (let bytes = 0; at < entries.length && bytes < this.#parts.batchBytesMax; at++) {
+      for (let bytes = 0; at < entries.length && bytes < batchBytesMax; at++) {
         const entry = entries[at] as Entry;
         events.push(entry.event);
         bytes += entry.bytes;
       }
-      this.#sink.send(events, at === entries.length ? this.#cursorOf(end) : undefined);
+      const position = at === entries.length ? end : before?.(entries[at] as Entry);
+      this.#sink.send(events, position && this.#cursorOf(position));
     }
     return undefined;
   }
