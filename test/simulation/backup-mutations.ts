@@ -80,7 +80,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'if (!found) break;',
       },
     ],
-    ...seeds(1),
+    ...seeds(6),
   },
   'copy-ends-too-early': {
     rule: 'a copy has what the store held when it was asked for, even if it was under way',

@@ -15,8 +15,8 @@ import { Watching } from '../../support/watching.ts';
 
 const WAN = { args: ['--wan-lab'] };
 const NAMESPACES = ['default', 'exact'];
-/** Longer than a strong namespace needs for its first cut. */
-const SETTLE_MS = 12_000;
+/** Longer than a strong namespace needs for its first cut after a start. */
+const SETTLE_MS = 25_000;
 
 /** Writes and deletes 50 keys while `work` runs, and returns what they hold afterwards. */
 async function whileWriting(writer: MeridianClient, prefix: string, work: () => Promise<unknown>) {
@@ -49,8 +49,23 @@ async function expectToFollow(watching: Watching, state: ReadonlyMap<string, unk
 describe('in three regions, of which one has two stores and one has two nodes on PostgreSQL', () => {
   let postgres: PostgresServer;
   let cluster: Cluster;
-  const at = (namespace: string, ...nodes: string[]) =>
-    new MeridianClient({ endpoints: nodes.map((node) => cluster.url(node)), namespace });
+  const at = (namespace: string, node: string) => cluster.client(node, { namespace });
+  /** A client whose first watches go to the first node. On loopback, the second would be just as near. */
+  const beginningAt = (namespace: string, first: string, second: string) => {
+    let hasSecond = false;
+    const client = new MeridianClient({
+      endpoints: [cluster.url(first), cluster.url(second)],
+      namespace,
+      fetch: (url, options) =>
+        hasSecond || (url as string).startsWith(cluster.url(first))
+          ? fetch(url, options)
+          : Promise.reject(new TypeError('fetch failed')),
+    });
+    const allowSecond = () => {
+      hasSecond = true;
+    };
+    return { client, allowSecond };
+  };
   const restart = async (...nodes: string[]) => {
     await Promise.all(nodes.map((node) => cluster.start(node, WAN)));
     await cluster.waitUntilConnected();
@@ -70,12 +85,13 @@ describe('in three regions, of which one has two stores and one has two nodes on
   });
 
   it.each(NAMESPACES)('a watcher and a mirror of %s go on elsewhere if their region is killed', async (namespace) => {
-    const reader = at(namespace, 'ap-1', 'eu-1');
+    const { client: reader, allowSecond } = beginningAt(namespace, 'ap-1', 'eu-1');
     using watching = new Watching(reader.watch('kill/'));
     const mirror = await reader.mirror('kill/');
     onTestFinished(() => mirror.close());
     const state = await whileWriting(at(namespace, 'us-1'), 'kill/', async () => {
-      await sleep(SETTLE_MS);
+      await sleep(namespace === 'exact' ? SETTLE_MS : SETTLE_MS / 3);
+      allowSecond();
       await Promise.all(['ap-1', 'ap-2'].map((node) => cluster.process(node).kill()));
       await watching.until('moved');
     });
@@ -86,8 +102,10 @@ describe('in three regions, of which one has two stores and one has two nodes on
   });
 
   it.each(NAMESPACES)('a watcher of %s goes on at the other node of its database', async (namespace) => {
-    using watching = new Watching(at(namespace, 'eu-1', 'eu-2').watch('shared/'));
+    const { client, allowSecond } = beginningAt(namespace, 'eu-1', 'eu-2');
+    using watching = new Watching(client.watch('shared/'));
     await watching.until('ready');
+    allowSecond();
     const state = await whileWriting(at(namespace, 'eu-2'), 'shared/', async () => {
       await watching.until('put', 'shared/20');
       await cluster.process('eu-1').kill();
@@ -109,11 +127,10 @@ describe('in three regions, of which one has two stores and one has two nodes on
   });
 
   it('a mirror follows its client from a node that is cut off', async () => {
-    const client = at('exact', 'us-1', 'eu-1');
-    await cluster.process('eu-1').stop();
+    const { client, allowSecond } = beginningAt('exact', 'us-1', 'eu-1');
     const mirror = await client.mirror('cut/');
     onTestFinished(() => mirror.close());
-    await restart('eu-1');
+    allowSecond();
     await cluster.changeWan({
       split: [
         ['us', 'eu'],

@@ -10,7 +10,7 @@ import type { SeededRandom } from '../seeded-random.ts';
 import { SEAL, type SimulatedCluster } from '../simulated-cluster.ts';
 import { SimulatedServer } from '../simulated-database.ts';
 import type { SimulatedNamespace } from '../targets.ts';
-import { checkChosen, checkCursor, differenceOf } from './watch-checks.ts';
+import { checkChosen, checkCursor, checkCut, differenceOf } from './watch-checks.ts';
 import { WatcherCopy, watchBroken } from './watcher-copy.ts';
 
 const OPTIONS = { requestId: 'watch', level: 'eventual', isDefaultLevel: false, timeoutMs: 2_000 } as const;
@@ -41,6 +41,8 @@ export class MovingWatcher {
   /** It stays at its node, and takes all events. */
   isSettled = false;
   sleepMsMax = 12_000;
+  /** Only where no disk is lost, no layout changes and no clock is wrong, because a move may then end in a reset. */
+  checksCuts = false;
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #namespace: string;
@@ -141,6 +143,7 @@ export class MovingWatcher {
         this.#count('ready without a cut');
       if (!this.#isDoubled || this.#position.places.size === 1)
         checkCursor(this.#cluster, this.#position, this.#scope, this.#copy);
+      if (this.checksCuts) checkCut(this.#cluster, this.#position, this.#scope, this.#copy);
     }
     if (!this.isSettled && this.#random.chance(this.#slowness))
       connection.fullUntilMs = this.#cluster.time.nowMs + this.#random.between(1, 800);

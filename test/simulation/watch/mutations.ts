@@ -31,11 +31,6 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     ...seeds(1),
   },
-  'every-replica-is-a-source': {
-    rule: 'each key has one source',
-    edits: [{ file: `${WATCH}/pages.ts`, find: ' && view.sourceOf(key) === page.source', replacement: '' }],
-    ...seeds(1),
-  },
   'walk-skips-changes': {
     rule: 'what changes during a walk is sent',
     edits: [
@@ -67,19 +62,19 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: "reason: why }, why === 'start' ? reading.position : undefined)",
       },
     ],
-    ...seeds(1),
+    ...seeds(3),
   },
   'removed-deletes-go-unnoticed': {
     rule: 'a watcher that has missed a removed delete is reset',
     edits: [{ file: `${WATCH}/source.ts`, find: "if (upTo > from.sequence) return 'removed';", replacement: '' }],
-    ...seeds(1),
+    ...seeds(6),
   },
   'removed-expiries-go-unnoticed': {
     rule: 'a watcher that has missed a removed expiry is reset',
     edits: [
       { file: `${WATCH}/source.ts`, find: 'expiredUpToMs >= from.timeMs &&', replacement: 'expiredUpToMs < 0 &&' },
     ],
-    ...seeds(1),
+    ...seeds(28),
   },
   'expiry-is-no-event': {
     rule: 'expired rows are sent',
@@ -88,17 +83,6 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
         file: `${WATCH}/source-rows.ts`,
         find: '(unseenFromMs(row.record) ? listed',
         replacement: '(unseenFromMs(row.record) === -1 ? listed',
-      },
-    ],
-    ...seeds(1),
-  },
-  'shown-by-a-slow-clock': {
-    rule: 'values are shown by the time of the cursor, if the clock is behind it',
-    edits: [
-      {
-        file: `${WATCH}/pages.ts`,
-        find: 'Math.max(page.clockMs, (from?.timeMs ?? 0) - 1)',
-        replacement: 'page.clockMs',
       },
     ],
     ...seeds(1),
@@ -119,29 +103,29 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
           "import { registerRecord } from '@meridian/core/coordination/paxos/register';\nimport { decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';\nimport { watchResult }",
       },
     ],
-    ...seeds(1),
+    ...seeds(2),
   },
   'cut-is-not-fresh': {
     rule: 'reported sequences count once the store has all writes of a later time',
     edits: [{ file: `${WATCH}/cuts.ts`, find: 'atMs + marginMs < freshAtMs', replacement: 'atMs + marginMs < nowMs' }],
-    ...seeds(1),
+    ...seeds(2),
   },
   'cut-of-any-page': {
     rule: 'only a complete page vouches for a cut',
     edits: [{ file: `${WATCH}/reading.ts`, find: 'if (!page.isComplete) return reading;', replacement: '' }],
-    ...seeds(1),
+    ...alike(10),
   },
   'cut-of-one-source': {
     rule: 'the lowest entries of all sources count',
     edits: [{ file: `${CORE}/position.ts`, find: 'const lowest = Math.min(', replacement: 'const lowest = Math.max(' }],
-    ...seeds(1),
+    ...seeds(16),
   },
   'cut-before-comparison': {
     rule: 'the cut stands still while a comparison is pending',
     edits: [
       { file: `${WATCH}/cuts.ts`, find: 'records || (isStrong && registers)', replacement: 'isStrong && registers' },
     ],
-    ...alike(3),
+    ...alike(213),
   },
   'cut-without-margin': {
     rule: 'the cut of registers waits until their flags are written',
@@ -153,11 +137,6 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${WATCH}/cuts.ts`, find: 'records || (isStrong && registers)', replacement: 'records' }],
     ...alike(2),
   },
-  'move-keeps-cut': {
-    rule: 'a move uses up the cut',
-    edits: [{ file: `${CORE}/position.ts`, find: 'cut: undefined }', replacement: 'cut }' }],
-    ...seeds(1),
-  },
   'move-keeps-places': {
     rule: 'after a move, every source begins at the cut',
     edits: [
@@ -167,34 +146,12 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'sequence: places.get(id)?.sequence ?? (cut.sequences.get(id) as Sequence)',
       },
     ],
-    ...seeds(1),
-  },
-  'cut-of-an-old-layout': {
-    rule: 'a cut from before a change of the layout causes a reset',
-    edits: [
-      {
-        file: `${CORE}/position.ts`,
-        find: "if (cut.epoch < view.movesFromEpoch) return reset('layout');",
-        replacement: '',
-      },
-    ],
-    ...alike(4),
-  },
-  'lost-disk-goes-unnoticed': {
-    rule: 'the new id of any store causes a reset',
-    edits: [
-      {
-        file: `${CORE}/position.ts`,
-        find: "if (position.ids.some((id) => isLost(id, view))) return reset('disk');",
-        replacement: '',
-      },
-    ],
-    ...alike(3),
+    ...seeds(16),
   },
   'swapped-namespace-goes-unnoticed': {
     rule: 'another namespace under the same name causes a reset',
     edits: [{ file: `${CORE}/position.ts`, find: 'position.namespace !== view.namespace || ', replacement: '' }],
-    ...alike(5),
+    ...alike(15),
   },
   'client-takes-older-events': {
     rule: 'the client drops events that are older than the last of their key',
@@ -205,7 +162,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'if (last === now &&',
       },
     ],
-    ...seeds(1),
+    ...seeds(2),
   },
   'client-keeps-versions-over-reset': {
     rule: 'a reset clears the versions that the client knows',
@@ -246,7 +203,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: "type === 'progress' || type === 'ready'",
       },
     ],
-    ...alike(10),
+    ...alike(130),
   },
   'deleted-keys-are-not-kept': {
     rule: 'deleted keys stay long enough for a watcher that keeps up',

@@ -1,7 +1,8 @@
 import { inspect } from 'node:util';
 import { MeridianError } from '@meridian/core/wire/errors';
+import { CHOSEN } from '@meridian/core/wire/messages';
 import type { Service } from '@meridian/server/node/service/service';
-import { isAccept, isChosenNotice } from '../../../packages/server/src/node/registers/register-messages.testing.ts';
+import { isAccept } from '../../../packages/server/src/node/registers/register-messages.testing.ts';
 import { Faults, type FrequentFault } from '../faults.ts';
 import { InvariantBroken } from '../invariant-broken.ts';
 import { LayoutChanges } from '../layout-changes.ts';
@@ -88,7 +89,8 @@ class WatchRun {
     ]);
     const namespaces = hasTwoStores && variant !== 'layouts' ? [...ALL_NAMESPACES, DOUBLE] : ALL_NAMESPACES;
     const needsRegisters = isStaged || variant === 'missed-registers';
-    this.#namespace = needsRegisters ? namespaces.find(({ name }) => name === 'exact')! : random.pick(namespaces);
+    const wanted = needsRegisters ? 'exact' : variant === 'long-splits' ? DOUBLE.name : undefined;
+    this.#namespace = namespaces.find(({ name }) => name === wanted) ?? random.pick(namespaces);
     [this.#seed, this.#variant, this.#random] = [seed, variant, random];
     const cluster = new SimulatedCluster(layout, this.#time, random.fork(), this.#trace, {});
     cluster.removeEveryMs = 500;
@@ -145,6 +147,7 @@ class WatchRun {
     await time.sleep(WARM_UP_MS);
     watchers.start(WATCHERS, [this.#namespace], SCOPES);
     if (this.#variant === 'calm') for (const watcher of watchers.all) watcher.sleepMsMax = 5_000;
+    for (const watcher of watchers.all) watcher.checksCuts = ['calm', 'late-flags'].includes(this.#variant);
     this.#keepWriting().catch(this.#onBroken);
     await this.#injectFaults();
     this.#isOver = true;
@@ -203,7 +206,7 @@ class WatchRun {
     this.#isOver = true;
     await this.#time.sleep(10_000);
     this.#tell(`${missing.name} misses a write of ${proposer.name}, whose disk then fails`);
-    network.isLost = (_from, to, message) => to === missing.name && (isAccept(message) || isChosenNotice(message));
+    network.isLost = (_from, to, message) => to === missing.name && (isAccept(message) || message[0] === CHOSEN);
     await this.#write(proposer, 'a/1', false, null);
     ownDisk(proposer).failureShare = this.#random.chance(0.8) ? 1 : 0;
     await this.#time.sleep(FAULTS_MS / 2);

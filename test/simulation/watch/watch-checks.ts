@@ -1,5 +1,13 @@
 import { descends } from '@meridian/core/causality/version-vector';
-import { compareKeys, namespaceIdOf, plainKeyOf, type RecordKey, recordKey, type StoreId } from '@meridian/core/ids';
+import {
+  compareKeys,
+  NO_SEQUENCE,
+  namespaceIdOf,
+  plainKeyOf,
+  type RecordKey,
+  recordKey,
+  type StoreId,
+} from '@meridian/core/ids';
 import { isPlainRecord } from '@meridian/core/shown/key-parts';
 import { isShown } from '@meridian/core/shown/whole-values';
 import type { Place } from '@meridian/core/watch/place';
@@ -18,8 +26,10 @@ import { vectorOfVersion, versionOf, type WatcherCopy, watchBroken } from './wat
 /** A source may show values by a clock that is this far ahead. */
 const CLOCK_AHEAD_MS = 2_000;
 
+type Held = Pick<WatcherCopy, 'plain' | 'unnamed' | 'hasMovedSinceReset'>;
+
 /** A cursor says that its watcher has every row up to its places, or something later. This reads the disks to see whether that is so. */
-export function checkCursor(cluster: SimulatedCluster, position: Position, scope: Scope, copy: WatcherCopy): void {
+export function checkCursor(cluster: SimulatedCluster, position: Position, scope: Scope, copy: Held): void {
   const sources = [...position.places].flatMap(([id, place]) => {
     const member = memberWith(cluster, id);
     return member ? [{ member, place }] : [];
@@ -42,6 +52,16 @@ export function checkCursor(cluster: SimulatedCluster, position: Position, scope
   }
 }
 
+/** The cut says the same of all other stores. This checks it as if the watcher moved to each of them now, which it seldom does. */
+export function checkCut(cluster: SimulatedCluster, position: Position, scope: Scope, copy: WatcherCopy): void {
+  const timeMs = Math.min(...[...position.places.values()].map((place) => place.timeMs));
+  const moved = { plain: copy.plain, unnamed: copy.unnamed, hasMovedSinceReset: true };
+  for (const [id, sequence] of position.cut?.sequences ?? []) {
+    const place = { sequence, timeMs, expiredUpTo: NO_SEQUENCE, untraced: null, walkFrom: null };
+    checkCursor(cluster, { ...position, places: new Map([[id, place]]) }, scope, moved);
+  }
+}
+
 function memberWith({ alive }: SimulatedCluster, id: StoreId): Member | undefined {
   return alive.find((member) => member.process!.store.id === id && isWhole(member));
 }
@@ -52,7 +72,7 @@ function whatIsMissed(
   place: Place,
   key: string,
   bytes: Uint8Array,
-  copy: WatcherCopy,
+  copy: Held,
 ) {
   const record = decodeStored(bytes);
   if (!record || (place.walkFrom !== null && compareKeys(key, place.walkFrom) >= 0)) return undefined;

@@ -12,6 +12,8 @@ import { refuseOutside } from '../store/readiness.ts';
 /** A store that has given no page for this long is passed over for a while, although its node seems to be well. */
 const FAILING_MS = 1_000;
 const SHUNNED_MS = 3_000;
+/** A node that has just started may count on its own store in a moment. Two moves in that time, away and back, would cause a reset. */
+const STARTING_MS = 3_000;
 /** The phases `switched`, `cleaning` and `stable` of one change come before the first of the next. */
 const LAST_PHASES = 3;
 
@@ -30,12 +32,14 @@ interface Known {
 /** Chooses the stores that the watchers of a namespace read: those of the nearest region that has all keys. */
 export class Views {
   readonly #context: NodeContext;
+  readonly #startedAtMs: number;
   readonly #byName = new Map<string, Known>();
   readonly #failingSinceMs = new Map<StoreName, number>();
   readonly #shunnedUntilMs = new Map<StoreName, number>();
 
   constructor(context: NodeContext) {
     this.#context = context;
+    this.#startedAtMs = context.clock.monotonicMs();
   }
 
   /**
@@ -43,8 +47,10 @@ export class Views {
    * @throws NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
   of(name: string): NamespaceView {
-    const { catalog, placement } = this.#context;
+    const { catalog, placement, localStore, clock } = this.#context;
     refuseOutside(this.#context);
+    if (!localStore.isSurelyFilled() && clock.monotonicMs() - this.#startedAtMs < STARTING_MS)
+      throw new MeridianError('REPLICA_UNAVAILABLE', 'This node has just started. Try again in a moment.');
     const namespace = catalog.get(name);
     const before = this.#byName.get(name);
     if (!namespace) {
