@@ -18,6 +18,13 @@ const alike = (known: number) => ({
   step: 10,
 });
 
+const scene = (seed: number) => ({
+  module: 'test/simulation/watch/scenes.ts',
+  firstSeed: seed,
+  seedsMax: seed,
+  knownSeed: seed,
+});
+
 /** Bugs in watching. */
 export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'cursor-before-its-events': {
@@ -174,7 +181,35 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       { file: `${WATCH}/feed.ts`, find: 'from = earlierOf(from, placeIn(own as Reading, source));', replacement: '' },
     ],
-    ...seeds(1),
+    ...scene(1),
+  },
+  'every-replica-is-a-source': {
+    rule: 'each key has one source',
+    edits: [{ file: `${WATCH}/pages.ts`, find: ' && view.sourceOf(key) === page.source', replacement: '' }],
+    ...scene(2),
+  },
+  'shown-by-a-slow-clock': {
+    rule: 'values are shown by the time of the cursor, if the clock is behind it',
+    edits: [
+      {
+        file: `${WATCH}/pages.ts`,
+        find: 'Math.max(page.clockMs, (from?.timeMs ?? 0) - 1)',
+        replacement: 'page.clockMs',
+      },
+      { file: `${WATCH}/feed.ts`, find: 'return shownAtMs < placeIn(', replacement: 'return -shownAtMs > placeIn(' },
+    ],
+    ...scene(3),
+  },
+  'lost-disk-goes-unnoticed': {
+    rule: 'the new id of any store causes a reset',
+    edits: [
+      {
+        file: `${CORE}/position.ts`,
+        find: "if (position.ids.some((id) => isLost(id, view))) return reset('disk');",
+        replacement: '',
+      },
+    ],
+    ...scene(4),
   },
   'full-connection-skips-events': {
     rule: 'a watcher whose connection is full goes on at the first event that it has not got',

@@ -1,7 +1,9 @@
-import { describe } from 'vitest';
+import { describe, it } from 'vitest';
 import { itKeepsItsInvariants } from '../seeds.testing.ts';
+import { SCENES } from './scenes.ts';
 import { WATCH_SEEDS } from './seeds.ts';
 
 describe('watchers that move in a simulated cluster under faults', () => {
   itKeepsItsInvariants(WATCH_SEEDS + 1, WATCH_SEEDS + 5);
+  for (const play of SCENES) it(`keeps them in the scene ${play.name}`, play);
 });
