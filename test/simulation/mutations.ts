@@ -165,7 +165,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 700,
-    knownSeed: 35,
+    knownSeed: 28,
     // Disks are lost most of all in these.
     step: 7,
   },
@@ -234,7 +234,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 60,
-    knownSeed: 10,
+    knownSeed: 2,
   },
   'unbounded-window': {
     rule: 'what is sent ahead to a slow follower is bounded',
@@ -294,7 +294,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 100,
-    knownSeed: 33,
+    knownSeed: 18,
   },
   'skip-write-back': {
     rule: 'a strong read writes its result back unless all replicas that answered have it',
@@ -306,7 +306,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 400,
-    knownSeed: 103,
+    knownSeed: 47,
   },
   'dropped-not-replicated': {
     rule: 'a dropped namespace is replicated until it is removed',
@@ -385,7 +385,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 200,
-    knownSeed: 26,
+    knownSeed: 24,
   },
   'absence-is-no-deletion': {
     rule: 'a store that was away removes what the others have removed',

@@ -62,7 +62,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 60,
-    knownSeed: 6,
+    knownSeed: 17,
   },
   'ballot-reused': {
     rule: 'a proposer uses other ballots after a restart',
@@ -205,7 +205,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 780,
-    knownSeed: 663,
+    knownSeed: 455,
     // Replicas often miss writes of registers in these.
     step: 13,
   },

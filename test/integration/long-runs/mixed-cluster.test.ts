@@ -128,6 +128,7 @@ describe('a cluster with an embedded region, one with two nodes on PostgreSQL an
   });
 
   it('removes deleted and expired keys of a strong namespace from every store', async () => {
+    await cluster.client(NODES[0]).putNamespace('exact', { mode: 'strong', keepDeletedSeconds: 0 });
     const before = await Promise.all(NODES.map((node) => put(exact(node, `gone-${node}`), node)));
     for (const [at, node] of NODES.entries()) {
       expect((await ask(exact(onFrom(node, 1), `gone-${node}`), { method: 'DELETE' })).status).toBe(204);

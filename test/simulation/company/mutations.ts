@@ -48,7 +48,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/field-writes.ts`,
     'hideLosersAt(draft, object.type, sets);',
     'void 0;',
-    13,
+    17,
   ),
   'members-outlive-their-object': bug(
     'setting a field replaces the changes below it',
@@ -144,7 +144,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/left-alone.ts`,
     'if (repeated.length === 0) return value;',
     'if (repeated.length >= 0) return value;',
-    4,
+    8,
   ),
   'one-version-replaces-all': bug(
     'a write with the context of one version keeps the others',
@@ -192,6 +192,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/wire/change-entries.ts`,
     'expiresAtMs: expiresAtMs ?? undefined',
     'expiresAtMs: undefined',
+    2,
   ),
   'forwarded-touch-ends-later': bug(
     'a touch that names an end keeps it when it is forwarded',

@@ -115,7 +115,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'cut-is-not-fresh': {
     rule: 'reported sequences count once the store has all writes of a later time',
     edits: [{ file: `${WATCH}/cuts.ts`, find: 'atMs + marginMs < freshAtMs', replacement: 'atMs + marginMs < nowMs' }],
-    ...seeds(2),
+    ...seeds(28),
   },
   'cut-of-any-page': {
     rule: 'only a complete page vouches for a cut',

@@ -51,6 +51,8 @@ export class KeptRows {
     const namespace = this.#context.catalog.byId(namespaceIdOf(key));
     const keepMs = namespace && namespace !== 'dropped' ? this.#keepMs(namespace) : 0;
     if (keepMs === 0) return false;
+    // Space matters more than a reset of watchers.
+    if (this.#context.localStore.isFull) return false;
     const sinceMs = this.#context.clusterClock.wallMs() - keepMs;
     if (sequence > (this.#samples?.findLast(([atMs]) => atMs <= sinceMs)?.[1] ?? NO_SEQUENCE)) return true;
     // An expired register is first replaced by a tombstone, which is kept in its turn.
