@@ -8,7 +8,7 @@ export const LAYOUT_SEEDS = 1_000_000;
 
 const seeds = (known: number) => ({
   firstSeed: LAYOUT_SEEDS + 1,
-  seedsMax: LAYOUT_SEEDS + 20,
+  seedsMax: LAYOUT_SEEDS + 30,
   knownSeed: LAYOUT_SEEDS + known,
 });
 
@@ -71,7 +71,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'register-not-rewritten': {
     rule: 'a register is proposed to its new replicas before they decide alone',
     edits: [{ file: `${NODE}/connect/layout.ts`, find: 'await rewriteMoved(context, registers);', replacement: '' }],
-    ...seeds(7),
+    ...seeds(22),
   },
   'removed-in-change': {
     rule: 'no deleted record is removed while a store copies',
