@@ -158,7 +158,6 @@ function keysOf(name: string, at: number): readonly string[] {
 
 async function main(cluster: Cluster): Promise<boolean> {
   await cluster.startAll();
-  await cluster.client('us-1').putNamespace('default', { keepDeletedSeconds: 0 });
   const churn = new Churn(cluster);
   await churn.writeLive();
   const samples: Sample[] = [];

@@ -27,7 +27,6 @@ it('brings a retired store back with the writes that only it has, and without wh
   await eventually(async () => (await us.health()).layout?.version != null, {
     what: 'a layout that the nodes agreed on',
   });
-  await us.putNamespace('default', { keepDeletedSeconds: 0 });
   const refused = await retire();
   expect([refused.code, refused.stderr.join('\n')]).toEqual([4, expect.stringContaining('is up')]);
 
