@@ -9,7 +9,7 @@ import type { EventualJudge } from './eventual-judge.ts';
 import type { Front, Route } from './front.ts';
 import { describeShown, type KeyHistory, SHOWN } from './key-history.ts';
 import { isFailure, type Operation } from './operation.ts';
-import type { Loser } from './oracle/effect.ts';
+import { type Loser, losersAmong } from './oracle/effect.ts';
 import { hiddenValues, wholeValues } from './oracle/shown.ts';
 import { describe, fieldOf, isObject, isSame, type Path, type Shown } from './oracle/values.ts';
 import { shownOf } from './reads.ts';
@@ -43,9 +43,9 @@ export async function checkLedger(
   const moved = history.writesIn(vector).flatMap(({ dot, ledger }) => (covers(history.removed, dot) ? [] : ledger));
   const listed = items.map(({ value }) => shownOf(value));
   const losers: readonly Loser[] = [
-    ...wholeValues(facts, nowMs, true).slice(1),
+    ...losersAmong(wholeValues(facts, nowMs, true)).map((loser) => asListedBeside(loser, moved)),
     ...hiddenValues(facts, nowMs),
-    ...moved.map((loser, at) => withoutObjectsLostBefore(loser, moved.slice(0, at))),
+    ...moved.map((loser, at) => withEarliestEnd(withoutObjectsLostBefore(loser, moved.slice(0, at)), moved)),
   ];
   const missing = losers.find((loser) => loser.endMs > nowMs && !isListed(loser, listed));
   if (missing)
@@ -73,6 +73,17 @@ export async function checkLedger(
       return 'done';
     },
   };
+}
+
+/** A version of an object that is still in conflict is listed whole, unless an earlier form of it is in the ledger and stands for it. */
+function asListedBeside({ lostAt, ...loser }: Loser, moved: readonly Loser[]): Loser {
+  return lostAt && moved.some(({ base }) => base === loser.base) ? { ...loser, lostAt } : loser;
+}
+
+/** If two stores move the same value to the ledger at once, one entry stays, with the lifetime that its store knew. */
+function withEarliestEnd(loser: Loser, moved: readonly Loser[]): Loser {
+  const same = moved.filter(({ base, value }) => base === loser.base && isSame(value, loser.value));
+  return { ...loser, endMs: Math.min(loser.endMs, ...same.map(({ endMs }) => endMs)) };
 }
 
 /** A write has one entry in the ledger, its first. So an object that it has lost is there without the later edits of its members. */

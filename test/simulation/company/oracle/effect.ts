@@ -54,7 +54,7 @@ export function effectOf(steps: readonly Step[], facts: readonly Fact[], writer:
   return { facts: write.facts, replaces: write.replaces, ledger: write.ledger };
 }
 
-function losersAmong([winner, ...others]: readonly Whole[]): readonly (Whole & Loser)[] {
+export function losersAmong([winner, ...others]: readonly Whole[]): readonly (Whole & Loser)[] {
   const paths = winner?.conflicts?.map((conflict) => conflict.split('.')) ?? [];
   return others.map((loser) => {
     if (!winner || loser.changes !== winner.changes) return loser;
