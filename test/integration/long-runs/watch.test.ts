@@ -15,8 +15,6 @@ import { Watching } from '../../support/watching.ts';
 
 const WAN = { args: ['--wan-lab'] };
 const NAMESPACES = ['default', 'exact'];
-/** Longer than a strong namespace needs for its first cut after a start. */
-const SETTLE_MS = 25_000;
 
 /** Writes and deletes 50 keys while `work` runs, and returns what they hold afterwards. */
 async function whileWriting(writer: MeridianClient, prefix: string, work: () => Promise<unknown>) {
@@ -90,7 +88,14 @@ describe('in three regions, of which one has two stores and one has two nodes on
     const mirror = await reader.mirror('kill/');
     onTestFinished(() => mirror.close());
     const state = await whileWriting(at(namespace, 'us-1'), 'kill/', async () => {
-      await sleep(namespace === 'exact' ? SETTLE_MS : SETTLE_MS / 3);
+      // Nodes that have just started need some seconds until their cursors allow a move.
+      const mayMove = async () => {
+        const { cursor } = watching.events.at(-1) ?? {};
+        for await (const { type } of at(namespace, 'eu-1').watch('kill/', { cursor })) return type === 'moved';
+        return false;
+      };
+      await eventually(mayMove, { what: 'a cursor that allows a move', everyMs: 500 });
+      await sleep(2_000);
       allowSecond();
       await Promise.all(['ap-1', 'ap-2'].map((node) => cluster.process(node).kill()));
       await watching.until('moved');
