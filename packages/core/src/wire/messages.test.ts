@@ -23,6 +23,7 @@ const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
   10: 'd86de674af0e5485f253ef2ed1c84af1291d1458afb2a1bcbdf57abc859e6317',
   11: 'a0491fbb0667e1c21e566b2548c812edbd06bff326b2dec29fdefe675abecf17',
   12: 'c063af8693745a11bdd5d49f0c5124afa89caa29a31dcf555112534db9b2a205',
+  13: 'c063af8693745a11bdd5d49f0c5124afa89caa29a31dcf555112534db9b2a205',
 };
 
 /** All versions that this program supports. */

@@ -20,8 +20,9 @@
  *     Reads and forwarded writes can share a call (READ_MANY, WRITE_MANY). Nodes read each other's changes for watchers (WATCH).
  *     Registers can have the traces of transactions (TRANSACT, INSPECT, TIDY, DECIDED).
  *     Nodes pass on the messages of channels (PUBLISHED, SUBSCRIBERS).
+ * 13. Values and changes note the life of the key that they belong to, and a value keeps the context of its write.
  */
-export const PROTOCOL_VERSION = 12;
+export const PROTOCOL_VERSION = 13;
 
 /** The oldest supported version: the one of the first release. */
 export const PROTOCOL_VERSION_MIN = 9;
@@ -79,3 +80,6 @@ export const TRANSACTIONS_SINCE = 12;
 
 /** The first version whose nodes pass on the messages of channels. */
 export const CHANNELS_SINCE = 12;
+
+/** The first version whose nodes can read records that note the lives of a key, and the contexts of their values. */
+export const LIVES_SINCE = 13;
