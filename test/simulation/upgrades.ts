@@ -1,12 +1,12 @@
 import { MeridianError } from '@meridian/core/wire/errors';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { EDITS_SINCE, MERGING_SINCE, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import type { Member } from './member.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 
 const FINISH_MS = 5_000;
-/** The last release has edits, in forms that upgraded nodes must go on writing. The first has no features to turn on. */
-const RELEASED_VERSIONS = [PROTOCOL_VERSION - 1, PROTOCOL_VERSION_MIN];
+/** Releases 0.3.0 and 0.4.0 have edits, in forms that upgraded nodes must go on writing. The first release has no features to turn on. */
+const RELEASED_VERSIONS = [EDITS_SINCE, MERGING_SINCE, PROTOCOL_VERSION_MIN];
 
 /**
  * An upgrade under faults. An earlier release made the cluster. Nodes change between its program and this one at random times,

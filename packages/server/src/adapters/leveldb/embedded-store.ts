@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/ids';
 import { compareKeys, storeIdFor } from '@meridian/core/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import { LEVELDB_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
+import { LEVELDB_SINCE } from '@meridian/core/wire/protocol';
 import type { Random } from '../../ports/random.ts';
 import {
   type ChangesPage,
@@ -37,7 +37,7 @@ import { type DiskSpace, OPEN_BYTES_MIN } from './disk-space.ts';
 import { isStorableKey } from './key-codec.ts';
 import { FLUSH_LIMITS, type FlushLimits, LoggedDatabase } from './logged-database.ts';
 import { messageOf } from './message-of.ts';
-import { MERGING_FORMAT, spanOfIndex, spanOfRecord } from './stored-form.ts';
+import { FIRST_FORMAT, formatFor, spanOfIndex, spanOfRecord } from './stored-form.ts';
 
 export const ID_LENGTH = 16;
 /** How long a commit waits for LevelDB to make room on a full disk. */
@@ -258,8 +258,8 @@ export class EmbeddedStore implements Store {
 
   /**
    * Locks out releases that cannot read LevelDB, once the required protocol version `version` is one that can. This makes the migration
-   * from LMDB final. Until then, the operator can roll back to an earlier release, which goes on with its old LMDB store. Release 0.3.0
-   * reads LevelDB, and is locked out by the store's format.
+   * from LMDB final. Until then, the operator can roll back to an earlier release, which goes on with its old LMDB store. Releases since
+   * 0.3.0 read LevelDB, and are locked out by the store's format.
    */
   async requireVersion(version: number): Promise<void> {
     if (this.#group.isClosed) throw this.#closed();
@@ -268,7 +268,8 @@ export class EmbeddedStore implements Store {
       this.#leaving = undefined;
     });
     await this.#leaving;
-    if (version >= MERGING_SINCE) await this.#read(() => this.#logged.raiseFormat(MERGING_FORMAT));
+    const format = formatFor(version);
+    if (format > FIRST_FORMAT) await this.#read(() => this.#logged.raiseFormat(format));
   }
 
   async #leaveRelease(): Promise<void> {

@@ -1,4 +1,5 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import { LIVES_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
 import type { Row } from '../commit-batch.ts';
 import { ALL_KEYS, overlap, type Span } from './damage/table-file.ts';
 import { readSequence, SEQUENCE_BYTES } from './key-codec.ts';
@@ -36,14 +37,19 @@ export const NOTHING = Buffer.alloc(0);
 
 /** The first version of this layout. Versions 1 to 3 were those of earlier releases, which used LMDB. */
 export const FIRST_FORMAT = 4;
+export const NEWEST_FORMAT = 6;
+
 /**
- * The same layout, in which records may have changes in place. Release 0.3.0 cannot read those, and refuses this number. A store gets it
- * when the upgrade is finished.
+ * The format of a store that requires the protocol `version`. All formats have the same layout. A higher number keeps out the releases
+ * that cannot read the records: 5 keeps out 0.3.0, and 6 keeps out 0.4.0.
  */
-export const MERGING_FORMAT = 5;
+export function formatFor(version: number): number {
+  if (version >= LIVES_SINCE) return NEWEST_FORMAT;
+  return version >= MERGING_SINCE ? 5 : FIRST_FORMAT;
+}
 
 export function isKnownFormat(format: number): boolean {
-  return format === FIRST_FORMAT || format === MERGING_FORMAT;
+  return Number.isInteger(format) && format >= FIRST_FORMAT && format <= NEWEST_FORMAT;
 }
 
 /** Numbers in keys are padded to this many base-32 digits, so that whole numbers up to 2^53 sort correctly as text. */

@@ -46,6 +46,8 @@ const MIGRATIONS_AFTER_UPGRADE: readonly LaterMigration[] = [
   },
   // Changes no table. Records may now have changes in place, which release 0.3.0 cannot read.
   { since: 12, name: '0004_protocol_12', migration: [] },
+  // Changes no table. Records may now note the lives of a key, which release 0.4.0 cannot read.
+  { since: 13, name: '0005_protocol_13', migration: [] },
 ];
 
 /**

@@ -230,7 +230,7 @@ describe('an upgrade with a store that is lost', () => {
         ).toBe('no error');
       },
       (cluster) => {
-        for (const member of cluster.simulated.members) member.protocol = PROTOCOL_VERSION - 1;
+        for (const member of cluster.simulated.members) member.protocol = EDITS_SINCE;
       },
     ));
 });

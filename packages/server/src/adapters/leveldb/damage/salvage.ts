@@ -15,7 +15,7 @@ import {
   type Head,
   isKnownFormat,
   KIND,
-  MERGING_FORMAT,
+  NEWEST_FORMAT,
   ORIGIN_KEY,
   type Origin,
   parse,
@@ -155,7 +155,7 @@ class Remains {
     // the migration from LMDB, is missing. In that case declare the migration final, so that the LMDB store is ignored.
     const isFinal = values.has(FINAL_KEY) || !origin;
     // Without the head, the rows may be of any format, so earlier releases must stay out.
-    const format = head?.format ?? MERGING_FORMAT;
+    const format = head?.format ?? NEWEST_FORMAT;
     return { formerId: head?.id, format, sequence, notes, origin, isFinal, entries, damagedLogs };
   }
 
