@@ -4,7 +4,7 @@ export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
 
 # `make chaos` checks real processes while they have faults (test/chaos). SHAPE, MIX, REGIONS,
 # SECONDS_EACH and SEED are options.
-.PHONY: run check test test-long lint package bench sim chaos format clean
+.PHONY: run check test test-long lint package bench sim soak chaos format clean
 run: .stamp-install
 	@exec npm run --silent demo -- $(if $(ENGINE),--engine $(ENGINE))
 # Lint and the unit tests.
@@ -25,7 +25,10 @@ package: .stamp-install
 bench: .stamp-install
 	@npm run --silent bench
 sim: .stamp-install
-	@npm run --silent sim -- $(if $(SEED),--seed $(SEED)) $(if $(SEEDS),--seeds $(SEEDS))
+	@npm run --silent sim -- $(if $(KIND),--kind $(KIND)) $(if $(SEED),--seed $(SEED)) $(if $(SEEDS),--seeds $(SEEDS))
+# Random seeds of all simulations. MINUTES, JOBS and KIND are options.
+soak: .stamp-install
+	@exec npm run --silent soak -- $(if $(MINUTES),--minutes $(MINUTES)) $(if $(JOBS),--jobs $(JOBS)) $(if $(KIND),--kind $(KIND))
 chaos: .stamp-install
 	@npm run --silent chaos -- $(if $(SHAPE),--shape $(SHAPE)) $(if $(MIX),--mix $(MIX)) $(if $(REGIONS),--regions $(REGIONS)) $(if $(SECONDS_EACH),--seconds $(SECONDS_EACH)) $(if $(SEED),--seed $(SEED))
 format: .stamp-install

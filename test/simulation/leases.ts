@@ -9,10 +9,11 @@ const KINDS: readonly Kind[] = ['accepts', 'accepts', 'questions', 'replies', 'l
 
 type Fault = (cluster: LeaseCluster, random: SeededRandom) => unknown;
 
-/** All regions read by lease all the time, under random faults. Every fourth seed has five regions. Above `SHARING_SEEDS`, two nodes share most stores. */
+/** All regions read by lease all the time, under random faults. Every fourth seed has five regions. In every second thousand, two nodes share most stores. */
 export function runSeed(seed: number): Promise<LeaseRun> {
   const random = new SeededRandom(seed);
-  const three = seed > SHARING_SEEDS ? { us: SHARING, eu: seed % 2 ? 1 : SHARING, ap: SHARING } : THREE_REGIONS;
+  const isSharing = seed % (2 * SHARING_SEEDS) > SHARING_SEEDS;
+  const three = isSharing ? { us: SHARING, eu: seed % 2 ? 1 : SHARING, ap: SHARING } : THREE_REGIONS;
   const regions = seed % 4 === 0 ? { ...three, sa: 1, af: 1 } : three;
   const cluster = new LeaseCluster(regions, () => 1 + random.pick([-DRIFT, 0, DRIFT]));
   const { time, nodes, result } = cluster;

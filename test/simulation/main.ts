@@ -1,16 +1,17 @@
-import { parseArgs } from 'node:util';
+import { isDeepStrictEqual } from 'node:util';
+import { kindCalled, readOptions, refuse, wholeNumber } from './arguments.ts';
+import { failureOf, importRunSeed, KINDS, type RunSeed, replayCommand, SIMULATOR } from './kinds.ts';
 import { importMutated } from './mutated-modules.ts';
 import { MUTATIONS, seedsOf } from './mutations.ts';
 
-const { values } = parseArgs({
-  options: {
-    seed: { type: 'string' },
-    seeds: { type: 'string', default: '200' },
-    from: { type: 'string', default: '1' },
-    bug: { type: 'string' },
-    table: { type: 'boolean', default: false },
-    help: { type: 'boolean', default: false },
-  },
+const values = readOptions({
+  seed: { type: 'string' },
+  seeds: { type: 'string', default: '200' },
+  from: { type: 'string' },
+  kind: { type: 'string' },
+  bug: { type: 'string' },
+  table: { type: 'boolean', default: false },
+  help: { type: 'boolean', default: false },
 });
 
 if (values.help) {
@@ -18,11 +19,13 @@ if (values.help) {
 
   npm run sim -- --seed 17              one seed, twice, with its story
   npm run sim -- --seeds 1000 --from 1  many
-  npm run sim -- --from 3000001         seeds in which every operation meets all others
-  npm run sim -- --from 4000001         seeds with many watchers
+  npm run sim -- --kind watch           many of one kind
+  npm run sim -- --kind K --seed 17     one seed of that kind
   npm run sim -- --table                the bugs that the simulator must find, each a change to the source
   npm run sim -- --bug NAME             with one of these bugs, until a seed finds it
-  npm run sim -- --bug NAME --seed 17   the same in one seed`);
+  npm run sim -- --bug NAME --seed 17   the same in one seed
+
+The kinds: ${Object.keys(KINDS).join(', ')}.`);
   process.exit(0);
 }
 
@@ -34,44 +37,35 @@ if (values.table) {
 
 const { bug } = values;
 const mutation = bug === undefined ? undefined : MUTATIONS[bug];
-if (bug !== undefined && !mutation) {
-  console.error(`There is no bug called ${bug}. \`npm run sim -- --table\` lists them.`);
-  process.exit(2);
-}
-
-const { runSeed } = (
-  bug === undefined ? await import('./run.ts') : await importMutated(mutation?.module ?? 'test/simulation/run.ts', bug)
-) as typeof import('./run.ts');
+if (bug !== undefined && !mutation) refuse(`There is no bug called ${bug}. \`npm run sim -- --table\` lists them.`);
+const kind = values.kind === undefined ? undefined : kindCalled(values.kind);
+const module = kind?.module ?? mutation?.module ?? SIMULATOR;
+const runSeed =
+  bug === undefined ? await importRunSeed(module) : ((await importMutated(module, bug)).runSeed as RunSeed);
 
 if (values.seed !== undefined) {
-  const seed = Number(values.seed);
+  const seed = wholeNumber('seed', values.seed);
   const first = await runSeed(seed);
-  const second = await runSeed(seed);
-  // The models of the core tell no story.
-  if (first.failure?.story) console.log(first.failure.story.join('\n'));
-  // The runs of leases report a failure as plain text.
-  const outcome = first.failure ? (first.failure.message ?? JSON.stringify(first.failure)) : 'all invariants hold';
-  console.log(`seed ${seed}: ${outcome}`);
-  console.log(
-    `${first.events} events, ${first.messages} messages, ${first.acknowledged} acknowledged writes, ${first.reads} reads, ${first.removed} removed records, ${Math.round(first.virtualMs / 1000)} s of virtual time`,
-  );
-  console.log(
-    `trace ${first.hash}${first.hash === second.hash ? ', the same twice' : `, but ${second.hash} the second time`}`,
-  );
-  process.exit(first.failure || first.hash !== second.hash ? 1 : 0);
+  const { failure, ...figures } = first;
+  if (typeof failure === 'object' && failure.story) console.log(failure.story.join('\n'));
+  console.log(`seed ${seed}: ${failureOf(first) ?? 'all invariants hold'}\n${JSON.stringify(figures)}`);
+  const { failure: again, ...figuresAgain } = await runSeed(seed);
+  const isSame = isDeepStrictEqual(figures, figuresAgain) && (failure === undefined) === (again === undefined);
+  console.log(isSame ? 'A second run gave the same.' : `A second run differs: ${JSON.stringify(figuresAgain)}`);
+  process.exit(failure === undefined && isSame ? 0 : 1);
 }
 
+const from = values.from === undefined ? (kind?.first ?? 1) : wholeNumber('from', values.from);
 const startedAtMs = performance.now();
 let failures = 0;
 let tried = 0;
-for (const seed of mutation ? seedsOf(mutation) : seedsFrom(Number(values.from), Number(values.seeds))) {
-  const { failure } = await runSeed(seed);
+for (const seed of mutation ? seedsOf(mutation) : seedsFrom(from, wholeNumber('seeds', values.seeds))) {
+  const failure = failureOf(await runSeed(seed));
   tried += 1;
   if (process.stderr.isTTY) process.stderr.write(`\r${tried} seeds, ${failures} failed`);
-  if (!failure) continue;
+  if (failure === undefined) continue;
   failures += 1;
-  const again = mutation ? `npm run sim -- --seed ${seed} --bug ${bug}` : `make sim SEED=${seed}`;
-  console.log(`${process.stderr.isTTY ? '\n' : ''}seed ${seed}: ${failure.message}\n  again: ${again}`);
+  console.log(`${process.stderr.isTTY ? '\n' : ''}seed ${seed}: ${failure}\n  again: ${commandFor(seed)}`);
   if (mutation) break;
 }
 console.log(
@@ -79,6 +73,11 @@ console.log(
 );
 process.exit(failures > 0 === (mutation !== undefined) ? 0 : 1);
 
-function* seedsFrom(from: number, count: number): Generator<number> {
-  for (let seed = from; seed < from + count; seed++) yield seed;
+function commandFor(seed: number): string {
+  if (mutation) return `npm run sim -- --seed ${seed} --bug ${bug}${kind ? ` --kind ${values.kind}` : ''}`;
+  return values.kind === undefined ? `make sim SEED=${seed}` : replayCommand(values.kind, seed);
+}
+
+function* seedsFrom(first: number, count: number): Generator<number> {
+  for (let seed = first; seed < first + count; seed++) yield seed;
 }

@@ -1,0 +1,108 @@
+import { spawnSync } from 'node:child_process';
+import { availableParallelism, constants } from 'node:os';
+import { kindCalled, positiveNumber, readOptions, wholeNumber } from '../arguments.ts';
+import { KINDS, replayCommand } from '../kinds.ts';
+import { type Failure, Soak } from './soak.ts';
+
+const { isTTY } = process.stderr;
+/** A terminal has one line that changes. A log gets a new line each time. */
+const PROGRESS_MS = isTTY ? 1_000 : 60_000;
+const CLEAR_LINE = isTTY ? '\r\u001b[K' : '';
+
+const values = readOptions({
+  minutes: { type: 'string', default: '10' },
+  jobs: { type: 'string', default: String(availableParallelism()) },
+  kind: { type: 'string', default: Object.keys(KINDS).join() },
+  limit: { type: 'string', default: '300' },
+  json: { type: 'boolean', default: false },
+  help: { type: 'boolean', default: false },
+});
+
+if (values.help) {
+  console.log(`Runs random seeds of all simulations, and says how to replay each that fails.
+
+  npm run soak -- --minutes 30      for how long it begins new seeds (default: 10)
+  npm run soak -- --jobs 1          how many run at once (default: one for each processor)
+  npm run soak -- --kind a,b        only these kinds
+  npm run soak -- --limit 600       after how many seconds a seed counts as hanging (default: 300)
+  npm run soak -- --json            the result as JSON
+
+The kinds: ${Object.keys(KINDS).join(', ')}.`);
+  process.exit(0);
+}
+
+const minutes = positiveNumber('minutes', values.minutes);
+const threads = wholeNumber('jobs', values.jobs);
+const kinds = Object.fromEntries(values.kind.split(',').map((name) => [name, kindCalled(name)]));
+const commit = commitHere();
+const failures: Failure[] = [];
+const startedAtMs = performance.now();
+const minutesSoFar = (): number => (performance.now() - startedAtMs) / 60_000;
+const soak: Soak = new Soak(kinds, {
+  threads,
+  seedLimitMs: 1000 * positiveNumber('limit', values.limit),
+  // Even the shortest soak tries each kind once.
+  goesOn: () => minutesSoFar() < minutes || soak.tallies.some(({ running, ended }) => running + ended === 0),
+  onFailure,
+});
+
+console.error(`Running random seeds at commit ${commit} for ${minutes} min, ${threads} at a time.`);
+setInterval(
+  () => process.stderr.write(`${CLEAR_LINE}${progress()} of ${minutes}${isTTY ? '' : '\n'}`),
+  PROGRESS_MS,
+).unref();
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => end(128 + constants.signals[signal]));
+await soak.run();
+end(0);
+
+function commitHere(): string {
+  const options = ['--always', '--exclude=*', '--dirty= with changes'];
+  const { stdout } = spawnSync('git', ['describe', ...options], { cwd: import.meta.dirname, encoding: 'utf8' });
+  return stdout?.trim() || 'unknown';
+}
+
+function progress(): string {
+  const seeds = soak.tallies.reduce((sum, { ended }) => sum + ended, 0);
+  return `${seeds} seeds, ${failures.length} failed, ${minutesSoFar().toFixed(1)} min`;
+}
+
+function onFailure(failure: Failure): void {
+  failures.push(failure);
+  const { kind, seed, message } = failure;
+  process.stderr.write(CLEAR_LINE);
+  const print = values.json ? console.error : console.log;
+  print(`${kind}, seed ${seed}, commit ${commit}: ${message}\n  again: ${replayCommand(kind, seed)}`);
+}
+
+function end(codeWithoutFailures: number): never {
+  process.stderr.write(CLEAR_LINE);
+  console.log(values.json ? JSON.stringify(summary()) : summaryText());
+  process.exit(failures.length > 0 ? 1 : codeWithoutFailures);
+}
+
+function summary() {
+  return {
+    commit,
+    kinds: soak.tallies.map(({ name, ended, failed, spentMs }) => ({
+      kind: name,
+      seeds: ended,
+      failed,
+      seconds: Math.round(spentMs / 1000),
+    })),
+    failures: failures.map((failure) => ({ ...failure, again: replayCommand(failure.kind, failure.seed) })),
+  };
+}
+
+function summaryText(): string {
+  const { kinds: rows, failures: failed } = summary();
+  const line = ([kind, ...figures]: readonly (string | number)[]): string =>
+    String(kind).padEnd(20) + figures.map((figure) => String(figure).padStart(9)).join('');
+  return [
+    '',
+    line(['kind', 'seeds', 'failed', 'seconds']),
+    ...rows.map((row) => line(Object.values(row))),
+    '',
+    `${progress()}, commit ${commit}`,
+    ...failed.map(({ again }) => `  again: ${again}`),
+  ].join('\n');
+}
