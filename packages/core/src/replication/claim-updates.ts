@@ -54,7 +54,8 @@ export class ToldClaims {
   /** The update for a receiver that has confirmed the update numbered `confirmed`, or 0 if it has confirmed none. */
   updateSince(confirmed: number): ClaimUpdate {
     const number = this.#number;
-    if (confirmed < this.#listedIn) return { number, since: 0, all: this.#claims, changes: [] };
+    // A number that was not yet given out confirms an update of an earlier process. No delta would fit what that receiver has.
+    if (confirmed < this.#listedIn || confirmed > number) return { number, since: 0, all: this.#claims, changes: [] };
     const changes = this.#claims.flatMap(([, sequence], at) =>
       (this.#changedIn[at] as number) > confirmed ? [at, sequence] : [],
     );

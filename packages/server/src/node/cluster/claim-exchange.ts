@@ -24,9 +24,13 @@ export class ClaimExchange {
     return this.#told.updateSince(this.#confirmed.get(peer) ?? 0);
   }
 
-  /** Forgets what a peer has confirmed when it reconnects, because it may have restarted and lost the earlier updates. */
+  /**
+   * Forgets the updates in both directions when a peer reconnects. It may have restarted: then it has lost the earlier updates, and
+   * numbers its own from 1 again, so that its deltas could seem to fit the claims of its earlier process.
+   */
   onUp(peer: Peer): void {
     this.#confirmed.delete(peer);
+    this.#heard.delete(peer);
   }
 
   /**
