@@ -155,16 +155,16 @@ export class RegisterOracle {
     });
   }
 
-  #chosenAs(key: RecordKey, version: number): Known | undefined {
+  /** The value that was chosen as this version. If none is known yet, the client's answer proves one that fits `isTold`. */
+  #chosenAs(key: RecordKey, version: number, isTold: (value: RegisterValue) => boolean): Known | undefined {
     const register = this.#register(key);
     if (!register.chosen.has(version)) this.#lookAtDisks(register, key);
-    const isIt = ({ value }: Known) =>
-      value?.version === version || value?.requests.some((request) => request.version === version) === true;
     if (register.chosen.has(version)) return register.chosen.get(version);
     // A client was told, so it was chosen by the layout in force. Another value may have a majority by the other layout. It was not chosen,
     // or the later ballot would have it too.
     const possible = [...register.byBallot.values()].filter(
-      (known) => !known.isChosen && isIt(known) && this.#isMajority(key, known.acceptors, 'some'),
+      ({ isChosen, value, acceptors }) =>
+        !isChosen && value && isTold(value) && this.#isMajority(key, acceptors, 'some'),
     );
     const latest = possible.sort((one, other) => compareBallots(other.ballot, one.ballot))[0];
     if (latest) this.#choose(register, key, latest);
@@ -258,7 +258,7 @@ export class RegisterOracle {
   /** A value that is shown was chosen (invariant 3), and is durable on a majority (invariant 8). */
   checkShown(key: RecordKey, version: number, body: string | undefined, what: string): void {
     if (version === 0) return;
-    const chosen = this.#chosenAs(key, version);
+    const chosen = this.#chosenAs(key, version, (value) => value.version === version);
     if (!chosen)
       throw new InvariantBroken(
         3,
@@ -271,11 +271,13 @@ export class RegisterOracle {
 
   /** An acknowledged change was chosen, or a chosen value is based on it and lists its request. */
   checkAcknowledged(key: RecordKey, version: number, body: string | undefined, what: string): void {
-    const chosen = this.#chosenAs(key, version);
-    const register = this.#registers.get(key);
-    const isWithin = [...(register?.chosen.values() ?? [])].some(({ value }) =>
-      value?.requests.some((request) => request.version === version),
-    );
+    const isItself = (value: RegisterValue) => value.version === version && bodyOf(value) === body;
+    const listsIt = (value: RegisterValue | null) => !!value?.requests.some((request) => request.version === version);
+    // The change itself first: a successor that lists it may have a majority only by the layout that is not in force.
+    const chosen =
+      this.#chosenAs(key, version, isItself) ??
+      this.#chosenAs(key, version, (value) => value.version === version || listsIt(value));
+    const isWithin = [...this.#register(key).chosen.values()].some(({ value }) => listsIt(value));
     if (chosen ? body !== undefined && bodyOf(chosen.value) !== body : !isWithin)
       throw new InvariantBroken(
         3,
