@@ -1,0 +1,36 @@
+import { spawnSync } from 'node:child_process';
+import { expect, it } from 'vitest';
+
+/** Writes the values of this source text twice. That needs a process of its own, because each warning comes once in a process. */
+function warningsOf(values: string): string[] {
+  const program = `
+    import { strictEqual } from 'node:assert';
+    import { runInNewContext } from 'node:vm';
+    import { jsonText } from ${JSON.stringify(new URL('json-text.ts', import.meta.url).href)};
+    class Money { #cents = 5; get cents() { return this.#cents; } }
+    for (const value of [${values}, ${values}]) strictEqual(jsonText(value), JSON.stringify(value));`;
+  const { status, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
+  expect({ status, stderr }).toMatchObject({ status: 0 });
+  return stderr.split('\n').filter((line) => line.startsWith('Meridian: '));
+}
+
+it('warns once of each kind of value that JSON changes, and writes it as JSON does', () => {
+  const values = {
+    "{ user: { photos: [Buffer.from('x')] } }": '"user.photos[0]" in the value is a Buffer',
+    'new Date(0)': 'The value is a Date',
+    '{ price: new Money() }': '"price" in the value is an object with getters or hidden content',
+    '{ total: () => 1 }': '"total" in the value is a function, which is left out',
+    "{ state: Symbol('open') }": '"state" in the value is a symbol, which is left out',
+  };
+  const expected = Object.values(values).map((warning) => expect.stringContaining(warning));
+  expect(warningsOf(Object.keys(values).join())).toEqual(expected);
+});
+
+it('does not warn of plain data, public fields, or a `toJSON` of the program', () => {
+  const values = [
+    "{}, Object.create(null), runInNewContext('({})'), { none: undefined }",
+    'new (class { items = 1 })()',
+    'Object.assign(new Money(), { toJSON: () => 5 }), { toJSON: () => 1 }',
+  ];
+  expect(warningsOf(values.join())).toEqual([]);
+});
