@@ -386,7 +386,8 @@ export class MeridianClient extends ClusterClient {
 
   /**
    * Applies operations in order, all or nothing, in one request. It needs a namespace of mode strong. An operation may also be given as
-   * JSON text, which is sent as it is. Without an answer, the request goes to the next node, and is still applied only once.
+   * JSON text, which is sent as it is. Without an answer, the request is sent again, and is still applied only once. If the outcome
+   * stays unknown, the error has the `idempotencyKey` with which to repeat the call.
    * @throws MeridianRequestError CONDITION_FAILED, whose `failed` names the operation; then nothing was written
    */
   async transact(operations: readonly (TransactionOperation | string)[], given?: TransactOptions): Promise<Transacted> {

@@ -1,5 +1,6 @@
-import { foreign, MeridianUnreachableError } from './errors.ts';
+import { type Doubt, foreign, MeridianUnreachableError } from './errors.ts';
 import { failureOf } from './fetch-failures.ts';
+import { isFrameworkSignal, uncachedRequests } from './runtimes.ts';
 
 /**
  * The effect of sending a request twice.
@@ -46,10 +47,12 @@ export interface HttpAnswer {
   readonly bytes: Uint8Array;
   /** See `isStream`. Whoever gets it must read it to its end, or cancel it. */
   readonly stream?: ReadableStream<Uint8Array>;
+  /** Set if the answer leaves open whether a write was applied. */
+  readonly doubt?: Doubt;
 }
 
 /** How much longer the client waits than the server's deadline, for the time on the network. */
-const TRAVEL_MS = 2_000;
+export const TRAVEL_MS = 2_000;
 /** Large bodies take longer. This is a link of 1 Mbit/s. */
 const BODY_BYTES_PER_MS = 125;
 
@@ -68,6 +71,7 @@ export class HttpConnection implements Sender {
   readonly #timeoutMs: number;
   readonly #fetch: typeof fetch;
   readonly #headers: Readonly<Record<string, string>>;
+  readonly #uncached = uncachedRequests();
 
   /**
    * @throws TypeError if `endpoint` is not an http or https URL. `localhost:8001` is read as `http://localhost:8001`.
@@ -108,6 +112,7 @@ export class HttpConnection implements Sender {
 
   async #exchange(request: HttpRequest, timeoutMs: number): Promise<HttpAnswer> {
     request.signal?.throwIfAborted();
+    const uncached = this.#uncached();
     const startedMs = performance.now();
     let waitedMs =
       timeoutMs +
@@ -130,8 +135,9 @@ export class HttpConnection implements Sender {
     request.signal?.addEventListener('abort', abort);
     try {
       const response = await this.#fetch(this.#url(request), {
+        ...uncached.options,
         method: request.method,
-        headers: headersOf(this.#headers, request, timeoutMs),
+        headers: headersOf({ ...this.#headers, ...uncached.headers }, request, timeoutMs),
         signal: end.signal,
         redirect: 'manual',
         ...(request.body === undefined ? {} : { body: request.body as string | Uint8Array<ArrayBuffer> }),
@@ -149,6 +155,7 @@ export class HttpConnection implements Sender {
       };
     } catch (error) {
       request.signal?.throwIfAborted();
+      if (isFrameworkSignal(error)) throw error;
       throw isLate ? this.#late(error, Math.round(waitedMs)) : this.#unreachable(error);
     } finally {
       clearTimeout(timer);

@@ -128,8 +128,38 @@ describe('a client of several nodes', () => {
 
   it('compares once for parallel requests', async () => {
     const one = client();
-    await Promise.all(Array.from({ length: 20 }, () => one.get('k')));
+    const reads = Promise.all(Array.from({ length: 20 }, () => one.get('k')));
+    await vi.advanceTimersByTimeAsync(5);
+    await reads;
     expect([comparisons(), requests()]).toEqual([['a'], Array(20).fill('a')]);
+  });
+
+  it.each([0, 20, 5_000])('does not wait for a comparison that the runtime has dropped %i ms ago', async (agoMs) => {
+    nodes.a = silent;
+    const one = client();
+    void one.get('k');
+    await vi.advanceTimersByTimeAsync(0);
+    // An edge runtime drops the timers and connections of a request that has ended.
+    vi.clearAllTimers();
+    await vi.advanceTimersByTimeAsync(agoMs);
+    const written = one.put('k', 1);
+    await vi.advanceTimersByTimeAsync(70);
+    expect(requests()).toEqual(['b']);
+    await written;
+  });
+
+  it('ends a call that is aborted during a comparison, and leaves the comparison to the next one', async () => {
+    nodes = { a: silent, b: silent, c: silent };
+    const [one, stop] = [client(), new AbortController()];
+    const reads = [1, 2].map(() => one.get('k', { signal: stop.signal }).catch((error: unknown) => error));
+    await vi.advanceTimersByTimeAsync(1);
+    stop.abort('enough');
+    expect([await Promise.all(reads), vi.getTimerCount()]).toEqual([['enough', 'enough'], 0]);
+    nodes.c = fine;
+    const written = one.put('k', 1);
+    await vi.advanceTimersByTimeAsync(100);
+    expect(requests()).toEqual(['c']);
+    await written;
   });
 
   it.each([

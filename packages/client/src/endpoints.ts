@@ -1,6 +1,8 @@
 import { Attempts, type Pace } from './attempts.ts';
 import { type HttpAnswer, HttpConnection, type HttpRequest, type Sender } from './connection.ts';
 import { Holders } from './holders.ts';
+import { withSecondTry } from './lost-answers.ts';
+import { pause } from './patience.ts';
 
 /** A node that answers this fast is near enough, and is not compared with others. */
 const NEAR_MS = 10;
@@ -10,6 +12,8 @@ const COMPARE_EVERY_MS = 30_000;
 const COMPARE_AGAIN_MS = 1_000;
 /** The longest that a request waits for a comparison. */
 const COMPARE_MS_MAX = 1_000;
+/** Requests leave the comparison to one that has begun less than this long ago, and look at these intervals whether it has ended. */
+const [SHARED_MS, LOOK_EVERY_MS] = [50, 2];
 /** A read that takes longer is sent to another node too. After a write that takes longer, the nodes are compared. */
 const SLOW_MS = 1_000;
 
@@ -18,7 +22,7 @@ export function senderTo(endpoints: readonly string[], timeoutMs: number, fetchF
   const nodes = endpoints.map((endpoint) => new HttpConnection(endpoint, timeoutMs, fetchFunction));
   const [first, ...others] = shuffled([...new Map(nodes.map((node) => [node.endpoint, node])).values()]);
   if (!first) throw new TypeError("Name a node: new MeridianClient({ endpoint: 'http://127.0.0.1:8001' }).");
-  return others.length === 0 ? first : new Endpoints([first, ...others], timeoutMs);
+  return others.length === 0 ? withSecondTry(first, timeoutMs) : new Endpoints([first, ...others], timeoutMs);
 }
 
 /** Spreads clients over nodes that are equally near. */
@@ -34,13 +38,16 @@ function shuffled<Item>(items: readonly Item[]): readonly Item[] {
  * To find the fastest, it asks the preferred node whether it is ready, and the others a moment later. The first one to
  * answer is preferred from then on. Only a request can start this comparison, so that an idle client sends nothing and
  * has no timers.
+ *
+ * Requests share only times and results, never a promise. Edge runtimes drop the timers and connections of a request that has ended, so a
+ * promise of that request may never settle.
  */
 export class Endpoints implements Sender {
   readonly #timeoutMs: number;
   readonly #holders = new Holders();
   /** The preferred node is first. */
   #nodes: readonly HttpConnection[];
-  #comparison: Promise<void> | undefined;
+  #comparisonBeganAtMs = Number.NEGATIVE_INFINITY;
   #comparedAtMs = Number.NEGATIVE_INFINITY;
   #isDueAtMs = Number.NEGATIVE_INFINITY;
 
@@ -58,8 +65,8 @@ export class Endpoints implements Sender {
   async send(request: HttpRequest): Promise<HttpAnswer> {
     const { timeoutMs = this.#timeoutMs, waitMs = 0, holdMs = 0 } = request;
     const startedMs = performance.now();
-    if (startedMs >= this.#isDueAtMs) this.#comparison ??= this.#compare(Math.min(COMPARE_MS_MAX, timeoutMs / 2));
-    await this.#comparison;
+    if (startedMs >= this.#isDueAtMs)
+      await this.#untilCompared(Math.min(COMPARE_MS_MAX, timeoutMs / 2), request.signal);
     const shareMs = (timeoutMs + waitMs) / 3;
     return this.#ask(request, {
       timeoutMs: timeoutMs - (performance.now() - startedMs),
@@ -110,9 +117,27 @@ export class Endpoints implements Sender {
     }
   }
 
-  async #compare(withinMs: number): Promise<void> {
+  /** @throws the reason of `signal` if it aborts */
+  async #untilCompared(withinMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const endMs = performance.now() + withinMs;
+    const comparedAtMs = this.#comparedAtMs;
+    for (
+      let nowMs = performance.now();
+      nowMs < endMs && this.#comparedAtMs === comparedAtMs;
+      nowMs = performance.now()
+    ) {
+      if (nowMs - this.#comparisonBeganAtMs >= SHARED_MS) return this.#compare(endMs - nowMs, signal);
+      await pause(LOOK_EVERY_MS, signal);
+    }
+  }
+
+  async #compare(withinMs: number, signal: AbortSignal | undefined): Promise<void> {
+    signal?.throwIfAborted();
+    this.#comparisonBeganAtMs = performance.now();
     const end = new AbortController();
-    const timer = setTimeout(() => end.abort(), withinMs);
+    const abort = (): void => end.abort();
+    const timer = setTimeout(abort, withinMs);
+    signal?.addEventListener('abort', abort);
     const request: HttpRequest = { method: 'GET', path: '/health/ready', signal: end.signal };
     try {
       const pace = { timeoutMs: withinMs, patienceMs: NEAR_MS };
@@ -122,9 +147,10 @@ export class Endpoints implements Sender {
       // No node is ready. The waiting requests ask all nodes themselves, and report the reason.
     }
     clearTimeout(timer);
+    signal?.removeEventListener('abort', abort);
+    signal?.throwIfAborted();
     this.#comparedAtMs = performance.now();
     this.#isDueAtMs = this.#comparedAtMs + COMPARE_EVERY_MS;
-    this.#comparison = undefined;
   }
 
   #compareSoon(): void {

@@ -5,6 +5,11 @@ export type { ErrorCode, Figures, RetryAdvice } from '../../core/src/wire/errors
 /** Any string. Editors suggest the codes of this release. */
 type KnownCode = ErrorCode | (string & Record<never, never>);
 
+/** What is known of a write that may have been applied. */
+export interface Doubt {
+  readonly idempotencyKey?: string;
+}
+
 /** The server refused the request. Has the fields of its problem document (RFC 9457). */
 export class MeridianRequestError extends Error {
   override readonly name = 'MeridianRequestError';
@@ -14,18 +19,26 @@ export class MeridianRequestError extends Error {
   readonly detail: string;
   /** Further fields of the error, such as `required`, `reached` and `missingRegions` of QUORUM_UNAVAILABLE. */
   readonly figures: Figures;
+  readonly #isInDoubt: boolean;
 
-  constructor(status: number, code: string, detail: string, figures: Figures = {}) {
+  constructor(status: number, code: string, detail: string, figures: Figures = {}, doubt?: Doubt) {
     super(`${code}: ${detail}`);
     this.status = status;
     this.code = code;
     this.detail = detail;
-    this.figures = figures;
+    this.figures = doubt ? { ...figures, ...doubt } : figures;
+    this.#isInDoubt = doubt !== undefined;
   }
 
   /** What to do: retry at once, retry later, change the request, check the outcome first, or give up. */
   get retry(): RetryAdvice {
-    return adviceFor(this.status, this.code);
+    return this.#isInDoubt ? 'check' : adviceFor(this.status, this.code);
+  }
+
+  /** Of a write that may have been applied. Repeat the call with it to learn the outcome. */
+  get idempotencyKey(): string | undefined {
+    const { idempotencyKey } = this.figures;
+    return typeof idempotencyKey === 'string' ? idempotencyKey : undefined;
   }
 
   /** For CONDITION_FAILED of a transaction: the operation that has failed, and why. */
@@ -56,6 +69,8 @@ export class MeridianUnreachableError extends Error {
   readonly isTimeout: boolean;
   /** `false` only if the request certainly was not sent. */
   readonly wasSent: boolean;
+  /** Of a write that may have been applied. Repeat the call with it to learn the outcome. */
+  declare readonly idempotencyKey?: string;
 
   constructor(endpoint: string, reason: string, options: Unanswered) {
     super(options.message ?? `${endpoint} does not answer: ${reason}`, { cause: options.cause });
@@ -107,16 +122,18 @@ const STANDARD_MEMBERS = new Set(['type', 'title', 'status', 'code', 'detail', '
 export function problemOf({
   status,
   bytes,
+  doubt,
 }: {
   readonly status: number;
   readonly bytes: Uint8Array;
+  readonly doubt?: Doubt;
 }): MeridianRequestError {
   const problem = parseObject(new TextDecoder().decode(bytes));
   const code = typeof problem.code === 'string' ? problem.code : `HTTP_${status}`;
   const text = problem.detail ?? problem.title;
   const detail = typeof text === 'string' ? text : `The server answered with status ${status}.`;
   const figures = Object.fromEntries(Object.entries(problem).filter(([name]) => !STANDARD_MEMBERS.has(name)));
-  return new MeridianRequestError(status, code, detail, figures as Figures);
+  return new MeridianRequestError(status, code, detail, figures as Figures, doubt);
 }
 
 /** Empty if the text is no JSON object. */

@@ -5,6 +5,7 @@ import { senderTo } from './endpoints.ts';
 import { foreign, MeridianRequestError, problemOf } from './errors.ts';
 import { fetchOverTls } from './fetch-over-tls.ts';
 import { optionsOf } from './given-options.ts';
+import { withDoubtsNamed } from './lost-answers.ts';
 import type { ClientOptions, ClusterOptions, RequestOptions } from './options.ts';
 import { DEFAULT_NAMESPACE } from './paths.ts';
 import { withPatience } from './patience.ts';
@@ -33,7 +34,7 @@ export class Requests {
       fetchFor(rest),
     );
     checkOptions(options);
-    this.connection = withPatience(withToken(sender, rest.token), timeoutMs ?? TIMEOUT_MS_DEFAULT);
+    this.connection = withPatience(withToken(withDoubtsNamed(sender), rest.token), timeoutMs ?? TIMEOUT_MS_DEFAULT);
     this.#namespace = options.namespace ?? DEFAULT_NAMESPACE;
     this.options = options;
     this.parse = options.parse ?? JSON.parse;

@@ -1,6 +1,7 @@
 import { ERRORS, isErrorCode } from '../../core/src/wire/errors.ts';
 import type { HttpAnswer, HttpRequest, RepeatedEffect } from './connection.ts';
-import { MeridianUnreachableError, problemOf } from './errors.ts';
+import { MeridianRequestError, MeridianUnreachableError, problemOf } from './errors.ts';
+import { isFrameworkSignal } from './runtimes.ts';
 
 /**
  * The outcome of a request that was sent to a node.
@@ -29,5 +30,12 @@ export function outcomeOfAnswer(answer: HttpAnswer): Outcome {
 }
 
 export function outcomeOfError(error: unknown): Outcome {
-  return error instanceof MeridianUnreachableError && !error.wasSent ? 'not-applied' : 'unknown';
+  const isUnsent = error instanceof MeridianUnreachableError ? !error.wasSent : isFrameworkSignal(error);
+  return isUnsent ? 'not-applied' : 'unknown';
+}
+
+/** Whether a write that a call of the client has failed with this error may have been applied, or may still be. */
+export function mayBeApplied(error: unknown): boolean {
+  if (error instanceof MeridianRequestError) return error.status >= 500 && error.retry === 'check';
+  return outcomeOfError(error) === 'unknown';
 }

@@ -3,6 +3,7 @@ import { conditionHeaders } from '../conditions.ts';
 import type { HttpAnswer } from '../connection.ts';
 import { transactionPath } from '../paths.ts';
 import { JSON_BODY, type Requests } from '../requests.ts';
+import { randomHex } from '../runtimes.ts';
 import { withText } from '../values.ts';
 import type { Mirrors } from '../watch/mirror.ts';
 import type { Transacted, TransactionResult, TransactOptions } from './types.ts';
@@ -20,10 +21,8 @@ export interface TransactionAnswer extends Transacted {
   readonly hasTurn: boolean;
 }
 
-/** Avoids `crypto.randomUUID`, because browsers offer that function only in secure contexts. */
 export function newIdempotencyKey(): string {
-  const bytes = crypto.getRandomValues(new Uint8Array(IDEMPOTENCY_KEY_BYTES));
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
+  return randomHex(IDEMPOTENCY_KEY_BYTES);
 }
 
 /** Sends the transactions of a client, one request each. */

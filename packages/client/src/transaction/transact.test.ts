@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { applied, failedAt, found, lost, scripted } from './scripted-nodes.testing.ts';
+import { applied, failedAt, found, lost, type Reply, refused, scripted } from './scripted-nodes.testing.ts';
 
 const TWO_NODES = { endpoints: ['http://a', 'http://b'] };
 
@@ -37,6 +37,43 @@ it("calls the outcome unknown after a proxy's 503, because the proxy may have fo
   const { client, sent } = scripted([() => new Response('upstream reset', { status: 503 })]);
   const error = await client.transact([{ op: 'increment', key: 'a' }]).catch((thrown) => thrown);
   expect(error).toMatchObject({ code: 'OUTCOME_UNKNOWN', figures: { idempotencyKey: sent[0]?.idempotencyKey } });
+});
+
+it('sends the same request to its only endpoint again if the answer is lost', async () => {
+  const { client, sent } = scripted([lost, found({}, { repeated: true })]);
+  expect(await client.transact([{ op: 'increment', key: 'a' }])).toMatchObject({ repeated: true });
+  expect(sent[1]).toEqual(sent[0]);
+});
+
+it.each([
+  ['no answer', lost],
+  ['OUTCOME_UNKNOWN', refused(504, 'OUTCOME_UNKNOWN')],
+  ['INTERNAL', refused(500, 'INTERNAL')],
+  ["a proxy's 502", () => new Response('', { status: 502 })],
+])('names its idempotency key after %s', async (_name, reply) => {
+  for (const nodes of [{}, TWO_NODES]) {
+    const { client, sent } = scripted([reply, failedAt(0)], nodes);
+    const error = await client.transact([{ op: 'increment', key: 'a' }]).catch((thrown) => thrown);
+    expect([sent.length, error.idempotencyKey]).toEqual([2, sent[0]?.idempotencyKey]);
+  }
+});
+
+it('names the idempotency key that it has made if it is aborted on its way', async () => {
+  const abortedCall = (options: object) => {
+    const stop = new AbortController();
+    const aborting: Reply = (...given) => {
+      stop.abort('enough');
+      return lost(...given);
+    };
+    const { client, sent } = scripted([aborting]);
+    const call = () => client.transact([{ op: 'increment', key: 'a' }], { ...options, signal: stop.signal });
+    return { call, sent };
+  };
+  const { call, sent } = abortedCall({});
+  const error = await call().catch((thrown) => thrown);
+  expect(error).toMatchObject({ code: 'OUTCOME_UNKNOWN', cause: 'enough', idempotencyKey: sent[0]?.idempotencyKey });
+  await expect(call()).rejects.toBe('enough');
+  await expect(abortedCall({ idempotencyKey: 'mine' }).call()).rejects.toBe('enough');
 });
 
 it('names the operation that has failed, unless another node may have applied it', async () => {

@@ -1,7 +1,6 @@
 import { operationText } from '../envelopes.ts';
-import { problemOf } from '../errors.ts';
+import { adviceFor, problemOf } from '../errors.ts';
 import { refusal } from '../given-options.ts';
-import { outcomeOfAnswer } from '../retries.ts';
 import type { BatchOperation } from '../types.ts';
 import { outcomeUnknown } from './commits.ts';
 import { newIdempotencyKey, type Step, type TransactionRequests } from './request.ts';
@@ -20,9 +19,14 @@ export async function transact(
   const steps = operations.map(stepOf);
   const isWrite = steps.some((step) => step.isWrite);
   const options = { ...given, idempotencyKey: given.idempotencyKey ?? (isWrite ? newIdempotencyKey() : undefined) };
-  const answer = await requests.send(steps, options);
-  // The status of a proxy may invite the caller to try again, although the proxy has forwarded the request.
-  if (isWrite && outcomeOfAnswer(answer) === 'unknown' && problemOf(answer).retry !== 'check')
+  given.signal?.throwIfAborted();
+  const answer = await requests.send(steps, options).catch((error: unknown) => {
+    // The reason of an abort cannot carry a key, and the caller has no other way to learn one that was made here.
+    const hidesKey = given.signal?.aborted && options.idempotencyKey !== given.idempotencyKey && isWrite;
+    throw hidesKey ? outcomeUnknown(options.idempotencyKey as string, error) : error;
+  });
+  // The code of a proxy's answer does not say that the request may have been forwarded.
+  if (answer.doubt && adviceFor(answer.status, problemOf(answer).code) !== 'check')
     throw outcomeUnknown(options.idempotencyKey as string, problemOf(answer));
   return requests.applied(steps, answer, options);
 }
