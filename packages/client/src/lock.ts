@@ -1,10 +1,11 @@
-import { TIMER_MS_MAX } from './connection.ts';
+import { TIMER_MS_MAX, TRAVEL_MS } from './connection.ts';
 import { MeridianRequestError, MeridianUnreachableError } from './errors.ts';
 import { refusal } from './given-options.ts';
 import type { RequestOptions, WriteOptions } from './options.ts';
 import { pause } from './patience.ts';
+import { mayBeApplied } from './retries.ts';
+import { randomHex } from './runtimes.ts';
 import type { ReadEntry, Written } from './types.ts';
-import { isPassing } from './watch/stream.ts';
 import type { HeldLock, LockOptions } from './watch/types.ts';
 
 const TTL_SECONDS = 15;
@@ -14,6 +15,15 @@ const MARGIN_MS_MAX = 2_000;
 const HOLD_MS = 5_000;
 const RETRY_MS = 250;
 const REQUEST_MS_MAX = 10_000;
+/** The pause after a refusal that needs a fix, and between the tries to remove a lock in the background. */
+const SLOW_RETRY_MS = 1_000;
+/** A waiter warns if its requests have failed for this long. */
+const SILENT_MS_MAX = 10_000;
+/**
+ * A call that fails waits this long for the removal of a lock that it may have taken, because the program may end with the call. The
+ * removal goes on after that, but the caller need not wait for a node that hangs.
+ */
+const CLEAN_UP_MS_MAX = 1_000;
 
 /** The requests of a lock, in its namespace and at level strong. */
 export interface LockedKey {
@@ -24,6 +34,10 @@ export interface LockedKey {
   untilFree(holdMs: number, options: RequestOptions): Promise<boolean>;
   touch(ttlSeconds: number, options: WriteOptions): Promise<Written | undefined>;
   delete(options: WriteOptions): Promise<unknown>;
+}
+
+interface Failure {
+  readonly error: unknown;
 }
 
 /** A moment by both clocks: one can be set back, and the other stands still while the machine sleeps. */
@@ -47,10 +61,12 @@ export async function withLock<Result>(
   if (!Number.isInteger(ttlSeconds) || ttlSeconds < 1)
     throw refusal('ttlSeconds', 'The lifetime of a lock must be whole seconds, 1 or more.');
   if (!(waitMs >= 0)) throw refusal('waitMs', '`waitMs` must be a number of milliseconds, 0 or more.');
+  signal?.throwIfAborted();
   const lock = new Lock(key, ttlSeconds);
-  const fence = await lock.acquire(waitMs, signal).catch((error: unknown) => {
-    // A request without an answer may have taken the lock. The caller need not wait for the node that has failed.
-    void lock.release();
+  const acquiring = lock.acquire(waitMs, signal);
+  const fence = await unlessAborted(acquiring, signal).catch(async (error: unknown) => {
+    const release = () => lock.release();
+    await atMost(CLEAN_UP_MS_MAX, acquiring.then(release, release));
     throw needsStrongNamespace(error) ?? error;
   });
   try {
@@ -60,6 +76,25 @@ export async function withLock<Result>(
   } finally {
     await lock.release();
   }
+}
+
+function unlessAborted<Result>(promise: Promise<Result>, signal: AbortSignal | undefined): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal?.reason as Error);
+    signal?.addEventListener('abort', abort);
+    if (signal?.aborted) abort();
+    void promise.then(resolve, reject).finally(() => signal?.removeEventListener('abort', abort));
+  });
+}
+
+function atMost(ms: number, promise: Promise<void>): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, ms);
+    void promise.finally(() => {
+      clearTimeout(timer);
+      resolve();
+    });
+  });
 }
 
 /** The node's own message is about the conditions of the request, which the caller has not written. */
@@ -78,15 +113,20 @@ class Lock {
   readonly #key: LockedKey;
   readonly #ttlSeconds: number;
   readonly #safeMs: number;
-  readonly #holder = Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) =>
-    byte.toString(16).padStart(2, '0'),
-  ).join('');
+  /** A node that hangs must leave time to ask another. */
+  readonly #requestMs: number;
+  readonly #holder = randomHex(16);
+  readonly #warned = new Set<string>();
   readonly #lost = new AbortController();
   readonly #released = new AbortController();
   /** Of the last version that is known to be this holder's. */
   #etag: string | undefined;
   /** The time since the request was sent that has created or last renewed the lock, or since the first that may have created it. */
   #age: (() => number) | undefined;
+  /** The time since the last request to create the lock has ended without an outcome. A node may apply it until its timeout is over. */
+  #sinceDoubt: (() => number) | undefined;
+  /** Why the last renewal has failed, if it has. */
+  #failure: unknown;
   #lossTimer: ReturnType<typeof setTimeout> | undefined;
   #renewing: Promise<void> | undefined;
 
@@ -94,6 +134,7 @@ class Lock {
     this.#key = key;
     this.#ttlSeconds = ttlSeconds;
     this.#safeMs = 1_000 * ttlSeconds - Math.min(MARGIN_MS_MAX, (1_000 * ttlSeconds) / 3);
+    this.#requestMs = Math.min(REQUEST_MS_MAX, Math.max(1_000, this.#safeMs / 4));
   }
 
   get lost(): AbortSignal {
@@ -103,16 +144,20 @@ class Lock {
   /** Returns the fence. It goes on through outages, once a node has answered. */
   async acquire(waitMs: number, signal: AbortSignal | undefined): Promise<number> {
     const waited = stopwatch();
+    let failing: (() => number) | undefined;
     for (let hasAnswered = false; ; ) {
       try {
+        signal?.throwIfAborted();
         const fence = await this.#take(signal);
         if (fence !== undefined) return fence;
-        hasAnswered = true;
+        [hasAnswered, failing] = [true, undefined];
         do if (waited() >= waitMs) throw this.#error('LOCK_BUSY', 'Somebody else holds the lock.');
         while (!(await this.#key.untilFree(Math.min(HOLD_MS, waitMs - waited()), this.#optionsOfRequest(signal))));
       } catch (error) {
         hasAnswered ||= error instanceof MeridianRequestError || this.#age !== undefined;
         if (!isPassing(error) || !hasAnswered || waited() >= waitMs) throw error;
+        failing ??= stopwatch();
+        if (failing() >= SILENT_MS_MAX) this.#warn('cannot be taken, and is tried again', error);
         await pause(RETRY_MS * (1 + Math.random()), signal);
       }
     }
@@ -122,11 +167,16 @@ class Lock {
     const [age, wasInDoubt] = [stopwatch(), this.#age !== undefined];
     let head: Written['head'] | undefined;
     try {
-      const conditions = { ifNoneMatch: '*', ttlSeconds: this.#ttlSeconds, ...this.#optionsOfRequest(signal) } as const;
+      // An abort would not stop the node, and only its answer tells when there is a lock to remove.
+      const conditions = {
+        ifNoneMatch: '*',
+        ttlSeconds: this.#ttlSeconds,
+        ...this.#optionsOfRequest(undefined),
+      } as const;
       ({ head } = await this.#key.create({ holder: this.#holder }, conditions));
       this.#age = age;
     } catch (error) {
-      if (mayBeApplied(error)) this.#age ??= age;
+      if (mayBeApplied(error)) [this.#age, this.#sinceDoubt] = [this.#age ?? age, stopwatch()];
       if (!isRefusal(error)) throw error;
       head = wasInDoubt ? await this.#ownHead(this.#optionsOfRequest(signal)) : undefined;
     }
@@ -134,6 +184,7 @@ class Lock {
     if (head.version === undefined)
       throw refusal('endpoint', 'A lock needs the `ETag` of the answer, but a proxy has removed or replaced it.');
     this.#etag = head.etag;
+    signal?.throwIfAborted();
     // The answer may have taken so long that too little of the lifetime is left for any work.
     if (this.#leftMs() < this.#safeMs / 2 && !(await this.#renew(signal))) return undefined;
     if (this.#leftMs() <= 0)
@@ -159,10 +210,7 @@ class Lock {
 
   #watchLifetime(): void {
     clearTimeout(this.#lossTimer);
-    this.#lossTimer = setTimeout(
-      () => this.#lose('It could not be renewed in time.'),
-      Math.min(this.#leftMs(), TIMER_MS_MAX),
-    );
+    this.#lossTimer = setTimeout(() => this.#loseByTime(), Math.min(this.#leftMs(), TIMER_MS_MAX));
   }
 
   async #keepRenewing(): Promise<void> {
@@ -170,14 +218,25 @@ class Lock {
     while (!signal.aborted) {
       try {
         await pause(Math.min(Math.max(RETRY_MS / 5, this.#leftMs() - (this.#safeMs * 2) / 3), TIMER_MS_MAX), signal);
-        if (this.#leftMs() <= 0) this.#lose('It could not be renewed in time.');
+        if (this.#leftMs() <= 0) this.#loseByTime();
         // A renewal that is under way is not aborted by the release, which needs its tag.
         else if (!(await this.#renew(this.lost))) this.#lose('Its key has expired, or somebody else has changed it.');
         else if (!signal.aborted) this.#watchLifetime();
-      } catch {
-        // It is tried again until the lock is lost.
+        this.#failure = undefined;
+      } catch (error) {
+        if (!signal.aborted) await this.#afterFailedRenewal(error, signal);
       }
     }
+  }
+
+  /** The lock stays valid after a refusal, and a token may be renewed meanwhile. So the renewal is tried until the lock is lost. */
+  async #afterFailedRenewal(error: unknown, signal: AbortSignal): Promise<void> {
+    this.#failure = error;
+    if (isPassing(error)) return;
+    if (error instanceof MeridianRequestError && error.code === 'NAMESPACE_NOT_FOUND')
+      return this.#lose('Its namespace is gone.');
+    this.#warn('cannot be renewed, and will be lost', error);
+    await pause(Math.min(SLOW_RETRY_MS, this.#safeMs / 8), signal).catch(() => undefined);
   }
 
   /** Returns `false` if the key is no longer this holder's. An earlier renewal without an answer may have changed its tag. */
@@ -192,18 +251,23 @@ class Lock {
     }
   }
 
-  /** A node that hangs must leave time to ask another. */
   #optionsOfRequest(signal: AbortSignal | undefined): RequestOptions {
-    return { signal, timeoutMs: Math.min(REQUEST_MS_MAX, Math.max(1_000, this.#safeMs / 4)) };
+    return { signal, timeoutMs: this.#requestMs };
+  }
+
+  #loseByTime(): void {
+    const why = this.#failure === undefined ? '' : ` (${messageOf(this.#failure)})`;
+    this.#lose(`It could not be renewed in time${why}.`);
   }
 
   #lose(why: string): void {
-    this.#lost.abort(this.#error('LOCK_LOST', `The lock is lost. ${why} Somebody else may hold it now.`));
+    const error = this.#error('LOCK_LOST', `The lock is lost. ${why} Somebody else may hold it now.`);
+    this.#lost.abort(this.#failure === undefined ? error : Object.assign(error, { cause: this.#failure }));
   }
 
   /** A process that was paused may come here before its timers. @throws LOCK_LOST */
   ensureHeld(): void {
-    if (this.#leftMs() <= 0) this.#lose('It could not be renewed in time.');
+    if (this.#leftMs() <= 0) this.#loseByTime();
     this.lost.throwIfAborted();
   }
 
@@ -213,16 +277,41 @@ class Lock {
     clearTimeout(this.#lossTimer);
     await this.#renewing;
     if (this.#age === undefined) return;
-    const options = this.#optionsOfRequest(undefined);
-    for (let [tries, etag] = [0, this.#etag]; tries < 2; [tries, etag] = [tries + 1, undefined]) {
-      try {
-        etag ??= (await this.#ownHead(options))?.etag;
-        if (etag !== undefined) await this.#key.delete({ ...options, ifMatch: etag });
-        return;
-      } catch {
-        // The tag may be outdated, or another node may answer.
-      }
+    // The tag may be outdated, or another node may answer.
+    const failure = (await this.#remove(this.#etag)) && (await this.#remove());
+    void this.#keepRemoving(failure);
+  }
+
+  /** Goes on for the time of one request after a failure, and for as long as a request without an answer may still create the lock. */
+  async #keepRemoving(first: Failure | undefined): Promise<void> {
+    const [since, lateMs] = [stopwatch(), this.#requestMs + TRAVEL_MS];
+    const mayAppear = (): boolean => (this.#sinceDoubt?.() ?? lateMs) < lateMs;
+    let failure = first;
+    for (let isInDoubt = mayAppear(); failure ? isPassing(failure.error) && since() < lateMs : isInDoubt; ) {
+      await pause(SLOW_RETRY_MS, undefined);
+      isInDoubt = mayAppear();
+      failure = await this.#remove();
     }
+    if (failure) this.#warn(`could not be released, and may stay for ${this.#ttlSeconds} s`, failure.error);
+  }
+
+  /** Deletes the key if it is this holder's. Without a tag, it reads first. */
+  async #remove(known?: string): Promise<Failure | undefined> {
+    const options = this.#optionsOfRequest(undefined);
+    try {
+      const etag = known ?? (await this.#ownHead(options))?.etag;
+      if (etag !== undefined) await this.#key.delete({ ...options, ifMatch: etag });
+      return undefined;
+    } catch (error) {
+      return error instanceof MeridianRequestError && error.code === 'NAMESPACE_NOT_FOUND' ? undefined : { error };
+    }
+  }
+
+  /** Once for each call of `lock`, and not for the process: the next failure may be days later. */
+  #warn(what: string, error: unknown): void {
+    if (this.#warned.has(what)) return;
+    this.#warned.add(what);
+    console.warn(`Meridian: The lock ${JSON.stringify(this.#key.key)} ${what}: ${messageOf(error)}`);
   }
 
   #error(code: string, detail: string): MeridianRequestError {
@@ -239,7 +328,12 @@ function unlessRefusal(error: unknown): undefined {
   throw error;
 }
 
-function mayBeApplied(error: unknown): boolean {
-  if (error instanceof MeridianRequestError) return error.status >= 500 && error.retry === 'check';
-  return !(error instanceof MeridianUnreachableError) || error.wasSent;
+/** Whether the same request may succeed later without a fix. A full quota has the status 507, but stays until somebody makes room. */
+function isPassing(error: unknown): boolean {
+  if (!(error instanceof MeridianRequestError)) return error instanceof MeridianUnreachableError;
+  return error.retry === 'retry' || error.retry === 'later' || (error.retry === 'check' && error.status >= 500);
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
 }

@@ -1,0 +1,182 @@
+import { once } from 'node:events';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { MeridianClient } from './client.ts';
+import type { HeldLock, LockOptions } from './watch/types.ts';
+
+/** Stands between the client and the node. `apply` makes the node act, and returns its answer. */
+type Link = (apply: () => Response) => Response | Promise<Response>;
+
+/** The one key of a node. It never expires. */
+let stored: { readonly value: unknown; readonly etag: string } | undefined;
+let version: number;
+let links: Record<string, Link>;
+let sent: string[];
+let warnings: string[];
+
+const after = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+const refusal = (status: number, code: string) => Response.json({ code, detail: 'Refused.' }, { status });
+const broken = () => Promise.reject(Object.assign(new Error('reset'), { code: 'ECONNRESET' }));
+
+function applied({ method, headers, body }: RequestInit): Response {
+  const ifMatch = new Headers(headers).get('if-match');
+  if (method === 'GET' && !stored) return refusal(404, 'KEY_NOT_FOUND');
+  if (method === 'PUT' ? stored : method !== 'GET' && ifMatch !== stored?.etag) return refusal(412, 'CONDITION_FAILED');
+  if (method === 'DELETE') stored = undefined;
+  else if (method !== 'GET')
+    stored = { value: stored?.value ?? JSON.parse(body as string).value, etag: `"v${++version}.1"` };
+  return Response.json(
+    { value: stored?.value },
+    { headers: { 'meridian-region': 'us-east', etag: stored?.etag ?? '' } },
+  );
+}
+
+/** An abort ends the wait for the answer, but not the work of the node. */
+const fetch: typeof globalThis.fetch = (_url, init = {}) =>
+  new Promise((resolve, reject) => {
+    const { method = '', signal } = init;
+    sent.push(method);
+    signal?.addEventListener('abort', () => reject(signal.reason as Error));
+    Promise.resolve((links[method] ?? ((apply) => apply()))(() => applied(init))).then(resolve, reject);
+  });
+
+/** Starts a call. The object gets its `outcome` when it ends. */
+function locking(options: LockOptions, work: (lock: HeldLock) => unknown = () => 'done') {
+  const call: { outcome?: unknown } = {};
+  const end = (outcome: unknown) => Object.assign(call, { outcome });
+  new MeridianClient({ endpoint: 'http://a', fetch }).lock('job', options, work).then(end, end);
+  return call;
+}
+
+function abortedAfter(ms: number): AbortSignal {
+  const stop = new AbortController();
+  setTimeout(() => stop.abort('enough'), ms);
+  return stop.signal;
+}
+
+const untilLost = ({ signal }: HeldLock) => once(signal, 'abort');
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance', 'Date'] });
+  [stored, version, links, sent, warnings] = [undefined, 0, {}, [], []];
+  vi.spyOn(console, 'warn').mockImplementation((text: string) => void warnings.push(text));
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.useRealTimers();
+});
+
+describe('a call that is aborted', () => {
+  it('removes the lock that its request takes, before it ends', async () => {
+    links.PUT = (apply) => after(300).then(apply);
+    const work = vi.fn();
+    const call = locking({ signal: abortedAfter(100) }, work);
+    await vi.advanceTimersByTimeAsync(299);
+    expect(call).toEqual({});
+    await vi.advanceTimersByTimeAsync(2);
+    expect([call.outcome, version, stored, vi.getTimerCount()]).toEqual(['enough', 1, undefined, 0]);
+    expect(work).not.toHaveBeenCalled();
+  });
+
+  it('waits only a second for a slow node, and removes the lock later', async () => {
+    links.PUT = (apply) => after(3_000).then(apply);
+    const call = locking({ signal: abortedAfter(100) });
+    await vi.advanceTimersByTimeAsync(1_100);
+    expect(call.outcome).toBe('enough');
+    await vi.runAllTimersAsync();
+    expect([version, stored]).toEqual([1, undefined]);
+  });
+
+  it('ends at once while somebody else holds the lock', async () => {
+    stored = { value: { holder: 'other' }, etag: '"v1.1"' };
+    links.GET = (apply) => after(5_000).then(apply);
+    const call = locking({ signal: abortedAfter(100) });
+    await vi.advanceTimersByTimeAsync(100);
+    expect([call.outcome, sent]).toEqual(['enough', ['PUT', 'GET']]);
+  });
+
+  it('sends nothing if it was aborted before', async () => {
+    const call = locking({ signal: AbortSignal.abort('enough') });
+    await vi.runAllTimersAsync();
+    expect([call.outcome, sent]).toEqual(['enough', []]);
+  });
+});
+
+describe.each([
+  ['a broken connection', broken],
+  ["a proxy's 503", () => new Response('', { status: 503 })],
+])('a request that takes the lock long after %s', (_what, failure) => {
+  it.each([
+    ['has failed', { waitMs: 0 }, 1],
+    ['has done its work', {}, 2],
+  ])('leaves nothing behind when the call %s', async (_how, options, versions) => {
+    links.PUT = (apply) => {
+      links = {};
+      setTimeout(apply, 3_000);
+      return failure();
+    };
+    locking(options);
+    await vi.runAllTimersAsync();
+    expect([version, stored, warnings]).toEqual([versions, undefined, []]);
+  });
+});
+
+describe('a refusal', () => {
+  it.each([
+    [507, 'QUOTA_EXCEEDED'],
+    [501, 'NOT_BUILT'],
+    [403, 'FORBIDDEN'],
+  ])('with %i %s ends the wait', async (status, code) => {
+    links.PUT = () => refusal(status, code);
+    const call = locking({});
+    await vi.advanceTimersByTimeAsync(0);
+    expect([call.outcome, sent]).toMatchObject([{ code }, ['PUT']]);
+  });
+
+  it('that may pass is reported once if it lasts, and the wait goes on', async () => {
+    links.PUT = () => refusal(507, 'STORE_FULL');
+    const call = locking({});
+    await vi.advanceTimersByTimeAsync(9_000);
+    expect(warnings).toEqual([]);
+    await vi.advanceTimersByTimeAsync(9_000);
+    links = {};
+    await vi.runAllTimersAsync();
+    expect([call.outcome, warnings]).toEqual(['done', [expect.stringMatching(/"job" cannot be taken.*STORE_FULL/)]]);
+  });
+
+  it('of a renewal is reported at once, and is the cause of the loss', async () => {
+    links.PATCH = () => refusal(401, 'UNAUTHENTICATED');
+    const call = locking({}, untilLost);
+    await vi.advanceTimersByTimeAsync(5_000);
+    expect([call, warnings]).toEqual([{}, [expect.stringMatching(/cannot be renewed.*UNAUTHENTICATED/)]]);
+    await vi.runAllTimersAsync();
+    expect(call.outcome).toMatchObject({ code: 'LOCK_LOST', cause: { code: 'UNAUTHENTICATED' } });
+    expect(sent.length).toBeLessThan(15);
+  });
+
+  it('of a renewal ends the work at once if the namespace is gone', async () => {
+    links.PATCH = () => refusal(404, 'NAMESPACE_NOT_FOUND');
+    const call = locking({}, untilLost);
+    await vi.advanceTimersByTimeAsync(5_000);
+    expect(call.outcome).toMatchObject({ code: 'LOCK_LOST', cause: { code: 'NAMESPACE_NOT_FOUND' } });
+  });
+
+  it('of the release is reported', async () => {
+    links.DELETE = () => refusal(403, 'FORBIDDEN');
+    const call = locking({});
+    await vi.runAllTimersAsync();
+    expect([call.outcome, warnings]).toEqual(['done', [expect.stringMatching(/may stay for 15 s.*FORBIDDEN/)]]);
+  });
+});
+
+it.each([
+  ['goes on after a short outage', 2_500, 0],
+  ['gives up after a long outage, and says so', 60_000, 1],
+])('the release %s', async (_what, outageMs, left) => {
+  links.DELETE = broken;
+  void after(outageMs).then(() => (links = {}));
+  const call = locking({});
+  await vi.advanceTimersByTimeAsync(0);
+  expect(call.outcome).toBe('done');
+  await vi.runAllTimersAsync();
+  expect([stored ? 1 : 0, warnings.length]).toEqual([left, left]);
+});
