@@ -114,7 +114,7 @@ describe('13,524 cities imported in us-east', () => {
     const exported = await runMeridian(args, { folder: demo.dataDir });
     expect(exported.code).toBe(0);
     expect(JSON.parse(exported.stdout.join(''))).toMatchObject({ rows: CITIES, conflicts: 0 });
-    expect(await sortedHash(exportFile)).toEqual(await sortedHash(file));
+    expect(await sortedHash(exportFile)).toEqual(await sortedHash(file, ',"ttl":null}'));
   });
 });
 
@@ -160,13 +160,13 @@ async function listed(url: string, prefix: string, expected: readonly Row[]): Pr
   return at;
 }
 
-/** A hash of the city rows, independent of their order. */
-async function sortedHash(file: string): Promise<{ rows: number; hash: string }> {
+/** A hash of the city rows, independent of their order. `end` takes the place of the brace that ends each. */
+async function sortedHash(file: string, end = '}'): Promise<{ rows: number; hash: string }> {
   const lines = (await readFile(file, 'utf8'))
     .trimEnd()
     .split('\n')
     .filter((line) => line.startsWith('{"key":"city:'));
   const hash = createHash('sha256');
-  for (const line of lines.sort()) hash.update(`${line}\n`);
+  for (const line of lines.sort()) hash.update(`${line.slice(0, -1)}${end}\n`);
   return { rows: lines.length, hash: hash.digest('hex') };
 }

@@ -97,7 +97,11 @@ describe('an import that has to stop', () => {
     expect(code).toBe(1);
     const lines = err.trimEnd().split('\n');
     expect(lines.map((line) => JSON.parse(line) as object)).toEqual([
-      { note: expect.stringContaining(`go to ${name}: import it to continue`) },
+      {
+        note: expect.stringContaining(
+          `go to ${name}: import it to continue, with meridian import ${name} --endpoint ${node.endpoint} --prefix p: --key id --value value`,
+        ),
+      },
       expect.objectContaining({ code: 'UNAUTHENTICATED' }),
     ]);
     expect(JSON.parse(out)).toMatchObject({ written: 1_000, failed: 1_200, failedFile: name });

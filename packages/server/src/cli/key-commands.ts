@@ -147,7 +147,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
       .argument('[FILE]', 'JSON or CSV, may be gzipped; without it, or with -, stdin is read')
       .summary('write many keys from JSON or CSV')
       .description(
-        'Writes a value for each row of the input: newline-delimited JSON, a JSON array, or CSV with a header. JSON rows are objects with "key", "value" and an optional "ttl", as export and list --values --json print them. Text has a "contentType" too, and other bytes are base64 with "encoding":"base64". CSV has the columns key, value and ttl. Without a value column, the value is an object of all other columns.',
+        'Writes a value for each row of the input: newline-delimited JSON, a JSON array, or CSV with a header. JSON rows are objects with "key", "value" and an optional "ttl" or "expiresAt", as export and list --values --json print them. Text has a "contentType" too, and other bytes are base64 with "encoding":"base64". Rows whose time has passed are left out. CSV has the columns key, value, and ttl or expiresAt. Without a value column, the value is an object of all other columns.',
       ),
   )
     .option('--prefix <TEXT>', 'add this text before every key')
@@ -180,7 +180,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
       .argument('[FILE]', 'the file to write; without it, or with -, rows go to stdout')
       .summary('read all keys as newline-delimited JSON')
       .description(
-        'Writes all keys and values as rows that import can read. The file appears under its name only when it is complete. If a key has concurrent values, the winner is written.',
+        'Writes all keys and values as rows that import can read. The file appears under its name only when it is complete. If a key has concurrent values, the winner is written. An export is no snapshot: of the writes made meanwhile, it may have some and lack others.',
       ),
   )
     .option('--prefix <TEXT>', 'only keys that begin with this text')

@@ -48,12 +48,21 @@ describe('import names the command that converts an export of', () => {
     ['a DynamoDB table in S3', ITEMS.map((Item) => JSON.stringify({ Item })).join('\n'), ['--key', 'Id'], DYNAMODB],
     ['aws dynamodb scan', JSON.stringify({ Items: ITEMS, Count: 2 }, null, 4), ['--key', 'Id'], DYNAMODB],
     ['consul kv export', JSON.stringify([PAIR], null, '\t'), [], { 'app/name': 'shop' }],
-    ["Consul's HTTP API", JSON.stringify([HTTP_PAIR]), [], { 'app/name': 'shop' }],
+    [
+      "Consul's HTTP API",
+      JSON.stringify([HTTP_PAIR, { ...HTTP_PAIR, Key: 'leader', Session: 'adf4' }]),
+      [],
+      { 'app/name': 'shop' },
+    ],
     [
       'etcdctl get',
       JSON.stringify({
         header: { cluster_id: 1 },
-        kvs: [{ key: base64('a'), version: 2, value: base64('shop') }, { key: base64('b') }],
+        kvs: [
+          { key: base64('a'), version: 2, value: base64('shop') },
+          { key: base64('b') },
+          { key: base64('leader'), lease: 7587 },
+        ],
         count: 2,
       }),
       [],

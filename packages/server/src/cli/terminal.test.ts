@@ -42,7 +42,7 @@ it.each([
 
 it('an export on a terminal is still JSON with the same keys and values', async () => {
   const { out } = await meridian(['export', '--prefix', 'a']);
-  expect(JSON.parse(out)).toEqual({ key: HOSTILE, value: HOSTILE });
+  expect(JSON.parse(out)).toEqual({ key: HOSTILE, value: HOSTILE, ttl: null });
 });
 
 it('a pipe gets the exact bytes of a value, but messages never have control characters', async () => {

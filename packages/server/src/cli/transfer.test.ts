@@ -46,6 +46,7 @@ afterEach(() => {
 const meridian = (...args: readonly string[]) =>
   runCommand(args, { folder, env: { MERIDIAN_ENDPOINT: node.endpoint } });
 const file = (name: string) => readFileSync(join(folder, name), 'utf8');
+const forEver = (row: string) => row.replace(/}$/, ',"ttl":null}');
 const batches = () => node.requests.filter(({ path }) => path.includes('/batch'));
 
 describe('import and export', () => {
@@ -63,7 +64,7 @@ describe('import and export', () => {
     expect((await node.values()).size).toBe(1_235);
     expect(batches()).toHaveLength(3);
     expect((await meridian('export', 'out.ndjson')).err).toContain('exported 1,235 rows to out.ndjson');
-    expect(file('out.ndjson')).toBe(`${rows.map((row) => row.replace('"key":"', '"key":"p:')).join('\n')}\n`);
+    expect(file('out.ndjson')).toBe(`${rows.map((row) => forEver(row.replace('"key":"', '"key":"p:'))).join('\n')}\n`);
     expect(existsSync(join(folder, 'out.ndjson.partial'))).toBe(false);
   });
 
@@ -84,7 +85,7 @@ describe('import and export', () => {
     node.intercept = () => ({ status: 200, raw: Buffer.from(`{"items":[${items.join(',')}]}`) });
     expect((await meridian('export', 'out.ndjson')).code).toBe(0);
     const rows = texts.map((text, at) => `{"key":"k${at} \\"}","value":${text}}`);
-    expect(file('out.ndjson')).toBe([...rows, '{"key":"lines","value":[1,   2]}', ''].join('\n'));
+    expect(file('out.ndjson')).toBe([...rows, '{"key":"lines","value":[1,   2]}', ''].map(forEver).join('\n'));
   });
 
   it('copy text with its media type, also from nodes of an earlier release', async () => {
@@ -95,7 +96,7 @@ describe('import and export', () => {
     expect((await meridian('import', 'in.ndjson')).code).toBe(0);
     expect([...(await node.values()).values()]).toEqual(kept);
     await meridian('export', 'new.ndjson');
-    expect(file('new.ndjson')).toBe(`${rows.join('\n')}\n`);
+    expect(file('new.ndjson')).toBe(`${rows.map(forEver).join('\n')}\n`);
     // Nodes of an earlier release answer text as base64.
     const items = kept.map(({ bytes, contentType }, at) => {
       return { key: `k${at}`, value: bytes.toString('base64'), encoding: 'base64', contentType, expiresAt: null };
@@ -108,25 +109,6 @@ describe('import and export', () => {
       expect((await meridian('import', name)).code).toBe(0);
       expect([...(await node.values()).values()]).toEqual(kept);
     }
-  });
-
-  it("compute the remaining lifetime with the node's clock, not with this machine's", async () => {
-    const nowMs = Date.UTC(2020, 0, 1);
-    const ends = [90_000, -1_000].map((ms) => new Date(nowMs + ms).toISOString());
-    const items = ends.map((expiresAt, at) => `{"key":"k${at}","value":1,"expiresAt":"${expiresAt}"}`);
-    const headers = { date: new Date(nowMs).toUTCString() };
-    node.intercept = () => ({ status: 200, headers, raw: Buffer.from(`{"items":[${items.join(',')}]}`) });
-    expect((await meridian('export', 'out.ndjson')).code).toBe(0);
-    expect(file('out.ndjson')).toBe('{"key":"k0","value":1,"ttl":90}\n');
-  });
-
-  it('keep values that never expire, although the namespace has a default lifetime', async () => {
-    await meridian('put', 'a', '1');
-    await node.putNamespace('default', { defaultTtlSeconds: 60 });
-    expect((await meridian('export', 'out.ndjson')).code).toBe(0);
-    expect(file('out.ndjson')).toBe('{"key":"a","value":1,"ttl":null}\n');
-    await meridian('import', 'out.ndjson');
-    expect(batches()[0]?.body).toContain('"ttl":null');
   });
 
   it('accept the JSON that list and get print', async () => {
@@ -292,7 +274,7 @@ describe('import and export', () => {
       expect((await meridian('export', 'pipe')).code).toBe(0);
       expect(lstatSync(join(folder, 'pipe')).isFIFO()).toBe(true);
       const bytes = Buffer.alloc(100);
-      expect(bytes.toString('utf8', 0, readSync(reader, bytes))).toBe('{"key":"a","value":1}\n');
+      expect(bytes.toString('utf8', 0, readSync(reader, bytes))).toBe('{"key":"a","value":1,"ttl":null}\n');
     } finally {
       closeSync(reader);
     }
@@ -303,7 +285,7 @@ describe('import and export', () => {
     writeFileSync(join(folder, 'real.ndjson'), 'old');
     symlinkSync('real.ndjson', join(folder, 'link.ndjson'));
     expect((await meridian('export', 'link.ndjson')).code).toBe(0);
-    expect(file('real.ndjson')).toBe('{"key":"a","value":1}\n');
+    expect(file('real.ndjson')).toBe('{"key":"a","value":1,"ttl":null}\n');
     expect(lstatSync(join(folder, 'link.ndjson')).isSymbolicLink()).toBe(true);
   });
 

@@ -4,11 +4,10 @@ import { resolve } from 'node:path';
 import { finished } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
 import type { ListedKey, ListPage } from '@meridian/client/types';
 import { patiently } from '../../bulk/patience.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { type ClientFlags, settingsFor, withClient } from '../client.ts';
+import { type ClientFlags, withClient } from '../client.ts';
 import type { Dependencies, Output } from '../dependencies.ts';
 import { isOpen } from '../output/broken-outputs.ts';
 import { countText, durationText, plural } from '../output/figures.ts';
@@ -28,6 +27,8 @@ interface Exported {
 }
 
 const PAGE_SIZE = 500;
+const NO_SNAPSHOT =
+  'An export is no snapshot: of the writes made meanwhile, it may have some and lack others. A backup keeps transactions whole.';
 
 export async function exportRows(
   file: string | undefined,
@@ -49,7 +50,7 @@ export async function exportRows(
   if (!isFile && !isOpen(dependencies.stdout)) return;
   const tookMs = Math.round(performance.now() - startedMs);
   if (flags.json && isFile) {
-    await printLine(dependencies.stdout, JSON.stringify({ ...exported, tookMs }));
+    await printLine(dependencies.stdout, JSON.stringify({ ...exported, snapshot: false, tookMs }));
     return;
   }
   const perSecond = countText((exported.rows * 1_000) / Math.max(1, tookMs));
@@ -58,7 +59,7 @@ export async function exportRows(
       ? `; ${plural(exported.conflicts, 'key')} had concurrent values, and the winner was written`
       : '';
   const place = isFile ? ` to ${file}` : '';
-  const summary = `exported ${plural(exported.rows, 'row')}${place} in ${durationText(tookMs)}, ${perSecond}/s${conflicts}`;
+  const summary = `exported ${plural(exported.rows, 'row')}${place} in ${durationText(tookMs)}, ${perSecond}/s${conflicts}. ${NO_SNAPSHOT}`;
   await printNote(dependencies.stderr, summary, flags);
 }
 
@@ -124,16 +125,13 @@ async function writeRows(
   const progress = output.isTTY ? NO_PROGRESS : startProgress(dependencies, 'export', undefined, flags);
   const exported: Exported = { rows: 0, conflicts: 0 };
   const range = { ...(flags.prefix === undefined ? {} : { prefix: flags.prefix }), pageSize: PAGE_SIZE, values: true };
-  const ttlOfPermanent = await permanentTtl(client, settingsFor(['namespace'], flags, dependencies).namespace);
   let cursor: string | undefined;
   try {
     do {
       const ask = () => client.listPage(range, cursor);
       // A long export goes on after a node has restarted. At the beginning, the user learns at once that it does not answer.
       const page: ListPage = await (cursor === undefined ? ask() : patiently(ask, sleep));
-      // The clock of this machine may be wrong, and would then leave out values that have not expired.
-      const nowMs = page.date === undefined ? Date.now() : Date.parse(page.date);
-      const rows = page.items.flatMap((item) => rowText(item, ttlOfPermanent, nowMs) ?? []);
+      const rows = page.items.map(rowText);
       exported.rows += rows.length;
       exported.conflicts += page.items.filter((item) => item.conflict).length;
       if (rows.length > 0) await print(output, `${rows.join('\n')}\n`);
@@ -147,30 +145,12 @@ async function writeRows(
 }
 
 /**
- * The `ttl` to write for values that never expire: `null` if the namespace has a default lifetime, so that they do not
- * get it when they are imported again. Otherwise none.
+ * A row that `import` reads, with the exact JSON text of the value. A value without an end says so, because it would otherwise get the
+ * default lifetime of the namespace into which it is imported.
  */
-async function permanentTtl(client: MeridianClient, namespace: string): Promise<null | undefined> {
-  try {
-    const { defaultTtl = null } = await client.namespace(namespace);
-    return defaultTtl === null ? undefined : null;
-  } catch (error) {
-    // Some users can read keys but not the settings of the namespace.
-    if (error instanceof MeridianRequestError) return undefined;
-    throw error;
-  }
-}
-
-/** A row that `import` reads, with the exact JSON text of the value. `undefined` for a value that has expired. */
-function rowText(
-  { key, value, encoding, contentType, expiresAt }: ListedKey,
-  ttlOfPermanent: null | undefined,
-  nowMs: number,
-): string | undefined {
-  const ttl = expiresAt ? Math.ceil((Date.parse(expiresAt) - nowMs) / 1_000) : ttlOfPermanent;
-  if (typeof ttl === 'number' && ttl < 1) return undefined;
-  const rest = JSON.stringify({ ttl, encoding, contentType });
+function rowText({ key, value, encoding, contentType, expiresAt }: ListedKey): string {
+  const rest = JSON.stringify({ encoding, contentType, ...(expiresAt ? { expiresAt } : { ttl: null }) });
   // JSON text can have line ends between its tokens. Here they would end the row.
   const text = (value as string).trim().replace(/[\r\n]/g, ' ');
-  return `{"key":${JSON.stringify(key)},"value":${text}${rest === '{}' ? '}' : `,${rest.slice(1)}`}`;
+  return `{"key":${JSON.stringify(key)},"value":${text},${rest.slice(1)}`;
 }

@@ -10,10 +10,12 @@ import { errorLine } from '../failure-text.ts';
 import { countText, durationText, plural } from '../output/figures.ts';
 import { printLine, printNote } from '../output/print.ts';
 import { type Chunk, chunksOf } from '../transfer/chunks.ts';
+import { shellWord } from '../transfer/columns.ts';
 import { namedFile, newFile } from '../transfer/failed-file.ts';
 import { INVALID_ROW } from '../transfer/failed-row.ts';
 import { Failures, type Say } from '../transfer/failures.ts';
 import { type FormatFlags, readRows } from '../transfer/formats/read-rows.ts';
+import { flagsText, withFlags } from '../transfer/import-command.ts';
 import { type Progress, startProgress } from '../transfer/progress.ts';
 import { rowText } from '../transfer/row.ts';
 import { NOT_SENT, type Sending, sendChunk } from '../transfer/send-chunk.ts';
@@ -39,13 +41,18 @@ export async function importRows(
   const source = await sourceOf(file, dependencies);
   try {
     await withClient(flags, dependencies, async (client) => {
-      const { rows, notes } = await readRows(source, flags);
+      const completed = (advice: string) => withFlags(advice, flagsText(flags, dependencies.env, 'same file'));
+      const { rows, notes } = await readRows(source, flags).catch((error: unknown) => {
+        throw error instanceof CommandFailure ? new CommandFailure(error.exitCode, completed(error.message)) : error;
+      });
       const errorsFile = flags.errors === undefined ? undefined : await namedFile(flags.errors, source, dependencies);
       for (const note of notes) await printNote(dependencies.stderr, note, flags);
       const progress = startProgress(dependencies, 'import', source.bytes, flags);
       const say: Say = (line, fields) => progress.aside(() => printNote(dependencies.stderr, line, flags, fields));
       const failures = new Failures(errorsFile, () => newFile(source, dependencies), say);
-      const chunks = chunksOf(rows, source.bytesRead, (bad) => failures.add(bad, INVALID_ROW, bad.problem, bad.text));
+      const chunks = chunksOf(rows, source.bytesRead, (bad) =>
+        failures.add(bad, INVALID_ROW, completed(bad.problem), bad.text),
+      );
       await send(client, chunks, { ...limitedBy(say), inFlightMax }, { progress, failures, say }, flags, dependencies);
     });
   } finally {
@@ -54,7 +61,7 @@ export async function importRows(
 }
 
 /** The starting state of an import, which tells the user once if a rate limit slows it down. */
-function limitedBy(say: Say): Pick<Sending, 'written' | 'replaced' | 'pause' | 'onLimit'> {
+function limitedBy(say: Say): Pick<Sending, 'written' | 'replaced' | 'expired' | 'pause' | 'onLimit'> {
   let isKnown = false;
   const onLimit = ({ figures: { perSecond } }: MeridianRequestError): void => {
     if (isKnown) return;
@@ -62,7 +69,7 @@ function limitedBy(say: Say): Pick<Sending, 'written' | 'replaced' | 'pause' | '
     const rate = perSecond === undefined ? 'fewer requests' : `${String(perSecond)} rows per second`;
     void say(`The node allows ${rate}. The import continues at this pace.`);
   };
-  return { written: 0, replaced: 0, pause: sleep, onLimit };
+  return { written: 0, replaced: 0, expired: 0, pause: sleep, onLimit };
 }
 
 async function send(
@@ -87,7 +94,8 @@ async function send(
     stop = await sendChunks(chunks, { send: sendOne, inFlightMax: () => sending.inFlightMax, mustFollow: sharesKey });
     isComplete = !stop;
     // If nothing was written, the input can be imported again as it is.
-    if (stop && (sending.written > 0 || flags.errors !== undefined)) await keepRest(stop, chunks, sending, reports);
+    if (stop && (sending.written > 0 || flags.errors !== undefined))
+      await keepRest(stop, chunks, sending, reports, flagsText(flags, dependencies.env, 'another file'));
   } finally {
     progress.stop();
     await failures.close();
@@ -111,10 +119,12 @@ async function keepRest(
   chunks: AsyncGenerator<Chunk, void, void>,
   { written }: Sending,
   { progress, failures, say }: Reports,
+  flags: string,
 ): Promise<void> {
   const file = await failures.keep();
   if (!file) return say('The import stops here. Import everything again to write the rows that are left.');
-  await say(`The import stops here. The rows that are left go to ${file.name}: import it to continue.`);
+  const command = `meridian import ${shellWord(file.name)}${flags}`;
+  await say(`The import stops here. The rows that are left go to ${file.name}: import it to continue, with ${command}`);
   const save = async (chunk: Chunk): Promise<void> => {
     for (const row of chunk.rows) await failures.save(row, NOT_SENT, errorLine(error), rowText(row));
     progress.update(chunk.end, written);
@@ -124,7 +134,7 @@ async function keepRest(
 }
 
 async function printSummary(
-  { written, replaced }: Sending,
+  { written, replaced, expired }: Sending,
   failures: Failures,
   tookMs: number,
   flags: ImportFlags,
@@ -134,7 +144,7 @@ async function printSummary(
   const { count: failed } = failures;
   const failedFile = failed > 0 ? await failures.fileName() : undefined;
   if (flags.json) {
-    const summary = { written, replaced, failed, failedFile, tookMs: Math.round(tookMs), perSecond };
+    const summary = { written, replaced, expired, failed, failedFile, tookMs: Math.round(tookMs), perSecond };
     await printLine(dependencies.stdout, JSON.stringify(summary));
     return;
   }
@@ -143,6 +153,7 @@ async function printSummary(
     `${countText(perSecond)}/s`,
     // This figure lets the user notice rows that have the same key by mistake.
     ...(replaced > 0 ? [`${countText(replaced)} replaced a value`] : []),
+    ...(expired > 0 ? [`${countText(expired)} left out as expired`] : []),
     ...(failed > 0 ? [`${countText(failed)} failed${failedFile === undefined ? '' : ` (see ${failedFile})`}`] : []),
   ];
   await printLine(dependencies.stderr, notes.join(', '));

@@ -5,7 +5,8 @@ export interface Columns {
   readonly key: string;
   /** `undefined` if the value is an object of all other columns. */
   readonly value: string | undefined;
-  readonly ttl?: string;
+  readonly ttl?: string | undefined;
+  readonly expiresAt?: string | undefined;
 }
 
 export interface ColumnFlags {
@@ -17,8 +18,8 @@ export interface ColumnFlags {
 const ALL = 'all';
 
 /**
- * Finds the columns of the key, the value and the ttl: those named by flags, else `key`, `value` and `ttl`. Case is
- * ignored. If there is no `value` column, or with `--value all`, the value is an object of all other columns.
+ * Finds the columns of the key, the value and the lifetime: those named by flags, else `key`, `value`, `ttl` and `expiresAt`. Case
+ * is ignored. If there is no `value` column, or with `--value all`, the value is an object of all other columns.
  */
 export function columnsOf(names: readonly string[], flags: ColumnFlags): Columns | { readonly problem: string } {
   const key = find(names, flags.key ?? 'key');
@@ -31,15 +32,17 @@ export function columnsOf(names: readonly string[], flags: ColumnFlags): Columns
   const others = names.filter((name) => name !== key);
   const value = find(others, flags.value ?? 'value');
   const ttl = find(others, 'ttl');
+  // Beside other columns, such a time may be about anything.
+  const expiresAt = value?.toLowerCase() === 'value' ? find(others, 'expiresAt') : undefined;
   if (flags.value !== undefined) {
-    if (value !== undefined) return { key, value, ...(ttl === undefined || ttl === value ? {} : { ttl }) };
+    if (value !== undefined) return { key, value, ttl: ttl === value ? undefined : ttl, expiresAt };
     return flags.value === ALL
       ? { key, value: undefined }
       : { problem: `There is no column ${quoted([flags.value])}. The columns beside the key are ${quoted(others)}.` };
   }
   if (value === undefined) return { key, value };
-  const lost = others.filter((name) => name !== value && name !== ttl);
-  if (lost.length === 0) return { key, value, ...(ttl === undefined ? {} : { ttl }) };
+  const lost = others.filter((name) => name !== value && name !== ttl && name !== expiresAt);
+  if (lost.length === 0) return { key, value, ttl, expiresAt };
   return {
     problem: `The columns ${quoted(lost)} would be lost. Choose what to store: --value ${shellWord(value)} for that column only, or --value ${ALL} for an object of all columns but the key.`,
   };

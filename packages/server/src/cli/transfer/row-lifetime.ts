@@ -1,14 +1,25 @@
 import { LIFETIMES, lifetimeOf } from '../lifetime.ts';
 
+/** The fields of an operation that say when its value ends. If it has both, `ttl` counts. */
+export interface RowLifetime {
+  readonly ttl?: unknown;
+  readonly expiresAt?: unknown;
+}
+
 /**
- * The lifetime of a row, from its cell or field: seconds, or a text such as `12h`. None if there is no text. The node checks what is
- * no text.
+ * The lifetime of a row, from its cells or fields. `ttl` is seconds, or a text such as `12h`, and `end` is a time. An empty text counts as
+ * none. The node checks times, and what is no text.
  */
-export function rowLifetime(given: unknown): { readonly ttl?: unknown } | { readonly problem: string } {
-  if (typeof given !== 'string') return { ttl: given };
+export function rowLifetime(given: unknown, end?: unknown): RowLifetime | { readonly problem: string } {
+  const expiresAt = typeof end === 'string' ? timeIn(end.trim()) : end;
+  if (typeof given !== 'string') return { ttl: given, expiresAt };
   const text = given.trim();
-  if (text === '') return {};
+  if (text === '') return { expiresAt };
   // Some programs write whole numbers as 60.0 if the column has empty cells.
   const ttl = lifetimeOf(text.replace(/\.0+$/, ''));
   return ttl === undefined ? { problem: `The "ttl" must be ${LIFETIMES}, not ${JSON.stringify(text)}.` } : { ttl };
+}
+
+function timeIn(text: string): string | null | undefined {
+  return text === 'null' ? null : text || undefined;
 }

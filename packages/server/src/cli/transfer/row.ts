@@ -3,7 +3,7 @@ import { textOf } from '@meridian/client/values';
 import { printable } from '../output/printable.ts';
 import { type ColumnFlags, columnsOf } from './columns.ts';
 import { INVALID_ROW, isFailedRow } from './failed-row.ts';
-import { rowLifetime } from './row-lifetime.ts';
+import { type RowLifetime, rowLifetime } from './row-lifetime.ts';
 
 /**
  * A checked row of an import. `operation` is the batch operation as JSON text, with the value exactly as it was
@@ -31,10 +31,9 @@ export interface BadRow extends Place {
 
 export type ReadRow = (Place & Row) | BadRow;
 
-const FIELDS = new Set(['key', 'value', 'ttl', 'encoding', 'contentType']);
+const FIELDS = new Set(['key', 'value', 'ttl', 'expiresAt', 'encoding', 'contentType']);
 /** Fields that `list --json` and `get --json` add. */
 const FIELDS_OF_ANSWERS = new Set([
-  'expiresAt',
   'context',
   'time',
   'region',
@@ -51,8 +50,8 @@ const TEXT_TYPE = 'text/plain;charset=utf-8';
 const NO_VALUE = 'The row has no "value". To use an object of its other fields as the value, add --value all.';
 
 /**
- * Reads `{"key","value","ttl"?,"encoding"?,"contentType"?}`, or an object with the key and value in the fields that
- * `flags` name. The server checks the length of keys, the range of a ttl, and base64.
+ * Reads `{"key","value","ttl"?,"expiresAt"?,"encoding"?,"contentType"?}`, or an object with the key and value in the fields that
+ * `flags` name. The server checks the length of keys, the lifetime, and base64.
  */
 export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}): ParsedRow {
   let row: unknown;
@@ -95,18 +94,22 @@ function rowOfFields(text: string, prefix: string, flags: ColumnFlags): ParsedRo
   if (typeof key !== 'string' && !/^-?\d/.test(keyText))
     return { problem: `The key in "${columns.key}" must be a text or a number.` };
   if (columns.value === undefined && flags.key === undefined && flags.value === undefined) return { problem: NO_VALUE };
-  const lifetime = rowLifetime(columns.ttl && others[columns.ttl]);
+  const lifetime = rowLifetime(columns.ttl && others[columns.ttl], columns.expiresAt && others[columns.expiresAt]);
   if ('problem' in lifetime) return lifetime;
   const value = JSON.stringify(columns.value === undefined ? others : others[columns.value]);
-  return rowOf(prefix + keyText, { json: value }, lifetime.ttl);
+  return rowOf(prefix + keyText, { json: value }, lifetime);
 }
 
 /** A row with a JSON value, or with text. */
-export function rowOf(key: string, value: { readonly json: string } | { readonly text: string }, ttl?: unknown): Row {
+export function rowOf(
+  key: string,
+  value: { readonly json: string } | { readonly text: string },
+  lifetime: RowLifetime,
+): Row {
   const content =
     'json' in value ? `"value":${value.json}` : JSON.stringify(textContent(value.text, TEXT_TYPE)).slice(1, -1);
-  const lifetime = ttl === undefined ? '' : `,"ttl":${JSON.stringify(ttl)}`;
-  return { key, operation: `${OPERATION}"key":${JSON.stringify(key)},${content}${lifetime}}` };
+  const fields = JSON.stringify(lifetime).slice(1, -1);
+  return { key, operation: `${OPERATION}"key":${JSON.stringify(key)},${content}${fields && `,${fields}`}}` };
 }
 
 /** Uses base64, because nodes of earlier releases do not accept plain text. */
@@ -134,7 +137,7 @@ function rewritten(row: Readonly<Record<string, unknown>>, text: string, prefix:
   const plain = textOf(row);
   // Text with half a surrogate pair is sent as it is, so that the node refuses it. As base64, it would be changed.
   const content = plain?.isWellFormed() ? textContent(plain, String(contentType)) : { value, encoding, contentType };
-  return JSON.stringify({ op: 'put', key: prefix + String(row.key), ...content, ...rowLifetime(rest.ttl), expiresAt });
+  return JSON.stringify({ op: 'put', key: prefix + String(row.key), ...content, ...rowLifetime(rest.ttl, expiresAt) });
 }
 
 const OPERATION = '{"op":"put",';

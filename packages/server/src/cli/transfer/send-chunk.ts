@@ -30,6 +30,8 @@ export interface Sending {
   written: number;
   /** How many of the acknowledged rows replaced a value. */
   replaced: number;
+  /** How many rows were left out, because their time had passed. */
+  expired: number;
   /** How many chunks to send at once. A rate limit halves it, because a node reads a whole chunk before it refuses it. */
   inFlightMax: number;
   readonly pause: Pause;
@@ -56,7 +58,9 @@ export async function sendChunk(
     if (!isRepeated) sending.replaced += outcome.replaced;
     isRepeated ||= !isLimit(error);
     sending.written += left.length - outcome.failed.length - again.length;
-    failed.push(...outcome.failed);
+    const refused = outcome.failed.filter((one) => !hasExpired(one));
+    sending.expired += outcome.failed.length - refused.length;
+    failed.push(...refused);
     if (again.length === 0) return failed;
     const pauseMs = patience.after(error, again.length, sending.written);
     if (pauseMs === undefined && error !== undefined) throw error;
@@ -68,6 +72,11 @@ export async function sendChunk(
     await sending.pause(pauseMs);
     left = again.map(({ row }) => row);
   }
+}
+
+/** The node decides that, because the clock of this machine may be wrong. Its refusal has no code of its own. */
+function hasExpired({ code, detail }: FailedRow): boolean {
+  return code === 'INVALID_BODY' && detail.startsWith('The time in "expiresAt" has passed');
 }
 
 async function attemptRows(client: MeridianClient, rows: readonly PlacedRow[]): Promise<Attempt> {

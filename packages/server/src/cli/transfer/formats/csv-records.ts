@@ -1,6 +1,7 @@
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { parse } from 'csv-parse';
+import { INTO_IMPORT } from '../import-command.ts';
 import { lineEndsIn, ROW_LENGTH_MAX } from '../lines.ts';
 
 /** One row of a CSV file. */
@@ -70,7 +71,7 @@ const ROW_TOO_LONG = 'The row is too long, so the rest of the file was not read.
 
 function problemOfQuotes(raw: string, lastLine: number): string {
   if (raw.includes(BACKSLASHED))
-    return `Quotes in this row are escaped as ${BACKSLASHED}, but CSV needs "". Convert the file: sed 's/\\\\"/""/g' FILE | meridian import`;
+    return `Quotes in this row are escaped as ${BACKSLASHED}, but CSV needs "". Convert the file: sed 's/\\\\"/""/g' FILE ${INTO_IMPORT}`;
   return `This row has a quote without a closing one, so everything up to line ${lastLine} was skipped. Write quotes inside a text twice ("").`;
 }
 

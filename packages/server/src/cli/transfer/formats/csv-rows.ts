@@ -49,13 +49,13 @@ function rowIn(record: CsvRecord, table: Table, prefix: string, numbers: Numbers
   // Spaces around a key are hard to see in a spreadsheet, and make the key hard to find.
   const key = cellOf(columns.key).trim();
   if (key === '') return { problem: `The key is missing: the cell in "${columns.key}" is empty.` };
-  const lifetime = rowLifetime(columns.ttl && cellOf(columns.ttl));
+  const lifetime = rowLifetime(columns.ttl && cellOf(columns.ttl), columns.expiresAt && cellOf(columns.expiresAt));
   if ('problem' in lifetime) return lifetime;
-  const { ttl } = lifetime;
-  if (columns.value === undefined) return rowOf(prefix + key, { json: objectOf(record.cells, table, numbers) }, ttl);
+  if (columns.value === undefined)
+    return rowOf(prefix + key, { json: objectOf(record.cells, table, numbers) }, lifetime);
   const cell = cellOf(columns.value);
   const json = jsonIn(cell, names.indexOf(columns.value), numbers);
-  return rowOf(prefix + key, json === undefined ? { text: cell } : { json }, ttl);
+  return rowOf(prefix + key, json === undefined ? { text: cell } : { json }, lifetime);
 }
 
 function problemOfCells(cells: readonly string[], { names, separator }: Table): string | undefined {

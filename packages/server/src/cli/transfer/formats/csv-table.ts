@@ -58,8 +58,8 @@ export async function tableOf(
     const header = `Line ${best.header.line} is read as the header. If it has data, put a line with the names of the columns above it.`;
     return { problem: best.hasKey ? columns.problem : `${header} ${columns.problem}` };
   }
-  const { key, value, ttl } = columns;
-  const used = value === undefined ? names.filter(Boolean) : [key, value, ttl];
+  const { key, value, ttl, expiresAt } = columns;
+  const used = value === undefined ? names.filter(Boolean) : [key, value, ttl, expiresAt];
   const twice = used.find((name) => name !== undefined && names.indexOf(name) < names.lastIndexOf(name));
   if (twice !== undefined) return { problem: `There are two columns ${quoted([twice])}. Rename one of them.` };
   const { line } = best.header;

@@ -1,5 +1,6 @@
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
 import { shellWord } from '../columns.ts';
+import { INTO_IMPORT } from '../import-command.ts';
 import { UNREADABLE } from './text-encoding.ts';
 
 /** A file that is neither JSON nor CSV. */
@@ -11,7 +12,7 @@ interface Foreign {
 
 const AS_CSV = 'Save it as "CSV UTF-8" in its program, and import that file.';
 const CONVERT = 'Convert it to CSV or newline-delimited JSON first.';
-const piped = (command: string): string => `Unpack it: ${command} | meridian import`;
+const piped = (command: string): string => `Unpack it: ${command} ${INTO_IMPORT}`;
 
 /** The first bytes of a file, and others that follow near the beginning. Each character is one byte. */
 type Signature = readonly [start: string, inside: string];

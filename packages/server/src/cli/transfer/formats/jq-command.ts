@@ -1,4 +1,5 @@
 import { shellWord } from '../columns.ts';
+import { INTO_IMPORT } from '../import-command.ts';
 
 /** A file that was read, as commands about it need it. */
 export interface ReadFile {
@@ -12,5 +13,5 @@ export function jqCommand(program: string, { name, unpack }: ReadFile, flags = '
   const file = name === 'stdin' ? 'FILE' : shellWord(name);
   const jq = `jq -c ${shellWord(program)}`;
   const convert = unpack === '' ? `${jq} ${file}` : `${unpack} ${file} | ${jq}`;
-  return `${convert} | meridian import${flags}`;
+  return `${convert} ${INTO_IMPORT}${flags}`;
 }

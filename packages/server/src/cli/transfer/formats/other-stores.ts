@@ -7,13 +7,15 @@ interface StoreExport {
   readonly begins: RegExp;
   /** The program that makes rows of it. */
   readonly jq: string;
-  /** What `import` needs beside the rows. */
-  readonly flags?: string;
+  /** The field with the key, unless the user has named one. */
+  readonly key?: string;
+  /** What becomes of keys that would end. The export does not say when. */
+  readonly ends: string;
 }
 
 /** MongoDB's own key. */
 const ID = '_id';
-const TEXT = 'encoding: "base64", contentType: "text/plain"';
+const TEXT = 'encoding: "base64", contentType: "text/plain", ttl: null';
 const BASE64 = '(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?';
 /** A value with its type, such as `{"S":"Tea"}`. */
 const TYPED = String.raw`\{\s*"[^"]*"\s*:\s*\{\s*"(?:S|N|B|BOOL|NULL|M|L|SS|NS|BS)"\s*:`;
@@ -33,30 +35,36 @@ const EXPORTS: readonly StoreExport[] = [
     begins: new RegExp(
       String.raw`^\s*\[\s*\{(\s*"key"\s*:\s*"(?:[^"\\]|\\.)*",\s*"flags"\s*:\s*\d+,\s*"value"\s*:\s*"${BASE64}("|$)|(?=[^{}]*"LockIndex"\s*:)(?=[^{}]*"ModifyIndex"\s*:))`,
     ),
-    jq: `.[] | {key: (.key // .Key), value: (.value // .Value // ""), ${TEXT}}`,
+    jq: `.[] | select((.Session // "") == "") | {key: (.key // .Key), value: (.value // .Value // ""), ${TEXT}}`,
+    ends: 'Locks of sessions would stay for ever. The command leaves them out if the file marks them, which "consul kv export" does not.',
   },
   {
     store: 'etcd',
     begins: /^\s*\{\s*"header"\s*:\s*\{[^{}]*\}\s*,\s*"kvs"\s*:\s*\[/,
-    jq: `.kvs[] | {key: (.key | @base64d), value: (.value // ""), ${TEXT}}`,
+    jq: `.kvs[] | select((.lease // 0 | tostring) == "0") | {key: (.key | @base64d), value: (.value // ""), ${TEXT}}`,
+    ends: 'Keys on a lease, such as locks, would stay for ever, so the command leaves them out.',
   },
   {
     store: 'DynamoDB',
     begins: new RegExp(String.raw`^\s*\{\s*("Items"\s*:\s*\[\s*${TYPED}|"Item"\s*:\s*${TYPED})`),
     jq: UNTYPED,
-    flags: ' --key ATTRIBUTE',
+    key: 'ATTRIBUTE',
+    ends: 'An attribute for the time to live becomes a plain field, and ends no value.',
   },
   {
     store: 'MongoDB',
     begins: /^\s*(\[\s*)?\{\s*"_id"\s*:\s*\{\s*"\$oid"/,
     jq: 'if type == "array" then .[] else . end | ._id |= (."$oid"? // .)',
     // With another field as the key, the rows can be imported as they are.
-    flags: ` --key ${ID}`,
+    key: ID,
+    ends: 'A field with a TTL index becomes a plain field, and ends no value.',
   },
 ];
 
 /** Says how to convert an export of another store, or returns `undefined` if the text is none. */
-export function problemOfExport(text: string, file: ReadFile, { key = ID }: ColumnFlags): string | undefined {
-  const found = EXPORTS.find(({ begins, flags }) => begins.test(text) && (flags !== ` --key ${ID}` || key === ID));
-  return found && `The file is an export of ${found.store}. Convert it: ${jqCommand(found.jq, file, found.flags)}`;
+export function problemOfExport(text: string, file: ReadFile, { key: named }: ColumnFlags): string | undefined {
+  const found = EXPORTS.find(({ begins, key }) => begins.test(text) && (key !== ID || (named ?? ID) === ID));
+  if (!found) return undefined;
+  const flags = found.key === undefined || named !== undefined ? '' : ` --key ${found.key}`;
+  return `The file is an export of ${found.store}. ${found.ends} Convert it: ${jqCommand(found.jq, file, flags)}`;
 }

@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import iconv from 'iconv-lite';
+import { INTO_IMPORT } from '../import-command.ts';
 import { lineEndsIn } from '../lines.ts';
 import { SOME_ENCODINGS, UNREADABLE } from './text-encoding.ts';
 
@@ -11,7 +12,7 @@ const SHOWN_LENGTH = 40;
 export function unreadableText(text: string): string | undefined {
   if (text.includes(UNREADABLE))
     return `The row has bytes that are not valid text. Correct them, or name the encoding of the file, such as --encoding ${WESTERN}.`;
-  if (text.includes('\0')) return "The row has zero bytes. Remove them: tr -d '\\0' < FILE | meridian import";
+  if (text.includes('\0')) return `The row has zero bytes. Remove them: tr -d '\\0' < FILE ${INTO_IMPORT}`;
   return undefined;
 }
 
