@@ -237,9 +237,23 @@ export function sendFailure(
     return;
   }
   const delay = String(error.figures.retryAfterSeconds ?? RETRY_AFTER_SECONDS);
+  if ((status >= 500 || retry === 'retry' || retry === 'later') && isOfEventSource(raw.req)) {
+    // An `EventSource` gives up for good at any other status, and comes back if a stream ends.
+    const event = `retry: ${Number(delay) * 1_000}\nevent: error\ndata: ${renderProblem(error, requestId)}\n\n`;
+    send(http, raw, 200, commonHeaders(requestId, 'text/event-stream') + more, binaryText(event));
+    return;
+  }
   const hints = hintsFor(http, status, raw.req) + (retry === 'later' ? headerLine('Retry-After', delay) : '');
   const headers = commonHeaders(requestId, PROBLEM_TYPE) + more + hints;
   send(http, raw, status, headers, binaryText(renderProblem(error, requestId)));
+}
+
+const WATCH_PATH = /^(?:\/namespaces\/[^/?]+)?\/watch\/?(?:\?|$)/;
+
+/** The TypeScript client accepts the same type, but needs the status to try its next node. It always sends its timeout. */
+function isOfEventSource({ method, url = '', headers }: IncomingMessage): boolean {
+  const isAsked = headers.accept === 'text/event-stream' && headers['meridian-timeout'] === undefined;
+  return isAsked && method === 'GET' && WATCH_PATH.test(url);
 }
 
 /** Refuses a request that the router has not seen yet. */
