@@ -211,6 +211,50 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     ...scene(4),
   },
+  'expiry-counts-as-repeat': {
+    rule: 'an expiry is sent although it has the version of its value',
+    edits: [{ file: `${WATCH}/feed.ts`, find: ' && last.type === type', replacement: '' }],
+    ...scene(5),
+  },
+  'new-source-reviews-nothing': {
+    rule: 'a new source learns when parts of keys expire',
+    edits: [
+      { file: `${WATCH}/catch-up.ts`, find: 'watcher.knownTo !== view.servers &&', replacement: 'watcher.isOver &&' },
+    ],
+    ...scene(6),
+  },
+  'forgotten-expiries-go-unnoticed': {
+    rule: 'a watcher is reset before an expiry that its source has forgotten',
+    edits: [
+      {
+        file: `${WATCH}/partial-expiries.ts`,
+        find: 'atMs >= fromMs && atMs < toMs',
+        replacement: 'atMs === fromMs + toMs',
+      },
+    ],
+    ...scene(7),
+  },
+  'intents-count-as-shown': {
+    rule: 'a key with an intent is not fresh',
+    edits: [{ file: `${WATCH}/unshown-values.ts`, find: 'traceSweep.keysWithIntents(), ', replacement: '' }],
+    ...scene(10),
+  },
+  'busy-key-stays-in-doubt': {
+    rule: 'a busy key gets fresher with each version that its row shows',
+    edits: [
+      {
+        file: `${WATCH}/unshown-values.ts`,
+        find: 'before && this.#reads < READS_MAX',
+        replacement: 'before && this.#reads < 0',
+      },
+    ],
+    ...scene(11),
+  },
+  'waiting-read-goes-back': {
+    rule: 'a read that waits holds back what is older than its tag',
+    edits: [{ file: `${WATCH}/waiting-read.ts`, find: 'waiting.tags ?? []', replacement: '[]' }],
+    ...scene(13),
+  },
   'full-connection-skips-events': {
     rule: 'a watcher whose connection is full goes on at the first event that it has not got',
     edits: [

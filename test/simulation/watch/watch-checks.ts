@@ -112,15 +112,14 @@ export function differenceOf(
   const textOf = (of: readonly SeenValue[]) =>
     of.map(({ body }) => Buffer.from(body).toString('latin1', 0, 40)).join(' | ');
   if (textOf(values) === textOf(read) && values.length === read.length) return undefined;
-  // No event is promised if a part of a record expires, or if a wrong clock has let a value expire for a while.
+  // No event is promised if a wrong clock has let a value expire for a while.
   const nowMs = EPOCH_MS + cluster.time.nowMs;
-  const mayHaveExpiredInPart = rows.some((row) => {
+  const mayHaveExpired = rows.some((row) => {
     const record = decodeStored(row);
     if (!record || (unseenFromMs(row) ?? Infinity) <= nowMs) return false;
-    const hasParts = !isPlainRecord(record) || record.siblings.length + record.ledger.length > 1;
     const hasLifetime = !isPlainRecord(record) || record.siblings.some(({ expiresAtMs }) => expiresAtMs !== null);
     const isSameVersion = held && (held.version !== undefined || descends(versionOf(held), record.vector));
-    return isSameVersion && hasLifetime && (hasParts || cluster.hasHadWrongClock);
+    return isSameVersion && hasLifetime && cluster.hasHadWrongClock;
   });
-  return mayHaveExpiredInPart ? undefined : `has "${textOf(values)}", but a read shows "${textOf(read)}"`;
+  return mayHaveExpired ? undefined : `has "${textOf(values)}", but a read shows "${textOf(read)}"`;
 }

@@ -32,6 +32,8 @@ export interface Position extends Basis {
   /** The place in each source. */
   readonly places: ReadonlyMap<StoreId, Place>;
   readonly cut: Cut | undefined;
+  /** Until this time, a part of a key that the watcher holds may expire while the rest stays. Cursors of release 0.4.0 do not say. */
+  readonly partsUntilMs?: number | undefined;
 }
 
 /** How a node reads a namespace at the moment. */
@@ -57,7 +59,7 @@ export function stepFrom(position: Position, view: View): Step {
   // The watcher may hold writes that were lost with that disk, and no event would take them back.
   if (position.ids.some((id) => isLost(id, view))) return reset('disk');
   const known = position.ids.filter((id) => view.standingOf(id) === 'present');
-  const basis = { ...basisOf(view), ids: [...new Set([...view.ids, ...known])] };
+  const basis = { ...basisOf(view), ids: [...new Set([...view.ids, ...known])], partsUntilMs: position.partsUntilMs };
   const { places, cut } = position;
   const hasSameSources = position.assignment === view.assignment && view.sources.every((id) => places.has(id));
   if (hasSameSources && position.epoch >= view.staysFromEpoch)
@@ -94,6 +96,11 @@ export function basisOf({ namespace, isLww, file, epoch, assignment, ids }: Basi
 
 export function isWalking({ places }: Position): boolean {
   return [...places.values()].some(({ walkFrom }) => walkFrom !== null);
+}
+
+/** Whether a part of a key that the watcher holds may expire after its places. */
+export function awaitsPartialExpiry({ places, partsUntilMs = Number.POSITIVE_INFINITY }: Position): boolean {
+  return [...places.values()].some(({ timeMs }) => timeMs <= partsUntilMs);
 }
 
 /** What holds for all keys, if each of these cuts holds for the keys of one source. */

@@ -35,10 +35,15 @@ export function tagsIn(header: string): string[] {
 /** Whether `If-None-Match` names this ETag. The tag must match in both the version and the form of the value (JSON envelope or raw). */
 export function namesTag(header: string, tag: string): boolean {
   if (header.trim() === '*') return true;
-  return tagsIn(header).some((named) => named === tag || named.replace(CODING, '') === tag);
+  return tagsIn(header).some((named) => isTag(named, tag) || isTag(named.replace(CODING, ''), tag));
 }
 
 /** Whether an `If-Match` header names this version, by the tag of either its JSON envelope or its raw value. */
 export function namesVersion(header: string, versionTag: string): boolean {
-  return namesTag(header, versionTag) || tagsIn(header).some((named) => versionTagOf(named) === versionTag);
+  return namesTag(header, versionTag) || tagsIn(header).some((named) => isTag(versionTagOf(named), versionTag));
+}
+
+/** Up to release 0.4.0, the tag of a record lacked the writes before its last `~` (`writesInTag`). */
+function isTag(named: string, tag: string): boolean {
+  return named === tag || named === tag.slice(tag.lastIndexOf('~') + 1);
 }

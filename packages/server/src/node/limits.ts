@@ -158,6 +158,8 @@ export interface WatchLimits {
   readonly watchersInTurn: number;
   /** How many watchers that are new or behind read pages of their own at the same time. */
   readonly readersMax: number;
+  /** Of how many keys a source remembers when one of their concurrent values expires. Each takes about 200 bytes. */
+  readonly partialExpiriesMax: number;
 }
 
 export const WATCH_LIMITS: WatchLimits = {
@@ -167,6 +169,7 @@ export const WATCH_LIMITS: WatchLimits = {
   batchBytesMax: 16 * 1024,
   watchersInTurn: 128,
   readersMax: 8,
+  partialExpiriesMax: 50_000,
 };
 
 export const CHANNEL_LIMITS = {

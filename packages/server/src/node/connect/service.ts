@@ -55,6 +55,9 @@ export function connectService(
     grants,
     heldLeases,
     promptFlags,
+    chosenFlags,
+    unfinished,
+    traceSweep,
     transactionRouting,
   }: RegisterParts,
   { definitions, namespaces, layoutAgreement, layoutRequests }: LayoutParts,
@@ -93,7 +96,11 @@ export function connectService(
     eventual: new EventualSteps(context, { catalogWatch, quotaCheck, reads, writes, recordWrites, tokens, operations }),
   });
   const watchLimits = { ...WATCH_LIMITS, ...options.watchLimits };
-  const watches = new Watches(context, { namespaces, keyValues, promptFlags, tokens }, watchLimits);
+  const watches = new Watches(
+    context,
+    { namespaces, keyValues, promptFlags, chosenFlags, unfinished, traceSweep, tokens },
+    watchLimits,
+  );
   const channels = new Channels(context, namespaces, new Relay(options.transport, context.clock, options.random));
   const writeProbe = new WriteProbe(context);
   const service = {

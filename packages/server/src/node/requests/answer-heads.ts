@@ -1,6 +1,7 @@
 import type { Context } from '@meridian/core/causality/context';
 import type { SessionToken } from '@meridian/core/coordination/session';
 import type { RecordKey } from '@meridian/core/ids';
+import { writesInTag } from '@meridian/core/watch/tag-order';
 import type { Deadline } from '../deadline.ts';
 import type { Served } from '../replicas/outcomes.ts';
 import type { AnswerHead, Receipt } from '../service/key-values.ts';
@@ -9,7 +10,7 @@ import type { HotRecord } from '../store/hot-records.ts';
 import { roundMs } from '../timing.ts';
 import type { Tokens } from './tokens.ts';
 
-/** The length of an ETag. It is cut from the end of the key's context token, where the signature is. */
+/** An ETag has so many characters from the end of the key's context token, where the signature is. */
 const ETAG_LENGTH = 20;
 
 /** What a client knows once it has the answer: the key's versions, its session's writes, and how stale the answer may be. */
@@ -80,7 +81,8 @@ class MadeWhenRead implements AnswerHead {
   }
 
   get etag(): string {
-    return this.#seen.etag ?? this.context.slice(-ETAG_LENGTH) + (this.#seen.etagSuffix ?? '');
+    const { etag, context, etagSuffix = '' } = this.#seen;
+    return etag ?? writesInTag(context) + this.context.slice(-ETAG_LENGTH) + etagSuffix;
   }
 
   get session(): string {

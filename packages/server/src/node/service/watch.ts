@@ -10,8 +10,8 @@ export interface WatchService {
    * @throws INVALID_CURSOR, NAMESPACE_NOT_FOUND, UPGRADE_NOT_READY, REPLICA_UNAVAILABLE, and RATE_LIMITED if the node has too many watchers
    */
   open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch>;
-  /** Reads a key again and again, until the answer is news to the client or its time is over. Returns the last answer. */
-  readWhenChanged(namespace: string, key: string, waiting: Waiting, options: RequestOptions): Promise<ReadAnswer>;
+  /** Reads a key again and again, until the answer is news to the client or its time is over. Returns the newest answer. */
+  readWhenChanged(namespace: string, key: string, waiting: Waiting, options: RequestOptions): Promise<WaitedAnswer>;
 }
 
 export interface WatchRequest {
@@ -20,6 +20,8 @@ export interface WatchRequest {
   readonly cursor?: string | undefined;
   readonly withValues: boolean;
   readonly progressMs: number;
+  /** The client looks for a better node than its present one. The watch is refused unless this node's `reach` is higher. */
+  readonly reachAbove?: number | undefined;
 }
 
 export interface Watch {
@@ -51,10 +53,26 @@ export interface WatchSink {
 
 export interface Waiting {
   readonly waitMs: number;
+  /** The tags of the versions that the client has. An older answer is never news. */
+  readonly tags?: readonly string[] | undefined;
   readonly isNews: (answer: ReadAnswer) => boolean;
   readonly reidentify: Reidentify;
   /** Resolves if the wait must end early, because the client has left or the node stops. */
   readonly ended: Promise<void>;
+}
+
+export interface WaitedAnswer extends ReadAnswer {
+  /** The replica has not caught up with one of the client's `tags`. The client must not get these values. */
+  readonly isBehind?: true;
+}
+
+export interface Freshness {
+  /** The watcher has every write that any region had acknowledged this long ago. `null` if that is unknown. */
+  readonly stalenessMs: number | null;
+  /** The time since the first event of this connection. It shows a client how long an event was on its way. */
+  readonly elapsedMs: number;
+  /** The share of the namespace's replicas that the node reaches, if that is less than 1. */
+  readonly reach?: number;
 }
 
 interface OfKey {
@@ -75,10 +93,10 @@ export type WatchEvent =
   /** The whole state follows. Keys that it does not name are gone. */
   | { readonly type: 'reset'; readonly reason: ResetReason }
   /** The watcher has caught up. */
-  | { readonly type: 'ready'; readonly stalenessMs: number | null }
+  | (Freshness & { readonly type: 'ready' })
   /** Other stores are read from now on, so changes may come again, and older ones too. */
   | { readonly type: 'moved' }
-  | { readonly type: 'progress'; readonly stalenessMs: number | null };
+  | (Freshness & { readonly type: 'progress' });
 
 /** The rights that a watch needs, at its start and before each batch of events. */
 export function wantedToWatch(

@@ -1,4 +1,5 @@
 import type { NamespaceId } from '@meridian/core/ids';
+import type { Namespace } from '@meridian/core/placement/namespace';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { replicasPerRegion } from './catalog.ts';
@@ -8,15 +9,25 @@ import { replicasPerRegion } from './catalog.ts';
  * held. `null` if one of them has not reported yet. Without a namespace, all stores count.
  */
 export function stalenessMs(
-  { peers, clock, catalog }: Pick<NodeContext, 'peers' | 'clock' | 'catalog'>,
+  context: Pick<NodeContext, 'peers' | 'clock' | 'catalog'>,
   id?: NamespaceId,
 ): number | null {
-  const namespace = id === undefined ? undefined : catalog.byId(id);
-  const isKnown = namespace !== undefined && namespace !== 'dropped';
-  const ofRegisters = isKnown && namespace.mode === 'strong';
+  const namespace = id === undefined ? undefined : context.catalog.byId(id);
+  return stalenessMsIn(context, namespace === 'dropped' ? undefined : namespace);
+}
+
+/** All that the staleness of a namespace depends on. */
+export type NamespaceKind = Pick<Namespace, 'mode' | 'placement' | 'movingFrom'>;
+
+/** Like `stalenessMs`, for namespaces that need not exist. */
+export function stalenessMsIn(
+  { peers, clock }: Pick<NodeContext, 'peers' | 'clock'>,
+  namespace: NamespaceKind | undefined,
+): number | null {
+  const ofRegisters = namespace?.mode === 'strong';
   let oldestMs = Number.POSITIVE_INFINITY;
   for (const [, nodes] of peers.otherStores()) {
-    if (isKnown && replicasPerRegion(namespace, (nodes[0] as Peer).region) === 0) continue;
+    if (namespace && replicasPerRegion(namespace, (nodes[0] as Peer).region) === 0) continue;
     const freshAtMs = latest(nodes, ofRegisters);
     if (freshAtMs === undefined) return null;
     if (freshAtMs < oldestMs) oldestMs = freshAtMs;

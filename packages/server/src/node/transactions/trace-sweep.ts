@@ -47,6 +47,15 @@ export class TraceSweep {
     return this.#traced.size;
   }
 
+  /** Whether it tracks all rows with traces, as far as the store has been scanned. */
+  get knowsAll(): boolean {
+    return !this.#hasMore;
+  }
+
+  *keysWithIntents(): Generator<RecordKey> {
+    for (const [key, { hasIntent }] of this.#traced) if (hasIntent) yield key;
+  }
+
   onRows(rows: readonly StoredRow[]): void {
     for (const { key, record } of rows) {
       const found = tracesIn(record);

@@ -1,11 +1,12 @@
 import type { StoreId } from '@meridian/core/ids';
 import { type Place, placeBefore } from '@meridian/core/watch/place';
-import { basisOf, isWalking, type ResetReason, stepFrom } from '@meridian/core/watch/position';
+import { awaitsPartialExpiry, basisOf, isWalking, type ResetReason, stepFrom } from '@meridian/core/watch/position';
 import { isInScope } from '@meridian/core/watch/scope';
 import type { Clock } from '../../ports/clock.ts';
 import type { WantedKeys } from './page.ts';
-import type { Entry, FetchedPage, Pages } from './pages.ts';
-import { afterPage, placeIn, type Reading, readingAt, stalenessOf, withPlace } from './reading.ts';
+import { type Entry, type FetchedPage, type Pages, partsUntilMsOf } from './pages.ts';
+import { afterPage, placeIn, type Reading, readingAt, withPartsUntil, withPlace } from './reading.ts';
+import { Review } from './review.ts';
 import type { NamespaceView, Views } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
@@ -63,12 +64,16 @@ export class CatchUp {
   /** Reads one page from each source. */
   async #turn(watcher: Watcher): Promise<Next> {
     if (!watcher.takesEvents()) return 'blocked';
-    const { views, pages, clock } = this.#parts;
+    const { views, pages } = this.#parts;
     const view = views.of(watcher.namespace);
     const { scope } = watcher.asked;
     const keys: WantedKeys = { scopes: [scope], has: (key) => isInScope(key, scope) };
     const begun = await this.#begin(watcher, view, keys);
     if (!begun) return 'later';
+    if (watcher.knownTo !== view.servers && view.of.mode === 'eventual' && awaitsPartialExpiry(begun.position))
+      return this.#review(watcher, view, keys, begun);
+    watcher.knownTo = view.servers;
+    watcher.review = undefined;
     const fetched = await Promise.all(
       view.sources.map((source) => pages.fetch(view, source, keys, placeIn(begun, source))),
     );
@@ -82,12 +87,22 @@ export class CatchUp {
     if (fetched.includes(undefined)) return 'later';
     if (!fetched.every((page) => page?.isComplete)) return 'again';
     const reading = watcher.own as Reading;
-    if (!watcher.isReady)
-      watcher.tell({ type: 'ready', stalenessMs: stalenessOf(reading, clock.monotonicMs()) }, reading.position);
-    watcher.isReady = true;
+    if (!watcher.isReady) watcher.tellReady(reading);
     if (fetched.some((page) => page && page.shownAtMs > page.clockMs)) return 'later';
     if (!watcher.isOver) this.#parts.onCaughtUp(watcher, view, reading);
     return 'caught up';
+  }
+
+  /** The watcher's places stand still meanwhile, so it gets the expiries of that time afterwards. */
+  async #review(watcher: Watcher, view: NamespaceView, keys: WantedKeys, reading: Reading): Promise<Next> {
+    const review = watcher.review?.view === view ? watcher.review : new Review(view);
+    watcher.review = review;
+    if (!(await review.readOn(this.#parts.pages, keys))) return 'later';
+    if (review.isDone) {
+      watcher.own = { ...reading, position: { ...reading.position, partsUntilMs: review.partsUntilMs } };
+      watcher.knownTo = view.servers;
+    }
+    return 'again';
   }
 
   /** Finds the watcher's places in the sources of this view. Returns `undefined` if one of them has not answered. */
@@ -115,7 +130,7 @@ export class CatchUp {
       if (!page) return undefined;
       places.set(page.source, { ...page.to, walkFrom: why === 'now' ? null : '' });
     }
-    const reading = readingAt({ ...basisOf(view), places, cut: undefined });
+    const reading = readingAt({ ...basisOf(view), places, cut: undefined, partsUntilMs: 0 });
     watcher.own = reading;
     watcher.isReady = false;
     if (why !== 'now') watcher.tell({ type: 'reset', reason: why }, reading.position);
@@ -126,7 +141,7 @@ export class CatchUp {
   /** Returns whether the client has taken the whole page. */
   async #deliver(watcher: Watcher, view: NamespaceView, page: FetchedPage, keys: WantedKeys): Promise<boolean> {
     const entries = await this.#parts.pages.entriesOf(view, page, keys, watcher.asked.withValues);
-    const before = watcher.own as Reading;
+    const before = withPartsUntil(watcher.own as Reading, partsUntilMsOf(entries));
     const after = afterPage(before, page, view.epoch);
     const upTo = (entry: Entry): Reading =>
       withPlace(before, page.source, placeBefore(entry, placeIn(before, page.source), page.to));

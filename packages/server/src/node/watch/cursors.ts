@@ -55,7 +55,7 @@ function invalid(detail: string): MeridianError {
 }
 
 /** Numbers that may be missing are written plus one, so that 0 stands for none. */
-function encoded({ namespace, isLww, file, epoch, assignment, ids, places, cut }: Position): Uint8Array {
+function encoded({ namespace, isLww, file, epoch, assignment, ids, places, cut, partsUntilMs }: Position): Uint8Array {
   writer.shortText(namespace);
   for (const number of [Number(isLww), file, epoch, assignment, (cut?.epoch ?? -1) + 1, ids.length])
     writer.varint(number);
@@ -69,6 +69,8 @@ function encoded({ namespace, isLww, file, epoch, assignment, ids, places, cut }
       writer.varint(number);
     if (place.walkFrom !== null) writer.blob(encoder.encode(place.walkFrom));
   }
+  // Release 0.4.0 reads no further than this, so both accept each other's cursors.
+  if (partsUntilMs !== undefined) writer.varint(Math.ceil(partsUntilMs));
   return writer.take();
 }
 
@@ -96,5 +98,6 @@ function decoded(reader: ByteReader): Position {
     const place = { sequence, timeMs: reader.varint(), expiredUpTo: reader.varint() as Sequence, untraced: optional() };
     places.set(id, { ...place, walkFrom: reader.varint() === 1 ? decoder.decode(reader.blob()) : null });
   }
-  return { ...basis, ids, places, cut: cutEpoch === null ? undefined : { sequences, epoch: cutEpoch } };
+  const cut = cutEpoch === null ? undefined : { sequences, epoch: cutEpoch };
+  return { ...basis, ids, places, cut, partsUntilMs: reader.isAtEnd ? undefined : reader.varint() };
 }

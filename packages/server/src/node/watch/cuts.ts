@@ -5,14 +5,19 @@ import type { Peer, Unstreamed } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import { PING_MS, UNFLAGGED_MS } from '../limits.ts';
 import { replicasPerRegion } from '../store/catalog.ts';
-import { stalenessMs } from '../store/staleness.ts';
+import { type NamespaceKind, stalenessMsIn } from '../store/staleness.ts';
 
 /** More than are taken while one of them waits for `UNFLAGGED_MS`. */
 const REPORTS_MAX = (2 * UNFLAGGED_MS) / PING_MS;
+/** These are always tracked. Their cuts hold for fewer regions too, so a new namespace has one at once. */
+const EVERYWHERE = {
+  eventual: { mode: 'eventual', placement: 'all' },
+  strong: { mode: 'strong', placement: 'all' },
+} as const;
 
 interface Tracked {
-  /** One of the namespaces that have this mode and these regions. */
-  readonly namespace: Namespace;
+  /** Stands for all namespaces that have this mode and these regions. */
+  readonly namespace: NamespaceKind;
   /** The sequences that the peers had reported by some recent moments, the oldest first. */
   reports: { readonly atMs: number; readonly sequences: VersionVector }[];
   cut: VersionVector;
@@ -37,7 +42,11 @@ export class Cuts {
 
   of(namespace: Namespace): VersionVector {
     const isOfThisDisk = this.#storeId === this.#context.store.id;
-    return (isOfThisDisk && this.#byKind.get(this.#kindOf(namespace))?.cut) || EMPTY_VECTOR;
+    return (isOfThisDisk && this.#trackedFor(namespace)?.cut) || EMPTY_VECTOR;
+  }
+
+  #trackedFor(namespace: NamespaceKind): Tracked | undefined {
+    return this.#byKind.get(this.#kindOf(namespace)) ?? this.#byKind.get(this.#kindOf(EVERYWHERE[namespace.mode]));
   }
 
   onTick(): void {
@@ -49,18 +58,18 @@ export class Cuts {
 
   #trackAll(): void {
     const { catalog, store } = this.#context;
-    const before = this.#storeId === store.id ? this.#byKind : undefined;
+    if (this.#storeId !== store.id) this.#byKind.clear();
     this.#definitions = catalog.fingerprint;
     this.#storeId = store.id;
     this.#byKind = new Map(
-      catalog.all().map((namespace) => {
-        const kind = this.#kindOf(namespace);
-        return [kind, { reports: [], cut: EMPTY_VECTOR, ...before?.get(kind), namespace }];
-      }),
+      [...catalog.all(), ...Object.values(EVERYWHERE)].map((namespace) => [
+        this.#kindOf(namespace),
+        { reports: [], cut: EMPTY_VECTOR, ...this.#trackedFor(namespace), namespace },
+      ]),
     );
   }
 
-  #kindOf(namespace: Namespace): string {
+  #kindOf(namespace: NamespaceKind): string {
     const regions = this.#context.placement.layout.regions.filter(({ name }) => replicasPerRegion(namespace, name) > 0);
     return [namespace.mode, ...regions.map(({ name }) => name)].join(' ');
   }
@@ -77,7 +86,7 @@ export class Cuts {
       return;
     }
     const nowMs = clock.monotonicMs();
-    const freshAtMs = nowMs - (stalenessMs(this.#context, namespace.id) ?? Number.POSITIVE_INFINITY);
+    const freshAtMs = nowMs - (stalenessMsIn(this.#context, namespace) ?? Number.POSITIVE_INFINITY);
     // A stream carries a chosen value only once it is flagged. A node that takes longer than this for it says so in its pings.
     const marginMs = isStrong ? UNFLAGGED_MS : 0;
     const counted = tracked.reports.findLastIndex(({ atMs }) => atMs + marginMs < freshAtMs);
@@ -86,7 +95,7 @@ export class Cuts {
     tracked.reports = [...waiting, { atMs: nowMs, sequences: this.#reported(namespace) }];
   }
 
-  #reported(namespace: Namespace): VersionVector {
+  #reported(namespace: NamespaceKind): VersionVector {
     const { peers } = this.#context;
     const sequences = new Map<StoreId, Sequence>();
     for (const [name] of peers.otherStores()) {

@@ -5,10 +5,11 @@ import { WATCH_SCOPES_MAX } from '@meridian/core/wire/calls';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { PING_MS } from '../limits.ts';
+import type { KeyEvent } from '../service/watch.ts';
 import type { CatchUp } from './catch-up.ts';
 import type { WantedKeys } from './page.ts';
-import type { Entry, FetchedPage, Pages } from './pages.ts';
-import { afterPage, placeIn, type Reading, withPlace } from './reading.ts';
+import { type Entry, type FetchedPage, type Pages, partsUntilMsOf } from './pages.ts';
+import { afterPage, placeIn, type Reading, withPartsUntil, withPlace } from './reading.ts';
 import type { NamespaceView } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
@@ -53,8 +54,8 @@ export class Feed {
   /** What the sources are asked for. It may have keys of members that have left. */
   #scopes: readonly Scope[] | undefined;
   #reading: Reading;
-  /** Rows of registers are written several times for one value. */
-  #versions = new Map<RecordKey, number>();
+  /** The last event of each register, whose row is written several times for one value. */
+  #lastEvents = new Map<RecordKey, Pick<KeyEvent, 'type' | 'version'>>();
   /** Pages are delivered one at a time, so that the cursor of one never covers another that is half delivered. */
   #delivered: Promise<unknown> = Promise.resolve();
   /** For each source that waits for a change, what gives up that wait. */
@@ -146,6 +147,7 @@ export class Feed {
 
   async #deliver(page: FetchedPage, entries: readonly Entry[], joining: ReadonlySet<Member>): Promise<void> {
     const { clock, watchersInTurn } = this.#parts;
+    this.#reading = withPartsUntil(this.#reading, partsUntilMsOf(entries));
     const after = afterPage(this.#reading, page, this.view.epoch);
     let served = 0;
     for (const [member, its] of this.#batchesOf(page, entries, joining)) {
@@ -157,6 +159,7 @@ export class Feed {
       const { own, unserved } = member;
       if (!own || unserved?.size || !this.view.sources.every((id) => isSamePlace(placeIn(own, id), placeIn(after, id))))
         continue;
+      this.#reading = withPartsUntil(this.#reading, own.position.partsUntilMs ?? 0);
       member.own = undefined;
       member.unserved = undefined;
       this.#joining.delete(member);
@@ -183,16 +186,19 @@ export class Feed {
     return batches;
   }
 
-  #isRepeated({ list, key, event: { version } }: Entry): boolean {
+  /** An expiry has the version of its value. If the row is written just then, no other list tells of it. */
+  #isRepeated({ list, key, event: { type, version } }: Entry): boolean {
     if (version === undefined || list !== WRITTEN) return false;
-    if (this.#versions.get(key) === version) return true;
-    if (this.#versions.size === VERSIONS_MAX) this.#versions = new Map();
-    this.#versions.set(key, version);
+    const last = this.#lastEvents.get(key);
+    if (last?.version === version && last.type === type) return true;
+    if (this.#lastEvents.size === VERSIONS_MAX) this.#lastEvents = new Map();
+    this.#lastEvents.set(key, { type, version });
     return false;
   }
 
   #serve(member: Member, page: FetchedPage, entries: readonly Entry[], ofFeed: Reading): void {
-    const { watcher, own } = member;
+    const { watcher } = member;
+    const own = member.own && withPartsUntil(member.own, partsUntilMsOf(entries));
     const before = own ?? this.#reading;
     if (own && isBehind(page, own)) {
       this.#remove(member);

@@ -15,6 +15,7 @@ import type { SeenValue } from '../service/key-values.ts';
 import type { KeyEvent } from '../service/watch.ts';
 import { within } from '../timing.ts';
 import { callOf, type Page, type PageRequest, pageIn, type WantedKeys } from './page.ts';
+import { partialEndsOf } from './partial-expiries.ts';
 import type { WatchSource } from './source.ts';
 import type { NamespaceView, Views } from './views.ts';
 
@@ -36,6 +37,12 @@ export interface FetchedPage extends Page {
 export interface Entry extends RowPlace {
   readonly event: KeyEvent;
   readonly bytes: number;
+  /** When the last part of its row expires that the rest outlasts, or 0. */
+  readonly partsUntilMs: number;
+}
+
+export function partsUntilMsOf(entries: readonly Entry[]): number {
+  return entries.reduce((lastMs, { partsUntilMs }) => Math.max(lastMs, partsUntilMs), 0);
 }
 
 /** Fetches pages from this node's store or from a peer, and makes events of their rows. */
@@ -101,7 +108,16 @@ export class Pages {
         (sum, { plainBytes, body }) => sum + (plainBytes ?? body.length),
         EVENT_BYTES,
       );
-      return { list, key, sequence, timeMs, event, bytes: key.length + (withValues ? size : EVENT_BYTES) };
+      const partsUntilMs = Math.max(0, ...partialEndsOf(record, bytes));
+      return {
+        list,
+        key,
+        sequence,
+        timeMs,
+        event,
+        bytes: key.length + (withValues ? size : EVENT_BYTES),
+        partsUntilMs,
+      };
     });
     const values = withValues ? entries.flatMap(({ event }) => valuesOf(event)) : [];
     if (values.every(({ plainBytes }) => plainBytes === undefined)) return entries;

@@ -1,30 +1,41 @@
-import type { RecordKey, Sequence } from '@meridian/core/ids';
-import { KeyParts } from '@meridian/core/shown/key-parts';
+import type { VersionedRecord } from '@meridian/core/causality/record';
+import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/ids';
+import { endsIn } from '@meridian/core/shown/key-parts';
 import { EXPIRED, type RowPlace } from '@meridian/core/watch/place';
 import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { deadFromMs } from '@meridian/core/wire/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 
-const KEYS_MAX = 10_000;
+/** The times at which a part of a record expires while the rest stays: one of several concurrent values, or a value beside a ledger. */
+export function partialEndsOf(record: VersionedRecord, bytes: Uint8Array): readonly number[] {
+  if (record.siblings.length + record.ledger.length < 2 && !record.changes) return [];
+  const deadMs = deadFromMs(bytes) ?? Number.POSITIVE_INFINITY;
+  return [...new Set(endsIn(record))].filter((endMs) => endMs < deadMs);
+}
 
 /**
- * Remembers when a part of a record expires while the rest stays: one of several concurrent values, or a value beside a ledger. The store's
- * index has only the time at which all of a row is dead. This class knows only the rows that this process has given to watchers.
+ * Remembers the partial expiries of the rows that this process has given to watchers. The store's index has only the time at which all of
+ * a row is dead.
  */
 export class PartialExpiries {
+  readonly #keysMax: number;
   readonly #byKey = new Map<RecordKey, { readonly sequence: Sequence; readonly endsMs: readonly number[] }>();
+  /** The times at which watchers must be reset, because expiries were forgotten that they have yet to learn of. */
+  readonly #resetsAtMs = new Map<NamespaceId, readonly number[]>();
 
-  onServed({ key, sequence, record: bytes }: StoredRow): void {
+  constructor(keysMax: number) {
+    this.#keysMax = keysMax;
+  }
+
+  onServed({ key, sequence, record: bytes }: StoredRow, nowMs: number): void {
     if (isRegisterBytes(bytes)) return;
+    // Pages are read side by side, so an older version of the row can come last.
+    if ((this.#byKey.get(key)?.sequence ?? 0) > sequence) return;
     this.#byKey.delete(key);
-    const record = decodeRecord(bytes);
-    if (record.siblings.length + record.ledger.length < 2 && !record.changes) return;
-    const deadMs = deadFromMs(bytes) ?? Number.POSITIVE_INFINITY;
-    const endsMs = [...new Set(new KeyParts(record).ends)].filter((endMs) => endMs < deadMs);
-    if (endsMs.length === 0) return;
-    if (this.#byKey.size === KEYS_MAX) this.#byKey.delete(this.#byKey.keys().next().value as RecordKey);
-    this.#byKey.set(key, { sequence, endsMs });
+    const endsMs = partialEndsOf(decodeRecord(bytes), bytes);
+    if (endsMs.length > 0) this.#byKey.set(key, { sequence, endsMs });
+    if (this.#byKey.size > this.#keysMax) this.#forgetHalf(nowMs);
   }
 
   /** The expiries from one time to another, both included. Their rows may have changed since. */
@@ -32,5 +43,32 @@ export class PartialExpiries {
     for (const [key, { sequence, endsMs }] of this.#byKey)
       for (const timeMs of endsMs)
         if (timeMs >= fromMs && timeMs <= toMs) yield { list: EXPIRED, key, sequence, timeMs };
+  }
+
+  /** Whether a watcher that goes from one time to the other could miss an expiry. */
+  hasForgotten(namespace: NamespaceId, fromMs: number, toMs: number): boolean {
+    return this.#resetsAtMs.get(namespace)?.some((atMs) => atMs >= fromMs && atMs < toMs) ?? false;
+  }
+
+  /** Keeps the keys whose next expiry comes first. */
+  #forgetHalf(nowMs: number): void {
+    const byNextEnd = [...this.#byKey]
+      .map(([key, { endsMs }]) => {
+        const nextMs = Math.min(Number.MAX_SAFE_INTEGER, ...endsMs.filter((endMs) => endMs > nowMs));
+        return { key, endsMs, nextMs };
+      })
+      .sort((one, other) => one.nextMs - other.nextMs);
+    for (const { key, endsMs } of byNextEnd.slice(this.#keysMax / 2)) {
+      this.#byKey.delete(key);
+      for (const endMs of endsMs) this.#resetAt(namespaceIdOf(key), endMs, nowMs);
+    }
+  }
+
+  /** Two times are enough: the last that is over, for watchers that are behind, and the first to come. A reset brings the later ones. */
+  #resetAt(namespace: NamespaceId, endMs: number, nowMs: number): void {
+    const times = [...(this.#resetsAtMs.get(namespace) ?? []), endMs];
+    const lastMs = Math.max(...times.filter((atMs) => atMs <= nowMs));
+    const nextMs = Math.min(...times.filter((atMs) => atMs > nowMs));
+    this.#resetsAtMs.set(namespace, [lastMs, nextMs]);
   }
 }

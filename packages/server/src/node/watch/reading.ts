@@ -27,6 +27,14 @@ export function withPlace({ position, vouched }: Reading, source: StoreId, place
   return { position: { ...position, places: new Map(position.places).set(source, place) }, vouched };
 }
 
+/** Call it before the watcher gets rows of which parts expire up to this time. */
+export function withPartsUntil(reading: Reading, partsUntilMs: number): Reading {
+  const { position } = reading;
+  return partsUntilMs > (position.partsUntilMs ?? 0)
+    ? { ...reading, position: { ...position, partsUntilMs } }
+    : reading;
+}
+
 /** After all events of a page. `epoch` is the one in which this node has asked for it. */
 export function afterPage(before: Reading, page: FetchedPage, epoch: number): Reading {
   const { source, to, freshAtMs } = page;

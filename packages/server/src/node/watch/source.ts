@@ -18,6 +18,7 @@ import type { Cuts } from './cuts.ts';
 import type { Page, PageRequest, PageRow } from './page.ts';
 import { PartialExpiries } from './partial-expiries.ts';
 import { isWanted, rangeOf, SourceRows } from './source-rows.ts';
+import type { UnshownValues } from './unshown-values.ts';
 
 /** The clocks of two nodes differ by less than this. A place that is further ahead comes from a clock that was wrong. */
 const CLOCKS_APART_MS = 5_000;
@@ -35,15 +36,18 @@ export class WatchSource {
   readonly #cuts: Cuts;
   readonly #flags: PromptFlags;
   readonly #limits: WatchLimits;
-  readonly #partial = new PartialExpiries();
+  readonly #unshown: UnshownValues;
+  readonly #partial: PartialExpiries;
   readonly #rows: SourceRows;
   readonly #waiters = new Set<Waiter>();
 
-  constructor(context: NodeContext, cuts: Cuts, flags: PromptFlags, limits: WatchLimits) {
+  constructor(context: NodeContext, cuts: Cuts, flags: PromptFlags, unshown: UnshownValues, limits: WatchLimits) {
     this.#context = context;
     this.#cuts = cuts;
     this.#flags = flags;
+    this.#unshown = unshown;
     this.#limits = limits;
+    this.#partial = new PartialExpiries(limits.partialExpiriesMax);
     this.#rows = new SourceRows(
       context.store,
       { rowsMax: limits.pageRowsMax, bytesMax: limits.pageBytesMax },
@@ -140,7 +144,8 @@ export class WatchSource {
       cut: this.#cuts.of(namespace),
       epoch: catalog.layout.epoch,
       waitedMs: Math.floor(clock.monotonicMs() - beganAtMs),
-      stalenessMs: stalenessMs(this.#context, namespace.id),
+      stalenessMs:
+        namespace.mode === 'strong' ? this.#unshown.stalenessMs(request) : stalenessMs(this.#context, namespace.id),
     };
     const found = await this.#rows.after(request, from, before.clockMs);
     // And what was removed must be looked at afterwards.
@@ -149,11 +154,12 @@ export class WatchSource {
     if (catalog.layout.epoch > before.epoch + 1) throw notReady();
     const untracedTimes = this.#untracedTimes(request, before.clockMs);
     const to = { ...found.to, untraced: sumOf(untracedTimes) };
-    const reset = to.sequence < from.sequence ? 'disk' : this.#whyReset(request, from, untracedTimes, before.clockMs);
+    const reset =
+      to.sequence < from.sequence ? 'disk' : this.#whyReset(request, from, to, untracedTimes, before.clockMs);
     if (reset) return { ...before, reset, rows: [], to: from, isComplete: false };
     const rows = this.#fitting(found.rows);
     const next = found.rows[rows.length];
-    const served = rows.filter((row) => this.#isServed(row));
+    const served = rows.filter((row) => this.#isServed(row, before.clockMs));
     return {
       ...before,
       reset,
@@ -166,6 +172,7 @@ export class WatchSource {
   #whyReset(
     { namespace }: PageRequest,
     from: Place,
+    to: Place,
     untracedTimes: readonly number[],
     clockMs: number,
   ): ResetReason | null {
@@ -173,6 +180,7 @@ export class WatchSource {
     const { upTo = 0, expiredUpToMs = 0 } = this.#context.localStore.removedFrom(namespace) ?? {};
     if (upTo > from.sequence) return 'removed';
     if (expiredUpToMs >= from.timeMs && expiredUpToMs <= clockMs + CLOCKS_APART_MS) return 'removed';
+    if (this.#partial.hasForgotten(namespace, from.timeMs, to.timeMs)) return 'removed';
     const isUntraced =
       from.untraced === null
         ? Math.max(...untracedTimes) > from.timeMs - CLOCKS_APART_MS
@@ -202,9 +210,9 @@ export class WatchSource {
   }
 
   /** A damaged row is left out. It is replaced from the other replicas, and then comes as a change. */
-  #isServed(row: PageRow): boolean {
+  #isServed(row: PageRow, clockMs: number): boolean {
     const isWhole = isReadable(row.record);
-    if (isWhole) this.#partial.onServed(row);
+    if (isWhole) this.#partial.onServed(row, clockMs);
     else this.#context.localStore.onDamaged(row.key);
     return isWhole;
   }

@@ -20,6 +20,8 @@ const LAST_PHASES = 3;
 export interface NamespaceView extends View {
   readonly of: Namespace;
   readonly sourceOf: (key: RecordKey) => StoreId;
+  /** Names the sources and the processes that answer for them. It changes when one of these may have restarted. */
+  readonly servers: string;
 }
 
 interface Known {
@@ -60,7 +62,7 @@ export class Views {
     const stores = placement.allStores().filter(({ region }) => replicasPerRegion(namespace, region) > 0);
     const ids = stores.flatMap((store) => this.#idOf(store.name) ?? []);
     const usable = ids.filter((id) => this.#isUsable(storeNameOf(id)));
-    const state = `${catalog.fingerprint} ${ids.join()} ${usable.join()}`;
+    const state = `${catalog.fingerprint} ${ids.join()} ${this.#serversOf(usable)}`;
     if (before?.state === state) return before.view;
     const [region, assigned] = this.#assign(namespace, usable, before?.region);
     const view = this.#viewOf(namespace, ids, assigned);
@@ -84,6 +86,15 @@ export class Views {
     const { self, store, peers, catalog } = this.#context;
     const id = name === self.store ? store.id : peers.ofStore(name)?.storeId;
     return id && !catalog.layout.isRetired(id) ? id : undefined;
+  }
+
+  #serversOf(ids: readonly StoreId[]): string {
+    const { self, peers } = this.#context;
+    const named = ids.map((id) => {
+      const peer = storeNameOf(id) === self.store ? undefined : peers.ofStore(storeNameOf(id));
+      return peer ? `${id} ${peer.node} ${peer.upAtMs}` : id;
+    });
+    return named.join();
   }
 
   #isUsable(name: StoreName): boolean {
@@ -145,6 +156,7 @@ export class Views {
       assignment: Number(BigInt.asUintN(32, hashes.text(assigned.join()))),
       ids,
       sources,
+      servers: this.#serversOf(sources),
       staysFromEpoch: since - LAST_PHASES,
       // Only in the second phase of a change is it certain that all stores send their writes to the new replicas too.
       movesFromEpoch: isNewLayout ? since + 1 : since - LAST_PHASES,
@@ -158,7 +170,7 @@ export class Views {
   }
 }
 
-function isSame(one: View, other: View): boolean {
-  const fields = ['namespace', 'isLww', 'epoch', 'assignment'] as const;
+function isSame(one: NamespaceView, other: NamespaceView): boolean {
+  const fields = ['namespace', 'isLww', 'epoch', 'assignment', 'servers'] as const;
   return fields.every((field) => one[field] === other[field]) && one.ids.join() === other.ids.join();
 }

@@ -1,30 +1,34 @@
+import { lacksWriteOf, showsExpiredOf } from '@meridian/core/watch/tag-order';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { Clock } from '../../ports/clock.ts';
 import { Deadline } from '../deadline.ts';
 import type { ReadAnswer } from '../service/key-values.ts';
-import type { RightsCheck, Waiting, Watch, WatchSink } from '../service/watch.ts';
+import type { Level } from '../service/request.ts';
+import type { RightsCheck, WaitedAnswer, Waiting, Watch, WatchSink } from '../service/watch.ts';
 
 /**
  * After an event, the key is read again after pauses that double from the first time to the second. The read may go to another replica than
  * the event came from, or to a cache, and so miss the change.
  */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [25, 10_000];
-/** How often the key is read while it cannot be watched, for example because a store of another key is down. */
+/** How often the key is read while its replica is behind the client, or while it cannot be watched because a store is down. */
 const POLL_MS = 250;
 
 interface WaitedKey {
   /** Checks the client's right first, if it is given. */
-  readonly read: (client?: RightsCheck) => ReadAnswer | Promise<ReadAnswer>;
+  readonly read: (client?: RightsCheck, level?: Level) => ReadAnswer | Promise<ReadAnswer>;
   readonly watch: (sink: WatchSink) => Promise<Watch>;
   /** Counts the read as a watcher, although it has none. @throws RATE_LIMITED */
   readonly poll: () => Watch;
 }
 
 /** See `WatchService.readWhenChanged`. The key is read once more when its watch is ready, so that no change in between is missed. */
-export async function readWhenChanged(clock: Clock, waiting: Waiting, key: WaitedKey): Promise<ReadAnswer> {
+export async function readWhenChanged(clock: Clock, waiting: Waiting, key: WaitedKey): Promise<WaitedAnswer> {
   const deadline = new Deadline(clock, waiting.waitMs);
-  let answer = await key.read();
-  if (waiting.isNews(answer) || deadline.isOver) return answer;
+  const reads = new ForwardReads(clock, key, waiting.tags ?? []);
+  const isNews = (found: WaitedAnswer): boolean => !found.isBehind && waiting.isNews(found);
+  let answer = await reads.next();
+  if (isNews(answer) || deadline.isOver) return answer;
   const alarm = new Alarm(clock, waiting);
   let watch = await key.watch(alarm).catch((error: unknown) => {
     if (!(error instanceof MeridianError)) throw error;
@@ -32,14 +36,63 @@ export async function readWhenChanged(clock: Clock, waiting: Waiting, key: Waite
     return undefined;
   });
   try {
-    for (let isPolling = false; !waiting.isNews(answer) && !deadline.isOver && !alarm.hasEnded; ) {
+    for (let isPolling = false; !isNews(answer) && !deadline.isOver && !alarm.hasEnded; ) {
       if (alarm.hasFailed && !isPolling) [watch, isPolling] = [key.poll(), true];
-      await alarm.next(deadline.leftMs);
-      if (!alarm.hasEnded) answer = await key.read(await waiting.reidentify());
+      await alarm.next(Math.min(deadline.leftMs, reads.isBehind ? POLL_MS : PAUSE_MS_MAX));
+      if (!alarm.hasEnded) answer = await reads.next(await waiting.reidentify());
     }
     return answer;
   } finally {
     watch?.close();
+  }
+}
+
+/** Reads a key, and holds back answers that are older than what the client has, or than an earlier answer. */
+class ForwardReads {
+  /** Whether the last read was held back. */
+  isBehind = false;
+  readonly #clock: Clock;
+  readonly #key: WaitedKey;
+  #newest: ReadAnswer | undefined;
+  #tags: readonly string[];
+  /** The writes in the tags were made before this time. */
+  #tagsAtMs: number;
+
+  constructor(clock: Clock, key: WaitedKey, tags: readonly string[]) {
+    this.#clock = clock;
+    this.#key = key;
+    this.#tags = tags;
+    this.#tagsAtMs = clock.monotonicMs();
+  }
+
+  async next(client?: RightsCheck): Promise<WaitedAnswer> {
+    const askedAtMs = this.#clock.monotonicMs();
+    const answer = await this.#key.read(client);
+    const { etag } = answer.head;
+    this.isBehind =
+      this.#tags.some((tag) => showsExpiredOf(etag, answer.values.length, tag)) ||
+      (this.#lacksWrite(answer) && !(await this.#areWritesGone(answer, askedAtMs)));
+    if (this.isBehind) return this.#newest ?? { ...answer, isBehind: true };
+    this.#newest = answer;
+    this.#tags = [etag];
+    this.#tagsAtMs = this.#clock.monotonicMs();
+    return answer;
+  }
+
+  #lacksWrite({ head }: ReadAnswer): boolean {
+    return this.#tags.some((tag) => lacksWriteOf(head.etag, tag));
+  }
+
+  /** A replica that has all writes of that time, and still lacks those of the tags, has removed them. Or they were lost with a disk. */
+  async #areWritesGone(answer: ReadAnswer, askedAtMs: number): Promise<boolean> {
+    const { version, receipt } = answer.head;
+    // The versions of a register rise over its removal, and a strong read is never behind.
+    if (version !== undefined && version > 0) return receipt.level === 'strong';
+    // A majority may lack a write of level `eventual`, however old that is.
+    const isOfMajority = version === undefined && (receipt.level === 'quorum' || receipt.level === 'strong');
+    const ofOne = isOfMajority ? await this.#key.read(undefined, 'eventual') : answer;
+    const { stalenessMs } = ofOne.head.receipt;
+    return this.#lacksWrite(ofOne) && stalenessMs !== null && askedAtMs - stalenessMs >= this.#tagsAtMs;
   }
 }
 

@@ -2,6 +2,7 @@ import type { Position, ResetReason } from '@meridian/core/watch/position';
 import type { Clock } from '../../ports/clock.ts';
 import type { RequestOptions } from '../service/request.ts';
 import {
+  type Freshness,
   type RightsCheck,
   type WatchEvent,
   type WatchRequest,
@@ -11,11 +12,13 @@ import {
 import type { Cursors } from './cursors.ts';
 import type { Entry } from './pages.ts';
 import { type Reading, stalenessOf } from './reading.ts';
+import type { Review } from './review.ts';
 
 export interface WatcherParts {
   readonly clock: Clock;
   readonly cursors: Cursors;
   readonly batchBytesMax: number;
+  readonly reachIn: (namespace: string) => number;
   readonly onEnd: (watcher: Watcher) => void;
 }
 
@@ -38,6 +41,9 @@ export class Watcher {
   /** Whether it has got `ready` since it began or was reset. */
   isReady = false;
   isOver = false;
+  /** The `servers` of the view whose sources know when parts of its keys expire. */
+  knownTo: string | undefined;
+  review: Review | undefined;
   readonly #sink: WatchSink;
   readonly #options: RequestOptions;
   readonly #parts: WatcherParts;
@@ -46,6 +52,7 @@ export class Watcher {
   #checked: RightsCheck | undefined;
   #checking: Promise<void> | undefined;
   #progressDueAtMs: number;
+  #firstSentAtMs: number | undefined;
 
   constructor(
     namespace: string,
@@ -116,14 +123,19 @@ export class Watcher {
         bytes += entry.bytes;
       }
       const position = at === entries.length ? end : before?.(entries[at] as Entry);
-      this.#sink.send(events, position && this.#cursorOf(position));
+      this.#send(events, position);
     }
     return undefined;
   }
 
   /** Sends an event that is about the stream, and not about a key. It is small, so it needs no room. */
   tell(event: WatchEvent, position: Position | undefined): void {
-    if (!this.isOver) this.#sink.send([event], position && this.#cursorOf(position));
+    if (!this.isOver) this.#send([event], position);
+  }
+
+  tellReady(reading: Reading): void {
+    this.isReady = true;
+    this.tell({ type: 'ready', ...this.#freshnessOf(reading) }, reading.position);
   }
 
   tellProgressIfDue(nowMs: number): void {
@@ -131,12 +143,22 @@ export class Watcher {
     // Count from when it was due, or each interval would be rounded up to the node's ticks.
     this.#progressDueAtMs = Math.max(this.#progressDueAtMs + this.asked.progressMs, nowMs);
     const reading = this.membership?.reading() ?? (typeof this.own === 'string' ? undefined : this.own);
-    const stalenessMs = reading && this.isReady ? stalenessOf(reading, nowMs) : null;
-    this.tell({ type: 'progress', stalenessMs }, reading?.position);
+    this.tell({ type: 'progress', ...this.#freshnessOf(reading) }, reading?.position);
   }
 
-  #cursorOf(position: Position): string {
-    return this.#parts.cursors.textOf(position, this.#tag);
+  #freshnessOf(reading: Reading | undefined): Freshness {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const reach = this.#parts.reachIn(this.namespace);
+    return {
+      stalenessMs: reading && this.isReady ? stalenessOf(reading, nowMs) : null,
+      elapsedMs: Math.floor(nowMs - (this.#firstSentAtMs ?? nowMs)),
+      ...(reach < 1 && { reach }),
+    };
+  }
+
+  #send(events: readonly WatchEvent[], position: Position | undefined): void {
+    this.#firstSentAtMs ??= this.#parts.clock.monotonicMs();
+    this.#sink.send(events, position && this.#parts.cursors.textOf(position, this.#tag));
   }
 
   fail(error: unknown): void {

@@ -8,9 +8,8 @@ import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { PromptFlags } from '../registers/chosen/prompt-flags.ts';
 import type { KeyValues } from '../requests/key-values.ts';
 import type { Tokens } from '../requests/tokens.ts';
-import type { ReadAnswer } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { Waiting, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
+import type { WaitedAnswer, Waiting, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
 import { inBackground } from '../timing.ts';
 import { CatchUp } from './catch-up.ts';
 import { Cursors } from './cursors.ts';
@@ -18,13 +17,15 @@ import { Cuts } from './cuts.ts';
 import { Feed, type FeedParts } from './feed.ts';
 import { requestIn, resultOf } from './page.ts';
 import { Pages } from './pages.ts';
+import { reachOf } from './reach.ts';
 import { type Reading, readingAt } from './reading.ts';
 import { WatchSource } from './source.ts';
+import { type UnshownParts, UnshownValues } from './unshown-values.ts';
 import { type NamespaceView, Views } from './views.ts';
 import { readWhenChanged } from './waiting-read.ts';
 import { Watcher, type WatcherParts } from './watcher.ts';
 
-interface WatchParts {
+interface WatchParts extends UnshownParts {
   readonly namespaces: Namespaces;
   readonly keyValues: KeyValues;
   readonly promptFlags: PromptFlags;
@@ -58,7 +59,7 @@ export class Watches implements WatchService {
     this.#parts = parts;
     this.#limits = limits;
     this.#cuts = new Cuts(context);
-    this.#source = new WatchSource(context, this.#cuts, parts.promptFlags, limits);
+    this.#source = new WatchSource(context, this.#cuts, parts.promptFlags, new UnshownValues(context, parts), limits);
     const views = new Views(context);
     const pages = new Pages(context, this.#source, views, parts.tokens);
     const catchUp = new CatchUp({
@@ -75,6 +76,7 @@ export class Watches implements WatchService {
       clock,
       cursors: new Cursors(seal, hashes),
       batchBytesMax: limits.batchBytesMax,
+      reachIn: (name) => this.#reachIn(name),
       onEnd: (watcher) => this.#watchers.delete(watcher),
     };
     this.#feedParts = {
@@ -100,6 +102,11 @@ export class Watches implements WatchService {
     const position =
       cursor && cursor !== 'now' ? cursors.open(cursor, cursors.tagOf(namespace, asked.scope)) : undefined;
     this.#views.of(namespace);
+    if (asked.reachAbove !== undefined && this.#reachIn(namespace) <= asked.reachAbove)
+      throw new MeridianError(
+        'REPLICA_UNAVAILABLE',
+        "This node reaches no more replicas than the watcher's present one.",
+      );
     this.#ensureRoom();
     const anew = cursor === 'now' ? 'now' : cursor ? 'cursor' : 'start';
     const watcher = new Watcher(
@@ -115,7 +122,7 @@ export class Watches implements WatchService {
     return watcher;
   }
 
-  readWhenChanged(namespace: string, key: string, waiting: Waiting, options: RequestOptions): Promise<ReadAnswer> {
+  readWhenChanged(namespace: string, key: string, waiting: Waiting, options: RequestOptions): Promise<WaitedAnswer> {
     const asked = {
       scope: { text: key, isPrefix: false },
       cursor: 'now',
@@ -123,9 +130,9 @@ export class Watches implements WatchService {
       progressMs: waiting.waitMs,
     };
     return readWhenChanged(this.#context.clock, waiting, {
-      read: (client) => {
+      read: (client, level = options.level) => {
         client?.checkAhead({ verb: 'read', namespace, key }, options);
-        return this.#parts.keyValues.get(namespace, key, options);
+        return this.#parts.keyValues.get(namespace, key, { ...options, level });
       },
       watch: (sink) => this.open(namespace, asked, sink, options),
       poll: () => {
@@ -134,6 +141,11 @@ export class Watches implements WatchService {
         return { close: () => this.#polling-- };
       },
     });
+  }
+
+  #reachIn(name: string): number {
+    const namespace = this.#context.catalog.get(name);
+    return namespace ? reachOf(this.#context, namespace) : 1;
   }
 
   #ensureRoom(): void {

@@ -1,10 +1,11 @@
-import { namesTag, namesVersion, rawTag } from '@meridian/core/wire/entity-tags';
+import { namesTag, namesVersion, rawTag, tagsIn, versionTagOf } from '@meridian/core/wire/entity-tags';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { JSON_MEDIA } from '@meridian/core/wire/media-types';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import type { AnswerHead, ReadAnswer, SeenValue } from '../../../node/service/key-values.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
+import type { WaitedAnswer } from '../../../node/service/watch.ts';
 import { wantedCodings } from '../../codings.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { JsonWriter } from '../../json/writer.ts';
@@ -41,7 +42,7 @@ const ReadQuery = strictObject({
   wait: Type.Optional(
     Type.String({
       description:
-        'Waits this long for a change, such as `30s`: while `If-None-Match` fits, or without that header while the key has no value. If nothing changes, the answer is that of a read without it.',
+        'Waits this long for a change, such as `30s`: while `If-None-Match` fits, or without that header while the key has no value. It never answers with an older version than that of `If-None-Match`. If nothing changes, the answer is `304` or `404`.',
     }),
   ),
 });
@@ -49,6 +50,8 @@ const ReadQuery = strictObject({
 /** A browser must neither guess the type of a raw value nor run it. */
 const RAW_POLICY = "Content-Security-Policy: sandbox; default-src 'none'\r\n";
 const VARY = 'Vary: Accept, Accept-Encoding\r\n';
+/** A read that waits compares each answer with so many tags of `If-None-Match`. */
+const TAGS_MAX = 8;
 const ETAG = /^ETag: "(.*)"\r$/m;
 
 export function getValueRoute(app: App, http: HttpContext, base: Base): void {
@@ -100,13 +103,16 @@ async function readWhenChanged(
   key: string,
   waitMs: number,
   options: RequestOptions,
-): Promise<ReadAnswer> {
+): Promise<WaitedAnswer> {
   const known = request.headers['if-none-match'];
   const isNews = ({ values, head }: ReadAnswer): boolean =>
     known === undefined ? values.length > 0 : values.length === 0 || !namesVersion(known, head.etag);
   const { promise: ended, resolve: end } = Promise.withResolvers<void>();
   const waiting = {
     waitMs: http.closesConnections ? 0 : waitMs,
+    tags: tagsIn(known ?? '')
+      .slice(0, TAGS_MAX)
+      .map(versionTagOf),
     isNews,
     ended,
     reidentify: reidentifier(http, request, options),
@@ -124,8 +130,15 @@ function sendAnswer(
   request: FastifyRequest,
   reply: FastifyReply,
   key: string,
-  answer: ReadAnswer,
+  answer: WaitedAnswer,
 ): void | Promise<void> {
+  if (answer.isBehind) {
+    // The client keeps what it has, and so gets neither the tag nor the context of the older version.
+    const [known = ''] = tagsIn(request.headers['if-none-match'] ?? '');
+    const { session, receipt } = answer.head;
+    const headers = headersWithoutBody(request, known) + VARY + keyHeaders(request, { session, receipt });
+    return send(http, reply.raw, 304, headers);
+  }
   const winner = answer.values[0];
   if (winner === undefined) {
     sendKeyNotFound(http, request, reply, key, answer.head);

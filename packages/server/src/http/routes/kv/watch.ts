@@ -30,6 +30,11 @@ const WatchHeaders = Type.Object({
   'Last-Event-ID': Type.Optional(
     Type.String({ description: 'Takes the place of `cursor`. Browsers send it when they reconnect.' }),
   ),
+  'Meridian-Reach-Above': Type.Optional(
+    Type.String({
+      description: "The `reach` of the watcher's present node. A node whose own is not higher answers `503`.",
+    }),
+  ),
 });
 
 export function watchRoute(app: App, http: HttpContext, base: Base): void {
@@ -78,5 +83,14 @@ function askedIn({ query, headers }: FastifyRequest): WatchRequest {
     cursor: (headers['last-event-id'] as string | undefined) || cursor,
     withValues: values ?? true,
     progressMs: progress === undefined ? PROGRESS_MS.usual : durationOf('progress', progress, PROGRESS_MS),
+    reachAbove: reachIn(headers['meridian-reach-above'] as string | undefined),
   };
+}
+
+function reachIn(header: string | undefined): number | undefined {
+  if (header === undefined) return undefined;
+  if (/^0(\.\d+)?$/.test(header)) return Number(header);
+  throw new MeridianError('INVALID_PARAMETER', '"Meridian-Reach-Above" must be a number below 1, such as 0.333.', {
+    parameter: 'Meridian-Reach-Above',
+  });
 }

@@ -48,7 +48,8 @@ export class UnfinishedProposals {
   readonly #unsettled = new Map<RecordKey, Unsettled>();
   #hasMore = true;
   #isScanning = false;
-  #running = 0;
+  /** The proposals that are being finished. */
+  readonly #running = new Set<{ readonly key: RecordKey }>();
   #settledAtMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
@@ -83,7 +84,17 @@ export class UnfinishedProposals {
   /** Whether a value may have been chosen long ago, although no store replicates it yet. That holds until after the retry of a failure. */
   get isOverdue(): boolean {
     const hasJustSettled = this.#context.clock.monotonicMs() - this.#settledAtMs < UNSETTLED_MS + 2 * LOOK_MS;
-    return this.#hasMore || this.#isScanning || this.#running > 0 || hasJustSettled;
+    return !this.knowsAll || this.#running.size > 0 || hasJustSettled;
+  }
+
+  /** Whether `keys` has every unfinished proposal of the store. */
+  get knowsAll(): boolean {
+    return !this.#hasMore && !this.#isScanning;
+  }
+
+  *keys(): Generator<RecordKey> {
+    yield* this.#unsettled.keys();
+    for (const { key } of this.#running) yield key;
   }
 
   scanAgain(): void {
@@ -139,7 +150,7 @@ export class UnfinishedProposals {
   #settleDue(): void {
     const dueMs = this.#context.clock.monotonicMs() - UNSETTLED_MS;
     for (const [key, unsettled] of this.#unsettled) {
-      if (unsettled.seenAtMs > dueMs || this.#running >= AT_ONCE || this.#isStopped) break;
+      if (unsettled.seenAtMs > dueMs || this.#running.size >= AT_ONCE || this.#isStopped) break;
       this.#unsettled.delete(key);
       this.#settle(key, unsettled);
     }
@@ -153,7 +164,8 @@ export class UnfinishedProposals {
       if (isMissed && catalog.isHeldHere(key)) this.note(key, ballot, true);
       return;
     }
-    this.#running += 1;
+    const running = { key };
+    this.#running.add(running);
     this.#registers
       .settle(key, ballot, 'settle', new Deadline(this.#context.clock, READ_TIMEOUT_MS))
       .then(
@@ -164,7 +176,7 @@ export class UnfinishedProposals {
         () => this.note(key, ballot, isMissed),
       )
       .finally(() => {
-        this.#running -= 1;
+        this.#running.delete(running);
         this.#settledAtMs = this.#context.clock.monotonicMs();
         this.#settleDue();
       });

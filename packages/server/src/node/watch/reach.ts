@@ -1,0 +1,21 @@
+import type { Namespace } from '@meridian/core/placement/namespace';
+import type { NodeContext } from '../context.ts';
+import { replicasPerRegion } from '../store/catalog.ts';
+
+/**
+ * The share of a namespace's replicas that this node reaches, from 0 to 1, with three decimals. A region counts by its replicas of each
+ * key, not by its number of stores, so the side of a split that has the majority has more than half.
+ */
+export function reachOf({ placement, catalog, peers, self, store }: NodeContext, namespace: Namespace): number {
+  const counted = placement.allStores().filter(({ name }) => !catalog.layout.isWithout(name));
+  let [reached, all] = [0, 0];
+  for (const [region, stores] of Map.groupBy(counted, (one) => one.region)) {
+    const serving = stores.filter(({ name }) =>
+      name === self.store ? store.shared?.isAnswering !== false : peers.isStoreServing(name),
+    );
+    const replicas = replicasPerRegion(namespace, region);
+    reached += (replicas * serving.length) / stores.length;
+    all += replicas;
+  }
+  return all === 0 ? 0 : Math.round((1_000 * reached) / all) / 1_000;
+}

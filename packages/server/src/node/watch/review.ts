@@ -1,0 +1,41 @@
+import type { StoreId } from '@meridian/core/ids';
+import type { Place } from '@meridian/core/watch/place';
+import type { WantedKeys } from './page.ts';
+import { type Pages, partsUntilMsOf } from './pages.ts';
+import type { NamespaceView } from './views.ts';
+
+/**
+ * A walk through the keys of a watcher, of which the watcher gets nothing. It makes the sources remember when parts of these rows expire
+ * (`PartialExpiries`), which they would not know of rows that the watcher has from elsewhere.
+ */
+export class Review {
+  readonly view: NamespaceView;
+  /** The last partial expiry among the rows so far. */
+  partsUntilMs = 0;
+  /** The place in each source that is not finished. `null` before its first page. */
+  readonly #places: Map<StoreId, Place | null>;
+
+  constructor(view: NamespaceView) {
+    this.view = view;
+    this.#places = new Map(view.sources.map((source) => [source, null]));
+  }
+
+  get isDone(): boolean {
+    return this.#places.size === 0;
+  }
+
+  /** Reads one page from each source. Returns whether all have given one. */
+  async readOn(pages: Pages, keys: WantedKeys): Promise<boolean> {
+    const steps = [...this.#places].map(async ([source, from]) => {
+      const page = await pages.fetch(this.view, source, keys, from);
+      if (page?.reset) this.#places.set(source, null);
+      if (!page || page.reset) return false;
+      const entries = await pages.entriesOf(this.view, page, keys, false);
+      this.partsUntilMs = Math.max(this.partsUntilMs, partsUntilMsOf(entries));
+      if (page.isComplete) this.#places.delete(source);
+      else this.#places.set(source, from ? page.to : { ...page.to, walkFrom: '' });
+      return true;
+    });
+    return (await Promise.all(steps)).every(Boolean);
+  }
+}

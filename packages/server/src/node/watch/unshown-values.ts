@@ -1,0 +1,115 @@
+import { compareBallots } from '@meridian/core/coordination/paxos/ballot';
+import type { RegisterState } from '@meridian/core/coordination/paxos/register';
+import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/ids';
+import { decodeRegister } from '@meridian/core/wire/register-codec';
+import type { NodeContext } from '../context.ts';
+import type { ChosenFlags } from '../registers/chosen/chosen-flags.ts';
+import type { UnfinishedProposals } from '../registers/chosen/unfinished-proposals.ts';
+import { stalenessMs } from '../store/staleness.ts';
+import { inBackground } from '../timing.ts';
+import type { TraceSweep } from '../transactions/trace-sweep.ts';
+import type { PageRequest } from './page.ts';
+import { isWanted } from './source-rows.ts';
+
+/** A little less than a feed waits for a page, so that an idle one gets a new look each time. */
+const LOOK_MS = 200;
+/** A look is forgotten once nobody has asked about its namespace for this long. */
+const KEPT_MS = 10_000;
+const READS_MAX = 256;
+const UNKNOWN = Number.NEGATIVE_INFINITY;
+
+export interface UnshownParts {
+  readonly chosenFlags: ChosenFlags;
+  readonly unfinished: UnfinishedProposals;
+  readonly traceSweep: TraceSweep;
+}
+
+/** A key whose row may lag behind an acknowledged write. */
+interface Doubted {
+  /** Its row shows all writes that were acknowledged by this time. */
+  freshAtMs: number;
+  /** Once the row shows this version, it is as fresh as the store was when the version was found. */
+  awaited?: { readonly version: number; readonly freshAtMs: number } | undefined;
+}
+
+interface Look {
+  readonly atMs: number;
+  /** Holds for the keys that are not in doubt. */
+  readonly freshAtMs: number;
+  readonly doubted: ReadonlyMap<RecordKey, Doubted>;
+}
+
+/**
+ * Says how stale the rows of a strong namespace are for watchers. A store can have all writes and not show them yet: a value is accepted
+ * but not flagged as chosen, or stands in the intent of a transaction. Such a key stays as fresh as it was at the last look before.
+ */
+export class UnshownValues {
+  readonly #context: NodeContext;
+  readonly #parts: UnshownParts;
+  readonly #looks = new Map<NamespaceId, Look>();
+  #reads = 0;
+
+  constructor(context: NodeContext, parts: UnshownParts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** The rows of these keys show every write that was acknowledged this long ago. `null` if that is unknown. */
+  stalenessMs(request: PageRequest): number | null {
+    const nowMs = this.#context.clock.monotonicMs();
+    const last = this.#looks.get(request.namespace);
+    const look = last && last.atMs > nowMs - LOOK_MS ? last : this.#look(request.namespace, last, nowMs);
+    let { freshAtMs } = look;
+    for (const [key, doubted] of look.doubted)
+      if (doubted.freshAtMs < freshAtMs && isWanted(request, key)) freshAtMs = doubted.freshAtMs;
+    return freshAtMs === UNKNOWN ? null : Math.ceil(nowMs - freshAtMs);
+  }
+
+  #look(id: NamespaceId, last: Look | undefined, nowMs: number): Look {
+    const { chosenFlags, unfinished, traceSweep } = this.#parts;
+    const behindMs = unfinished.knowsAll && traceSweep.knowsAll ? stalenessMs(this.#context, id) : null;
+    const freshAtMs = behindMs === null ? UNKNOWN : nowMs - behindMs;
+    const doubted = new Map<RecordKey, Doubted>();
+    for (const keys of [unfinished.keys(), traceSweep.keysWithIntents(), chosenFlags.keys()])
+      for (const key of keys) {
+        if (namespaceIdOf(key) !== id || doubted.has(key)) continue;
+        const before = last?.doubted.get(key);
+        doubted.set(key, before ?? { freshAtMs: last?.freshAtMs ?? UNKNOWN });
+        // Most doubts are over by the next look. A busy key is always in doubt, and only its row shows that it gets on.
+        if (before && this.#reads < READS_MAX)
+          inBackground(this.#context.log, 'reading a row for watchers', this.#update(key, before, freshAtMs));
+      }
+    for (const [other, { atMs }] of this.#looks) if (atMs < nowMs - KEPT_MS) this.#looks.delete(other);
+    const look = { atMs: nowMs, freshAtMs, doubted };
+    this.#looks.set(id, look);
+    return look;
+  }
+
+  async #update(key: RecordKey, doubted: Doubted, freshAtMs: number): Promise<void> {
+    const flag = this.#parts.chosenFlags.of(key);
+    this.#reads += 1;
+    const state = await this.#stateOf(key).finally(() => this.#reads--);
+    if (!state) return;
+    const { accepted, committed, missed } = state;
+    const shown = committed?.value?.version ?? 0;
+    const isMissing = missed || (flag && (!accepted || compareBallots(flag.ballot, accepted.ballot) > 0));
+    const held = [accepted?.value, accepted?.value?.traces?.intent?.next, committed?.value?.traces?.intent?.next];
+    const version = isMissing ? Number.POSITIVE_INFINITY : Math.max(...held.map((value) => value?.version ?? 0));
+    const reached = version <= shown ? { version, freshAtMs } : doubted.awaited;
+    if (reached && reached.version <= shown) {
+      doubted.freshAtMs = reached.freshAtMs;
+      doubted.awaited = undefined;
+    }
+    if (version > shown && !isMissing) doubted.awaited ??= { version, freshAtMs };
+  }
+
+  /** `undefined` if the row is missing or cannot be read. The key stays in doubt then. */
+  async #stateOf(key: RecordKey): Promise<RegisterState | undefined> {
+    try {
+      const row = await this.#context.store.getRow(key);
+      return row && decodeRegister(row.record);
+    } catch {
+      return undefined;
+    }
+  }
+}
