@@ -2,7 +2,7 @@ import { refusal, warnOnce } from '../given-options.ts';
 import type { Requests } from '../requests.ts';
 import type { Entry, ValueSeen } from '../types.ts';
 import { EventOrder } from './event-order.ts';
-import { type Connected, isPassing, sentEvents } from './stream.ts';
+import { type Connected, sentEvents } from './stream.ts';
 import type { KeyEvent, MirrorOptions, PutEvent, WatchEvent, Watched } from './types.ts';
 import type { Versioned } from './versions.ts';
 
@@ -140,9 +140,9 @@ class WatchedCopy<Value> implements Mirror<Value> {
     this.#closing.abort();
   }
 
-  /** Ends only when the mirror is closed, or if its first connection fails. */
+  /** Ends when the mirror is closed, if it is refused before it is ready, or if an event cannot be read. */
   async follow(onReady: () => void): Promise<void> {
-    const { namespace, signal: given } = this.#options;
+    const { namespace, onError, signal: given } = this.#options;
     const signal = given ? AbortSignal.any([given, this.#closing.signal]) : this.#closing.signal;
     const onConnected = (connection: Connected): void => {
       this.#connection = connection;
@@ -154,22 +154,27 @@ class WatchedCopy<Value> implements Mirror<Value> {
       signal,
       progressMs: PROGRESS_MS,
       neverGivesUp: true,
-      onError: this.#report,
+      onError,
       onConnected,
     };
-    for await (const sent of sentEvents(this.#requests, this.#watched, options)) {
-      for (const event of this.#order.take(sent)) this.#apply(event);
-      for (const check of this.#checks) check();
-      if (this.#isReady) onReady();
+    try {
+      for await (const sent of sentEvents(this.#requests, this.#watched, options)) {
+        for (const event of this.#order.take(sent)) this.#apply(event);
+        for (const check of this.#checks) check();
+        if (this.#isReady) onReady();
+      }
+    } catch (error) {
+      // Nobody waits for a mirror that was ready.
+      if (this.#isReady && !signal.aborted) this.#report(error as Error);
+      throw error;
     }
   }
 
-  /** Without `onError`, what would not pass by itself is at least logged. */
-  readonly #report = (error: Error): void => {
+  #report(error: Error): void {
     const { onError } = this.#options;
     if (onError) onError(error);
-    else if (!isPassing(error)) warnOnce(error.message, `In a mirror: ${error.message}`);
-  };
+    else warnOnce(error.message, `In a mirror: ${error.message}`);
+  }
 
   #apply(event: WatchEvent<Value>): void {
     if (event.key !== undefined) this.#change(event);

@@ -1,11 +1,14 @@
 import { ensureSuccess } from '../answers.ts';
 import type { HttpAnswer } from '../connection.ts';
-import { foreign, MeridianRequestError, MeridianUnreachableError, problemOf } from '../errors.ts';
+import { foreign, type MeridianRequestError, MeridianUnreachableError, problemOf } from '../errors.ts';
 import { failureOf } from '../fetch-failures.ts';
 import { watchPath } from '../paths.ts';
 import { pause } from '../patience.ts';
 import type { Requests } from '../requests.ts';
+import { BetterNode, discard } from './better-node.ts';
+import { Delays } from './delays.ts';
 import { type SentEvent, SentEvents } from './sent-events.ts';
+import { isPassing, Troubles } from './troubles.ts';
 import type { Watched, WatchOptions } from './types.ts';
 
 /** How often nodes send `progress` by default. */
@@ -17,7 +20,7 @@ const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [100, 5_000];
 
 export interface StreamOptions extends WatchOptions {
   readonly signal: AbortSignal;
-  /** Go on even after a refusal that would need a fix, such as a revoked token. */
+  /** Once it has been ready, go on even after a refusal that would need a fix, such as a revoked token. */
   readonly neverGivesUp?: boolean;
   readonly onConnected?: (connection: Connected) => void;
 }
@@ -41,41 +44,69 @@ export async function* sentEvents(
 ): AsyncGenerator<SentEvent, never> {
   const { signal, progressMs = PROGRESS_MS } = options;
   let { cursor } = options;
-  for (let [failures, hasBegun] = [0, false]; ; failures++) {
-    let isConnected = false;
-    try {
-      const answer = await connect(requests, watched, { ...options, cursor });
-      [isConnected, hasBegun] = [true, true];
-      const { endpoint } = requests.connection;
-      const dropping = new AbortController();
-      const timeMs = Date.parse(answer.headers.get('date') ?? '');
-      options.onConnected?.({ endpoint, timeMs, drop: () => dropping.abort() });
-      const ended = AbortSignal.any([signal, dropping.signal]);
-      for await (const event of eventsIn(answer, endpoint, Math.max(SILENCE_MS_MIN, 3 * progressMs), ended)) {
-        if (event.type === 'error') throw errorIn(event);
-        if (event.type === 'ready') failures = 0;
-        yield event;
+  const troubles = new Troubles(options.onError);
+  let [failures, hasBegun, wasReady, wasRefused] = [0, false, false, false];
+  let dropping = new AbortController();
+  const better = new BetterNode(
+    (reachAbove, searching) => connect(requests, watched, { ...options, cursor, signal: searching }, reachAbove),
+    () => dropping.abort(),
+  );
+  try {
+    for (; ; failures++) {
+      let isConnected = false;
+      try {
+        const answer = better.end() ?? (await connect(requests, watched, { ...options, cursor }));
+        [isConnected, hasBegun] = [true, true];
+        const { endpoint } = requests.connection;
+        const delays = new Delays();
+        dropping = new AbortController();
+        const timeMs = Date.parse(answer.headers.get('date') ?? '');
+        options.onConnected?.({ endpoint, timeMs, drop: () => dropping.abort() });
+        const ended = AbortSignal.any([signal, dropping.signal]);
+        let isReady = false;
+        for await (const sent of eventsIn(answer, endpoint, Math.max(SILENCE_MS_MIN, 3 * progressMs), ended)) {
+          if (sent.type === 'error') throw errorIn(sent);
+          const [event, freshness] = delays.corrected(sent);
+          if (event.type === 'ready') [failures, isReady, wasReady, wasRefused] = [0, true, true, false];
+          // Another node would go on from before the reset.
+          if (event.type === 'reset') discard(better.end());
+          yield event;
+          signal.throwIfAborted();
+          cursor = event.id ?? cursor;
+          if (!freshness || !isReady) continue;
+          troubles.onFreshness(freshness, endpoint);
+          better.onFreshness(freshness);
+        }
+      } catch (error) {
         signal.throwIfAborted();
-        cursor = event.id ?? cursor;
+        if (better.isFound) continue;
+        better.end();
+        // After a refusal in the stream, the next connection decides. It may have a new token.
+        const isFinal = !isPassing(error) && (!isConnected || wasRefused);
+        if (!hasBegun || (isFinal && !(options.neverGivesUp && wasReady))) throw error;
+        wasRefused ||= !isPassing(error);
+        troubles.onFailure(error as Error);
       }
-    } catch (error) {
-      signal.throwIfAborted();
-      // After a failure in the stream, the next connection decides. It may have a new token.
-      if (!hasBegun || !(isConnected || options.neverGivesUp || isPassing(error))) throw error;
-      options.onError?.(error as Error);
+      await pause(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** failures), signal);
     }
-    await pause(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** failures), signal);
+  } finally {
+    discard(better.end());
   }
 }
 
-async function connect(requests: Requests, watched: Watched, options: StreamOptions): Promise<HttpAnswer> {
+async function connect(
+  requests: Requests,
+  watched: Watched,
+  options: StreamOptions,
+  reachAbove?: number,
+): Promise<HttpAnswer> {
   const { cursor, values, progressMs, signal } = options;
   const answer = ensureSuccess(
     await requests.connection.send({
       method: 'GET',
       path: watchPath(requests.namespaceOf(options)),
       query: { ...watched, cursor, values, progress: progressMs && `${Math.round(progressMs)}ms` },
-      headers: { accept: 'text/event-stream' },
+      headers: { accept: 'text/event-stream', 'meridian-reach-above': reachAbove?.toString() },
       isStream: true,
       signal,
     }),
@@ -124,11 +155,4 @@ async function* eventsIn(
 function errorIn({ data }: SentEvent): MeridianRequestError {
   const { status } = JSON.parse(data) as { readonly status: number };
   return problemOf({ status, bytes: new TextEncoder().encode(data) });
-}
-
-/** Whether the same request may succeed later. A node with a new disk may not know yet that the upgrade is finished. */
-export function isPassing(error: unknown): boolean {
-  if (error instanceof MeridianRequestError)
-    return error.retry === 'retry' || error.retry === 'later' || error.status >= 500;
-  return error instanceof MeridianUnreachableError;
 }

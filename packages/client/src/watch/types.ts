@@ -9,7 +9,7 @@ interface Following {
   /** Replaces the namespace of the client. */
   readonly namespace?: string | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Called with each failure after which the client connects again. */
+  /** Called with each failure after which the client connects again, and once if its node is cut off from the majority. */
   readonly onError?: ((error: Error) => void) | undefined;
 }
 
@@ -61,7 +61,12 @@ export type WatchEvent<Value = unknown> =
   /** The whole state follows. Before `ready`, each key that this watch has put, and that is gone, gets a `delete`. */
   | (AboutStream & { readonly type: 'reset'; readonly reason: string })
   /** The watch has caught up. It has every write that any region had acknowledged `stalenessMs` ago; `null` if that is unknown. */
-  | (AboutStream & { readonly type: 'ready' | 'progress'; readonly stalenessMs: number | null })
+  | (AboutStream & {
+      readonly type: 'ready' | 'progress';
+      readonly stalenessMs: number | null;
+      /** The share of the namespace's replicas that the node reaches, if that is less than 1. */
+      readonly reach?: number;
+    })
   /** Other stores are read from now on. */
   | (AboutStream & { readonly type: 'moved' });
 

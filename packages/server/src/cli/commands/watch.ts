@@ -37,8 +37,9 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
     async (client) => {
       for await (const event of client.watch(watched, { cursor, values, progressMs: PROGRESS_MS, onError })) {
         if (!isOpen(stdout)) return;
-        if (isCutOff) await note('Connected again.');
-        isCutOff = false;
+        const hasMajority = 'stalenessMs' in event && (event.reach ?? 1) > 0.5;
+        if (isCutOff && hasMajority) await note('Connected again.');
+        isCutOff &&= !hasMajority;
         if (flags.json) await printLine(stdout, JSON.stringify(event));
         else if (event.key !== undefined) await printLine(stdout, lineOf(event, flags, dependencies));
         else for (const text of notesOn(event)) await note(text);

@@ -1,0 +1,65 @@
+import type { HttpAnswer } from '../connection.ts';
+import type { Freshness } from './delays.ts';
+
+/** By the time that a watch is this stale, all nodes have noticed a split, and a short break is over. */
+const STALE_MS = 4_000;
+/** The pause between two searches doubles from the first time to the second. While a region is down, no node is better. */
+const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [2_000, 30_000];
+
+/** Whether the watch lacks writes because its node cannot reach some replicas. */
+export function isLeftBehind({ reach = 1, stalenessMs }: Freshness): boolean {
+  return reach < 1 && (stalenessMs === null || stalenessMs >= STALE_MS);
+}
+
+/** Looks for a node that reaches more replicas than the present one, which goes on sending events meanwhile. */
+export class BetterNode {
+  readonly #connect: (reachAbove: number, signal: AbortSignal) => Promise<HttpAnswer>;
+  readonly #onFound: () => void;
+  #search: AbortController | undefined;
+  #found: HttpAnswer | undefined;
+  #reach = 1;
+  #pauseMs = PAUSE_MS_MIN;
+  #dueAtMs = 0;
+
+  constructor(connect: (reachAbove: number, signal: AbortSignal) => Promise<HttpAnswer>, onFound: () => void) {
+    this.#connect = connect;
+    this.#onFound = onFound;
+  }
+
+  get isFound(): boolean {
+    return this.#found !== undefined;
+  }
+
+  onFreshness(freshness: Freshness): void {
+    const { reach = 1 } = freshness;
+    if (reach !== this.#reach) [this.#reach, this.#pauseMs, this.#dueAtMs] = [reach, PAUSE_MS_MIN, 0];
+    if (!isLeftBehind(freshness) || this.#search || performance.now() < this.#dueAtMs) return;
+    const search = new AbortController();
+    this.#search = search;
+    this.#connect(reach, search.signal).then(
+      (answer) => {
+        if (search.signal.aborted) return discard(answer);
+        this.#found = answer;
+        this.#onFound();
+      },
+      () => {
+        if (search.signal.aborted) return;
+        this.#search = undefined;
+        this.#dueAtMs = performance.now() + this.#pauseMs;
+        this.#pauseMs = Math.min(PAUSE_MS_MAX, 2 * this.#pauseMs);
+      },
+    );
+  }
+
+  /** Ends the search. Returns the stream of the better node if there is one, which the caller must read or discard. */
+  end(): HttpAnswer | undefined {
+    const found = this.#found;
+    if (!found) this.#search?.abort();
+    [this.#search, this.#found] = [undefined, undefined];
+    return found;
+  }
+}
+
+export function discard(answer: HttpAnswer | undefined): void {
+  answer?.stream?.cancel().catch(() => undefined);
+}

@@ -1,0 +1,47 @@
+import { MeridianRequestError, MeridianUnreachableError } from '../errors.ts';
+import { warnOnce } from '../given-options.ts';
+import { isLeftBehind } from './better-node.ts';
+import type { Freshness } from './delays.ts';
+
+/** Failures that have gone on for this long are logged, even if each of them could pass. A restart takes less. */
+const LASTING_MS = 30_000;
+
+/** Tells of what keeps a watch from being up to date: `onError` of everything, or else the log of all that does not pass soon. */
+export class Troubles {
+  readonly #onError: ((error: Error) => void) | undefined;
+  #failingSinceMs: number | undefined;
+  #isCutOff = false;
+
+  constructor(onError: ((error: Error) => void) | undefined) {
+    this.#onError = onError;
+  }
+
+  onFailure(error: Error): void {
+    this.#failingSinceMs ??= performance.now();
+    this.#report(error, !isPassing(error) || performance.now() - this.#failingSinceMs >= LASTING_MS);
+  }
+
+  /** The watch has caught up with its node. */
+  onFreshness(freshness: Freshness, endpoint: string): void {
+    this.#failingSinceMs = undefined;
+    const { reach = 1 } = freshness;
+    const wasCutOff = this.#isCutOff;
+    this.#isCutOff = reach <= 0.5 && isLeftBehind(freshness);
+    if (!this.#isCutOff || wasCutOff) return;
+    const detail = `${endpoint} reaches no majority of the replicas, so the watch lacks the changes that are made elsewhere.`;
+    this.#report(new MeridianRequestError(503, 'REPLICA_UNAVAILABLE', detail, { reach }), true);
+  }
+
+  #report(error: Error, isLasting: boolean): void {
+    if (this.#onError) this.#onError(error);
+    else if (isLasting)
+      warnOnce(error.message, `A watch or mirror is not up to date, and keeps trying: ${error.message}`);
+  }
+}
+
+/** Whether the same request may succeed later. A node with a new disk may not know yet that the upgrade is finished. */
+export function isPassing(error: unknown): boolean {
+  if (error instanceof MeridianRequestError)
+    return error.retry === 'retry' || error.retry === 'later' || error.status >= 500;
+  return error instanceof MeridianUnreachableError;
+}
