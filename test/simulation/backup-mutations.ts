@@ -96,10 +96,33 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
 };
 
 const months = (knownSeed: number) => ({ module: 'test/simulation/backup-months.ts', seedsMax: 20, knownSeed });
+const restores = (knownSeed: number) => ({ module: 'test/simulation/restores.ts', seedsMax: 20, knownSeed });
+const PAST = 'packages/core/src/coordination/paxos/restored-requests.ts';
 const CHANGES = 'packages/core/src/definitions/namespace-changes.ts';
 
 /** Bugs that show only after months, or in a restore. */
 export const RESTORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'restore-forgets-idempotency-keys': {
+    rule: 'a restored key remembers the requests that its value includes',
+    edits: [{ file: PAST, find: '[...kept, ...added]', replacement: '[...kept, ...added.slice(0, 0)]' }],
+    ...restores(4),
+  },
+  'restore-counts-twice': {
+    rule: 'a restored sum is written only where its increments have arrived',
+    edits: [
+      {
+        file: 'packages/server/src/node/requests/restore.ts',
+        find: '(isLive ? includes : undefined)',
+        replacement: '(isLive ? undefined : includes)',
+      },
+    ],
+    ...restores(9),
+  },
+  'restored-keys-count-from-one': {
+    rule: 'keys that are restored into a namespace that was created anew get higher versions than they had',
+    edits: [{ file: PAST, find: 'Math.max(past.version, versionByClock(wallMs))', replacement: 'past.version' }],
+    ...restores(9),
+  },
   'restore-swaps-winner': {
     rule: 'the winner among concurrent values stays the winner',
     edits: [{ file: 'packages/server/src/node/requests/restore.ts', find: 'alive.toReversed()', replacement: 'alive' }],

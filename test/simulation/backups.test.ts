@@ -3,6 +3,7 @@ import { runSeed as runMonths } from './backup-months.ts';
 import { BACKUP_MUTATIONS } from './backup-mutations.ts';
 import { type BackupResult, runSeed } from './backups.ts';
 import { MutatedProcess } from './mutated-process.ts';
+import { runSeed as runRestores } from './restores.ts';
 
 describe('backups of a simulated cluster under faults', () => {
   it.each([1, 2, 3, 4])('have all that was acknowledged, and no deleted key: seed %i', async (seed) => {
@@ -18,6 +19,16 @@ describe('backups of a simulated cluster under faults', () => {
     expect(failure?.message).toBeUndefined();
     expect(days).toBeGreaterThan(60);
     expect(conflicts).toBeGreaterThan(0);
+  });
+
+  it.each([
+    [4, 'whole, before the upgrade is finished'],
+    [8, 'over live keys, hours later'],
+    [9, 'into a namespace that was created anew'],
+  ])('apply nothing twice, and let no fencing token fall: seed %i, %s', async (seed) => {
+    const { failure, postponed } = await runRestores(seed);
+    expect(failure?.message).toBeUndefined();
+    expect(postponed > 0).toBe(seed !== 4);
   });
 
   describe('are wrong without the rule', () => {

@@ -24,6 +24,7 @@ export const KINDS: Readonly<Record<string, Kind>> = {
   leases: { module: 'test/simulation/leases.ts', first: 1, last: 999_999 },
   backups: { module: 'test/simulation/backups.ts', first: 1, last: 999_999 },
   'backup-months': { module: 'test/simulation/backup-months.ts', first: 1, last: 999_999 },
+  restores: { module: 'test/simulation/restores.ts', first: 1, last: 999_999 },
 };
 
 /** What the runs of all kinds return. Each adds figures of its own. */

@@ -1,8 +1,11 @@
 import { tmpdir } from 'node:os';
-import { planRestore } from '@meridian/server/backup/plan-restore';
+import type { NamespaceId, Sequence, StoreId } from '@meridian/core/ids';
+import { decodePast } from '@meridian/core/wire/past-codec';
+import { planRestore, type Wanted } from '@meridian/server/backup/plan-restore';
 import { type BackupSource, readBackup } from '@meridian/server/backup/read-backup';
-import { restore } from '@meridian/server/backup/restore';
-import type { Observer, RestoreCluster } from '@meridian/server/backup/surroundings';
+import { type RestoredNamespace, restore } from '@meridian/server/backup/restore';
+import type { Observer, RestoreCluster, Warning } from '@meridian/server/backup/surroundings';
+import type { Member } from './member.ts';
 import type { Requests } from './requests.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import { EPOCH_MS } from './virtual-time.ts';
@@ -43,25 +46,46 @@ export async function restoreSimulated(
   names: readonly string[],
   atMs?: number,
 ): Promise<void> {
-  const calls = callsOf(cluster, requests);
+  for (const namespace of names)
+    await restoreAt(cluster.members[0]!, cluster, requests, { kind: 'namespace', namespace }, atMs);
+}
+
+export interface SimulatedRestore {
+  /** The warnings that came before the first change. */
+  readonly warnings: readonly Warning[];
+  readonly postponed: number;
+}
+
+/** Runs one restore through the node of `member`. */
+export async function restoreAt(
+  member: Member,
+  cluster: SimulatedCluster,
+  requests: Requests,
+  wanted: Wanted,
+  atMs?: number,
+): Promise<SimulatedRestore> {
+  const calls = callsOf(member, cluster, requests);
   const time = {
     monotonicMs: () => cluster.time.nowMs,
     pause: (ms: number) => inVirtualTime(cluster, cluster.time.sleep(ms)),
   };
-  const source = sourceOf(cluster, atMs);
-  for (const namespace of names) {
-    const plan = await planRestore(source, { kind: 'namespace', namespace }, { cluster: calls, observer: SILENT });
-    const context = { cluster: calls, observer: SILENT, time, confirm: async () => {}, onRestored: async () => {} };
-    try {
-      await restore(plan, context);
-    } finally {
-      await plan.rows.close();
-    }
+  const warnings: Warning[] = [];
+  const observer = { ...SILENT, warn: async (warning: Warning) => void warnings.push(warning) };
+  const plan = await planRestore(sourceOf(cluster, atMs), wanted, { cluster: calls, observer });
+  let postponed = 0;
+  const onRestored = async ({ counts }: RestoredNamespace): Promise<void> => {
+    postponed += counts.postponed ?? 0;
+  };
+  try {
+    await restore(plan, { cluster: calls, observer: SILENT, time, confirm: async () => {}, onRestored });
+  } finally {
+    await plan.rows.close();
   }
+  return { warnings, postponed };
 }
 
-function callsOf(cluster: SimulatedCluster, requests: Requests): RestoreCluster {
-  const { service } = cluster.members[0]!.process!.node;
+function callsOf(member: Member, cluster: SimulatedCluster, requests: Requests): RestoreCluster {
+  const { service } = member.process!.node;
   const options = () => requests.options('quorum');
   const regions = Map.groupBy(cluster.onePerStore(), ({ region }) => region);
   const unused = () => Promise.reject(new Error('only a restore of everything asks this'));
@@ -71,22 +95,38 @@ function callsOf(cluster: SimulatedCluster, requests: Requests): RestoreCluster 
     roleNames: unused,
     addAccess: unused,
     continueBackups: unused,
-    hasNamespace: async () => true,
+    hasNamespace: async (name) => !name.endsWith('-copy'),
+    async condition() {
+      const away = cluster.members.filter(
+        ({ name }) => name !== member.name && !cluster.network.link(member.name, name).isUp,
+      );
+      return { away: away.map(({ name }) => name), earlierNodes: [] };
+    },
     regions: async () => new Map([...regions].map(([name, stores]) => [name, stores.length])),
     store: async () => ({ name: 'simulated', bytesFree: undefined }),
-    prepare(name, { mode, conflict, placement, formerGeneration: generation, formerVersionBase: versionBase }) {
+    prepare(
+      name,
+      { mode, conflict, placement, formerGeneration: generation, formerVersionBase: versionBase, formerIds },
+    ) {
       const settings = { ...(mode && { mode }), ...(conflict && { conflict }), ...(placement && { placement }) };
       return inVirtualTime(
         cluster,
-        service.backupRestore.prepare(name, settings, { generation, versionBase }, options()),
+        service.backupRestore.prepare(
+          name,
+          settings,
+          { generation, versionBase, ids: formerIds as NamespaceId[] | undefined },
+          options(),
+        ),
       );
     },
     write(into, records, how) {
-      const decoded = records.map(({ key, values }) => ({
+      const decoded = records.map(({ key, values, past, includes }) => ({
         key,
+        past: past === undefined ? undefined : decodePast(Buffer.from(past, 'base64')),
+        includes: includes && new Map(Object.entries(includes) as [StoreId, Sequence][]),
         values: values.map((value) => ({ ...value, body: Buffer.from(value.body, 'base64') })),
       }));
-      return inVirtualTime(cluster, service.backupRestore.write(into, decoded, how, options()));
+      return inVirtualTime(cluster, service.backupRestore.write(into, decoded, how, requests.options('eventual')));
     },
     swap: async (name, id) => void (await inVirtualTime(cluster, service.drops.replace(name, id, options()))),
     droppedNamespaces: async () => [],

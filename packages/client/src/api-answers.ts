@@ -410,4 +410,6 @@ export interface RestoreCounts {
   readonly kept: number;
   /** Keys whose values have expired since. */
   readonly expired: number;
+  /** Keys that were left out, because they include changes that have not arrived from another store and would count twice. */
+  readonly postponed?: number;
 }

@@ -305,7 +305,11 @@ export class ClusterClient {
    */
   async prepareRestore(
     name: string,
-    settings: Api.NamespaceSettings & { readonly formerGeneration?: number; readonly formerVersionBase?: number } = {},
+    settings: Api.NamespaceSettings & {
+      readonly formerGeneration?: number;
+      readonly formerVersionBase?: number;
+      readonly formerIds?: readonly string[];
+    } = {},
   ): Promise<string> {
     const path = `/admin/restore/${encodeURIComponent(name)}`;
     const answer = await this.#requests.ask('POST', path, settings);

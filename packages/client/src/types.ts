@@ -290,6 +290,10 @@ export interface RestoredRecord {
     readonly contentType: string;
     readonly expiresAtMs?: number;
   }[];
+  /** Of a strong key: its version and its idempotency keys, as `meridian backup` encodes them. */
+  readonly past?: string;
+  /** Of a key that was changed in place: for each store, the last write that its values include. */
+  readonly includes?: Readonly<Record<string, number>>;
 }
 
 /** A dropped namespace that can be restored. */

@@ -66,8 +66,8 @@ export const STAGED_MUTATIONS: Readonly<Record<string, Mutation>> = {
   ),
   'restore-ignores-intents': staged('11: a restore applies an intent if all its keys have a trace', 6, [
     'packages/server/src/backup/merged-rows.ts',
-    'committed ?? this.#valuesOf(',
-    'this.#valuesOf(',
+    'value: resolved(accepted.value)',
+    'value: accepted.value',
   ]),
   'no-hold': staged('11: a held store accepts no value with a note', 7, [
     HOLDS,

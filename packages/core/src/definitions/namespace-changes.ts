@@ -1,3 +1,4 @@
+import type { NamespaceId } from '../ids.ts';
 import type { LocalReads } from '../placement/namespace.ts';
 import {
   DEFAULT_DEFINITION,
@@ -28,6 +29,13 @@ export interface Former {
   /** The highest generation that its name had. */
   readonly generation: number;
   readonly versionBase?: number | undefined;
+  /** Its id comes last, after those of the namespaces that it was restored from. */
+  readonly ids?: readonly NamespaceId[] | undefined;
+}
+
+/** A number above every version that was given out before this time. */
+export function versionByClock(nowMs: number): number {
+  return Math.floor(nowMs) * VERSIONS_PER_MS;
 }
 
 /**
@@ -36,7 +44,7 @@ export interface Former {
  */
 function nextVersionBase(others: readonly Pick<Former, 'versionBase'>[], nowMs: number): number {
   const highest = Math.max(...others.map(({ versionBase = 0 }) => versionBase));
-  const byClock = Math.floor(nowMs) * VERSIONS_PER_MS;
+  const byClock = versionByClock(nowMs);
   return byClock > highest ? byClock : highest + BASE_STEP;
 }
 
@@ -93,6 +101,7 @@ export function withFilling(
     isFilling: true,
     localReads: localReads === 'none' || mode !== 'strong' ? undefined : localReads,
     versionBase: nextVersionBase([inBackup, former, ...(former.kept ?? [])], nowMs),
+    formerIds: mode === 'strong' ? inBackup.ids : undefined,
   };
   return { ...former, kept: [...(former.kept ?? []), filling], lastGeneration: generation };
 }

@@ -35,7 +35,12 @@ export interface Namespace extends Placed {
   readonly keepDeletedSeconds?: number | undefined;
   /** Set if the namespace has come from a backup, or has replaced another one. Each change of a strong key gets a version above it. */
   readonly versionBase?: number | undefined;
+  /** The namespaces that a strong one was restored from, the latest last. The ids of some restored requests were made from theirs. */
+  readonly formerIds?: readonly NamespaceId[] | undefined;
 }
+
+/** Each former id costs every write with an idempotency key a hash. Requests are forgotten after hours, so few restores can matter. */
+export const FORMER_IDS_MAX = 3;
 
 export type LocalReads = 'all' | readonly string[];
 

@@ -95,6 +95,8 @@ export const EXTRA = {
   versionBase: 24,
   /** PING: whether stores may lack something that the sender's stream does not carry. The value has the shape `toldUnstreamed`. */
   unstreamed: 25,
+  /** REQUEST with a CHANGE: the `RegisterPast` of a restored key, encoded like the value of a register. The shape is `bytes`. */
+  past: 26,
 } as const;
 /**
  * The versions that a node announces. Fields:
@@ -166,8 +168,9 @@ export const isNeverFilled = flag;
  */
 export const sentDetails = tuple(nullable(whole), list(detailedEdit, 16), nullable(flag), flag);
 export type SentDetails = ValueOf<typeof sentDetails>;
-/** The ids that a client's request has at nodes with another cluster secret, while that secret is being rotated. */
-export const otherRequestIds = list(text(32), 16);
+export const OTHER_IDS_MAX = 16;
+/** See `ChangeRequest.otherIds`. */
+export const otherRequestIds = list(text(32), OTHER_IDS_MAX);
 export type ExtraTag = (typeof EXTRA)[keyof typeof EXTRA];
 export type Extras = readonly (readonly [ExtraTag, unknown])[];
 

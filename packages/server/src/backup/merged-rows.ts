@@ -2,8 +2,10 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { mergeRecords } from '@meridian/core/causality/merge';
 import type { Sibling } from '@meridian/core/causality/record';
+import type { VersionVector } from '@meridian/core/causality/version-vector';
 import { compareBallots } from '@meridian/core/coordination/paxos/ballot';
-import { registerRecord } from '@meridian/core/coordination/paxos/register';
+import { type Proposal, registerRecord } from '@meridian/core/coordination/paxos/register';
+import { pastOf, type RegisterPast } from '@meridian/core/coordination/paxos/restored-requests';
 import { hasTrace, resolved } from '@meridian/core/coordination/transactions/traces';
 import { ACCESS_NAME, type AccessDefinition, NO_ACCESS_DEFINITION } from '@meridian/core/definitions/access-definition';
 import { LAYOUT_NAME, type LayoutDefinition, placedIn } from '@meridian/core/definitions/layout-definition';
@@ -27,10 +29,11 @@ import {
   storeNameOf,
 } from '@meridian/core/ids';
 import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
+import { isPlainRecord } from '@meridian/core/shown/key-parts';
 import { shownValues } from '@meridian/core/shown/whole-values';
 import { unpacked } from '@meridian/core/wire/packed-value';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
-import { decodeRegister, hasTracesInRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
+import { decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { isReadable } from '@meridian/core/wire/stored-record';
 import { ClassicLevel, type Iterator } from 'classic-level';
 import { unpack } from '../adapters/compression/codings.ts';
@@ -59,6 +62,10 @@ export interface BackupKey {
   readonly key: string;
   /** Its concurrent values, with the winner first. */
   readonly values: readonly Sibling[];
+  /** Of a strong key. */
+  readonly past?: RegisterPast | undefined;
+  /** Of an eventual key that was changed in place: the writes that its values include. */
+  readonly includes?: VersionVector | undefined;
 }
 
 /** A namespace as it was defined at the moment that was read. */
@@ -220,22 +227,29 @@ export class MergedRows {
 
   /** The keys of a namespace that had a value, in order. */
   async *keys(namespace: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<BackupKey> {
+    for await (const key of this.records(namespace)) if (key.values.length > 0) yield key;
+  }
+
+  /** Like `keys`, with the keys that had no value but remembered idempotency keys. The receipts of transactions are such keys. */
+  async *records(namespace: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<BackupKey> {
     for await (const page of this.#pages(namespace))
-      for (const { key, values } of page) yield { key, values: values.map((value) => unpacked(value, unpack)) };
+      for (const key of page) yield { ...key, values: key.values.map((value) => unpacked(value, unpack)) };
   }
 
   /** Counts the keys of a namespace that had a value, and the bytes that they and their values take in a store. */
   async sizeOf(namespace: BackupNamespace): Promise<{ readonly keys: number; readonly bytes: number }> {
     const size = { keys: 0, bytes: 0 };
     for await (const page of this.#pages(namespace)) {
-      size.keys += page.length;
-      for (const { key, values } of page)
+      for (const { key, values } of page) {
+        if (values.length === 0) continue;
+        size.keys += 1;
         size.bytes += values.reduce((sum, { body }) => sum + (body?.length ?? 0), key.length);
+      }
     }
     return size;
   }
 
-  /** Yields the keys that had a value, a page at a time. Large values are still compressed, as they were stored. */
+  /** Yields the keys of `records`, a page at a time. Large values are still compressed, as they were stored. */
   async *#pages({ id, definition }: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<readonly BackupKey[]> {
     const cut = this.#cuts.get(id);
     if (cut) return yield* cut.#pages({ id, definition });
@@ -246,10 +260,10 @@ export class MergedRows {
         for (const [stored, bytes] of page) {
           const key = plainKeyOf(stored);
           if (hasTransactions && !this.#wants(namespaceNameOf(id), key)) continue;
-          const isTraced = hasTransactions && isRegisterBytes(bytes) && hasTracesInRegister(bytes);
-          const committed = isTraced ? await this.#valuesOfIntent(id, bytes) : undefined;
-          const values = committed ?? this.#valuesOf(bytes, definition.conflict === 'lww');
-          if (values.length > 0) keys.push({ key, values });
+          const found = isRegisterBytes(bytes)
+            ? this.#strongKey(key, await this.#decided(id, decodeRegister(bytes).accepted))
+            : this.#eventualKey(key, bytes, definition.conflict === 'lww');
+          if (found.values.length > 0 || found.past?.requests.length) keys.push(found);
         }
         yield keys;
       }
@@ -258,16 +272,24 @@ export class MergedRows {
     }
   }
 
-  /** The values that a register's intent gives it, if it has one and all keys of that attempt have a trace of it. */
-  async #valuesOfIntent(id: NamespaceId, bytes: Uint8Array): Promise<readonly Sibling[] | undefined> {
-    const { accepted } = decodeRegister(bytes);
+  #strongKey(key: string, proposal: Proposal | undefined): BackupKey {
+    const values = shownValues(registerRecord(proposal), { nowMs: this.atMs, isLww: false, unpack });
+    return { key, values, past: pastOf(proposal?.value ?? null, this.atMs) };
+  }
+
+  #eventualKey(key: string, bytes: Uint8Array, isLww: boolean): BackupKey {
+    const record = decodeRecord(bytes);
+    const values = shownValues(record, { nowMs: this.atMs, isLww, unpack });
+    return { key, values, includes: isPlainRecord(record) ? undefined : record.vector };
+  }
+
+  /** Applies the intent of a register, if it has one and all keys of that attempt have a trace of it. */
+  async #decided(id: NamespaceId, accepted: Proposal | undefined): Promise<Proposal | undefined> {
     const attempt = accepted?.value?.traces?.intent?.attempt;
-    if (!accepted?.value || !attempt) return undefined;
+    if (!accepted?.value || !attempt) return accepted;
     const rows = await this.#rows.getMany(attempt.keys.map((key) => recordKey(id, key)));
-    if (!rows.every((row) => row && hasTrace(decodeRegister(row).accepted?.value ?? null, attempt.id)))
-      return undefined;
-    const record = registerRecord({ ballot: accepted.ballot, value: resolved(accepted.value) });
-    return shownValues(record, { nowMs: this.atMs, isLww: false, unpack });
+    if (!rows.every((row) => row && hasTrace(decodeRegister(row).accepted?.value ?? null, attempt.id))) return accepted;
+    return { ballot: accepted.ballot, value: resolved(accepted.value) };
   }
 
   #in(id: NamespaceId): Iterator<Rows, RecordKey, Uint8Array> {
@@ -275,9 +297,9 @@ export class MergedRows {
   }
 
   /** The values that a read of this row would have returned at that moment. */
-  #valuesOf(bytes: Uint8Array, isLww = false): readonly Sibling[] {
+  #valuesOf(bytes: Uint8Array): readonly Sibling[] {
     const record = isRegisterBytes(bytes) ? registerRecord(decodeRegister(bytes).accepted) : decodeRecord(bytes);
-    return shownValues(record, { nowMs: this.atMs, isLww, unpack });
+    return shownValues(record, { nowMs: this.atMs, isLww: false, unpack });
   }
 
   async close(): Promise<void> {

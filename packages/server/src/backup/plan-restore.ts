@@ -1,5 +1,7 @@
+import { RECEIPT_PREFIX } from '@meridian/core/coordination/transactions/receipts';
 import type { AccessDefinition } from '@meridian/core/definitions/access-definition';
 import type { Placement } from '@meridian/core/placement/layout';
+import { consequencesOf } from './consequences.ts';
 import type { BackupNamespace, MergedRows } from './merged-rows.ts';
 import { type BackupSource, type ReadBackup, readBackup } from './read-backup.ts';
 import { RestoreRefused } from './restore-errors.ts';
@@ -41,6 +43,8 @@ export interface RestorePlan {
   /** The roles, and the tokens that have not expired. They are restored only if `withAccess` is set. */
   readonly access: AccessDefinition;
   readonly withAccess: boolean;
+  /** The regions and nodes that could not be reached. */
+  readonly away: readonly string[];
   /** What was read. It no longer changes when nodes copy more to the backup. Whoever asked for the plan closes it. */
   readonly rows: MergedRows;
 }
@@ -95,7 +99,9 @@ export async function planRestore(source: BackupSource, wanted: Wanted, context:
       tokens: tokens.filter(({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > source.nowMs),
     };
     if (withAccess && roleNames) ensureRoles(access, roleNames);
-    return { wanted, atMs: rows.earliestAtMs, namespaces, access, withAccess, rows };
+    const condition = await cluster?.condition();
+    for (const warning of consequencesOf(wanted, namespaces, condition)) await observer.warn(warning);
+    return { wanted, atMs: rows.earliestAtMs, namespaces, access, withAccess, away: condition?.away ?? [], rows };
   } catch (error) {
     await rows.close();
     throw error;
@@ -128,7 +134,10 @@ function ensureRoles({ roles, tokens }: AccessDefinition, inCluster: readonly st
 
 function isWanted(wanted: Wanted, namespace: string, key: string): boolean {
   if (wanted.kind === 'all' || wanted.kind === 'none') return wanted.kind === 'all';
-  return namespace === wanted.namespace && (wanted.kind === 'namespace' || key.startsWith(wanted.prefix));
+  if (namespace !== wanted.namespace) return false;
+  if (wanted.kind === 'namespace' || key.startsWith(wanted.prefix)) return true;
+  // A receipt does not say which keys its transaction had, so a new namespace gets all. The live one has kept its own.
+  return wanted.kind === 'copy' && key.startsWith(RECEIPT_PREFIX);
 }
 
 function ensureFits(placement: Placement, regions: Regions): void {

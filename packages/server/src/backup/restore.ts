@@ -1,5 +1,6 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
 import { patiently } from '../bulk/patience.ts';
+import { awayWarnings } from './consequences.ts';
 import type { MergedRows } from './merged-rows.ts';
 import type { PlannedNamespace, RestorePlan } from './plan-restore.ts';
 import { RestoreInterrupted, RestoreRefused } from './restore-errors.ts';
@@ -12,7 +13,7 @@ import type { Observer, RestoreCluster, Time } from './surroundings.ts';
  *
  * 1. **Check** that the cluster has a place for what is wanted.
  * 2. **Read** the backup: `read-backup.ts` merges what the stores held at the wanted moment, as replicas would.
- * 3. **Plan** which namespace goes where, with how many keys and bytes.
+ * 3. **Plan** which namespace goes where, with how many keys and bytes. `consequences.ts` warns of what clients will notice.
  *
  * `restore` runs the others, and repeats the last three for each namespace:
  *
@@ -68,7 +69,7 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
     if (wanted.kind === 'keys') {
       counts = await fill(into, planned, rows, { replace: wanted.replace }, context);
     } else {
-      const settings = restoredSettings(planned.from.definition, planned.placement, regions);
+      const settings = restoredSettings(planned.from, planned.placement, regions);
       const id = await retrying(time, () => cluster.prepare(into, settings));
       counts = await fill(id, planned, rows, { replace: true }, context).catch((error: unknown) => {
         throw new RestoreInterrupted(into, error);
@@ -77,6 +78,10 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
     }
     await context.onRestored({ namespace: into, counts, former, tookMs: Math.round(time.monotonicMs() - startedMs) });
   }
+  // A region may have gone away while the keys were written. The restore is done, whether or not the cluster can tell.
+  const { away = [] } = await cluster.condition().catch(() => ({ away: undefined }));
+  const newlyAway = away.filter((place) => !plan.away.includes(place));
+  for (const warning of awayWarnings(wanted, plan.namespaces, newlyAway)) await context.observer.warn(warning);
   const added = plan.withAccess ? await retrying(time, () => cluster.addAccess(plan.access)) : { roles: 0, tokens: 0 };
   if (wanted.kind === 'all')
     for (const problem of await cluster.continueBackups())
@@ -105,7 +110,7 @@ async function fill(
   };
   const progress = observer.progress('restored', keys);
   try {
-    return await sendKeys(rows.keys(from), write, (done) => progress.update(done, done));
+    return await sendKeys(rows.records(from), write, (done) => progress.update(done, done));
   } finally {
     progress.stop();
   }

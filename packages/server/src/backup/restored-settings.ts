@@ -1,5 +1,6 @@
-import type { Definition } from '@meridian/core/definitions/namespace-definition';
 import type { Placement } from '@meridian/core/placement/layout';
+import { FORMER_IDS_MAX } from '@meridian/core/placement/namespace';
+import type { BackupNamespace } from './merged-rows.ts';
 import type { RestoredSettings } from './surroundings.ts';
 
 /** How many stores each region of a cluster has. */
@@ -21,7 +22,11 @@ export function newRegions(before: Placement, after: Placement, regions: Regions
 }
 
 /** The settings that a namespace had, with this placement. Regions that the cluster lacks are taken out of `localReads`. */
-export function restoredSettings(definition: Definition, placement: Placement, regions: Regions): RestoredSettings {
+export function restoredSettings(
+  { id, definition }: BackupNamespace,
+  placement: Placement,
+  regions: Regions,
+): RestoredSettings {
   const { mode, conflict, defaultTtlSeconds, ledgerKeepSeconds, quotaBytes = null } = definition;
   const { localReads = [] } = definition;
   const readers = localReads === 'all' ? localReads : localReads.filter((region) => regions.has(region));
@@ -35,5 +40,6 @@ export function restoredSettings(definition: Definition, placement: Placement, r
     ...(definition.keepDeletedSeconds === undefined ? {} : { keepDeletedSeconds: definition.keepDeletedSeconds }),
     formerGeneration: definition.lastGeneration ?? definition.generation,
     ...(definition.versionBase === undefined ? {} : { formerVersionBase: definition.versionBase }),
+    ...(mode === 'strong' ? { formerIds: [...(definition.formerIds ?? []), id].slice(-FORMER_IDS_MAX) } : {}),
   };
 }

@@ -1,4 +1,5 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
+import { encodeRegisterValue } from '@meridian/core/wire/register-codec';
 import { sendChunks } from '../bulk/send-chunks.ts';
 import type { BackupKey } from './merged-rows.ts';
 
@@ -18,14 +19,16 @@ export async function sendKeys(
   onSent: (keys: number) => void,
 ): Promise<RestoreCounts> {
   const sum = { written: 0, kept: 0, expired: 0 };
+  let postponed = 0;
   const chunks = chunksOf(keys);
   const stop = await sendChunks(chunks, {
     async send(records) {
-      const { written, kept, expired } = await write(records);
+      const { written, kept, expired, postponed: left = 0 } = await write(records);
+      postponed += left;
       sum.written += written;
       sum.kept += kept;
       sum.expired += expired;
-      onSent(sum.written + sum.kept + sum.expired);
+      onSent(sum.written + sum.kept + sum.expired + postponed);
     },
     inFlightMax: () => CHUNKS_IN_FLIGHT_MAX,
     // Each key comes only once, so the order of the chunks does not matter.
@@ -33,19 +36,28 @@ export async function sendKeys(
   });
   await chunks.return();
   if (stop) throw stop.error;
-  return sum;
+  return postponed > 0 ? { ...sum, postponed } : sum;
 }
 
 async function* chunksOf(keys: AsyncIterable<BackupKey>): AsyncGenerator<readonly RestoredRecord[], void, void> {
   let chunk: RestoredRecord[] = [];
   let bytes = 0;
-  for await (const { key, values } of keys) {
-    const sent = values.map(({ body, contentType, expiresAtMs }) => {
-      const value = Buffer.from(body ?? []);
-      bytes += value.length;
-      return { body: value.toString('base64'), contentType, ...(expiresAtMs === null ? {} : { expiresAtMs }) };
+  const textOf = (part: Uint8Array): string => {
+    bytes += part.length;
+    return Buffer.from(part).toString('base64');
+  };
+  for await (const { key, values, past, includes } of keys) {
+    const sent = values.map(({ body, contentType, expiresAtMs }) => ({
+      body: textOf(body ?? new Uint8Array()),
+      contentType,
+      ...(expiresAtMs === null ? {} : { expiresAtMs }),
+    }));
+    chunk.push({
+      key,
+      values: sent,
+      ...(past && { past: textOf(encodeRegisterValue(past)) }),
+      ...(includes && { includes: Object.fromEntries(includes) }),
     });
-    chunk.push({ key, values: sent });
     if (chunk.length < CHUNK_RECORDS_MAX && bytes < CHUNK_BYTES) continue;
     yield chunk;
     chunk = [];

@@ -17,7 +17,16 @@ import type { Pause } from '../bulk/patience.ts';
 export type RestoredSettings = NamespaceSettings & {
   readonly formerGeneration: number;
   readonly formerVersionBase?: number;
+  readonly formerIds?: readonly string[];
 };
+
+/** What a restore has to reckon with, as the node that is asked sees it. */
+export interface ClusterCondition {
+  /** The regions that cannot be reached, and such nodes of the other regions. */
+  readonly away: readonly string[];
+  /** The nodes whose release restores only values. */
+  readonly earlierNodes: readonly string[];
+}
 
 /**
  * The calls of the cluster that a restore makes. They fail with the errors of the client package, which tell whether a
@@ -29,6 +38,7 @@ export interface RestoreCluster {
   hasKeys(namespace: string): Promise<boolean>;
   /** How many stores each region has. */
   regions(): Promise<ReadonlyMap<string, number>>;
+  condition(): Promise<ClusterCondition>;
   /** The store of the node that is asked. `bytesFree` is unknown if that store is a database. */
   store(): Promise<{ readonly name: string; readonly bytesFree: number | undefined }>;
   /** Creates a namespace that no client sees yet, and returns its id. */
@@ -83,6 +93,17 @@ export type Warning =
   | { readonly kind: 'has-keys'; readonly namespace: string }
   /** Several clusters have written to the place, and the one with this number is read. */
   | { readonly kind: 'one-of-several'; readonly number: number }
+  /** These regions or nodes go on with what they have, and learn of the restore when they are back. */
+  | {
+      readonly kind: 'away';
+      readonly away: readonly string[];
+      readonly namespaces: readonly string[];
+      readonly isReplaced: boolean;
+    }
+  /** These strong namespaces get the locks of the backup. With `takesHeld`, they lose those that are held now. */
+  | { readonly kind: 'locks'; readonly namespaces: readonly string[]; readonly takesHeld: boolean }
+  /** These nodes neither bring idempotency keys back, nor wait for the increments that a value includes. */
+  | { readonly kind: 'earlier-nodes'; readonly nodes: readonly string[] }
   /** The restored cluster could not go on with a backup of its cluster file. */
   | { readonly kind: 'not-continued'; readonly problem: string };
 

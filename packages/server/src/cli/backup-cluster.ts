@@ -9,15 +9,21 @@ import { errorLine } from './failure-text.ts';
 
 export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sleep };
 
+/** Their nodes refuse a restore that sends more than values. */
+const EARLIER_RELEASES = ['0.3.0', '0.4.0'];
+
 /** Makes the calls of a restore over HTTP, at the node that flags and settings name. Nothing is retried here. */
 export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies): RestoreCluster {
   const client = clientOf(flags, dependencies);
-  let hasReleased: boolean | undefined;
-  /** Whether some node runs release 0.3.0. Behind a load balancer, that one may get the next request. */
-  const hasReleasedNode = async (): Promise<boolean> => {
-    hasReleased ??= (await client.regions()).some(({ nodes }) => nodes.some(({ version }) => version === '0.3.0'));
-    return hasReleased;
+  const isEarlier = (version: string | null): boolean =>
+    version !== dependencies.version && EARLIER_RELEASES.includes(String(version));
+  let versions: readonly (string | null)[] | undefined;
+  /** Whether some node runs such a release. Behind a load balancer, that one may get the next request. */
+  const hasNodeOf = async (isRelease: (version: string | null) => boolean): Promise<boolean> => {
+    versions ??= (await client.regions()).flatMap(({ nodes }) => nodes.map(({ version }) => version));
+    return versions.some(isRelease);
   };
+  const hasReleasedNode = () => hasNodeOf((version) => version === '0.3.0');
   return {
     namespaceNames: async () => (await client.namespaces()).map(({ name }) => name),
     hasNamespace: async (name) => (await findNamespace(client, name)) !== undefined,
@@ -27,15 +33,30 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
     },
     regions: async () =>
       new Map((await client.regions()).map(({ name, nodes }) => [name, new Set(nodes.map(({ store }) => store)).size])),
+    async condition() {
+      const regions = await client.regions();
+      const away = regions.flatMap(({ name, nodes }) => {
+        const lacking = nodes.filter(({ reachable }) => !reachable);
+        return lacking.length === nodes.length ? name : lacking.map((node) => node.name);
+      });
+      const earlier = regions.flatMap(({ nodes }) => nodes.filter(({ version }) => isEarlier(version)));
+      return { away, earlierNodes: earlier.map(({ name }) => name) };
+    },
     async store() {
       const { name, bytesFree } = (await client.health()).store;
       return { name: String(name), bytesFree: typeof bytesFree === 'number' ? bytesFree : undefined };
     },
-    async prepare(name, { formerVersionBase, ...settings }) {
-      const isSent = formerVersionBase !== undefined && !(await hasReleasedNode());
-      return client.prepareRestore(name, isSent ? { ...settings, formerVersionBase } : settings);
+    async prepare(name, { formerVersionBase, formerIds, ...settings }) {
+      return client.prepareRestore(name, {
+        ...settings,
+        ...(formerVersionBase !== undefined && !(await hasReleasedNode()) && { formerVersionBase }),
+        ...(formerIds && !(await hasNodeOf(isEarlier)) && { formerIds }),
+      });
     },
-    async write(into, records, how) {
+    async write(into, all, how) {
+      const records = (await hasNodeOf(isEarlier))
+        ? all.flatMap(({ key, values }) => (values.length > 0 ? { key, values } : []))
+        : all;
       const isConverted = hasCollections(records) && (await hasReleasedNode());
       return client.restoreRecords(into, isConverted ? records.map(withReleasedCollections) : records, how);
     },

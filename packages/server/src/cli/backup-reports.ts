@@ -56,6 +56,20 @@ function warningText(warning: Warning): string {
       return `The namespace ${warning.namespace} has keys already, so it stays as it is.`;
     case 'one-of-several':
       return `Several clusters have written to this place, and number ${warning.number} is read. "meridian backup list" shows them, and --cluster-number chooses another.`;
+    case 'away': {
+      const [away, namespaces] = [warning.away.join(', '), warning.namespaces.join(', ')];
+      return warning.isReplaced
+        ? `${away} cannot be reached, and will not learn of the restore until it is back. Clients there go on reading the former data of ${namespaces}. What they write meanwhile is acknowledged, but is dropped with that data. Stop those clients first, or wait until it is back.`
+        : `${away} cannot be reached. Clients there do not see the restored keys of ${namespaces} until it is back. Their writes then merge with the restored values, and their increments are added to them.`;
+    }
+    case 'locks': {
+      const held = warning.takesHeld
+        ? 'A lock that is held now can be taken by another client at once, and its holder notices only at the next renewal. Stop the holders first, unless they use fencing tokens, which keep rising. '
+        : '';
+      return `If clients keep locks in ${warning.namespaces.join(', ')}: ${held}A lock that was held at the restored moment comes back, and blocks others until its lifetime ends.`;
+    }
+    case 'earlier-nodes':
+      return `An earlier release runs on ${warning.nodes.join(', ')}, so only values are restored. A request that is repeated with its idempotency key may be applied again, and increments of a region that is away may count twice. Upgrade all nodes first to avoid that.`;
     case 'not-continued':
       return `The data is restored, but a backup of the cluster file has not resumed: ${warning.problem}`;
   }

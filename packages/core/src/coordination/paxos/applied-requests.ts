@@ -88,7 +88,8 @@ export function ownRequestId(proposer: ProposerId, round: number): string {
   return `${splitProposerId(proposer).life}/${round}`;
 }
 
-function isOutdated({ timeMs }: AppliedRequest, agreedMs: number | null): boolean {
+/** Whether an idempotency key is old enough to be forgotten. */
+export function isOutdated({ timeMs }: AppliedRequest, agreedMs: number | null): boolean {
   return agreedMs !== null && timeMs + REQUEST_KEEP_MS + REQUEST_CLOCK_MARGIN_MS < agreedMs;
 }
 

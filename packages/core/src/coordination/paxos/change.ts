@@ -14,6 +14,7 @@ import { appliedUnderKey, keptRequests, mayBeSame, REQUESTS_MAX, versionBefore }
 import { type ProposerId, proposerStoreOf } from './ballot.ts';
 import type { Floor } from './floor.ts';
 import { type AppliedRequest, isAbsent, type RegisterValue } from './register.ts';
+import { type RegisterPast, restoredBase, withRestored } from './restored-requests.ts';
 
 export type Condition =
   | { readonly kind: 'always' }
@@ -51,12 +52,14 @@ export interface ChangeRequest {
   /** Identifies retries: a hash of the client's idempotency key, followed by a hash of the request. `null` without an idempotency key. */
   readonly idempotencyId: string | null;
   /**
-   * The values that `idempotencyId` has under the cluster's other secrets. The id is a hash keyed with the secret, so while the secret
-   * is being rotated, another node may have stored the same request under one of these ids.
+   * Other ids under which the same request may be stored. Before `LASTING_IDS_SINCE`, an id depends on the cluster's secret and on the id
+   * of the namespace, and both can change.
    */
   readonly otherIds?: readonly string[] | undefined;
   /** The new version is above this: see `Namespace.versionBase`. */
   readonly versionBase?: number | undefined;
+  /** Set by a restore. With it, a delete of an absent key leaves a tombstone if there are idempotency keys to bring back. */
+  readonly past?: RegisterPast | undefined;
 }
 
 export interface ChangeSetting {
@@ -162,7 +165,12 @@ export function applyChange(
   const kept = keptRequests(current, setting.proposer, setting.ownId, setting.agreedMs);
   if (idempotencyId !== null && kept.filter(({ hasIdempotencyKey }) => hasIdempotencyKey).length >= REQUESTS_MAX)
     return withoutChange('too-many-requests', current, live, setting);
-  return changed(current, request, next, setting, kept, live !== null);
+  const { past, versionBase = 0 } = request;
+  if (!past) return changed(current, request, next, setting, kept, live !== null);
+  const all = withRestored(kept, past, setting.wallMs);
+  const reached = Math.max(versionBase, versionBefore(current, setting.floor));
+  const base = Math.max(restoredBase(reached, past, setting.wallMs), all.at(-1)?.version ?? 0);
+  return changed(current, { ...request, versionBase: base }, next, setting, all, live !== null);
 }
 
 /** The verdict for a retry of a request that was already applied: the same answer as the first time. */
@@ -175,9 +183,10 @@ function repeatedVerdict(request: AppliedRequest, current: RegisterValue): Verdi
 function refusal(
   current: RegisterValue | null,
   live: RegisterValue | null,
-  { change, condition }: ChangeRequest,
+  { change, condition, past }: ChangeRequest,
 ): VerdictKind | undefined {
-  return conditionRefusal(current, live, condition) ?? (change.kind === 'delete' && !live ? 'unchanged' : undefined);
+  const isNeedless = change.kind === 'delete' && !live && !past?.requests.length;
+  return conditionRefusal(current, live, condition) ?? (isNeedless ? 'unchanged' : undefined);
 }
 
 /** Why a condition does not hold, or `undefined` if it does. `live` is the register's value, unless that is deleted or expired. */

@@ -100,7 +100,8 @@ function withoutBody(value: RegisterValue): RegisterValue {
   return { ...value, body: null, contentType: '' };
 }
 
-function earlierOutcome({ requests: [request] }: RegisterValue, { id }: ReceiptPlace): TransactionOutcome | undefined {
+function earlierOutcome({ requests }: RegisterValue, { id }: ReceiptPlace): TransactionOutcome | undefined {
+  const request = requests.find(({ answer }) => answer);
   if (!request?.answer) return undefined;
   return request.id === id ? { kind: 'repeated', results: decodeResults(request.answer) } : { kind: 'key-reused' };
 }

@@ -40,20 +40,32 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
     try {
       await showPlan(plan, flags, dependencies);
       if (flags.plan) return;
+      let postponed = 0;
       const added = await restore(plan, {
         cluster,
         observer,
         time: REAL_TIME,
         confirm: () => confirm(questionOf(wanted), flags, dependencies),
-        onRestored: (restored) => showRestored(restored, flags, dependencies),
+        onRestored: (restored) => {
+          postponed += restored.counts.postponed ?? 0;
+          return showRestored(restored, flags, dependencies);
+        },
       });
       if (withAccess)
         await printOutcome(`Restored ${accessText(added.roles, added.tokens)}.`, added, flags, dependencies);
       else if (flags.all) await noteMissingAccess(plan, flags, dependencies);
+      if (postponed > 0) throw postponedFailure(postponed);
     } finally {
       await plan.rows.close();
     }
   }).catch(explained(given, flags));
+}
+
+function postponedFailure(keys: number): CommandFailure {
+  return new CommandFailure(
+    EXIT.failed,
+    `The restore left out ${plural(keys, 'key')}. The backup has changes of them from a store that cannot be reached, and these would count twice when it is back. Run the command again once it is back or retired, or look at the keys with --as.`,
+  );
 }
 
 async function noteMissingAccess(

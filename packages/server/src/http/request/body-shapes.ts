@@ -58,7 +58,7 @@ const RESTORED_VALUES: Parts = {
   items: { members: new Map(plain('body', 'contentType', 'expiresAtMs')) },
   max: SIBLINGS_MAX,
 };
-const RESTORED = new Map<string, Shape>([...plain('key'), ['values', RESTORED_VALUES]]);
+const RESTORED = new Map<string, Shape>([...plain('key', 'past'), ['includes', VECTOR], ['values', RESTORED_VALUES]]);
 /** The body of `POST /admin/restore`. */
 export const RESTORE: Parts = {
   members: new Map<string, Shape>([

@@ -1,4 +1,12 @@
 import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
+import type { RegisterPast } from '@meridian/core/coordination/paxos/restored-requests';
+import { RECEIPT_PREFIX } from '@meridian/core/coordination/transactions/receipts';
+import type { NamespaceId, Sequence, StoreId } from '@meridian/core/ids';
+import { FORMER_IDS_MAX } from '@meridian/core/placement/namespace';
+import { MalformedBytes } from '@meridian/core/wire/bytes';
+import { MeridianError } from '@meridian/core/wire/errors';
+import { decodePast, VERSION_BASE_MAX } from '@meridian/core/wire/past-codec';
+import { vectorOf } from '@meridian/core/wire/vector-entries';
 import { type Static, Type } from 'typebox';
 import { checkKey } from '../../front/check-key.ts';
 import { inTurns } from '../../front/turns.ts';
@@ -8,16 +16,17 @@ import { CONTENT_TYPE_LENGTH_MAX, RECORDS_MAX } from '../limits.ts';
 import { allowNoBody } from '../request/body-parser.ts';
 import { SIBLINGS_MAX } from '../request/body-shapes.ts';
 import { namespaceOf } from '../request/call.ts';
+import { decodeBase64 } from '../request/envelope.ts';
 import { jsonHandler } from '../response/handler.ts';
 import { changeOf, NamespaceBody } from './namespaces/namespaces.ts';
-import { decodeValue } from './portable-records.ts';
+import { decodeValue, Vector } from './portable-records.ts';
 import { jsonAnswer, operationResponses, WRITE_ERRORS } from './responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, OptionsQuery, strictModel } from './schemas.ts';
 
 /** More than any namespace was dropped, and far from where numbers are inexact. */
 const GENERATION_MAX = 1_000_000_000;
-/** Leaves room for 10^15 changes of a key, before numbers are inexact. */
-const VERSION_BASE_MAX = 8e15;
+/** An idempotency key has at most 256 bytes. */
+const RECEIPT_KEY_LENGTH_MAX = RECEIPT_PREFIX.length + 256;
 
 const Value = strictModel('BackedUpValue', {
   body: Type.String({ description: 'Base64.' }),
@@ -43,6 +52,13 @@ const RestoreBody = strictModel('BackedUpRecords', {
     strictModel('BackedUpRecord', {
       key: Type.String(),
       values: Type.Array(Value, { maxItems: SIBLINGS_MAX, description: 'Concurrent values, the winner first.' }),
+      past: Type.Optional(
+        Type.String({
+          description:
+            'Of a strong key: its version and its idempotency keys, as `meridian backup` encodes them. Base64.',
+        }),
+      ),
+      includes: Type.Optional(Vector('Of a key that was changed in place: the writes that its values include.')),
     }),
     { maxItems: RECORDS_MAX },
   ),
@@ -51,6 +67,12 @@ const Counts = model('RestoredRecordCounts', {
   written: Type.Integer(),
   kept: Type.Integer({ description: 'Keys that have a value, and keep it.' }),
   expired: Type.Integer({ description: 'Keys whose values have expired since.' }),
+  postponed: Type.Optional(
+    Type.Integer({
+      description:
+        'Keys that were left out, because they include changes that have not arrived from another store and would count twice.',
+    }),
+  ),
 });
 const Prepared = model('PreparedNamespace', { id: Type.String() });
 
@@ -68,6 +90,12 @@ const PrepareBody = strictModel('BackedUpNamespace', {
       minimum: 0,
       maximum: VERSION_BASE_MAX,
       description: 'Where the versions of the namespace in the backup began. The new ones begin far above it.',
+    }),
+  ),
+  formerIds: Type.Optional(
+    Type.Array(Type.String({ maxLength: 100, pattern: '^[!-~]+$' }), {
+      maxItems: FORMER_IDS_MAX,
+      description: 'The id of the namespace in the backup, after those of the ones that it was restored from.',
     }),
   ),
 });
@@ -96,9 +124,18 @@ export function restoreRoutes(app: App, http: HttpContext): void {
       ]),
     },
     handler: jsonHandler(http, async (service, options, request) => {
-      const { formerGeneration = 0, formerVersionBase, ...settings } = request.body as Static<typeof PrepareBody>;
+      const {
+        formerGeneration = 0,
+        formerVersionBase,
+        formerIds,
+        ...settings
+      } = request.body as Static<typeof PrepareBody>;
       const name = namespaceOf(request);
-      const inBackup = { generation: formerGeneration, versionBase: formerVersionBase };
+      const inBackup = {
+        generation: formerGeneration,
+        versionBase: formerVersionBase,
+        ids: formerIds as NamespaceId[] | undefined,
+      };
       const id = await service.backupRestore.prepare(name, changeOf(settings), inBackup, options);
       return { status: 201, body: { id } };
     }),
@@ -132,13 +169,33 @@ function* decode(
   valueBytesMax: number,
 ): Generator<void, readonly RestoredRecord[]> {
   const decoded: RestoredRecord[] = [];
-  for (const [at, { key, values }] of records.entries()) {
+  for (const [at, { key, values, past, includes }] of records.entries()) {
     yield;
-    checkKey(key);
+    if (past === undefined || values.length > 0 || !isReceipt(key)) checkKey(key);
     const checked: RestoredValue[] = [];
     for (const { body, ...value } of values)
       checked.push({ ...value, body: yield* decodeValue(body, value.contentType, `"records.${at}"`, valueBytesMax) });
-    decoded.push({ key, values: checked });
+    decoded.push({
+      key,
+      values: checked,
+      past: past === undefined ? undefined : pastIn(past, at),
+      includes: includes && vectorOf(Object.entries(includes) as [StoreId, Sequence][]),
+    });
   }
   return decoded;
+}
+
+function isReceipt(key: string): boolean {
+  return key.startsWith(RECEIPT_PREFIX) && key.length <= RECEIPT_KEY_LENGTH_MAX && key.isWellFormed();
+}
+
+/** @throws INVALID_BODY */
+function pastIn(text: string, at: number): RegisterPast {
+  try {
+    const bytes = decodeBase64(text);
+    if (bytes) return decodePast(bytes);
+  } catch (error) {
+    if (!(error instanceof MalformedBytes)) throw error;
+  }
+  throw new MeridianError('INVALID_BODY', `"records.${at}.past" is not what "meridian backup" sends.`);
 }

@@ -14,7 +14,7 @@ const Sequence = Type.Integer({ minimum: 1, maximum: Number.MAX_SAFE_INTEGER });
 const Instant = Type.Integer({ minimum: 0, maximum: TIME_MS_MAX, description: 'Milliseconds since 1970.' });
 const STORE_PATTERN = '^[A-Za-z0-9._-]{3,200}$';
 
-const Vector = (description: string) =>
+export const Vector = (description: string) =>
   mapOf(Sequence, {
     title: 'VersionVector',
     description,

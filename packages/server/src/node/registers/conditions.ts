@@ -5,10 +5,11 @@ import type { ChangeRequest, Condition } from '@meridian/core/coordination/paxos
 import { RECEIPT_PREFIX } from '@meridian/core/coordination/transactions/receipts';
 import type { ReceiptPlace } from '@meridian/core/coordination/transactions/transaction';
 import { type Edit, isReleasedEdit } from '@meridian/core/edits/edit';
-import type { RecordKey, StoreId } from '@meridian/core/ids';
+import { type RecordKey, recordKey, type StoreId } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { tagsIn, versionTagOf } from '@meridian/core/wire/entity-tags';
 import { MeridianError } from '@meridian/core/wire/errors';
+import { OTHER_IDS_MAX } from '@meridian/core/wire/extra-fields';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Seal } from '../../ports/seal.ts';
 import type { PutValue } from '../service/key-values.ts';
@@ -92,8 +93,8 @@ function versionsOf(namespace: Namespace, header: string, seen: number | undefin
   const versions: number[] = [];
   for (const sent of tagsIn(header)) {
     const tag = versionTagOf(sent);
-    const version = /^v([1-9][0-9]{0,15})\./.exec(tag)?.[1];
-    if (version !== undefined && registerTag(namespace, Number(version)) === tag) versions.push(Number(version));
+    const version = versionIn(tag);
+    if (version !== undefined && registerTag(namespace, version) === tag) versions.push(version);
     if (versions.length > TAGS_MAX)
       throw new MeridianError('INVALID_PARAMETER', `"If-Match" has more than ${TAGS_MAX} tags. Send fewer.`, {
         parameter: 'If-Match',
@@ -116,28 +117,60 @@ interface Hashing {
   readonly hashes: Hashes;
 }
 
+/** The first protocol version whose nodes look for a request under its `lastingIdOf`. */
+export const LASTING_IDS_SINCE = 13;
+
 /**
- * Computes the ids by which a register recognizes retries of a request. An id is a hash keyed with the cluster's secret. While the
- * secret is being rotated, nodes use different secrets, so `otherIds` has the request's id under each of the other secrets.
+ * Computes the ids by which a register recognizes retries of a request: the one to store, and all others that it may have been stored
+ * under. `storesLasting` says whether the lasting id may be stored, because all nodes know it.
  * @throws INVALID_PARAMETER
  */
 export function requestIdsOf(
   { seal, hashes }: Hashing,
-  key: RecordKey,
-  idempotencyKey: string | undefined,
+  { id, formerIds = [] }: Pick<Namespace, 'id' | 'formerIds'>,
+  key: string,
+  idempotencyKey: string,
   asked: Asked,
+  storesLasting: boolean,
 ): Pick<ChangeRequest, 'idempotencyId' | 'otherIds'> {
-  const idempotencyId = requestIdOf({ seal, hashes }, key, idempotencyKey, asked);
-  if (idempotencyId === null || !seal.others) return { idempotencyId };
-  const otherIds = seal.others.map(
-    (other) => requestIdOf({ seal: other, hashes }, key, idempotencyKey, asked) as string,
-  );
-  return { idempotencyId, otherIds };
+  const [keyed, ...others] = [id, ...formerIds.toReversed()].flatMap((namespace) =>
+    [seal, ...(seal.others ?? [])].map(
+      (one) => requestIdOf({ seal: one, hashes }, recordKey(namespace, key), idempotencyKey, asked) as string,
+    ),
+  ) as [string, ...string[]];
+  const lasting = lastingIdOf(hashes, idempotencyKey, asked);
+  const [idempotencyId, second] = storesLasting ? [lasting, keyed] : [keyed, lasting];
+  return { idempotencyId, otherIds: [second, ...others].slice(0, OTHER_IDS_MAX) };
 }
 
 /**
- * Computes the id that a register stores for a request with an idempotency key: a hash of that key, followed by a hash of the request's
- * content. The second hash detects a key that is reused for a different request. Returns `null` without an idempotency key.
+ * The id of a request that stays the same in a restored namespace, and in a cluster with another secret. It needs no secret: a register
+ * compares it only with its own few requests, and whoever could make two of them alike may write the key anyway.
+ */
+function lastingIdOf(hashes: Hashes, idempotencyKey: string, asked: Asked): string {
+  const digits = (text: string, length: number): string =>
+    hashes.text(text).toString(36).padStart(length, '0').slice(-length);
+  const keyText = ['a', 'b'].map((half) => digits(half + idempotencyKey, IDEMPOTENCY_KEY_LENGTH / 2)).join('');
+  return keyText + digits(textOf(hashes, asked), FINGERPRINT_LENGTH);
+}
+
+/**
+ * The condition by which a request is recognized. Entity tags from before a restore match no version any more, but a retry that carries
+ * them is still the same request.
+ */
+export function conditionAsAsked(condition: Condition, { ifMatch }: WriteConditions = {}): Condition {
+  if (condition.kind !== 'versions' || condition.versions.length > 0 || ifMatch === undefined) return condition;
+  return { kind: 'versions', versions: tagsIn(ifMatch).flatMap((tag) => versionIn(versionTagOf(tag)) ?? []) };
+}
+
+function versionIn(tag: string): number | undefined {
+  const digits = /^v([1-9][0-9]{0,15})\./.exec(tag)?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
+/**
+ * The id of a request before `LASTING_IDS_SINCE`: a hash of its idempotency key, followed by a hash of its content, both keyed with the
+ * cluster's secret. The second hash detects a key that is reused for a different request. Returns `null` without an idempotency key.
  * @throws INVALID_PARAMETER
  */
 export function requestIdOf(

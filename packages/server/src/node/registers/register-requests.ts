@@ -17,7 +17,7 @@ import { MeridianError } from '@meridian/core/wire/errors';
 import { EXTRA, type Extras, extraOf, otherRequestIds } from '@meridian/core/wire/extra-fields';
 import type { Request } from '@meridian/core/wire/messages';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/wire/register-codec';
-import { whole } from '@meridian/core/wire/shape';
+import { bytes, whole } from '@meridian/core/wire/shape';
 import { vectorEntries, vectorOf } from '@meridian/core/wire/vector-entries';
 import type { NodeContext } from '../context.ts';
 import type { Deadline, RunningRequest } from '../deadline.ts';
@@ -76,7 +76,7 @@ export class RegisterRequests {
       const answer = await this.#registers.change(key, proposed, request.requestId, request.deadline);
       return { verdict: answer.verdict, served: this.#servedHere(answer) };
     }
-    const { idempotencyId, otherIds, change, session, condition } = proposed;
+    const { idempotencyId, otherIds, change, session, condition, past } = proposed;
     const {
       body,
       contentType,
@@ -91,6 +91,7 @@ export class RegisterRequests {
       ...(otherIds ? [[EXTRA.otherIds, otherIds] as const] : []),
       ...ofChange,
       ...(versionBase > 0 ? [[EXTRA.versionBase, versionBase] as const] : []),
+      ...(past ? [[EXTRA.past, encodeRegisterValue(past)] as const] : []),
     ];
     const { result, hop } = await forwardWrite(this.#context, key, request, ({ node }) =>
       this.#context.calls.call(node, request.requestId, request.deadline.leftMs, call, editedChangeResult, extras),
@@ -135,7 +136,9 @@ export class RegisterRequests {
     const condition = conditionFromWire(kind, versions);
     const otherIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
     const versionBase = extraOf(message, EXTRA.versionBase, whole);
-    const proposed = { change, condition, session: vectorOf(session), idempotencyId, otherIds, versionBase };
+    const sentPast = extraOf(message, EXTRA.past, bytes);
+    const past = (sentPast && decodeRegisterValue(sentPast)) ?? undefined;
+    const proposed = { change, condition, session: vectorOf(session), idempotencyId, otherIds, versionBase, past };
     const answer = await this.#registers.change(key, proposed, requestId, deadline);
     const { kind: verdictKind, version, timeMs, expiresAtMs, existed, writer, seen, counter } = answer.verdict;
     const { store, rounds, asked, answered } = answer;

@@ -1,8 +1,10 @@
 import { type Context, NOTHING_SEEN } from '@meridian/core/causality/context';
-import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
+import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
+import { DELETE } from '@meridian/core/change';
+import type { RegisterPast } from '@meridian/core/coordination/paxos/restored-requests';
 import { type Former, withFilling } from '@meridian/core/definitions/namespace-changes';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
-import { type NamespaceId, type RecordKey, recordKey } from '@meridian/core/ids';
+import { type NamespaceId, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/ids';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/placement/namespace';
 import { sameBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
@@ -21,9 +23,13 @@ import type { RequestOptions } from '../service/request.ts';
 import type { KeyWrite } from '../store/next-record.ts';
 import { withLifetime } from './lifetime.ts';
 import type { StrongKeyValues } from './strong-key-values.ts';
+import { Tokens } from './tokens.ts';
 
 /** A namespace that a restore has prepared is removed if the restore is not completed within this time. */
 const FILL_MS_MAX = 7 * 24 * 3_600_000;
+
+/** What a read gets if no replica that answers has the writes of its session. */
+const NOT_ARRIVED: readonly string[] = ['SESSION_NOT_COVERED', 'REPLICA_UNAVAILABLE'];
 
 interface RestoreParts {
   readonly definitions: DefinitionRegisters;
@@ -33,11 +39,12 @@ interface RestoreParts {
 }
 
 /** A key with its values that have not expired, in the order in which they are written. */
-interface LiveRecord {
-  readonly key: string;
+interface LiveRecord extends Omit<RestoredRecord, 'values'> {
   readonly first: RestoredValue;
   readonly others: readonly RestoredValue[];
 }
+
+type Outcome = 'written' | 'kept' | 'postponed';
 
 /**
  * Restores the values of a backup as new writes. The values cannot keep their original dots, because the stores have already seen those
@@ -46,10 +53,12 @@ interface LiveRecord {
 export class Restore implements RestoreService {
   readonly #context: NodeContext;
   readonly #parts: RestoreParts;
+  readonly #tokens: Tokens;
 
   constructor(context: NodeContext, parts: RestoreParts) {
     this.#context = context;
     this.#parts = parts;
+    this.#tokens = new Tokens(context.seal);
   }
 
   async prepare(
@@ -88,22 +97,24 @@ export class Restore implements RestoreService {
       throw new MeridianError('INVALID_BODY', 'Two records have the same key. Nothing was written.');
     const nowMs = this.#context.clusterClock.wallMs();
     const keepsOne = known.mode === 'strong' || known.conflict === 'lww';
-    const live = records.flatMap(({ key, values }) => {
+    const live = records.flatMap(({ values, ...record }) => {
       const alive = values.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);
       // A backup has the winner first. It is written last, because the latest of concurrent values wins.
       const [first, ...others] = keepsOne ? alive.slice(0, 1) : alive.toReversed();
-      return first ? { key, first, others } : [];
+      return first ? { ...record, first, others } : [];
     });
     const outcomes =
       known.mode === 'strong'
-        ? await Promise.all(live.map(({ key, first }) => this.#writeStrong(known, key, first, how.replace, options)))
+        ? await this.#writeRegisters(known, records, live, how, options)
         : await this.#writeAll(known, live, how, options);
-    const written = outcomes.filter(Boolean).length;
-    return { written, kept: live.length - written, expired: records.length - live.length };
+    const count = (wanted: Outcome): number => outcomes.filter((outcome) => outcome === wanted).length;
+    const keys = records.filter(({ values, past }) => values.length > 0 || !past).length;
+    const counts = { written: count('written'), kept: count('kept'), expired: keys - live.length };
+    return outcomes.includes('postponed') ? { ...counts, postponed: count('postponed') } : counts;
   }
 
   /**
-   * Restores keys into an eventual namespace, and returns for each whether it was written. A key may have several concurrent values. The
+   * Restores keys into an eventual namespace, and returns what became of each. A key may have several concurrent values. The
    * first is written by a put, or by a create if existing keys are to be kept. The others are written with an empty context, so that they
    * replace nothing and become siblings.
    */
@@ -112,7 +123,7 @@ export class Restore implements RestoreService {
     records: readonly LiveRecord[],
     { replace, repeated }: RestoreWay,
     options: RequestOptions,
-  ): Promise<readonly boolean[]> {
+  ): Promise<readonly Outcome[]> {
     const { recordWrites } = this.#parts;
     const { clock } = this.#context;
     const firsts: KeyWrite[] = [];
@@ -121,19 +132,73 @@ export class Restore implements RestoreService {
       const stored = packing instanceof Promise ? await packing : packing;
       firsts.push(this.#writeOf(recordKey(namespace.id, key), first, stored, undefined, replace ? 'put' : 'create'));
     }
-    const written = [...(await recordWrites.writeAll(firsts, begin(clock, options)))];
-    const mayBeCutOff = repeated && this.#context.catalog.get(namespace.name)?.id === namespace.id;
+    const outcomes = await this.#writeFirsts(namespace, records, firsts, options);
+    const mayBeCutOff = repeated && this.#isLive(namespace);
     const addOthers = async (record: LiveRecord, at: number): Promise<void> => {
-      if (!written[at] && !mayBeCutOff) return;
-      for (const value of written[at] ? record.others : await this.#leftOver(namespace, record, options)) {
+      const isWritten = outcomes[at] === 'written';
+      if (!isWritten && !(mayBeCutOff && outcomes[at] === 'kept')) return;
+      for (const value of isWritten ? record.others : await this.#leftOver(namespace, record, options)) {
         const stored = await this.#context.packer.pack(value);
         const write = this.#writeOf(recordKey(namespace.id, record.key), value, stored, NOTHING_SEEN, 'put');
         await recordWrites.writeAll([write], begin(clock, options));
-        written[at] = true;
+        outcomes[at] = 'written';
       }
     };
     await Promise.all(records.flatMap((record, at) => (record.others.length > 0 ? addOthers(record, at) : [])));
-    return written;
+    return outcomes;
+  }
+
+  #isLive({ id, name }: Namespace): boolean {
+    return this.#context.catalog.get(name)?.id === id;
+  }
+
+  /** Writes the first value of each record. Nothing old can arrive in a namespace that was prepared, so no write has to wait there. */
+  async #writeFirsts(
+    namespace: Namespace,
+    records: readonly LiveRecord[],
+    firsts: readonly KeyWrite[],
+    options: RequestOptions,
+  ): Promise<Outcome[]> {
+    const isLive = this.#isLive(namespace);
+    const awaited = records.map(({ includes }) => (isLive ? includes : undefined));
+    const atOnce = firsts.filter((_write, at) => !awaited[at]);
+    const written = await this.#parts.recordWrites.writeAll(atOnce, begin(this.#context.clock, options));
+    let next = 0;
+    return Promise.all(
+      firsts.map(async (write, at) => {
+        const includes = awaited[at];
+        if (includes) return this.#writeAfter(includes, namespace, write, options);
+        return written[next++] ? 'written' : 'kept';
+      }),
+    );
+  }
+
+  /**
+   * Writes a value only once the replica has all writes that it includes, as for a session that has seen them. A put replaces only the
+   * increments that its replica has. One that arrived later would be added to a sum that contains it already.
+   */
+  async #writeAfter(
+    includes: VersionVector,
+    { name }: Namespace,
+    write: KeyWrite,
+    options: RequestOptions,
+  ): Promise<Outcome> {
+    const request = begin(this.#context.clock, { ...options, level: 'session' });
+    try {
+      // A read is asked first, because a forwarded write that waits in vain would have an unknown outcome.
+      const [session, timeoutMs] = [this.#tokens.session(includes), Math.ceil(options.timeoutMs / 2)];
+      await this.#parts.keyValues.get(name, plainKeyOf(write.key), {
+        ...options,
+        level: 'session',
+        session,
+        timeoutMs,
+      });
+    } catch (error) {
+      if (error instanceof MeridianError && NOT_ARRIVED.includes(error.code)) return 'postponed';
+      throw error;
+    }
+    const [isWritten] = await this.#parts.recordWrites.writeAll([{ ...write, session: includes }], request);
+    return isWritten ? 'written' : 'kept';
   }
 
   /**
@@ -164,22 +229,50 @@ export class Restore implements RestoreService {
     return { key, change: { kind, value }, context, session: EMPTY_VECTOR };
   }
 
+  /** Returns what became of the live records. Of the others, the idempotency keys are brought back. */
+  async #writeRegisters(
+    namespace: Namespace,
+    records: readonly RestoredRecord[],
+    live: readonly LiveRecord[],
+    { replace }: RestoreWay,
+    options: RequestOptions,
+  ): Promise<readonly Outcome[]> {
+    const liveKeys = new Set(live.map(({ key }) => key));
+    const [outcomes] = await Promise.all([
+      Promise.all(live.map((record) => this.#writeStrong(namespace, record, replace, options))),
+      ...records.map(({ key, past }) =>
+        past?.requests.length && !liveKeys.has(key) ? this.#writePast(namespace, key, past, options) : undefined,
+      ),
+    ]);
+    return outcomes;
+  }
+
+  /** A restore of keys deletes nothing, so a key that has a value now stays as it is. */
+  async #writePast(namespace: Namespace, key: string, past: RegisterPast, options: RequestOptions): Promise<void> {
+    const write = { key: recordKey(namespace.id, key), change: DELETE, context: undefined, session: EMPTY_VECTOR };
+    const asAsked = { asked: DELETE, sawNoValue: true, refusal: undefined, past };
+    try {
+      await this.#parts.strong.write(namespace, write, asAsked, begin(this.#context.clock, options));
+    } catch (error) {
+      if (!(error instanceof MeridianError && error.code === 'CONDITION_FAILED')) throw error;
+    }
+  }
+
   async #writeStrong(
     namespace: Namespace,
-    key: string,
-    value: RestoredValue,
+    { key, first: value, past }: LiveRecord,
     replaces: boolean,
     options: RequestOptions,
-  ): Promise<boolean> {
+  ): Promise<Outcome> {
     const kind = replaces ? 'put' : 'create';
     const stored = await this.#context.packer.pack(value);
     const write = this.#writeOf(recordKey(namespace.id, key), value, stored, undefined, kind);
-    const asAsked = { asked: { kind, value }, sawNoValue: false, refusal: undefined } as const;
+    const asAsked = { asked: { kind, value }, sawNoValue: false, refusal: undefined, past } as const;
     try {
       await this.#parts.strong.write(namespace, write, asAsked, begin(this.#context.clock, options));
-      return true;
+      return 'written';
     } catch (error) {
-      if (error instanceof MeridianError && error.code === 'KEY_EXISTS') return false;
+      if (error instanceof MeridianError && error.code === 'KEY_EXISTS') return 'kept';
       throw error;
     }
   }

@@ -8,6 +8,7 @@ import {
   type VerdictKind,
 } from '@meridian/core/coordination/paxos/change';
 import { isAbsent, type RegisterValue } from '@meridian/core/coordination/paxos/register';
+import type { RegisterPast } from '@meridian/core/coordination/paxos/restored-requests';
 import type { SessionToken } from '@meridian/core/coordination/session';
 import type { StepResult } from '@meridian/core/coordination/transactions/transaction';
 import { isEditRefusal, refusedEdit } from '@meridian/core/edits/edit-refusals';
@@ -18,7 +19,15 @@ import { MeridianError } from '@meridian/core/wire/errors';
 import { typeOfValue } from '@meridian/core/wire/packed-value';
 import type { NodeContext } from '../context.ts';
 import type { RunningRequest } from '../deadline.ts';
-import { ABSENT_ENTRY, conditionOf, NO_VALUE, registerTag, requestIdsOf } from '../registers/conditions.ts';
+import {
+  ABSENT_ENTRY,
+  conditionAsAsked,
+  conditionOf,
+  LASTING_IDS_SINCE,
+  NO_VALUE,
+  registerTag,
+  requestIdsOf,
+} from '../registers/conditions.ts';
 import type { RegisterRequests } from '../registers/register-requests.ts';
 import type { RelaxedAnswer, RelaxedReads } from '../registers/relaxed-reads.ts';
 import {
@@ -47,6 +56,8 @@ export interface AsAsked {
    * still succeed. It is thrown if the request turns out to be new.
    */
   readonly refusal: MeridianError | undefined;
+  /** Set by a restore. */
+  readonly past?: RegisterPast | undefined;
 }
 
 /**
@@ -145,19 +156,30 @@ export class StrongKeyValues {
   async write(
     namespace: Namespace,
     { key, change, context, session }: KeyWrite,
-    { asked, sawNoValue, refusal }: AsAsked,
+    { asked, sawNoValue, refusal, past }: AsAsked,
     request: RunningRequest,
   ): Promise<WriteAnswer> {
     const { conditions, deadline } = request;
     const isCreate = change.kind === 'create';
     const condition = conditionOf(namespace, conditions, sawNoValue ? NO_VALUE : context?.vector, isCreate);
-    const ids = requestIdsOf(this.#context, key, conditions?.idempotencyKey, { change: asked, condition });
+    const ids =
+      conditions?.idempotencyKey === undefined
+        ? undefined
+        : requestIdsOf(
+            this.#context,
+            namespace,
+            plainKeyOf(key),
+            conditions.idempotencyKey,
+            { change: asked, condition: conditionAsAsked(condition, conditions) },
+            this.#context.upgrade.isOn(LASTING_IDS_SINCE),
+          );
     const proposed: ChangeRequest = {
       change: toKeep(change),
       condition: refusal ? ONLY_AS_REPEAT : condition,
       session,
-      idempotencyId: ids.idempotencyId,
-      otherIds: ids.otherIds,
+      idempotencyId: ids?.idempotencyId ?? null,
+      otherIds: ids?.otherIds,
+      past,
     };
     const { verdict, served } = await this.#requests.change(key, proposed, request);
     if (verdict.kind === 'key-reused')

@@ -21,7 +21,7 @@ import { TRANSACTIONS_SINCE } from '@meridian/core/wire/protocol';
 import { utf8BytesOf } from '@meridian/core/wire/texts';
 import type { NodeContext } from '../context.ts';
 import { begin, type RunningRequest } from '../deadline.ts';
-import { type AskedStep, conditionOf, NO_VALUE, receiptPlaceOf } from '../registers/conditions.ts';
+import { type AskedStep, conditionAsAsked, conditionOf, NO_VALUE, receiptPlaceOf } from '../registers/conditions.ts';
 import type { SeenValue } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type {
@@ -84,7 +84,12 @@ export class Transactions implements TransactionService {
     const session = this.#parts.tokens.openSession(request.session);
     const askedSteps = asked.operations.map((operation) => this.#stepOf(namespace, operation));
     const idempotencyKey = conditions?.idempotencyKey;
-    const receipt = idempotencyKey === undefined ? undefined : receiptPlaceOf(hashes, idempotencyKey, askedSteps);
+    const asAsked = (step: AskedStep, at: number): AskedStep => ({
+      ...step,
+      condition: conditionAsAsked(step.condition, asked.operations[at]?.conditions),
+    });
+    const receipt =
+      idempotencyKey === undefined ? undefined : receiptPlaceOf(hashes, idempotencyKey, askedSteps.map(asAsked));
     // A retry must get its first answer, even if the quota is full by now or a time of expiry has passed.
     const refusal = await this.#refusalOf(namespace, askedSteps, request);
     if (refusal && !receipt) throw refusal;

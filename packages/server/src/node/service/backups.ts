@@ -1,3 +1,5 @@
+import type { VersionVector } from '@meridian/core/causality/version-vector';
+import type { RegisterPast } from '@meridian/core/coordination/paxos/restored-requests';
 import type { Former } from '@meridian/core/definitions/namespace-changes';
 import type { NamespaceId, NodeName, RegionName, StoreName } from '@meridian/core/ids';
 import type { BackupPlace } from '../../ports/backup-target.ts';
@@ -60,6 +62,10 @@ export interface RestoredRecord {
   readonly key: string;
   /** Concurrent values, the winner first. */
   readonly values: readonly RestoredValue[];
+  /** Of a strong key. A record with a past needs no value, and its key may be that of a receipt. */
+  readonly past?: RegisterPast | undefined;
+  /** Of an eventual key that was changed in place: the writes that its values include. */
+  readonly includes?: VersionVector | undefined;
 }
 
 export interface RestoredValue {
@@ -75,6 +81,8 @@ export interface RestoreCounts {
   readonly kept: number;
   /** How many keys were skipped because all their values have expired. */
   readonly expired: number;
+  /** How many keys were skipped because they include changes that have not arrived from another store. Missing if there are none. */
+  readonly postponed?: number;
 }
 
 export const BACKUP_RIGHTS: Rights<BackupService> = {
