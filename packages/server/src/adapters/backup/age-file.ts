@@ -22,7 +22,13 @@ export function isPublicKey(text: string): boolean {
   }
 }
 
-export async function encryptAge(bytes: Uint8Array, publicKey: string): Promise<Uint8Array> {
+/** The header of a file, and the key that it hides from all but the recipient. */
+export interface AgeHeader {
+  readonly header: Uint8Array;
+  readonly fileKey: Uint8Array;
+}
+
+export async function newHeader(publicKey: string): Promise<AgeHeader> {
   let fileKey = new Uint8Array();
   const encrypter = new Encrypter();
   encrypter.addRecipient(publicKey);
@@ -33,6 +39,11 @@ export async function encryptAge(bytes: Uint8Array, publicKey: string): Promise<
     },
   });
   const header = headerOf(await encrypter.encrypt(new Uint8Array()));
+  return { header, fileKey };
+}
+
+/** Files with the same header still get different cipher keys, because each key is derived with a random nonce of 128 bits. */
+export function encryptAge(bytes: Uint8Array, { header, fileKey }: AgeHeader): Uint8Array {
   const nonce = randomBytes(NONCE_BYTES);
   const chunks: Uint8Array[] = [header, nonce];
   const key = payloadKey(fileKey, nonce);
@@ -51,17 +62,26 @@ export function isAge(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.subarray(0, 14)).toString('latin1') === 'age-encryption';
 }
 
-/** Prepares secret keys for `decryptAge`. That takes as long as to decrypt a small file. @throws if one is not a key */
+/** Prepares secret keys for `openHeader`. That takes as long as to decrypt a small file. @throws if one is not a key */
 export function decrypterOf(identities: readonly string[]): Decrypter {
   const decrypter = new Decrypter();
   for (const identity of identities) decrypter.addIdentity(identity);
   return decrypter;
 }
 
-/** @throws if the file was encrypted for none of the secret keys, or is damaged */
-export async function decryptAge(bytes: Uint8Array, decrypter: Decrypter): Promise<Uint8Array> {
-  const header = headerOf(bytes);
-  const fileKey = await decrypter.decryptHeader(header);
+/** @throws if the file was encrypted for none of the secret keys, or its header is damaged */
+export async function openHeader(bytes: Uint8Array, decrypter: Decrypter): Promise<AgeHeader> {
+  // The copy lets go of the file, which may be a part of a large pack.
+  const header = new Uint8Array(headerOf(bytes));
+  return { header, fileKey: await decrypter.decryptHeader(header) };
+}
+
+export function hasHeader(bytes: Uint8Array, { header }: AgeHeader): boolean {
+  return Buffer.compare(bytes.subarray(0, header.length), header) === 0;
+}
+
+/** @throws if the file is damaged */
+export function decryptAge(bytes: Uint8Array, { header, fileKey }: AgeHeader): Uint8Array {
   const payload = bytes.subarray(header.length + NONCE_BYTES);
   const key = payloadKey(fileKey, bytes.subarray(header.length, header.length + NONCE_BYTES));
   const count = Math.ceil(payload.length / (CHUNK_BYTES + TAG_BYTES));

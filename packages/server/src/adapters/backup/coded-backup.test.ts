@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { Decrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/simulated-target.ts';
 import { CodedBackup } from './coded-backup.ts';
@@ -27,6 +27,21 @@ describe('a coded segment', () => {
     const { bytes, stored } = await written(CHUNK);
     for (let at = 0; at < CHUNK; at += 1000) {
       expect(Buffer.from(stored).includes(bytes.subarray(at, at + 16))).toBe(false);
+    }
+  });
+
+  it('shares its header with a limited number of others, and any reader of age opens each of them alone', async () => {
+    const writer = new CodedBackup(new SimulatedTarget(), { publicKey });
+    const all: Buffer[] = [];
+    for (let at = 0; at < 362; at++) all.push(Buffer.from(await writer.encode(Buffer.from('the same'))));
+    const distinct = (part: (stored: Buffer) => Buffer) => new Set(all.map((one) => part(one).toString('hex'))).size;
+    expect(distinct((stored) => stored.subarray(0, stored.indexOf('\n---')))).toBe(2);
+    expect(distinct((stored) => stored.subarray(-24))).toBe(all.length);
+    const [reader, decrypter] = [new CodedBackup(new SimulatedTarget(), { identities: [identity] }), new Decrypter()];
+    decrypter.addIdentity(identity);
+    for (const at of [0, 1, 361, 2]) {
+      expect(Buffer.from(await reader.decode('a', all[at] as Buffer)).toString()).toBe('the same');
+      expect((await decrypter.decrypt(all[at] as Buffer)).length).toBeGreaterThan(0);
     }
   });
 

@@ -1,6 +1,24 @@
 import { type Backup, type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
-import { decryptAge, decrypterOf, encryptAge, isAge, isPublicKey } from './age-file.ts';
+import {
+  type AgeHeader,
+  decryptAge,
+  decrypterOf,
+  encryptAge,
+  hasHeader,
+  isAge,
+  isPublicKey,
+  newHeader,
+  openHeader,
+} from './age-file.ts';
 import { compressObject, expandObject } from './object-coding.ts';
+
+/**
+ * Opening a header takes ten times as long as the rest of a small segment, and a week has 60,000 of them for each store. So segments share
+ * a header, although the specification of age asks for a new file key each time. The price is that a node has the key to what it has
+ * written under its present header. These limits keep that little.
+ */
+const SHARED_SEGMENTS_MAX = 360;
+const SHARED_MS_MAX = 3_600_000;
 
 export interface BackupKeys {
   /** Segments are encrypted for its owner. `undefined`: they are not encrypted. */
@@ -14,6 +32,8 @@ export class CodedBackup implements Backup {
   readonly target: BackupTarget;
   readonly #keys: BackupKeys;
   #decrypter: ReturnType<typeof decrypterOf> | undefined;
+  #writing: { readonly header: AgeHeader; readonly untilMs: number; left: number } | undefined;
+  #lastOpened: AgeHeader | undefined;
 
   /** @throws BackupTargetError for a public key that is none */
   constructor(target: BackupTarget, keys: BackupKeys) {
@@ -29,7 +49,16 @@ export class CodedBackup implements Backup {
   async encode(segment: Uint8Array): Promise<Uint8Array> {
     const { publicKey } = this.#keys;
     const compressed = await compressObject(segment);
-    return publicKey === undefined ? compressed : encryptAge(compressed, publicKey);
+    return publicKey === undefined ? compressed : encryptAge(compressed, await this.#headerFor(publicKey));
+  }
+
+  async #headerFor(publicKey: string): Promise<AgeHeader> {
+    if (!this.#writing || this.#writing.left <= 0 || performance.now() >= this.#writing.untilMs) {
+      const header = await newHeader(publicKey);
+      this.#writing = { header, untilMs: performance.now() + SHARED_MS_MAX, left: SHARED_SEGMENTS_MAX };
+    }
+    this.#writing.left -= 1;
+    return this.#writing.header;
   }
 
   async decode(name: string, stored: Uint8Array): Promise<Uint8Array> {
@@ -47,7 +76,9 @@ export class CodedBackup implements Backup {
       );
     try {
       this.#decrypter ??= decrypterOf(identities);
-      return await decryptAge(bytes, this.#decrypter);
+      if (!this.#lastOpened || !hasHeader(bytes, this.#lastOpened))
+        this.#lastOpened = await openHeader(bytes, this.#decrypter);
+      return decryptAge(bytes, this.#lastOpened);
     } catch (cause) {
       const isOtherKey = /identit/i.test((cause as Error).message);
       throw isOtherKey
