@@ -1,11 +1,11 @@
 import type { LayoutDefinition } from '@meridian/core/definitions/layout-definition';
 import { type StoreName, storeNameOf } from '@meridian/core/ids';
 import type { Segment } from '../node/backup/listing.ts';
-import { segmentsOfPack } from '../node/backup/pack-file.ts';
 import { readIfThere } from '../node/backup/side-by-side.ts';
 import type { BackupTarget } from '../ports/backup-target.ts';
 import { hasEveryKey } from './coverage.ts';
 import type { BackupNamespace, MergedRows } from './merged-rows.ts';
+import { openPack } from './open-pack.ts';
 import { isWhole, type StorePoint } from './restore-point.ts';
 import type { Warning } from './surroundings.ts';
 
@@ -86,7 +86,8 @@ async function latestCut(
   for (const pack of packs.slice(0, packsMax)) {
     if (latestAmong(segments, isGood)?.every(({ atMs }) => atMs > pack.atMs)) break;
     const stored = await readIfThere(target, pack.object.name);
-    if (stored) segments = segments.flatMap((one) => (one === pack ? segmentsOfPack({ ...pack, stored }) : one));
+    const members = await openPack(target, pack, stored);
+    if (stored || members.length > 0) segments = segments.flatMap((one) => (one === pack ? members : one));
   }
   return latestAmong(segments, isGood);
 }

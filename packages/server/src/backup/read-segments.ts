@@ -1,10 +1,11 @@
 import { covers, folderOf } from '@meridian/core/wire/backup-names';
 import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { holds, listBackup, type Segment } from '../node/backup/listing.ts';
-import { type StoredSegment, segmentsOfPack } from '../node/backup/pack-file.ts';
+import type { StoredSegment } from '../node/backup/pack-file.ts';
 import { type BackupRow, segmentRows } from '../node/backup/segment.ts';
 import { readIfThere, readInOrder } from '../node/backup/side-by-side.ts';
 import { type Backup, BackupTargetError } from '../ports/backup-target.ts';
+import { openPack, sparesOf } from './open-pack.ts';
 
 const LOCKED_MAX = 2;
 
@@ -24,7 +25,12 @@ export interface ReadSegment {
 export async function* readSegments(backup: Backup, listed: readonly Segment[]): AsyncGenerator<ReadSegment> {
   const [moved, decoder] = [new MovedSegments(backup), new Decoder(backup)];
   for await (const [segment, stored] of readInOrder(backup.target, listed)) {
-    const members = stored ? membersOf({ ...segment, stored }) : await moved.find(segment);
+    const there = segment.pack
+      ? await openPack(backup.target, segment, stored)
+      : stored
+        ? [{ ...segment, stored }]
+        : [];
+    const members = stored || there.length > 0 ? there : await moved.find(segment);
     const count = segment.pack?.segments ?? 1;
     const bytes = segment.object.bytes / count;
     for (const member of members) yield { segment: member, rows: await decoder.rowsOf(member), bytes };
@@ -32,9 +38,6 @@ export async function* readSegments(backup: Backup, listed: readonly Segment[]):
   }
   decoder.endCopy();
 }
-
-const membersOf = (segment: StoredSegment): readonly StoredSegment[] =>
-  segment.pack ? segmentsOfPack(segment) : [segment];
 
 /** A damaged header of an encrypted segment looks like one for another key. It is damage if the key fits nearly all of that copy. */
 class Decoder {
@@ -45,8 +48,14 @@ class Decoder {
     this.#backup = backup;
   }
 
-  /** `undefined` if the segment is damaged. @throws BackupTargetError LOCKED, UnknownSegmentFormat */
+  /** `undefined` if all copies of the segment are damaged. @throws BackupTargetError, UnknownSegmentFormat */
   async rowsOf(segment: StoredSegment): Promise<readonly BackupRow[] | undefined> {
+    let rows = await this.#decode(segment);
+    if (!rows) for (const spare of await sparesOf(this.#backup.target, segment)) rows ??= await this.#decode(spare);
+    return rows;
+  }
+
+  async #decode(segment: StoredSegment): Promise<readonly BackupRow[] | undefined> {
     if (folderOf(segment) !== this.#copy.folder) this.endCopy(folderOf(segment));
     try {
       const bytes = await this.#backup.decode(segment.object.name, segment.stored);
@@ -85,7 +94,7 @@ class MovedSegments {
       const pack = (await listBackup(target, folderOf(segment))).segments.find(isIn);
       const stored = pack && (await readIfThere(target, pack.object.name));
       if (!pack || !stored) return [];
-      this.#last = { pack, members: segmentsOfPack({ ...pack, stored }) };
+      this.#last = { pack, members: await openPack(target, pack, stored) };
     }
     return this.#last.members.filter((member) => covers(segment, member));
   }

@@ -1,8 +1,8 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/ids';
 import { firstMsOf } from '@meridian/core/wire/backup-names';
 import { isChain, type Segment } from '../node/backup/listing.ts';
-import { segmentsOfPack } from '../node/backup/pack-file.ts';
 import type { BackupTarget } from '../ports/backup-target.ts';
+import { openPack } from './open-pack.ts';
 
 /** A store as it was at one time, and the segments that must be read to get this state. */
 export interface StorePoint {
@@ -22,7 +22,7 @@ export async function openedAt(
 ): Promise<readonly Segment[]> {
   const opened = new Map<Segment, readonly Segment[]>();
   for (const pack of segments.filter((one) => firstMsOf(one) <= timeMs && timeMs < one.atMs))
-    opened.set(pack, segmentsOfPack({ ...pack, stored: await target.read(pack.object.name) }));
+    opened.set(pack, await openPack(target, pack, await target.read(pack.object.name)));
   return segments.flatMap((segment) => opened.get(segment) ?? segment);
 }
 

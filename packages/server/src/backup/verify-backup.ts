@@ -48,7 +48,9 @@ async function verifyCluster({ backup, listing: { segments } }: ListedCluster, o
   const progress = observer.progress('read', bytes);
   let [done, records, damaged] = [0, 0, 0];
   try {
-    for await (const { segment, rows, bytes: share } of readSegments(backup, segments)) {
+    // A damaged pack is reported even if its originals could stand in, because a rule of the bucket may remove them first.
+    const alone = segments.map(({ originals: _, ...segment }) => segment);
+    for await (const { segment, rows, bytes: share } of readSegments(backup, alone)) {
       if (!rows && !broken.has(folderOf(segment)))
         broken.set(folderOf(segment), { copy: segment, object: segment.object.name });
       records += rows?.length ?? 0;

@@ -5,6 +5,8 @@ export interface Segment extends SegmentName {
   readonly object: BackupObject;
   /** Its bytes, if they were taken out of a pack. No object of its name needs to exist then. */
   readonly stored?: Uint8Array;
+  /** Of a pack and its segments: the objects that the pack was made of, as far as they were not removed. */
+  readonly originals?: readonly Segment[];
 }
 
 /** What the names of the objects say about a backup. */
@@ -57,7 +59,12 @@ function listingOf(objects: Iterable<BackupObject>): Listing {
   const packed: Segment[] = [];
   for (const copy of copiesOf(all)) {
     const packs = copy.filter(({ pack }) => pack);
-    for (const segment of copy) (packs.some((pack) => holds(pack, segment)) ? packed : segments).push(segment);
+    const left = new Set(copy.filter((segment) => packs.some((pack) => holds(pack, segment))));
+    const inOrder = [...left];
+    for (const segment of copy) {
+      const originals = segment.pack && !left.has(segment) ? inOrder.filter((one) => holds(segment, one)) : [];
+      (left.has(segment) ? packed : segments).push(originals.length > 0 ? { ...segment, originals } : segment);
+    }
   }
   return { segments, packed, notes };
 }

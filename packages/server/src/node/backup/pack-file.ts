@@ -1,10 +1,12 @@
 import { folderOf, parseSegmentName } from '@meridian/core/wire/backup-names';
-import { createTar, type ParsedTarFileItem, parseTar } from 'nanotar';
+import { createTar } from 'nanotar';
 import type { Segment } from './listing.ts';
 
 /* A pack is a plain tar file of segments as they were stored. So a node needs no secret key to make one, and `tar` can take it apart. */
 
 const BLOCK_BYTES = 512;
+/** A header begins with the name of its file. It has the size in octal digits. */
+const [NAME_BYTES, SIZE_FROM, SIZE_TO] = [100, 124, 136];
 /** Two empty blocks end a tar file. */
 const END_BYTES = 2 * BLOCK_BYTES;
 
@@ -32,7 +34,7 @@ export function segmentsOfPack(pack: StoredSegment): readonly StoredSegment[] {
   const folder = folderOf(pack);
   return filesIn(pack.stored).flatMap(({ name: file, data }) => {
     const name = parseSegmentName(folder + file);
-    return name && data ? [{ ...name, object: { name: folder + file, bytes: data.length }, stored: data }] : [];
+    return name ? [Object.assign(name, { object: { name: folder + file, bytes: data.length }, stored: data })] : [];
   });
 }
 
@@ -43,13 +45,20 @@ export function isIntact(pack: StoredSegment): boolean {
   return segments.length === pack.pack?.segments && bytes === pack.stored.length;
 }
 
-function filesIn(bytes: Uint8Array): readonly ParsedTarFileItem[] {
-  try {
-    // The library reads the whole buffer of an array, so it gets a copy.
-    return parseTar(new Uint8Array(bytes));
-  } catch (error) {
-    // A damaged header may name a size beyond the end of the file.
-    if (error instanceof RangeError) return [];
-    throw error;
+/**
+ * Reads the names and sizes in the headers, up to the first damaged one. The library's reader takes longer for a header than zstd for a
+ * small segment, and returns nothing at all of a pack that was cut short.
+ */
+function filesIn(pack: Uint8Array): readonly { readonly name: string; readonly data: Uint8Array }[] {
+  const bytes = Buffer.from(pack.buffer, pack.byteOffset, pack.length);
+  const files = [];
+  for (let at = 0; at + BLOCK_BYTES <= bytes.length; ) {
+    const [name = ''] = bytes.toString('latin1', at, at + NAME_BYTES).split('\0', 1);
+    const size = Number.parseInt(bytes.toString('latin1', at + SIZE_FROM, at + SIZE_TO), 8);
+    at += BLOCK_BYTES;
+    if (name === '' || !(size > 0 && at + size <= bytes.length)) break;
+    files.push({ name, data: pack.subarray(at, at + size) });
+    at += BLOCK_BYTES * Math.ceil(size / BLOCK_BYTES);
   }
+  return files;
 }

@@ -1,10 +1,10 @@
 import type { StoreName } from '@meridian/core/ids';
-import { folderOf, segmentsOf } from '@meridian/core/wire/backup-names';
+import { segmentsOf } from '@meridian/core/wire/backup-names';
 import { MERGING_SINCE } from '@meridian/core/wire/protocol';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../context.ts';
 import { namesToPrune } from './copy-notes.ts';
-import { holds, type Listing, listBackup, type Segment } from './listing.ts';
+import { listBackup, type Segment } from './listing.ts';
 import { hasAll, type PackPeriods, runsToPack, writePack } from './pack-segments.ts';
 import { removeAll } from './side-by-side.ts';
 
@@ -35,8 +35,11 @@ export async function tidyBackup(context: NodeContext, target: BackupTarget, opt
     });
   };
   await remove([...pruned]);
-  for (const [pack, left] of leftOverIn(listing))
-    if (!refusal && isKept(pack)) await remove(namesOf((await hasAll(target, pack, left)) ? left : []));
+  for (const pack of listing.segments) {
+    const { originals } = pack;
+    if (originals && !refusal && isKept(pack) && (await hasAll(target, pack, originals)))
+      await remove(namesOf(originals));
+  }
   // Release 0.3.0 cannot read packs.
   const mayPack = context.upgrade.isRequired(MERGING_SINCE);
   for (const run of mayPack ? runsToPack(listing.segments.filter(isKept), nowMs, periods).toReversed() : []) {
@@ -47,15 +50,6 @@ export async function tidyBackup(context: NodeContext, target: BackupTarget, opt
 }
 
 const namesOf = (segments: readonly Segment[]): readonly string[] => segments.map(({ object }) => object.name);
-
-/** Each pack with the objects that it has made needless, if there are any. */
-function leftOverIn({ segments, packed }: Listing): readonly (readonly [Segment, readonly Segment[]])[] {
-  const byCopy = Map.groupBy(packed, folderOf);
-  return segments.flatMap((pack) => {
-    const left = pack.pack ? (byCopy.get(folderOf(pack))?.filter((segment) => holds(pack, segment)) ?? []) : [];
-    return left.length > 0 ? [[pack, left] as const] : [];
-  });
-}
 
 /** The live stores of which the target has no object. Their nodes do not copy to it, or mean another place by its URL. */
 export async function storesNotIn(target: BackupTarget, { peers, store }: NodeContext): Promise<readonly StoreName[]> {
