@@ -58,8 +58,17 @@ it('keeps the exact text of a value that ends', async () => {
   expect((await meridian(['export'])).out).toBe(`{"key":"a","value":{"2":1.0, "1":2},"expiresAt":"${LATER}"}\n`);
 });
 
+it.each(['2200-01-31 12:00:00.123Z', '2200-01-31 13:00:00.123+01', '2200-01-31T06:30:00.123-0530'])(
+  'reads the time %s',
+  async (expiresAt) => {
+    await meridian(['import'], `key,value,expiresAt\ncsv,1,${expiresAt}\n`);
+    await meridian(['import'], JSON.stringify({ key: 'json', value: 1, expiresAt }));
+    expect(await endsIn('default')).toEqual({ csv: LATER, json: LATER });
+  },
+);
+
 it('tells a time that has passed from one that cannot be read', async () => {
-  const { code, err } = await meridian(['import'], `key,value,expiresAt\na,1,${PAST}\nb,1,01/02/2200\n`);
+  const { code, err } = await meridian(['import'], `key,value,expiresAt\na,1,${PAST}\nb,1,2200-01-31 12:00\n`);
   expect([code, err]).toEqual([
     1,
     expect.stringMatching(/line 3: "expiresAt" must be.*1 left out as expired, 1 failed/s),

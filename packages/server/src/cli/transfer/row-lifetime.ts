@@ -20,6 +20,11 @@ export function rowLifetime(given: unknown, end?: unknown): RowLifetime | { read
   return ttl === undefined ? { problem: `The "ttl" must be ${LIFETIMES}, not ${JSON.stringify(text)}.` } : { ttl };
 }
 
+/** Databases and spreadsheets write a space for the `T`, and offsets such as `+01` or `+0100`. A time without a zone stays refused. */
 function timeIn(text: string): string | null | undefined {
-  return text === 'null' ? null : text || undefined;
+  if (text === 'null') return null;
+  const [, day, time, hours, minutes = '00'] =
+    /^(\d{4}-\d\d-\d\d)[T ]([\d:.]+) ?(?:Z|([+-]\d\d):?(\d\d)?)$/.exec(text) ?? [];
+  if (day === undefined) return text || undefined;
+  return `${day}T${time}${hours === undefined ? 'Z' : `${hours}:${minutes}`}`;
 }

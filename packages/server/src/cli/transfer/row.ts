@@ -74,9 +74,11 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
   const others = Object.keys(row).filter((field) => !FIELDS.has(field));
   const unknown = others.find((field) => !FIELDS_OF_ANSWERS.has(field));
   if (unknown !== undefined) return { problem: `The row has an unknown field ${JSON.stringify(unknown)}.` };
-  const lifetime = rowLifetime((row as { ttl?: unknown }).ttl);
+  const { ttl, expiresAt } = row as RowLifetime;
+  const lifetime = rowLifetime(ttl, expiresAt);
   if ('problem' in lifetime) return lifetime;
-  return { key: prefix + key, operation: operationFor(row as Record<string, unknown>, others, text, prefix) };
+  const isPlain = others.length === 0 && lifetime.ttl === ttl && lifetime.expiresAt === expiresAt;
+  return { key: prefix + key, operation: operationFor(row as Record<string, unknown>, isPlain, text, prefix) };
 }
 
 function jsonProblem(text: string, { message }: Error): string {
@@ -117,14 +119,9 @@ function textContent(text: string, contentType: string): object {
   return { value: Buffer.from(text).toString('base64'), encoding: 'base64', contentType };
 }
 
-function operationFor(
-  row: Readonly<Record<string, unknown>>,
-  others: readonly string[],
-  text: string,
-  prefix: string,
-): string {
-  if (others.length > 0 || textOf(row) !== undefined || typeof row.ttl === 'string')
-    return rewritten(row, text, prefix);
+/** `isPlain`: the node accepts the fields of the row as they are. */
+function operationFor(row: Readonly<Record<string, unknown>>, isPlain: boolean, text: string, prefix: string): string {
+  if (!isPlain || textOf(row) !== undefined) return rewritten(row, text, prefix);
   return prefix === '' ? operationOf(text) : prefixed(row, text, prefix);
 }
 
