@@ -316,12 +316,6 @@ export interface Store {
    * @throws StoreFailedError
    */
   eraseRemoved?(): Promise<void>;
-  /**
-   * Verifies on disk that no damage can have affected a recent read of these keys. It is slow, so it is meant for the rare reads from which
-   * other stores conclude that a key was deleted. Stores that verify every read omit it.
-   * @throws StoreFailedError
-   */
-  verify?(keys: readonly RecordKey[]): Promise<void>;
   figures(): Promise<StoreFigures>;
   /** Called after each commit that wrote records, in order, when all of it is durable and visible. */
   onCommit(listener: (commit: Commit) => void): void;

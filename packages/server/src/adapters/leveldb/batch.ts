@@ -2,14 +2,28 @@ import type { RecordKey, Sequence } from '@meridian/core/ids';
 import { deadFromMs } from '@meridian/core/wire/stored-record';
 import type { ClassicLevel } from 'classic-level';
 import type { StoreState } from '../commit-batch.ts';
-import { SEQUENCE_BYTES, writeSequence } from './key-codec.ts';
 import type { PendingRow } from './pending-rows.ts';
-
-import { COUNT_KEY, HEAD_KEY, type Head, jsonBytes, KIND, numberText, ORIGIN_KEY, type Origin } from './stored-form.ts';
+import {
+  COUNT_KEY,
+  encodeRow,
+  HEAD_KEY,
+  type Head,
+  jsonBytes,
+  KIND,
+  numberText,
+  ORIGIN_KEY,
+  type Origin,
+  ROW_OVERHEAD_BYTES,
+} from './stored-form.ts';
 
 type ChainedBatch = ReturnType<ClassicLevel<string, Buffer>['batch']>;
 /** Calls `write` when it is the batch's turn, with the format that the store has then. */
-type Take = (write: (format: number) => Promise<void>, records: number, stale: number) => Promise<void>;
+type Take = (
+  write: (format: number) => Promise<void>,
+  head: Head | undefined,
+  records: number,
+  stale: number,
+) => Promise<void>;
 
 /**
  * An atomic write to LevelDB. With each row that it changes, it also updates the index by sequence, the index of dead (deleted or expired)
@@ -19,6 +33,7 @@ export class Batch {
   readonly #batch: ChainedBatch;
   readonly #onNewKey: (key: RecordKey) => void;
   readonly #take: Take;
+  readonly #withChecksums: boolean;
   #head: Head | undefined;
   #records: number;
   #stale = 0;
@@ -26,7 +41,14 @@ export class Batch {
   #bytes = 0;
   #rows = 0;
 
-  constructor(batch: ChainedBatch, records: number, onNewKey: (key: RecordKey) => void, take: Take) {
+  constructor(
+    batch: ChainedBatch,
+    records: number,
+    withChecksums: boolean,
+    onNewKey: (key: RecordKey) => void,
+    take: Take,
+  ) {
+    this.#withChecksums = withChecksums;
     this.#onNewKey = onNewKey;
     this.#batch = batch;
     this.#records = records;
@@ -57,11 +79,9 @@ export class Batch {
   }
 
   #put(key: RecordKey, sequence: Sequence, record: Uint8Array): void {
-    const length = SEQUENCE_BYTES + record.length;
+    const length = ROW_OVERHEAD_BYTES + record.length;
     if (length > this.#value.length) this.#value = Buffer.alloc(length * 2);
-    writeSequence(sequence, this.#value, 0);
-    this.#value.set(record, SEQUENCE_BYTES);
-    this.#batch.put(KIND.record + key, this.#value.subarray(0, length));
+    this.#batch.put(KIND.record + key, encodeRow(key, { sequence, record }, this.#withChecksums, this.#value));
     this.#batch.put(KIND.index + numberText(sequence), Buffer.from(`${record.length} ${key}`));
     const fromMs = deadFromMs(record);
     if (fromMs !== undefined) this.#batch.put(KIND.dead + numberText(fromMs) + numberText(sequence), Buffer.from(key));
@@ -98,7 +118,7 @@ export class Batch {
       if (this.#head) this.#batch.put(HEAD_KEY, jsonBytes({ format, ...this.#head }));
       return this.#batch.write({ sync: true });
     };
-    await this.#take(write, this.#records, this.#stale);
+    await this.#take(write, this.#head, this.#records, this.#stale);
   }
 
   /** Frees the batch without writing it. */

@@ -5,12 +5,12 @@ import type { DeadEntry, DeadOrder } from '../../ports/dead-place.ts';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Row, StoreState } from '../commit-batch.ts';
 import { Batch } from './batch.ts';
-import { isCorruption } from './damage/damaged-file.ts';
-import type { TableSizes } from './damage/table-watch.ts';
+import { DamagedRead, isCorruption } from './damage/damaged-file.ts';
+import type { HeldTables, TableSizes } from './damage/table-watch.ts';
 import { cutTornFileList } from './file-list.ts';
-import { KEY_BYTES_MAX } from './key-codec.ts';
 import { SerialQueue } from './serial-queue.ts';
 import {
+  CHECKSUM_FORMAT,
   COUNT_KEY,
   DIGITS,
   FINAL_KEY,
@@ -18,6 +18,7 @@ import {
   FIRST_KEY,
   HEAD_KEY,
   type Head,
+  hasChecksum,
   type IndexEntry,
   indexEntryOf,
   isKnownFormat,
@@ -35,6 +36,7 @@ import {
   type StoredHead,
 } from './stored-form.ts';
 import { StoredKeys } from './stored-keys.ts';
+import { type CheckedBlocks, VerifiedTables } from './verified/verified-tables.ts';
 
 /** The block size of SSTables. Larger blocks compress better, but LevelDB reads a whole block to get one row. */
 const BLOCK_BYTES = 8 * 1024;
@@ -46,6 +48,8 @@ const OPEN_FILES_MAX = 16_000;
 const ROWS_READ = 512;
 const KEYS_READ = 2_048;
 const BYTES_READ = 1024 * 1024;
+/** `rowsAfter` yields to the event loop after looking up this many rows, which takes about 1 ms. */
+const LOOKUPS_AT_ONCE = 128;
 
 /** The metadata that LevelDB holds for a store, as read when the store is opened. */
 export interface Found {
@@ -57,6 +61,7 @@ export interface Found {
 }
 
 export interface DatabaseLimits {
+  /** The size of the cache of verified blocks. */
   readonly cacheBytes: number;
   /** The size of LevelDB's own memtable, which it writes to an SSTable when it is full. LevelDB keeps at most two of them. */
   readonly bufferBytes: number;
@@ -67,11 +72,13 @@ export interface DatabaseLimits {
  * Wraps the LevelDB database of a store. It holds the records by key, an index by sequence, an index of dead (deleted or expired) rows by
  * their time of death, and the store's metadata.
  *
- * Invariants: a record and its index entries change in the same batch. After a write has failed, all later writes fail too.
+ * Invariants: a record and its index entries change in the same batch. After a write has failed, all later writes fail too. Every read
+ * verifies the blocks that its answer depends on, and throws `DamagedRead` if one is damaged.
  */
 export class Database {
   readonly #level: ClassicLevel<string, Buffer>;
   readonly #limits: DatabaseLimits;
+  readonly #tables: VerifiedTables;
   /** The filter that has all keys, and the one that is being filled from LevelDB to replace it. */
   #keys: StoredKeys | undefined;
   #nextKeys: StoredKeys | undefined;
@@ -79,6 +86,10 @@ export class Database {
   #records = 0;
   #bytes = 0;
   #format = FIRST_FORMAT;
+  #head: Head | undefined;
+  /** How many batches were written since the opening, and how many of them are known to be in SSTables. */
+  #batches = 0;
+  #batchesSettled = 0;
   /** The number of rows that were replaced or removed since the last full compaction. LevelDB may have dropped some of them by itself. */
   #stale = 0;
   /** Whether the files may hold replaced or removed rows from before LevelDB was opened. `#stale` does not count those. */
@@ -90,9 +101,11 @@ export class Database {
   /** The disk space that LevelDB may need at any moment: for flushing its own memtables, and for the output of one compaction. */
   bytesToSort = 0;
 
-  private constructor(level: ClassicLevel<string, Buffer>, limits: DatabaseLimits) {
+  private constructor(level: ClassicLevel<string, Buffer>, limits: DatabaseLimits, held: HeldTables | undefined) {
     this.#level = level;
     this.#limits = limits;
+    const describe = () => level.getProperty('leveldb.sstables');
+    this.#tables = new VerifiedTables({ folder: level.location, cacheBytes: limits.cacheBytes, describe, held });
   }
 
   /**
@@ -100,20 +113,21 @@ export class Database {
    * always allowed, a missing `CURRENT` file would make LevelDB start empty and delete all other files.
    * @throws what LevelDB fails with
    */
-  static async open(path: string, limits: DatabaseLimits, isNew: boolean): Promise<Database> {
+  static async open(path: string, limits: DatabaseLimits, isNew: boolean, held?: HeldTables): Promise<Database> {
     try {
-      return await Database.#open(path, limits, isNew);
+      return await Database.#open(path, limits, isNew, held);
     } catch (error) {
       if (!isCorruption(error) || !(await cutTornFileList(path).catch(() => false))) throw error;
-      return Database.#open(path, limits, isNew);
+      return Database.#open(path, limits, isNew, held);
     }
   }
 
-  static async #open(path: string, limits: DatabaseLimits, isNew: boolean): Promise<Database> {
+  static async #open(path: string, limits: DatabaseLimits, isNew: boolean, held?: HeldTables): Promise<Database> {
     const level = new ClassicLevel<string, Buffer>(path, {
       keyEncoding: 'utf8',
       valueEncoding: 'buffer',
-      cacheSize: limits.cacheBytes,
+      // LevelDB must not cache blocks: a check of the file would then say nothing about what it has read.
+      cacheSize: 0,
       writeBufferSize: limits.bufferBytes,
       maxFileSize: limits.fileBytes,
       blockSize: BLOCK_BYTES,
@@ -125,7 +139,7 @@ export class Database {
     } catch (error) {
       throw (error as Error).cause ?? error;
     }
-    const database = new Database(level, limits);
+    const database = new Database(level, limits, held);
     try {
       await database.#begin();
       return database;
@@ -137,16 +151,19 @@ export class Database {
   }
 
   async #begin(): Promise<void> {
-    // Work around a bug in `getSync` of classic-level 3.0.0, which can look up a truncated key. It sizes its key buffer for the first key,
-    // and fails to grow it if a longer key overflows in the middle of a multi-byte character. So make the first key as long as any can be.
-    this.#level.getSync('-'.repeat(KIND.record.length + KEY_BYTES_MAX));
-    this.#records = Number(this.#level.getSync(COUNT_KEY) ?? 0);
-    this.#format = this.#head()?.format ?? FIRST_FORMAT;
+    // LevelDB has put what its own log held into a table when it opened.
+    this.#tables.list();
+    this.#records = Number(this.#tables.find(COUNT_KEY) ?? 0);
+    const stored = this.#tables.find(HEAD_KEY);
+    if (stored) {
+      const { format, ...head } = parse(stored) as StoredHead;
+      [this.#format, this.#head] = [format, head];
+    }
     // Keep a sentinel at the last possible key. A scan that stops early seeks there (see `pages`). Without the sentinel, that seek would
     // step back over all of LevelDB's tombstones at the end.
-    if (!this.#level.getSync(LAST_KEY)) await this.#level.put(LAST_KEY, NOTHING);
+    if (!this.#tables.find(LAST_KEY)) await this.#level.put(LAST_KEY, NOTHING);
     await this.#measure();
-    if (this.#records === 0 && !this.#head()) this.#keys = new StoredKeys(0);
+    if (this.#records === 0 && !this.#head) this.#keys = new StoredKeys(0);
   }
 
   /**
@@ -156,8 +173,7 @@ export class Database {
   async #renewKeys(): Promise<void> {
     const filter = new StoredKeys(2 * this.#records);
     this.#nextKeys = filter;
-    const iterator = this.#iterator({ ...rangeOf(KIND.record), values: false });
-    for await (const keys of pages(iterator, KEYS_READ, ([key]) => key))
+    for await (const keys of this.#pages({ ...rangeOf(KIND.record), values: false }, KEYS_READ, ([key]) => key))
       for (const key of keys) filter.add(key, KIND.record.length);
     [this.#keys, this.#nextKeys] = [filter, undefined];
   }
@@ -172,34 +188,34 @@ export class Database {
    * @throws UnknownFormat
    */
   async state(): Promise<Found | undefined> {
-    const stored = this.#head();
-    if (!stored) return undefined;
-    const { format, ...head } = stored;
-    if (!isKnownFormat(format)) throw new UnknownFormat(`format ${format}`);
+    const head = this.#head;
+    if (!head) return undefined;
+    if (!isKnownFormat(this.#format)) throw new UnknownFormat(`format ${this.#format}`);
     const positions = new Map<StoreId, StreamPosition>();
     const notes = new Map<string, string>();
-    for await (const [key, value] of this.#level.iterator(rangeOf(KIND.position)))
-      positions.set(key.slice(1) as StoreId, parse(value) as StreamPosition);
-    for await (const [key, value] of this.#level.iterator(rangeOf(KIND.note)))
-      notes.set(key.slice(1), value.toString('utf8'));
-    const origin = this.#level.getSync(ORIGIN_KEY);
+    for await (const entries of this.#pages(rangeOf(KIND.position), ROWS_READ, (entry) => entry))
+      for (const [key, value] of entries) positions.set(key.slice(1) as StoreId, parse(value) as StreamPosition);
+    for await (const entries of this.#pages(rangeOf(KIND.note), ROWS_READ, (entry) => entry))
+      for (const [key, value] of entries) notes.set(key.slice(1), value.toString('utf8'));
+    const origin = this.#tables.find(ORIGIN_KEY);
     return {
       head,
       state: { id: head.id, sequence: head.sequence, positions, notes },
       origin: origin && (parse(origin) as Origin),
-      isFinal: this.#level.getSync(FINAL_KEY) !== undefined,
+      isFinal: this.#tables.find(FINAL_KEY) !== undefined,
     };
   }
 
-  #head(): StoredHead | undefined {
-    const bytes = this.#level.getSync(HEAD_KEY);
-    return bytes && (parse(bytes) as StoredHead);
-  }
-
+  /** Reads a row. A batch that was written since the last `settle` may not show yet. */
   read(key: RecordKey): Row | undefined {
     if (this.#keys?.mayHold(key) === false) return undefined;
-    const value = this.#level.getSync(KIND.record + key);
-    return value && rowOf(value);
+    const value = this.#tables.find(KIND.record + key);
+    return value && rowOf(key, value);
+  }
+
+  /** Whether `read` shows all batches that were written. */
+  get isSettled(): boolean {
+    return this.#batchesSettled === this.#batches;
   }
 
   /**
@@ -207,8 +223,8 @@ export class Database {
    * one page. Otherwise the iterator is never closed, and LevelDB keeps replaced rows for it.
    */
   rows(from: RecordKey, to: RecordKey, atOnce = ROWS_READ, isReverse = false): AsyncGenerator<readonly StoredRow[]> {
-    const iterator = this.#iterator({ gte: KIND.record + from, lt: KIND.record + to, reverse: isReverse });
-    return pages(iterator, atOnce, ([key, value]) => ({ key: key.slice(1) as RecordKey, ...rowOf(value) }));
+    const range = { gte: KIND.record + from, lt: KIND.record + to, reverse: isReverse };
+    return this.#pages(range, atOnce, ([key, value]) => rowOf(key.slice(1) as RecordKey, value));
   }
 
   /**
@@ -222,24 +238,42 @@ export class Database {
     atOnce: number,
   ): AsyncGenerator<readonly StoredRow[]> {
     const range = { ...rangeOf(KIND.index), gte: KIND.index + numberText(after + 1), snapshot };
-    for await (const entries of pages(this.#iterator(range), ROWS_READ, indexEntryOf)) {
+    for await (const entries of this.#pages(range, ROWS_READ, indexEntryOf)) {
       const wanted = entries.filter(({ key }) => !isReplaced(key));
       for (const some of readAtOnce(wanted, atOnce)) {
         const values = await this.#level.getMany(
           some.map(({ key }) => KIND.record + key),
           { snapshot, fillCache: false },
         );
-        yield some.map((entry, at) => rowNamedBy(entry, values[at]));
+        yield await this.#rowsNamedBy(some, values);
       }
     }
   }
 
+  /**
+   * Decodes and verifies the rows that LevelDB has found for these index entries. A missing or older row shows damage by itself. A row
+   * without a checksum is looked up again, which is quick because LevelDB has brought its block into memory.
+   */
+  async #rowsNamedBy(entries: readonly IndexEntry[], values: readonly (Buffer | undefined)[]): Promise<StoredRow[]> {
+    const rows: StoredRow[] = [];
+    let lookups = 0;
+    for (const [at, { key, sequence }] of entries.entries()) {
+      const value = values[at];
+      const row = value && rowOf(key, value);
+      if (!row || row.sequence < sequence) throw new DamagedRead();
+      rows.push(row);
+      if (hasChecksum(value)) continue;
+      const stored = KIND.record + key;
+      // The two also differ if the key was written since the snapshot.
+      if (!this.#tables.find(stored)?.equals(value)) await this.#tables.checkScan(stored, stored, false);
+      if (++lookups % LOOKUPS_AT_ONCE === 0) await new Promise(setImmediate);
+    }
+    return rows;
+  }
+
   /** Returns the size of each live SSTable by its file number, or `undefined` once LevelDB is closed. */
   tables(): TableSizes | undefined {
-    if (this.#level.status !== 'open') return undefined;
-    // The property has one line for each SSTable, such as ` 17:123['a' .. 'd']` (number, then size). Line ends in keys are escaped.
-    const lines = this.#level.getProperty('leveldb.sstables').matchAll(/^ (\d+):(\d+)\[/gm);
-    return new Map([...lines].map(([, number, bytes]) => [Number(number), Number(bytes)]));
+    return this.#level.status === 'open' ? this.#tables.list() : undefined;
   }
 
   /** Takes a snapshot of LevelDB. The caller must close it. */
@@ -253,16 +287,25 @@ export class Database {
   dead(atMs: number, after: DeadOrder | undefined): AsyncGenerator<readonly DeadEntry[]> {
     const start = after ? numberText(after.deadFromMs) + numberText(after.sequence + 1) : '';
     const end = numberText(Math.min(Math.floor(atMs) + 1, Number.MAX_SAFE_INTEGER));
-    const iterator = this.#iterator({ gte: KIND.dead + start, lt: KIND.dead + end });
-    return pages(iterator, ROWS_READ, ([key, value]) => ({
+    return this.#pages({ gte: KIND.dead + start, lt: KIND.dead + end }, ROWS_READ, ([key, value]) => ({
       key: value.toString('utf8') as RecordKey,
       deadFromMs: numberOf(key, 1),
       sequence: numberOf(key, 1 + DIGITS) as Sequence,
     }));
   }
 
-  #iterator(range: Range): LevelIterator {
-    return this.#level.iterator({ ...range, highWaterMarkBytes: BYTES_READ, fillCache: false });
+  /** Opens an iterator at once, and yields each of its pages when the blocks from the end of the previous page on are verified. */
+  #pages<Item>(range: Range, atOnce: number, itemOf: (entry: Entry) => Item): AsyncGenerator<readonly Item[]> {
+    const { gte, lt, reverse = false } = range;
+    const checked: CheckedBlocks = new Map();
+    let reached = reverse ? lt : gte;
+    const check = (lastKey = reverse ? gte : lt) => {
+      const [first, last] = reverse ? [lastKey, reached] : [reached, lastKey];
+      reached = lastKey;
+      return this.#tables.checkScan(first, last, reverse, checked);
+    };
+    const iterator = this.#level.iterator({ ...range, highWaterMarkBytes: BYTES_READ, fillCache: false });
+    return pages(iterator, atOnce, check, itemOf);
   }
 
   /**
@@ -274,13 +317,15 @@ export class Database {
     await this.settle();
   }
 
-  /** Raises the format of a store that has been written, so that earlier releases refuse it. This is durable when it resolves. */
+  /**
+   * Raises the store's format, so that earlier releases refuse it. This is durable when it resolves, or with the first metadata of a store
+   * that has none yet.
+   */
   async raiseFormat(format: number): Promise<void> {
     await this.#write(async () => {
-      const head = this.#head();
-      if (!head) throw new Error('a store without a head has no format');
-      this.#format = Math.max(head.format, format);
-      await this.#level.put(HEAD_KEY, jsonBytes({ ...head, format: this.#format }), { sync: true });
+      this.#format = Math.max(this.#format, format);
+      const head = this.#head;
+      if (head) await this.#level.put(HEAD_KEY, jsonBytes({ format: this.#format, ...head }), { sync: true });
     });
     await this.settle();
   }
@@ -304,12 +349,23 @@ export class Database {
 
   /** Starts a batch of changes that are written atomically. */
   batch(): Batch {
-    return new Batch(this.#level.batch(), this.#records, this.#onKey, async (write, records, stale) => {
-      await this.#write(() => write(this.#format));
-      this.#records = records;
-      this.#stale += stale;
-      await this.#measure();
-    });
+    const withChecksums = this.#format >= CHECKSUM_FORMAT;
+    return new Batch(
+      this.#level.batch(),
+      this.#records,
+      withChecksums,
+      this.#onKey,
+      async (write, head, records, stale) => {
+        await this.#write(async () => {
+          await write(this.#format);
+          this.#head = head ?? this.#head;
+          this.#batches += 1;
+        });
+        this.#records = records;
+        this.#stale += stale;
+        await this.#measure();
+      },
+    );
   }
 
   /**
@@ -318,10 +374,13 @@ export class Database {
    * @throws what LevelDB fails with
    */
   async settle(): Promise<void> {
+    const batches = this.#batches;
     // No SSTable has the empty key. A key that they have would make LevelDB compact them on every level, while the next rows wait.
     await this.#level.compactRange('', '');
     // `compactRange` does not report failures, so make a dummy write, which does.
     await this.#write(() => this.#level.put(FIRST_KEY, NOTHING));
+    this.#tables.list();
+    this.#batchesSettled = Math.max(this.#batchesSettled, batches);
   }
 
   /** Makes a filter of the keys, if there is none or it is full. Call it after a flush, when no batch is being filled. */
@@ -388,17 +447,21 @@ interface Range {
 
 export type Snapshot = ReturnType<ClassicLevel['snapshot']>;
 type LevelIterator = Iterator<ClassicLevel<string, Buffer>, string, Buffer>;
+type Entry = [key: string, value: Buffer];
 
+/** `check` gets the last key of each page, and `undefined` at the end of the range. */
 async function* pages<Item>(
   iterator: LevelIterator,
   atOnce: number,
-  itemOf: (entry: [string, Buffer]) => Item,
+  check: (lastKey: string | undefined) => Promise<void>,
+  itemOf: (entry: Entry) => Item,
 ): AsyncGenerator<readonly Item[]> {
   let isAtEnd = false;
   try {
     while (!isAtEnd) {
       const entries = await iterator.nextv(atOnce);
       isAtEnd = entries.length === 0;
+      await check(entries.at(-1)?.[0]);
       if (!isAtEnd) yield entries.map(itemOf);
     }
   } finally {
@@ -417,16 +480,6 @@ async function* pages<Item>(
 
 export class UnknownFormat extends Error {
   override readonly name = 'UnknownFormat';
-}
-
-/**
- * Decodes the row that an index entry points to.
- * @throws an error with the code LEVEL_CORRUPTION if the row is missing or older than the entry
- */
-function rowNamedBy({ key, sequence }: IndexEntry, value: Buffer | undefined): StoredRow {
-  const row = value && rowOf(value);
-  if (row && row.sequence >= sequence) return { key, ...row };
-  throw Object.assign(new Error('the index names a row that is not there'), { code: 'LEVEL_CORRUPTION' });
 }
 
 /**

@@ -29,7 +29,7 @@ import { GroupCommit } from '../group-commit.ts';
 import { forgetReleasedStore } from '../lmdb/released-store.ts';
 import type { FileLock } from '../system/file-lock.ts';
 import type { CommitLog } from './commit-log.ts';
-import { DamageFound, isCorruption, writeReport } from './damage/damaged-file.ts';
+import { type DamagedFile, DamagedRead, DamageFound, isCorruption, writeReport } from './damage/damaged-file.ts';
 import type { Replaced } from './damage/mend-folder.ts';
 import type { TableWatch, WatchLimits } from './damage/table-watch.ts';
 import type { Database } from './database.ts';
@@ -37,7 +37,7 @@ import { type DiskSpace, OPEN_BYTES_MIN } from './disk-space.ts';
 import { isStorableKey } from './key-codec.ts';
 import { FLUSH_LIMITS, type FlushLimits, LoggedDatabase } from './logged-database.ts';
 import { messageOf } from './message-of.ts';
-import { FIRST_FORMAT, formatFor, spanOfIndex, spanOfRecord } from './stored-form.ts';
+import { FIRST_FORMAT, formatFor } from './stored-form.ts';
 
 export const ID_LENGTH = 16;
 /** How long a commit waits for LevelDB to make room on a full disk. */
@@ -112,6 +112,8 @@ export class EmbeddedStore implements Store {
   readonly #watch: TableWatch;
   readonly #hasOtherStores: boolean;
   #isDamaged = false;
+  /** The table in which a read has met damage. */
+  #damagedTable: string | undefined;
   #closingFiles: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
@@ -149,7 +151,12 @@ export class EmbeddedStore implements Store {
   }
 
   get damagedFiles(): readonly string[] | undefined {
-    return this.#isDamaged ? this.#watch.found.map(({ name }) => name) : undefined;
+    return this.#isDamaged ? this.#found.map(({ name }) => name) : undefined;
+  }
+
+  get #found(): readonly DamagedFile[] {
+    const [{ found }, name] = [this.#watch, this.#damagedTable];
+    return name === undefined || found.some((file) => file.name === name) ? found : [...found, { name }];
   }
 
   get id(): StoreId {
@@ -200,14 +207,7 @@ export class EmbeddedStore implements Store {
   }
 
   changes(after: Sequence, limits: PageLimits): Promise<ChangesPage> {
-    return this.#read(async () => {
-      const { sequenceBelow } = this.#logged;
-      const page = await this.#logged.pages().changes(after, limits);
-      // Verify the checksums of the index blocks that this page was read from, because a damaged block can hide rows. The replica that
-      // receives the page would believe that it has all rows, and repair would later treat the missing ones as deleted.
-      if (after < sequenceBelow) await this.#watch.checkSpans([spanOfIndex(after, page.upTo)], false);
-      return page;
-    });
+    return this.#read(() => this.#logged.pages().changes(after, limits));
   }
 
   deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
@@ -248,12 +248,6 @@ export class EmbeddedStore implements Store {
         cause: error,
       });
     }
-  }
-
-  verify(keys: readonly RecordKey[]): Promise<void> {
-    return this.#read(async () => {
-      if (keys.length > 0) await this.#watch.checkSpans(keys.map(spanOfRecord), true);
-    });
   }
 
   /**
@@ -310,7 +304,7 @@ export class EmbeddedStore implements Store {
       // If the store is damaged and has no peers, search now for the damaged files, to name them in the report. A store with peers skips
       // the search, because its next start salvages it, which verifies all files.
       await this.#watch.close(this.#isDamaged && !this.#hasOtherStores);
-      if (this.#isDamaged) await writeReport(this.#folder, this.#watch.found);
+      if (this.#isDamaged) await writeReport(this.#folder, this.#found);
     }
   }
 
@@ -325,6 +319,7 @@ export class EmbeddedStore implements Store {
   #stop(cause?: unknown): void {
     if (this.#isDamaged) return;
     this.#isDamaged = true;
+    if (cause instanceof DamagedRead) this.#damagedTable = cause.file;
     if (cause !== undefined) this.#onError(cause);
     this.#closeFiles().catch(this.#onError);
   }

@@ -122,11 +122,6 @@ export class LoggedDatabase {
     return this.#active.after.sequence;
   }
 
-  /** The last sequence that was flushed. Changes after it are read from the memtables, and changes up to it from LevelDB. */
-  get sequenceBelow(): Sequence {
-    return (this.#frozen?.rows ?? this.#active).before.sequence;
-  }
-
   /** Whether recovery might replay a commit that has failed, because its log entry could not be erased. */
   get hasDoubtfulTail(): boolean {
     return this.#log.hasDoubtfulTail;

@@ -181,7 +181,7 @@ async function openLocked(options: OpenOptions, space: DiskSpace, lock: FileLock
       released = undefined;
       await ReleasedStore.flagAsCopy(path);
     }
-    const reopen = () => reopenDatabase(join(folder, ROWS_FOLDER), limits);
+    const reopen = () => reopenDatabase(join(folder, ROWS_FOLDER), limits, watch);
     const removeNames = () => removeLogOf(join(folder, ROWS_FOLDER));
     return new EmbeddedStore({ ...options, ...opened, database, reopen, removeNames, space, lock, birth, watch });
   } catch (error) {
@@ -285,7 +285,7 @@ async function openDatabase(
     const damaged = await watch.checkAtStart(list.tables, (number) => holdsState(list.spans.get(number)));
     if (damaged.length > 0) throw damageIn(folder, damaged);
     await cutDamagedLogs(rows, list);
-    return { database: await Database.open(rows, limits, false), isNew };
+    return { database: await Database.open(rows, limits, false, watch), isNew };
   } catch (error) {
     if (error instanceof DamageFound) throw error;
     throw new StoreOpenError('UNREADABLE', `the store at ${folder} cannot be opened: ${messageOf(error)}`, error);
@@ -296,9 +296,9 @@ async function openDatabase(
  * Opens LevelDB again while the store runs. A missing folder does not count as damage, because it may come back.
  * @throws DamageFound, or what LevelDB fails with
  */
-async function reopenDatabase(rows: string, limits: DatabaseLimits): Promise<Database> {
+async function reopenDatabase(rows: string, limits: DatabaseLimits, watch: TableWatch): Promise<Database> {
   if (existsSync(join(rows, 'CURRENT'))) await cutDamagedLogs(rows, await readFileList(rows));
-  return Database.open(rows, limits, false);
+  return Database.open(rows, limits, false, watch);
 }
 
 /**

@@ -1,8 +1,11 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
 import { LIVES_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
+import { xxh32 } from '@node-rs/xxhash';
+import type { StoredRow } from '../../ports/store.ts';
 import type { Row } from '../commit-batch.ts';
+import { DamagedRead } from './damage/damaged-file.ts';
 import { ALL_KEYS, overlap, type Span } from './damage/table-file.ts';
-import { readSequence, SEQUENCE_BYTES } from './key-codec.ts';
+import { SEQUENCE_BYTES, writeSequence } from './key-codec.ts';
 
 /** The layout of a store in LevelDB: its keys and the encoding of their values. Existing stores depend on all of it. */
 
@@ -38,10 +41,12 @@ export const NOTHING = Buffer.alloc(0);
 /** The first version of this layout. Versions 1 to 3 were those of earlier releases, which used LMDB. */
 export const FIRST_FORMAT = 4;
 export const NEWEST_FORMAT = 6;
+/** From this format on, each row is written with a checksum of its own. */
+export const CHECKSUM_FORMAT = 6;
 
 /**
- * The format of a store that requires the protocol `version`. All formats have the same layout. A higher number keeps out the releases
- * that cannot read the records: 5 keeps out 0.3.0, and 6 keeps out 0.4.0.
+ * The format of a store that requires the protocol `version`. A higher number keeps out the releases that
+ * cannot read the records: 5 keeps out 0.3.0, and 6 keeps out 0.4.0.
  */
 export function formatFor(version: number): number {
   if (version >= LIVES_SINCE) return NEWEST_FORMAT;
@@ -86,9 +91,45 @@ export interface Origin {
   readonly birth: string | undefined;
 }
 
-/** A row is kept as 8 bytes of sequence, then the record. */
-export function rowOf(value: Buffer): Row {
-  return { sequence: readSequence(value, 0) as Sequence, record: value.subarray(SEQUENCE_BYTES) };
+/*
+ * A row is kept as 8 bytes of sequence, then the record. A row with a checksum has a mark in its first byte, which is 0 in any sequence, and
+ * ends with an XXH32 of its key and bytes. Unlike the checksum of a block, it stays as it is when a compaction copies a damaged row.
+ */
+const CHECKSUM_MARK = 0xff;
+const CHECKSUM_BYTES = 4;
+export const ROW_OVERHEAD_BYTES = SEQUENCE_BYTES + CHECKSUM_BYTES;
+
+/** Encodes a row at the start of `target`, and returns that part. */
+export function encodeRow(key: RecordKey, { sequence, record }: Row, withChecksum: boolean, target: Buffer): Buffer {
+  const end = writeSequence(sequence, target, 0) + record.length;
+  target.set(record, SEQUENCE_BYTES);
+  if (!withChecksum) return target.subarray(0, end);
+  target[0] = CHECKSUM_MARK;
+  return target.subarray(0, target.writeUInt32LE(checksumOf(key, target, end), end));
+}
+
+function checksumOf(key: RecordKey, value: Buffer, end: number): number {
+  return xxh32(value.subarray(0, end), xxh32(key));
+}
+
+export function hasChecksum(value: Buffer): boolean {
+  return value[0] === CHECKSUM_MARK;
+}
+
+/** Decodes a row. Returns `undefined` if the row itself shows that it is damaged. */
+export function intactRowOf(key: RecordKey, value: Buffer): StoredRow | undefined {
+  const end = value.length - (hasChecksum(value) ? CHECKSUM_BYTES : 0);
+  if (end < SEQUENCE_BYTES) return undefined;
+  if (hasChecksum(value) ? value.readUInt32LE(end) !== checksumOf(key, value, end) : value[0] !== 0) return undefined;
+  const sequence = ((value[1] as number) * 2 ** 48 + value.readUIntBE(2, 6)) as Sequence;
+  return { key, sequence, record: value.subarray(SEQUENCE_BYTES, end) };
+}
+
+/** @throws DamagedRead */
+export function rowOf(key: RecordKey, value: Buffer): StoredRow {
+  const row = intactRowOf(key, value);
+  if (!row) throw new DamagedRead();
+  return row;
 }
 
 /** A row in the index by sequence, with the length of its record. */
@@ -106,15 +147,6 @@ export function indexEntryOf([place, value]: readonly [string, Buffer]): IndexEn
     sequence: numberOf(place, 1) as Sequence,
     bytes: Number(text.slice(0, end)),
   };
-}
-
-export function spanOfRecord(key: RecordKey): Span {
-  const stored = Buffer.from(KIND.record + key).toString('latin1');
-  return { first: stored, last: stored };
-}
-
-export function spanOfIndex(after: Sequence, upTo: Sequence): Span {
-  return { first: KIND.index + numberText(after + 1), last: KIND.index + numberText(upTo) };
 }
 
 export function rangeOf(kind: Kind): { readonly gte: string; readonly lt: string } {

@@ -99,6 +99,7 @@ export async function writeRows(
   mayHaveSome: boolean,
   running?: RunningStore,
 ): Promise<void> {
+  if (mayHaveSome && !database.isSettled) await database.settle();
   const writer = new RowWriter(database, hasRoomFor, running?.rowsWaiting);
   try {
     for (const row of rows.all()) {

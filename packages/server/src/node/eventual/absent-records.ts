@@ -13,7 +13,6 @@ import type { NodeContext } from '../context.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { isCounted } from '../store/readiness.ts';
 import { removedOf, untracedRemoval } from '../store/removed-notes.ts';
-import { asMeridianError } from '../store/store-errors.ts';
 
 /** The maximum number of keys in one call that asks a peer which of them it lacks. */
 const KEYS_MAX = 1_000;
@@ -46,8 +45,6 @@ export class AbsentRecords {
     const areAbsent = keys.map((_key, at) => mustBeHere[at] === true && holdsNothing(found[at]));
     // Check that the database was not rolled back. If it has lost commits, it lacks records that were never deleted.
     await store.shared?.refresh();
-    // Verify the files too: a damaged file can also hide records that were never deleted.
-    await store.verify?.(keys.filter((_key, at) => areAbsent[at])).catch(asMeridianError);
     const isSure = wasCounted && isCounted(this.#context) && store.id === id;
     return [id, isSure ? vectorEntries(claims) : [], areAbsent];
   }

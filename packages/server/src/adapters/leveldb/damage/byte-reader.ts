@@ -7,14 +7,12 @@ export class ByteReader {
     this.#bytes = bytes;
   }
 
-  get isAtEnd(): boolean {
-    return this.#at >= this.#bytes.length;
+  get at(): number {
+    return this.#at;
   }
 
-  /** Reads a little-endian unsigned integer of `length` bytes. */
-  fixed(length: number): number {
-    this.#at += length;
-    return this.#bytes.readUIntLE(this.#at - length, length);
+  get isAtEnd(): boolean {
+    return this.#at >= this.#bytes.length;
   }
 
   /** Reads a varint: seven bits in each byte, the least significant first. */

@@ -265,14 +265,6 @@ describe('a store that is damaged while it is open', () => {
     await expect.poll(() => store.damagedFiles).toEqual([table]);
   });
 
-  it('does not vouch for the absence of a key whose block is damaged', async () => {
-    const store = await open({ watchLimits: NEVER });
-    await zeroBlock(await fileLike(TABLE));
-    await store.verify?.([KEYS[0] as RecordKey]);
-    const absent = KEYS.find((key) => store.get(key) === undefined) as RecordKey;
-    await expect(store.verify?.([absent])).rejects.toMatchObject(FAILED);
-  });
-
   it.each(['i', 'r'] as const)('leaves no rows out of its changes (a block of keys with %s)', async (kind) => {
     const store = await open({ watchLimits: NEVER });
     await zeroBlock(await fileLike(TABLE), kind);
@@ -298,7 +290,7 @@ describe('a store that is damaged while it is open', () => {
     const store = await open({ watchLimits: SOON, onError: (error) => errors.push(error) });
     for (let round = 0; round < 3; round++) {
       await write(store, KEYS, () => `round ${round}`);
-      await Promise.all([store.eraseRemoved?.(), store.verify?.(KEYS), store.changes(0 as Sequence, ALL)]);
+      await Promise.all([store.eraseRemoved?.(), store.get(KEYS[0] as RecordKey), store.changes(0 as Sequence, ALL)]);
     }
     expect([store.damagedFiles, errors]).toEqual([undefined, []]);
   });

@@ -21,7 +21,20 @@ export class DamageFound extends StoreOpenError {
   }
 }
 
-/** Whether LevelDB has reported corruption. It notices only some damage by itself, because it does not verify the checksums of blocks. */
+/** A read has met damage. It has the code of LevelDB's own errors of this kind. */
+export class DamagedRead extends Error {
+  override readonly name = 'DamagedRead';
+  readonly code = 'LEVEL_CORRUPTION';
+  /** The name of the damaged table, if it is known. */
+  readonly file: string | undefined;
+
+  constructor(file?: string) {
+    super(`files of the store are damaged: ${file ?? 'a row is missing, or does not match its checksum'}`);
+    this.file = file;
+  }
+}
+
+/** Whether a read has met damage, or LevelDB has reported some. */
 export function isCorruption(error: unknown): boolean {
   return (error as { readonly code?: unknown } | undefined)?.code === 'LEVEL_CORRUPTION';
 }

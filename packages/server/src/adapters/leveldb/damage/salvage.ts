@@ -13,6 +13,7 @@ import {
   FINAL_KEY,
   HEAD_KEY,
   type Head,
+  intactRowOf,
   isKnownFormat,
   KIND,
   NEWEST_FORMAT,
@@ -20,7 +21,6 @@ import {
   type Origin,
   parse,
   ROWS_FOLDER,
-  rowOf,
   STATE_SPANS,
   type StoredHead,
 } from '../stored-form.ts';
@@ -73,6 +73,7 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
   await outliveBirth(join(to, SEGMENT_FILES[0]));
   const database = await Database.open(join(to, ROWS_FOLDER), options.limits, true);
   try {
+    await database.raiseFormat(state.format);
     const sequence = await copyRows(source, state, new RowWriter(database, hasRoomFor));
     const files = [...new Set([...found.damagedNames, ...state.damagedLogs])];
     // Keep the lost ranges of an earlier salvage too, because they may not have been refilled yet.
@@ -83,7 +84,6 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
     rows.take({ rows: [], removed: [], after: { ...emptyState(id), sequence, notes } });
     await writeRows(database, rows, { logNumber: 0, logSalt: log.salt, logBytes: log.bytesMin }, hasRoomFor, false);
     if (state.isFinal) await database.setFinal();
-    await database.raiseFormat(state.format);
     await syncDirectories(join(to, ROWS_FOLDER), to);
     const whole = found.tables.filter(({ path }) => !files.includes(basename(path)));
     const copiedTables = source.hasLeftOut ? [] : whole.map(({ path }) => basename(path));
@@ -163,7 +163,10 @@ class Remains {
     let count = 0;
     for await (const { key, value } of this.#entries(RECORDS)) {
       count += 1;
-      yield { key: textOf(key) as RecordKey, ...rowOf(value) };
+      const row = intactRowOf(textOf(key) as RecordKey, value);
+      if (row) yield row;
+      // A damaged row in an intact block was copied by a compaction, which may have dropped other rows of the damaged block.
+      else this.#isAllInDoubt = this.hasLeftOut = true;
     }
     // If the number of records read differs from the stored count, the difference needs an explanation: a known damaged range of records,
     // with a manifest that can be trusted. Without that explanation, any key may be lost.

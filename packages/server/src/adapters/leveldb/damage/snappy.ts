@@ -4,26 +4,53 @@ import { ByteReader } from './byte-reader.ts';
 const ELEMENT = { literal: 0, nearCopy: 1, copy: 2 } as const;
 /** In Snappy, the tag of a short literal holds its length. From this value on, the tag says how many following bytes hold the length. */
 const LONG_LITERAL = 60;
+/** Bytes are copied a word at a time where that stays within both buffers. What this writes too much, the next element overwrites. */
+const WORD = 4;
 
-/** Decompresses a block of a table file. Its checksum must have been verified: this does not look for damage. */
-export function uncompress(compressed: Buffer): Buffer {
-  const reader = new ByteReader(compressed);
-  const output = Buffer.alloc(reader.varint());
-  for (let at = 0; !reader.isAtEnd; ) {
-    const tag = reader.fixed(1);
+/**
+ * Decompresses a block of a table file into the buffer that `allocate` returns. The block's checksum must have been verified: this does not
+ * look for damage.
+ */
+export function uncompress(input: Buffer, allocate = (bytes: number): Buffer => Buffer.allocUnsafe(bytes)): Buffer {
+  const header = new ByteReader(input);
+  const output = allocate(header.varint());
+  const [inputEnd, outputEnd] = [input.length, output.length];
+  const inputWords = new DataView(input.buffer, input.byteOffset, inputEnd);
+  const outputWords = new DataView(output.buffer, output.byteOffset, outputEnd);
+  for (let from = header.at, at = 0; from < inputEnd; ) {
+    const tag = input[from++] as number;
     const element = tag & 3;
     const size = tag >>> 2;
     if (element === ELEMENT.literal) {
-      const length = 1 + (size < LONG_LITERAL ? size : reader.fixed(size - LONG_LITERAL + 1));
-      output.set(reader.bytes(length), at);
+      const lengthBytes = size < LONG_LITERAL ? 0 : size - LONG_LITERAL + 1;
+      const length = 1 + (lengthBytes === 0 ? size : input.readUIntLE(from, lengthBytes));
+      from += lengthBytes;
+      if (length > 256 || from + length + WORD > inputEnd || at + length + WORD > outputEnd)
+        output.set(input.subarray(from, from + length), at);
+      else
+        for (let done = 0; done < length; done += WORD)
+          outputWords.setInt32(at + done, inputWords.getInt32(from + done, true), true);
+      from += length;
       at += length;
       continue;
     }
-    const isNear = element === ELEMENT.nearCopy;
-    const back = isNear ? (size >>> 3) * 256 + reader.fixed(1) : reader.fixed(element === ELEMENT.copy ? 2 : 4);
-    // Copy byte by byte, because the source of a copy may overlap the bytes that it produces.
-    for (const end = at + (isNear ? 4 + (size & 7) : 1 + size); at < end; at++)
-      output[at] = output[at - back] as number;
+    let back = input[from] as number;
+    let end = at + 1 + size;
+    if (element === ELEMENT.nearCopy) {
+      back += (size >>> 3) << 8;
+      end = at + 4 + (size & 7);
+      from += 1;
+    } else if (element === ELEMENT.copy) {
+      back = inputWords.getUint16(from, true);
+      from += 2;
+    } else {
+      back = inputWords.getInt32(from, true);
+      from += 4;
+    }
+    // The source of a copy may overlap the bytes that it produces.
+    if (back < WORD || end + WORD > outputEnd) for (; at < end; at++) output[at] = output[at - back] as number;
+    else for (; at < end; at += WORD) outputWords.setInt32(at, outputWords.getInt32(at - back, true), true);
+    at = end;
   }
   return output;
 }

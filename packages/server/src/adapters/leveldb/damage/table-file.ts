@@ -10,12 +10,12 @@ import { uncompress } from './snappy.ts';
  * Keys are Latin-1 strings here, one character for each byte, so that `<` orders them as LevelDB does.
  */
 
-const FOOTER_BYTES = 48;
+export const FOOTER_BYTES = 48;
 const MAGIC = 0xdb47_7524_8b80_fb57n;
 /** Each block is followed by a trailer: one byte that says whether it is compressed, and the checksum. */
-const TRAILER_BYTES = 5;
+export const TRAILER_BYTES = 5;
 /** LevelDB appends a suffix to each key: one byte that says whether it is a deletion, and seven with its own sequence number. */
-const KEY_SUFFIX_BYTES = 8;
+export const KEY_SUFFIX_BYTES = 8;
 /** Blocks are read and verified in chunks of this size. One chunk takes about 0.3 ms of the event loop. */
 const READ_BYTES = 256 * 1024;
 
@@ -36,7 +36,7 @@ export function isIn({ first, last }: Span, key: string): boolean {
   return first <= key && key <= last;
 }
 
-interface Place {
+export interface Place {
   readonly at: number;
   readonly bytes: number;
 }
@@ -74,10 +74,9 @@ export const keyOf = (stored: Buffer): string => stored.toString('latin1', 0, st
 /** Reads the index of an SSTable. Returns `undefined` if the file is shorter than `fileBytes`, or if its footer or index is damaged. */
 export async function readIndex(file: FileHandle, fileBytes: number): Promise<Index | undefined> {
   const footer = fileBytes < FOOTER_BYTES ? undefined : await read(file, fileBytes - FOOTER_BYTES, FOOTER_BYTES);
-  if (footer?.readBigUInt64LE(FOOTER_BYTES - 8) !== MAGIC) return undefined;
   const readAt = async ({ at, bytes }: Place) =>
     at + bytes < fileBytes ? verified(await read(file, at, bytes + TRAILER_BYTES)) : undefined;
-  const places = placesIn(footer);
+  const places = footer && placesIn(footer);
   const index = places && (await readAt(places.index));
   if (!places || !index) return undefined;
   const blocks: Block[] = [];
@@ -91,7 +90,8 @@ export async function readIndex(file: FileHandle, fileBytes: number): Promise<In
 }
 
 /** Reads the locations of the filter and index blocks from the footer. It has no checksum, so parsing may fail or return garbage. */
-function placesIn(footer: Buffer): { readonly filters: Place; readonly index: Place } | undefined {
+export function placesIn(footer: Buffer): { readonly filters: Place; readonly index: Place } | undefined {
+  if (footer.readBigUInt64LE(FOOTER_BYTES - 8) !== MAGIC) return undefined;
   try {
     const reader = new ByteReader(footer);
     return { filters: placeIn(reader), index: placeIn(reader) };
@@ -100,7 +100,7 @@ function placesIn(footer: Buffer): { readonly filters: Place; readonly index: Pl
   }
 }
 
-function placeIn(reader: ByteReader): Place {
+export function placeIn(reader: ByteReader): Place {
   return { at: reader.varint(), bytes: reader.varint() };
 }
 
@@ -142,7 +142,7 @@ export function entriesIn(stored: Buffer): readonly Entry[] {
  * Decodes the keys and values of a block. Keys are prefix-compressed against the previous key. The restart offsets and their count, at the
  * end of the block, are skipped.
  */
-function pairsIn(stored: Buffer): readonly (readonly [Buffer, Buffer])[] {
+export function pairsIn(stored: Buffer): readonly (readonly [Buffer, Buffer])[] {
   const body = stored.subarray(0, -1);
   const block = stored.at(-1) === 0 ? body : uncompress(body);
   const reader = new ByteReader(block.subarray(0, -4 * (1 + block.readUInt32LE(block.length - 4))));
@@ -155,7 +155,8 @@ function pairsIn(stored: Buffer): readonly (readonly [Buffer, Buffer])[] {
   return pairs;
 }
 
-function verified(withTrailer: Buffer | undefined): Buffer | undefined {
+/** Returns a block without its checksum, or `undefined` if it is damaged. */
+export function verified(withTrailer: Buffer | undefined): Buffer | undefined {
   const stored = withTrailer?.subarray(0, -4);
   return stored && withTrailer?.readUInt32LE(stored.length) === checksum(stored) ? stored : undefined;
 }

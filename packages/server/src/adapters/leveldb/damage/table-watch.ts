@@ -5,19 +5,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { DiskSpace } from '../disk-space.ts';
 import { SerialQueue } from '../serial-queue.ts';
 import { checkTable, type DamagedFile } from './damaged-file.ts';
-import {
-  type Index,
-  isUnreadable,
-  overlap,
-  readBlocks,
-  readIndex,
-  type Span,
-  spanOf,
-  tableName,
-} from './table-file.ts';
+import { isUnreadable, tableName } from './table-file.ts';
 
 /** The size in bytes of each live SSTable, by its file number. */
 export type TableSizes = ReadonlyMap<number, number>;
+
+/** The SSTables that are kept open: the live ones, and those that were replaced and are not verified yet. */
+export interface HeldTables {
+  heldSizes(): TableSizes;
+  descriptorOf(number: number): number | undefined;
+}
 
 export interface WatchLimits {
   /** How many bytes of SSTables are verified before a store opens, newest first. For the others, the start checks only the length. */
@@ -51,7 +48,6 @@ interface Table {
   /** An open handle, which keeps the file readable after a compaction has deleted it. */
   held: FileHandle | undefined;
   checkedAtMs: number;
-  span?: Span;
 }
 
 export interface WatchedDatabase {
@@ -69,7 +65,7 @@ export interface WatchedDatabase {
  * The last check is needed because a compaction hides damage: it copies a damaged block to a new file with a valid checksum, or drops it,
  * and deletes the old file. So files are kept open, up to `HELD_MAX` of them, and closed only after that check.
  */
-export class TableWatch {
+export class TableWatch implements HeldTables {
   readonly #folder: string;
   readonly #space: Pick<DiskSpace, 'hasRoomFor'>;
   readonly #limits: WatchLimits;
@@ -79,8 +75,6 @@ export class TableWatch {
   readonly #updates = new SerialQueue();
   readonly #stopped = new AbortController();
   #database: WatchedDatabase | undefined;
-  /** Caches the SSTable indexes that the last `checkSpans` used, because a scan needs the same ones for page after page. */
-  #lastIndexes: ReadonlyMap<Table, Index> = new Map();
   #held = 0;
   #loops: Promise<unknown> | undefined;
 
@@ -92,6 +86,14 @@ export class TableWatch {
 
   get found(): readonly DamagedFile[] {
     return [...this.#found.values()];
+  }
+
+  heldSizes(): TableSizes {
+    return new Map([...this.#tables.values()].filter(({ held }) => held).map(({ number, bytes }) => [number, bytes]));
+  }
+
+  descriptorOf(number: number): number | undefined {
+    return this.#tables.get(number)?.held?.fd;
   }
 
   /**
@@ -190,13 +192,12 @@ export class TableWatch {
   }
 
   async #release({ number, bytes, held }: Table, isReplaced: boolean): Promise<void> {
-    this.#tables.delete(number);
-    if (!held) return;
     try {
-      if (isReplaced) this.#note(await checkTable(tableName(number), held, bytes));
+      if (held && isReplaced) this.#note(await checkTable(tableName(number), held, bytes));
     } finally {
-      this.#held -= 1;
-      await held.close();
+      this.#tables.delete(number);
+      if (held) this.#held -= 1;
+      await held?.close();
     }
   }
 
@@ -211,35 +212,6 @@ export class TableWatch {
   async #checkWhole(table: Table, afterRead?: (bytes: number) => Promise<void>): Promise<void> {
     await this.#check(table, (file) => checkTable(tableName(table.number), file, table.bytes, afterRead));
     table.checkedAtMs = performance.now();
-  }
-
-  /**
-   * Verifies the SSTable blocks that hold these key ranges. Set `isLookup` if the keys were read one by one instead of scanned. Such reads
-   * also rely on Bloom filters, so each file's filter and index are then verified anew, even if they are cached.
-   */
-  async checkSpans(spans: readonly Span[], isLookup: boolean): Promise<void> {
-    const isWanted = (span: Span) => spans.some((one) => overlap(one, span));
-    await this.checkReplaced();
-    const indexes = new Map<Table, Index>();
-    for (const table of [...this.#tables.values()]) {
-      if (table.span && !isWanted(table.span)) continue;
-      await this.#check(table, async (file) => {
-        const name = tableName(table.number);
-        const index = (isLookup ? undefined : this.#lastIndexes.get(table)) ?? (await readIndex(file, table.bytes));
-        if (!index) return { name };
-        table.span ??= await spanOf(file, index);
-        if (!isWanted(table.span)) return undefined;
-        indexes.set(table, index);
-        let isWhole = index.isFilterWhole;
-        for await (const read of readBlocks(file, index.blocks.filter(isWanted)))
-          isWhole &&= read.every(({ stored }) => stored);
-        // If any block is damaged, verify the whole file, because the report must list all of its damaged blocks.
-        return isWhole ? undefined : ((await checkTable(name, file, table.bytes)) ?? { name });
-      });
-    }
-    this.#lastIndexes = indexes;
-    // A compaction may have deleted some files before the loop reached them. Verify those through the handles that are still open.
-    await this.checkReplaced();
   }
 
   /** Runs a check on an SSTable and records any damage. It opens the file by name, as LevelDB would, so a missing file is noticed. */

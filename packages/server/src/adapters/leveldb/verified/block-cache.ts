@@ -1,0 +1,43 @@
+/** The cached blocks of one table, by their number. */
+export type CachedBlocks = Map<number, Buffer>;
+
+interface Entry {
+  readonly blocks: CachedBlocks;
+  readonly number: number;
+  /** Where the block begins, counted through all rounds of the ring. */
+  readonly start: number;
+  next: Entry | undefined;
+}
+
+/**
+ * Keeps verified, uncompressed blocks in a ring buffer, where each new block overwrites the oldest ones. A buffer of its own for each block
+ * would cost more than reading the block does. So a block is valid only until the next one is added.
+ */
+export class BlockCache {
+  readonly #ring: Buffer;
+  #end = 0;
+  #oldest: Entry | undefined;
+  #newest: Entry | undefined;
+
+  constructor(bytes: number) {
+    this.#ring = Buffer.allocUnsafeSlow(bytes);
+  }
+
+  /** Returns room for a block, which the caller must fill at once. `blocks` has it until it is overwritten. A huge block is not kept. */
+  add(blocks: CachedBlocks, number: number, bytes: number): Buffer {
+    const size = this.#ring.length;
+    if (bytes > size / 16) return Buffer.allocUnsafeSlow(bytes);
+    const left = size - (this.#end % size);
+    const start = this.#end + (bytes > left ? left : 0);
+    this.#end = start + bytes;
+    for (; this.#oldest && this.#oldest.start < this.#end - size; this.#oldest = this.#oldest.next)
+      this.#oldest.blocks.delete(this.#oldest.number);
+    const entry = { blocks, number, start, next: undefined };
+    if (this.#newest) this.#newest.next = entry;
+    this.#newest = entry;
+    this.#oldest ??= entry;
+    const block = this.#ring.subarray(start % size, (start % size) + bytes);
+    blocks.set(number, block);
+    return block;
+  }
+}

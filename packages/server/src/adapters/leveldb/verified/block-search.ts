@@ -1,0 +1,81 @@
+import { KEY_SUFFIX_BYTES } from '../damage/table-file.ts';
+
+/*
+ * Searches the verified, uncompressed blocks of an SSTable. A block has entries in key order, then the offsets of its restarts, then their
+ * count. An entry shares a prefix with the key before it, unless it is a restart. In an index, each entry is a restart.
+ *
+ * The functions are synchronous, so they share these variables. That saves allocations in the path of every read.
+ */
+
+/** The offset up to which the block has been read. */
+let at = 0;
+/** The lengths of the current entry's shared prefix, of the rest of its key, and of its value. */
+let [shared, own, valueBytes] = [0, 0, 0];
+/** The key of the current entry. It has room for far longer keys than a store has. */
+const entryKey = new Uint8Array(64 * 1024);
+
+function varint(block: Buffer): number {
+  let number = 0;
+  for (let shift = 0; ; shift += 7) {
+    const byte = block[at++] as number;
+    number |= (byte & 0x7f) << shift;
+    if (!(byte >= 0x80)) return number;
+  }
+}
+
+function readLengths(block: Buffer): void {
+  shared = varint(block);
+  own = varint(block);
+  valueBytes = varint(block);
+}
+
+export function restartsIn(block: Buffer): number {
+  return block.readInt32LE(block.length - 4);
+}
+
+function offsetOf(block: Buffer, restart: number): number {
+  return block.readInt32LE(block.length - 4 * (1 + restartsIn(block) - restart));
+}
+
+/** Compares the key at `from`, which has `length` bytes with LevelDB's suffix, with `key`. */
+function compare(bytes: Uint8Array, from: number, length: number, key: Buffer): number {
+  const common = Math.min(length - KEY_SUFFIX_BYTES, key.length);
+  for (let done = 0; done < common; done++) {
+    const order = (bytes[from + done] as number) - (key[done] as number);
+    if (order !== 0) return order;
+  }
+  return length - KEY_SUFFIX_BYTES - key.length;
+}
+
+/** The number of the first restart whose key is not below `key`, or the count of restarts if there is none. */
+export function restartFrom(block: Buffer, key: Buffer): number {
+  let low = 0;
+  for (let high = restartsIn(block); low < high; ) {
+    const middle = (low + high) >>> 1;
+    at = offsetOf(block, middle);
+    readLengths(block);
+    if (compare(block, at, own, key) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+export function valueOfRestart(block: Buffer, restart: number): Buffer {
+  at = offsetOf(block, restart);
+  readLengths(block);
+  return block.subarray(at + own, at + own + valueBytes);
+}
+
+/** Returns the newest value of `key` as a view of the block, `null` if the block deletes the key, or `undefined` if it has no entry. */
+export function valueIn(block: Buffer, key: Buffer): Buffer | null | undefined {
+  const end = block.length - 4 * (1 + restartsIn(block));
+  // The entries of a key begin with the newest, which may lie before the first restart with that key.
+  for (at = offsetOf(block, Math.max(0, restartFrom(block, key) - 1)); at < end; at += valueBytes) {
+    readLengths(block);
+    for (let done = 0; done < own; done++) entryKey[shared + done] = block[at++] as number;
+    const order = compare(entryKey, 0, shared + own, key);
+    if (order > 0) break;
+    if (order === 0) return entryKey[key.length] === 0 ? null : block.subarray(at, at + valueBytes);
+  }
+  return undefined;
+}

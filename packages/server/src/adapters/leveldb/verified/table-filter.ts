@@ -1,0 +1,36 @@
+/*
+ * Asks the Bloom filters that LevelDB writes into each SSTable. The filter block has one filter for each stretch of the file, then their
+ * offsets, the offset of these offsets, and the logarithm of a stretch's length. The constants are part of that format.
+ */
+
+const SEED = 0xbc9f_1d34;
+const FACTOR = 0xc6a4_a793;
+
+function hashOf(key: Buffer): number {
+  const rest = key.length % 4;
+  const words = key.length - rest;
+  let hash = SEED ^ Math.imul(key.length, FACTOR);
+  for (let at = 0; at < words; at += 4) {
+    hash = Math.imul(hash + key.readInt32LE(at), FACTOR);
+    hash ^= hash >>> 16;
+  }
+  if (rest === 0) return hash;
+  hash = Math.imul(hash + key.readUIntLE(words, rest), FACTOR);
+  return hash ^ (hash >>> 24);
+}
+
+/** `false` if the data block at the offset `blockAt` has no entry of `key`. */
+export function mayHold(filters: Buffer, blockAt: number, key: Buffer): boolean {
+  const offsetAt = filters.readInt32LE(filters.length - 5) + 4 * (blockAt >>> (filters[filters.length - 1] as number));
+  const start = filters.readInt32LE(offsetAt);
+  // The last byte of a filter says how many of its bits each key sets.
+  const last = filters.readInt32LE(offsetAt + 4) - 1;
+  let hash = hashOf(key);
+  const step = (hash >>> 17) | (hash << 15);
+  for (let left = filters[last] as number; left > 0; left--) {
+    const bit = (hash >>> 0) % (8 * (last - start));
+    if (((filters[start + (bit >>> 3)] as number) & (1 << (bit & 7))) === 0) return false;
+    hash = (hash + step) | 0;
+  }
+  return true;
+}

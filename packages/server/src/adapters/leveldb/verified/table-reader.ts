@@ -1,0 +1,166 @@
+import { closeSync, openSync, readSync } from 'node:fs';
+import { join } from 'node:path';
+import { ByteReader } from '../damage/byte-reader.ts';
+import { DamagedRead } from '../damage/damaged-file.ts';
+import { uncompress } from '../damage/snappy.ts';
+import {
+  FOOTER_BYTES,
+  isUnreadable,
+  KEY_SUFFIX_BYTES,
+  type Place,
+  pairsIn,
+  placeIn,
+  placesIn,
+  TRAILER_BYTES,
+  tableName,
+  verified,
+} from '../damage/table-file.ts';
+import type { BlockCache, CachedBlocks } from './block-cache.ts';
+import { restartFrom, restartsIn, valueIn, valueOfRestart } from './block-search.ts';
+import { mayHold } from './table-filter.ts';
+
+export interface TableFiles {
+  readonly folder: string;
+  readonly cache: BlockCache;
+  /** The descriptor of a table that is kept open. Any other table is opened for each read. */
+  readonly descriptorOf: (number: number) => number | undefined;
+}
+
+/** Blocks of usual size are read into this buffer. */
+const scratch = Buffer.allocUnsafeSlow(64 * 1024);
+
+/**
+ * Reads one SSTable synchronously, and verifies each block when it comes from the file. The index and the filters stay in memory from their
+ * first use, as they would in LevelDB.
+ *
+ * All reads throw `DamagedRead`, or an error with the code ENOENT if the file is gone.
+ */
+export class TableReader {
+  readonly number: number;
+  readonly bytes: number;
+  readonly #files: TableFiles;
+  readonly #blocks: CachedBlocks = new Map();
+  #index: Buffer | undefined;
+  #filters: Buffer | undefined;
+  #firstKey: Buffer | undefined;
+  #lastKey: Buffer | undefined;
+  #isIndexCopied = false;
+
+  constructor(number: number, bytes: number, files: TableFiles) {
+    this.number = number;
+    this.bytes = bytes;
+    this.#files = files;
+  }
+
+  get blockCount(): number {
+    return restartsIn(this.#loadedIndex);
+  }
+
+  get firstKey(): Buffer {
+    this.#firstKey ??= this.#keyIn(0, 0);
+    return this.#firstKey;
+  }
+
+  /** The index does not tell the last key: it has only an upper bound, which may lie in the next table. */
+  get lastKey(): Buffer {
+    this.#lastKey ??= this.#keyIn(this.blockCount - 1, -1);
+    return this.#lastKey;
+  }
+
+  /** The number of the block in which the entries from `key` on begin. `key` must not be above `lastKey`. */
+  blockOf(key: Buffer): number {
+    return restartFrom(this.#loadedIndex, key);
+  }
+
+  /** Looks up a key that is not above `lastKey`, as `valueIn` does. The value is valid only until the next lookup in any table. */
+  find(key: Buffer, usesFilters: boolean): Buffer | null | undefined {
+    const number = this.blockOf(key);
+    const cached = this.#blocks.get(number);
+    if (cached) return valueIn(cached, key);
+    const place = this.#placeOf(number);
+    if (usesFilters && !mayHold(this.#loadedFilters, place.at, key)) return undefined;
+    const block = this.#load(place, (bytes) => this.#files.cache.add(this.#blocks, number, bytes));
+    return valueIn(block, key);
+  }
+
+  /** Verifies a block as it is in the file now, and returns its size. */
+  checkBlock(number: number): number {
+    return this.#stored(this.#placeOf(number)).length;
+  }
+
+  /**
+   * Verifies the index after LevelDB has used it. LevelDB reads a compressed index only once, when it opens the table, so one check is
+   * enough. Any other index it may read in place each time.
+   */
+  checkIndex(): void {
+    if (!this.#isIndexCopied) this.#isIndexCopied = this.#stored(this.#places().index).at(-1) !== 0;
+  }
+
+  get #loadedIndex(): Buffer {
+    this.#index ??= this.#load(this.#places().index, (bytes) => Buffer.allocUnsafeSlow(bytes));
+    return this.#index;
+  }
+
+  get #loadedFilters(): Buffer {
+    if (this.#filters) return this.#filters;
+    const [[, place]] = pairsIn(this.#stored(this.#places().filters)) as [[Buffer, Buffer]];
+    this.#filters = this.#load(placeIn(new ByteReader(place)), (bytes) => Buffer.allocUnsafeSlow(bytes));
+    return this.#filters;
+  }
+
+  #keyIn(block: number, entry: number): Buffer {
+    const [key] = pairsIn(this.#stored(this.#placeOf(block))).at(entry) as [Buffer, Buffer];
+    return copyOf(key.subarray(0, -KEY_SUFFIX_BYTES));
+  }
+
+  #placeOf(block: number): Place {
+    return placeIn(new ByteReader(valueOfRestart(this.#loadedIndex, block)));
+  }
+
+  #places(): { readonly filters: Place; readonly index: Place } {
+    return placesIn(this.#read(this.bytes - FOOTER_BYTES, FOOTER_BYTES)) ?? this.#fail();
+  }
+
+  #load(place: Place, allocate: (bytes: number) => Buffer): Buffer {
+    const stored = this.#stored(place);
+    const body = stored.subarray(0, place.bytes);
+    if (stored[place.bytes] !== 0) return uncompress(body, allocate);
+    const block = allocate(body.length);
+    block.set(body);
+    return block;
+  }
+
+  /** Returns a verified block, followed by the byte that says whether it is compressed. It is valid until the next read. */
+  #stored({ at, bytes }: Place): Buffer {
+    return verified(this.#read(at, bytes + TRAILER_BYTES)) ?? this.#fail();
+  }
+
+  #read(at: number, length: number): Buffer {
+    // A footer has no checksum, so it may name any place.
+    if (!(at >= 0 && at + length <= this.bytes)) this.#fail();
+    const bytes = length > scratch.length ? Buffer.allocUnsafeSlow(length) : scratch.subarray(0, length);
+    const held = this.#files.descriptorOf(this.number);
+    const descriptor = held ?? openSync(join(this.#files.folder, tableName(this.number)), 'r');
+    try {
+      for (let done = 0; done < length; )
+        done += readSync(descriptor, bytes, done, length - done, at + done) || this.#fail();
+      return bytes;
+    } catch (error) {
+      if (isUnreadable(error)) this.#fail();
+      throw error;
+    } finally {
+      if (held === undefined) closeSync(descriptor);
+    }
+  }
+
+  #fail(): never {
+    throw new DamagedRead(tableName(this.number));
+  }
+}
+
+/** Copies bytes that may be kept for long. A copy in Node's pool would keep the whole pool from being freed. */
+export function copyOf(bytes: Buffer): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
+}

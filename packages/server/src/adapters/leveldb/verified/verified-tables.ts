@@ -1,0 +1,155 @@
+import { existsSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { DamagedRead } from '../damage/damaged-file.ts';
+import type { HeldTables, TableSizes } from '../damage/table-watch.ts';
+import { BlockCache } from './block-cache.ts';
+import { copyOf, type TableFiles, TableReader } from './table-reader.ts';
+import { blocksOfScan, isBelow, type Run, tableFrom } from './table-run.ts';
+
+/** The check of a scan yields to the event loop after this many bytes, which take about 0.3 ms. */
+const BYTES_AT_ONCE = 256 * 1024;
+
+/** The last block of each table that was verified for one iterator. Its next page begins there, and need not verify it again. */
+export type CheckedBlocks = Map<TableReader, number>;
+
+export interface VerifiedTablesParts {
+  readonly folder: string;
+  readonly cacheBytes: number;
+  /** Returns LevelDB's property `leveldb.sstables`. */
+  readonly describe: () => string;
+  readonly held: HeldTables | undefined;
+}
+
+/**
+ * Reads LevelDB's SSTables with their checksums, because classic-level cannot make LevelDB verify them. A checksum in each row would not be
+ * enough: a damaged key, block, index or filter hides a row, and LevelDB then answers with an older row or with none.
+ *
+ * It does not see LevelDB's own memtable. It sees the tables of the last `list`, which stay right until LevelDB flushes that memtable,
+ * since a compaction changes no content.
+ */
+export class VerifiedTables {
+  readonly #parts: VerifiedTablesParts;
+  readonly #files: TableFiles;
+  #description: string | undefined;
+  #sizes: TableSizes = new Map();
+  /** The live tables, in the order in which a lookup asks them: the newest entries come first. */
+  #runs: readonly Run[] = [];
+  /**
+   * The tables that compactions have replaced, until `TableWatch` has verified them. A compaction copies damage to a table with right
+   * checksums, so meanwhile each read verifies its blocks in these too.
+   */
+  #replaced: readonly TableReader[] = [];
+
+  constructor(parts: VerifiedTablesParts) {
+    this.#parts = parts;
+    const descriptorOf = (number: number) => parts.held?.descriptorOf(number);
+    this.#files = { folder: parts.folder, cache: new BlockCache(parts.cacheBytes), descriptorOf };
+  }
+
+  /** Asks LevelDB which tables it has now, and returns their sizes. */
+  list(): TableSizes {
+    const description = this.#parts.describe();
+    if (description !== this.#description) {
+      const known = new Map(this.#runs.flat().map((table) => [table.number, table]));
+      this.#runs = runsIn(description, (number, bytes) => known.get(number) ?? this.#reader(number, bytes));
+      this.#sizes = new Map(this.#runs.flat().map(({ number, bytes }) => [number, bytes]));
+      this.#description = description;
+    }
+    const before = new Map(this.#replaced.map((table) => [table.number, table]));
+    // A replaced table gets a new reader, because what the old one has cached may be older than the damage.
+    this.#replaced = [...(this.#parts.held?.heldSizes() ?? [])]
+      .filter(([number]) => !this.#sizes.has(number))
+      .map(([number, bytes]) => before.get(number) ?? this.#reader(number, bytes));
+    return this.#sizes;
+  }
+
+  #reader(number: number, bytes: number): TableReader {
+    return new TableReader(number, bytes, this.#files);
+  }
+
+  /**
+   * Returns the value of a key.
+   * @throws DamagedRead, or what the disk failed with
+   */
+  find(key: string): Buffer | undefined {
+    for (const bytes = Buffer.from(key); ; ) {
+      try {
+        return this.#find(bytes);
+      } catch (error) {
+        this.#listAgainAfter(error);
+      }
+    }
+  }
+
+  #find(key: Buffer): Buffer | undefined {
+    for (const table of this.#replaced) if (this.#mayHaveSpread(table, key, key)) table.find(key, true);
+    const deepest = this.#runs.at(-1);
+    for (const run of this.#runs) {
+      // The deepest level has most of the keys. Its filters would take much memory and save little, as `StoredKeys` has been asked before.
+      const value = run[tableFrom(run, key)]?.find(key, run !== deepest);
+      if (value !== undefined) return value ? copyOf(value) : undefined;
+    }
+    return undefined;
+  }
+
+  /** Whether damage in a replaced table could have reached the keys from `first` to `last` without being noticed yet. */
+  #mayHaveSpread(table: TableReader, first: Buffer, last: Buffer): boolean {
+    if (this.#files.descriptorOf(table.number) === undefined) return false;
+    return !isBelow(table.lastKey, first) && !isBelow(last, table.firstKey);
+  }
+
+  /**
+   * Verifies the blocks from which an iterator of LevelDB has just read the keys from `first` to `last`.
+   * @throws DamagedRead, or what the disk failed with
+   */
+  async checkScan(first: string, last: string, isReverse: boolean, checked: CheckedBlocks = new Map()): Promise<void> {
+    for (;;) {
+      try {
+        return await this.#checkScan(Buffer.from(first), Buffer.from(last), isReverse, checked);
+      } catch (error) {
+        this.#listAgainAfter(error);
+      }
+    }
+  }
+
+  async #checkScan(first: Buffer, last: Buffer, isReverse: boolean, checked: CheckedBlocks): Promise<void> {
+    const replaced = this.#replaced.filter((table) => this.#mayHaveSpread(table, first, last));
+    let bytes = 0;
+    for (const run of [...this.#runs, ...replaced.map((table) => [table])]) {
+      for (const [table, block] of blocksOfScan(run, first, last, isReverse)) {
+        const reached = checked.get(table);
+        if (reached === undefined) table.checkIndex();
+        else if (!isReverse && block <= reached) continue;
+        bytes += table.checkBlock(block);
+        checked.set(table, block);
+        if (bytes < BYTES_AT_ONCE) continue;
+        bytes = 0;
+        await new Promise(setImmediate);
+      }
+    }
+  }
+
+  /** Catches up with the compaction that has deleted a table. It throws any other error. */
+  #listAgainAfter(error: unknown): void {
+    const { code, path = '' } = error as NodeJS.ErrnoException;
+    if (code !== 'ENOENT') throw error;
+    if (!this.list().has(Number.parseInt(basename(path), 10))) return;
+    // If `CURRENT` is missing too, the whole folder is probably gone, and may be put back intact.
+    throw existsSync(join(this.#parts.folder, 'CURRENT')) ? new DamagedRead(basename(path)) : error;
+  }
+}
+
+/**
+ * Parses LevelDB's description of its tables. It has a heading for each level, and a line for each table, such as ` 17:123['a' .. 'd']`
+ * (number, then size). Line ends in keys are escaped. The tables of level 0 overlap, and the one with the highest number is the newest.
+ */
+function runsIn(description: string, tableOf: (number: number, bytes: number) => TableReader): readonly Run[] {
+  const [top = [], ...deeper] = description
+    .split(/^--- level \d+ ---$/m)
+    .slice(1)
+    .map((level) =>
+      [...level.matchAll(/^ (\d+):(\d+)\[/gm)].map(([, number, bytes]) => tableOf(Number(number), Number(bytes))),
+    );
+  const newestFirst = top.sort((one, other) => other.number - one.number);
+  return [...newestFirst.map((table) => [table]), ...deeper.filter((run) => run.length > 0)];
+}
