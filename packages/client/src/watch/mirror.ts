@@ -9,6 +9,8 @@ import type { Versioned } from './versions.ts';
 const PROGRESS_MS = 1_000;
 /** The longest that a write of the mirror's own client waits for the mirror to show it. */
 const SHOWN_WITHIN_MS = 1_000;
+/** Writes do not wait for a mirror that has been silent for longer. An edge runtime may have dropped it with the request that opened it. */
+const SILENT_MS_MAX = 3 * PROGRESS_MS;
 /** A node names its time in whole seconds, so this machine's clock counts unless it is further off than this. */
 const CLOCK_ERROR_MS = 3_000;
 
@@ -79,6 +81,7 @@ class WatchedCopy<Value> implements Mirror<Value> {
   #connection: Connected | undefined;
   #isReady = false;
   #clockAheadMs = 0;
+  #heardAtMs = 0;
   /** By both clocks: one can be set back, and the other stands still while the machine sleeps. */
   #freshAt = { wallMs: Number.NEGATIVE_INFINITY, monotonicMs: Number.NEGATIVE_INFINITY };
 
@@ -179,6 +182,7 @@ class WatchedCopy<Value> implements Mirror<Value> {
   #apply(event: WatchEvent<Value>): void {
     if (event.key !== undefined) this.#change(event);
     this.#isReady ||= event.type === 'ready';
+    this.#heardAtMs = performance.now();
     if (!('stalenessMs' in event) || event.stalenessMs === null) return;
     this.#freshAt = { wallMs: Date.now() - event.stalenessMs, monotonicMs: performance.now() - event.stalenessMs };
   }
@@ -213,12 +217,17 @@ class WatchedCopy<Value> implements Mirror<Value> {
       const end = (isShown: boolean): void => {
         clearTimeout(timer);
         this.#checks.delete(check);
-        // The client has turned to another node, and the mirror's may be cut off from it.
-        if (!isShown && this.#connection?.endpoint !== this.#requests.connection.endpoint) this.#connection?.drop();
         resolve(isShown);
+        try {
+          // The client has turned to another node, and the mirror's may be cut off from it.
+          if (!isShown && this.#connection?.endpoint !== this.#requests.connection.endpoint) this.#connection?.drop();
+        } catch {
+          // Cloudflare Workers let no request abort the connection of another.
+        }
       };
       const check = (): void => void (this.#order.has(key, write) && end(true));
-      const timer = setTimeout(() => end(false), SHOWN_WITHIN_MS);
+      const isSilent = performance.now() - this.#heardAtMs > SILENT_MS_MAX;
+      const timer = setTimeout(() => end(false), isSilent ? 0 : SHOWN_WITHIN_MS);
       this.#checks.add(check);
       check();
     });
