@@ -10,6 +10,7 @@ import type { SeededRandom } from '../seeded-random.ts';
 import { SEAL, type SimulatedCluster } from '../simulated-cluster.ts';
 import { SimulatedServer } from '../simulated-database.ts';
 import type { SimulatedNamespace } from '../targets.ts';
+import type { AcknowledgedWrites } from './acknowledged-writes.ts';
 import { checkChosen, checkCursor, checkCut, differenceOf } from './watch-checks.ts';
 import { WatcherCopy, watchBroken } from './watcher-copy.ts';
 
@@ -43,6 +44,8 @@ export class MovingWatcher {
   sleepMsMax = 12_000;
   /** Only where no disk is lost, no layout changes and no clock is wrong, because a move may then end in a reset. */
   checksCuts = false;
+  /** If it is set, `stalenessMs` is checked against these writes. */
+  acknowledged: AcknowledgedWrites | undefined;
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #namespace: string;
@@ -162,6 +165,8 @@ export class MovingWatcher {
         disk instanceof SimulatedServer && (disk.hasLostUnnoticed || disk.failedOverAtMs >= this.#resetAtMs),
     );
     this.#copy.take(event, mayGoBack);
+    if ('stalenessMs' in event && event.stalenessMs !== null)
+      this.acknowledged?.check(this.#scope, this.#copy.plain, this.#cluster.time.nowMs - event.stalenessMs);
     if (!('key' in event)) return;
     if (connection.isRevoked) throw watchBroken(`${event.key} was sent after the token was revoked`);
     if (!isInScope(event.key, this.#scope)) throw watchBroken(`${event.key} is not watched`);

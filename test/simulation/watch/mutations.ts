@@ -255,6 +255,11 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${WATCH}/waiting-read.ts`, find: 'waiting.tags ?? []', replacement: '[]' }],
     ...scene(13),
   },
+  'watcher-is-always-fresh': {
+    rule: 'a watcher is only as fresh as its source',
+    edits: [{ file: `${WATCH}/pages.ts`, find: 'page.waitedMs - page.stalenessMs', replacement: 'page.waitedMs' }],
+    ...alike(10),
+  },
   'full-connection-skips-events': {
     rule: 'a watcher whose connection is full goes on at the first event that it has not got',
     edits: [

@@ -15,6 +15,7 @@ import { ALL_NAMESPACES, type SimulatedNamespace } from '../targets.ts';
 import { Trace } from '../trace.ts';
 import { VirtualTime } from '../virtual-time.ts';
 import { until, untilLagEnds } from '../waits.ts';
+import { AcknowledgedWrites } from './acknowledged-writes.ts';
 import { checkWaitingRead } from './waiting-reads.ts';
 import { watchBroken } from './watcher-copy.ts';
 import { Watchers } from './watchers.ts';
@@ -74,6 +75,7 @@ class WatchRun {
   readonly #namespace: SimulatedNamespace;
   readonly #watchers: Watchers;
   readonly #story: string[] = [];
+  readonly #acknowledged = new AcknowledgedWrites();
   #written = 0;
   #isOver = false;
   #broken: unknown;
@@ -148,6 +150,8 @@ class WatchRun {
     watchers.start(WATCHERS, [this.#namespace], SCOPES);
     if (this.#variant === 'calm') for (const watcher of watchers.all) watcher.sleepMsMax = 5_000;
     for (const watcher of watchers.all) watcher.checksCuts = ['calm', 'late-flags'].includes(this.#variant);
+    // A store that silently misses both a proposal and its notice overrates its freshness until the row is streamed, as in `late-flags`.
+    if (this.#variant === 'calm') for (const watcher of watchers.all) watcher.acknowledged = this.#acknowledged;
     this.#keepWriting().catch(this.#onBroken);
     await this.#injectFaults();
     this.#isOver = true;
@@ -253,10 +257,12 @@ class WatchRun {
     if (!process || process.clock.isPaused) return;
     const { keyValues } = process.node.service;
     const value = { body: Buffer.from(`${key} at ${this.#time.nowMs}`), contentType: 'text/plain', ttlSeconds };
+    const onAnswer = this.#acknowledged.onSent(key, isDelete || ttlSeconds !== null);
     try {
-      await (isDelete
+      const { head } = await (isDelete
         ? keyValues.delete(this.#namespace.name, key, undefined, OPTIONS)
         : keyValues.put(this.#namespace.name, key, value, undefined, OPTIONS));
+      onAnswer(this.#time.nowMs, head.context);
       this.#written += 1;
     } catch (error) {
       if (!(error instanceof MeridianError)) throw error;

@@ -1,0 +1,24 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { type Opened, openHttp } from '../../http.testing.ts';
+
+let opened: Opened;
+beforeAll(async () => {
+  opened = await openHttp();
+});
+afterAll(() => opened.http.stop(0));
+
+it('keeps an older version, its tag and its context from a read that waits', async () => {
+  const headers = { 'content-type': 'application/json' };
+  await opened.call('PUT', '/namespaces/exact', { headers, payload: '{"mode":"strong"}' });
+  const later = String((await opened.put('/namespaces/exact/kv/k', { value: 1 })).headers.etag).replace('"v', '"v9');
+  const answer = await opened.call('GET', '/namespaces/exact/kv/k?wait=0ms&consistency=eventual', {
+    headers: { 'if-none-match': later },
+  });
+  expect([answer.statusCode, answer.headers.etag, answer.headers['meridian-context']]).toEqual([304, later, undefined]);
+});
+
+it('knows the tags that release 0.4.0 gave out', async () => {
+  await opened.put('/kv/k', { value: 1 });
+  const released = `"${String((await opened.call('GET', '/kv/k')).headers['meridian-context']).slice(-20)}"`;
+  expect((await opened.call('GET', '/kv/k?wait=0ms', { headers: { 'if-none-match': released } })).statusCode).toBe(304);
+});
