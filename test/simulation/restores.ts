@@ -21,6 +21,8 @@ const SETTLE_MS = 6_000;
 /** Longer than idempotency keys are remembered. */
 const OUTAGE_MS = 3 * 3_600_000;
 const ORDERS = 8;
+/** Fencing tokens that are given out after the backup. They are more than the restores themselves use up. */
+const LATE_TOKENS = 5;
 const WAYS = ['namespace', 'replacing keys', 'missing keys'] as const;
 /** Who counts in each key during the split. The last one does not exist before. */
 const COUNTED = { everybody: ['near', 'away'], nearby: ['near'], afar: ['away'] } as const;
@@ -194,7 +196,7 @@ class RestoresRun {
       const [namespace, key] = path.split('/') as [string, string];
       const shown = await this.#read(namespace, key);
       if (shown.length === 0 || shown.some((text) => text !== (key.endsWith('field') ? `{"sum":${sum}}` : `${sum}`)))
-        throw new InvariantBroken(1, `${path} is [${shown}] after a restore of ${this.#way}, and not ${sum}`);
+        throw new InvariantBroken(1, `${path} is [${shown.join()}] after a restore of ${this.#way}, and not ${sum}`);
     }
   }
 
@@ -205,7 +207,8 @@ class RestoresRun {
     await inVirtualTime(cluster, this.#time.sleep(SETTLE_MS));
     for (const { name, ...settings } of STRONG_NAMESPACES) {
       const values = await inVirtualTime(cluster, this.#strongValues(name));
-      const token = await inVirtualTime(cluster, this.#takeToken(name));
+      let token = 0;
+      for (let left = LATE_TOKENS; left > 0; left--) token = await inVirtualTime(cluster, this.#takeToken(name));
       // Before the upgrade is finished, only a namespace that is restored whole knows the ids of the former one.
       if (this.#way !== 'namespace' && cluster.members[0]!.protocol >= LASTING_IDS_SINCE)
         await inVirtualTime(cluster, this.#recreate(name, settings));
@@ -265,7 +268,7 @@ class RestoresRun {
     members: readonly Member[] = this.#cluster.members,
   ): Promise<Answer> {
     const told = await this.#requests.ask(this.#random.pick(members), ({ service }) => call(service));
-    if (told.kind !== 'answered') throw new InvariantBroken(11, `${call} gets ${JSON.stringify(told)}`);
+    if (told.kind !== 'answered') throw new InvariantBroken(11, `${String(call)} gets ${JSON.stringify(told)}`);
     return told.answer;
   }
 }

@@ -49,7 +49,7 @@ async function verifyCluster({ backup, listing: { segments } }: ListedCluster, o
   let [done, records, damaged] = [0, 0, 0];
   try {
     // A damaged pack is reported even if its originals could stand in, because a rule of the bucket may remove them first.
-    const alone = segments.map(({ originals: _, ...segment }) => segment);
+    const alone = segments.map((segment) => ({ ...segment, originals: [] }));
     for await (const { segment, rows, bytes: share } of readSegments(backup, alone)) {
       if (!rows && !broken.has(folderOf(segment)))
         broken.set(folderOf(segment), { copy: segment, object: segment.object.name });

@@ -60,6 +60,7 @@ describe('an import under a limit on requests', () => {
     const sending = {
       written: 0,
       replaced: 0,
+      expired: 0,
       inFlightMax: 4,
       onLimit: () => {},
       pause: async (ms: number) => {
