@@ -56,15 +56,18 @@ it('restores an encrypted backup of format 2, with every kind of change', async 
   await playRedisSession(redisPort, session.join('\n'));
 });
 
-it('restores the backup of the stores of 6beaeba7, with counters, hashes, sets and packed values', async () => {
-  const cluster = await newCluster({ 'eu-central': ['eu-1'] });
-  onTestFinished(() => cluster.remove());
-  const archive = join(import.meta.dirname, '../released/6beaeba7/backup.tar.gz');
-  expect(spawnSync('tar', ['-xzf', archive, '-C', cluster.folder]).status).toBe(0);
-  const ports = await cluster.startAllWithRedis();
-  const restore = ['backup', 'restore', './backup', '--all', '--yes', '--endpoint', cluster.url('eu-1')];
-  const { code, err } = await runCommand(restore, { folder: cluster.folder });
-  expect(code, err).toBe(0);
-  for (const file of ['redis-stored.txt', 'redis-changes.txt'])
-    await playRedisSession(ports.get('eu-1') as number, releasedText('6beaeba7', file));
-});
+it.each(['6beaeba7', 'b3470861'])(
+  'restores the backup of the stores of %s, with counters, hashes and sets',
+  async (release) => {
+    const cluster = await newCluster({ 'eu-central': ['eu-1'] });
+    onTestFinished(() => cluster.remove());
+    const archive = join(import.meta.dirname, `../released/${release}/backup.tar.gz`);
+    expect(spawnSync('tar', ['-xzf', archive, '-C', cluster.folder]).status).toBe(0);
+    const ports = await cluster.startAllWithRedis();
+    const restore = ['backup', 'restore', './backup', '--all', '--yes', '--endpoint', cluster.url('eu-1')];
+    const { code, err } = await runCommand(restore, { folder: cluster.folder });
+    expect(code, err).toBe(0);
+    for (const file of ['redis-stored.txt', 'redis-changes.txt'])
+      await playRedisSession(ports.get('eu-1') as number, releasedText(release, file));
+  },
+);

@@ -10,6 +10,8 @@ import { CLIENT_PROGRAM as secondClient } from '../released/0399b2c/client-progr
 import { HTTP_PROGRAM as secondHttp } from '../released/0399b2c/http-program.ts';
 import { CLIENT_PROGRAM as firstClient } from '../released/a84666b/client-program.ts';
 import { HTTP_PROGRAM as firstHttp } from '../released/a84666b/http-program.ts';
+import { CLIENT_PROGRAM as fourthClient } from '../released/b3470861/client-program.ts';
+import { HTTP_PROGRAM as fourthHttp } from '../released/b3470861/http-program.ts';
 import { playRedisSession } from '../released/redis-session.ts';
 import { releasedText } from '../released/releases.ts';
 import { sessionSteps } from '../released/shell-session.ts';
@@ -23,6 +25,7 @@ const PROGRAMS = [
   { release: 'a84666b', overHttp: firstHttp, withClient: firstClient, files: ['export.ndjson'] },
   { release: '0399b2c', overHttp: secondHttp, withClient: secondClient, files: ['export.ndjson', 'prices.csv'] },
   { release: '6beaeba7', overHttp: thirdHttp, withClient: thirdClient, files: ['export.ndjson'] },
+  { release: 'b3470861', overHttp: fourthHttp, withClient: fourthClient, files: ['export.ndjson', 'transfer.ndjson'] },
 ];
 
 let cluster: Cluster;
@@ -77,7 +80,10 @@ describe.each(PROGRAMS)('a program written against $release', ({ release, overHt
   });
 });
 
-it('a client of Redis that was written against 6beaeba7 gets the same replies', async () => {
-  await cluster.client('us-1').putNamespace('default-1', { mode: 'strong' });
-  await playRedisSession(redisPorts.get('us-1') as number, releasedText('6beaeba7', 'redis-session.txt'));
-});
+it.each(['6beaeba7', 'b3470861'])(
+  'a client of Redis that was written against %s gets the same replies',
+  async (release) => {
+    await cluster.client('us-1').putNamespace('default-1', { mode: 'strong' });
+    await playRedisSession(redisPorts.get('us-1') as number, releasedText(release, 'redis-session.txt'));
+  },
+);

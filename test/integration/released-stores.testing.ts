@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { goOnChanging, type LaterTokens } from '../released/b3470861/going-on.ts';
 import { type Contents, contentsAt } from '../released/contents.ts';
 import { metricChanges, metricsInPlainForm } from '../released/metrics.ts';
 import { playRedisSession } from '../released/redis-session.ts';
@@ -40,7 +41,11 @@ export function itOpensStoresOf(releases: readonly Release[]): void {
         const tokens = JSON.parse(releasedText(release, `${engine}-tokens.json`)) as Tokens;
         expect(await goOnFrom(tokens, url), `tokens of ${release} are taken`).toEqual(GONE_ON);
         // Hashes and sets came in the same release as LevelDB.
-        if (embedded === 'leveldb') await expectRedisData(release, [...redisPorts.values()]);
+        const ports = embedded === 'leveldb' ? [...redisPorts.values()] : [];
+        for (const port of ports) await playRedisSession(port, releasedText(release, 'redis-stored.txt'));
+        const clients = cluster.nodes.map((node) => cluster.client(node, { timeoutMs: 30_000 }));
+        if (release === 'b3470861') await goOnChanging(clients, tokens as LaterTokens);
+        if (ports[0]) await playRedisSession(ports[0], releasedText(release, 'redis-changes.txt'));
         const metrics = await (await fetch(`${url}/metrics`)).text();
         const released = releasedText(
           NEWEST,
@@ -52,9 +57,4 @@ export function itOpensStoresOf(releases: readonly Release[]): void {
       }
     });
   });
-}
-
-async function expectRedisData(release: Release, ports: readonly number[]): Promise<void> {
-  for (const port of ports) await playRedisSession(port, releasedText(release, 'redis-stored.txt'));
-  await playRedisSession(ports[0] as number, releasedText(release, 'redis-changes.txt'));
 }

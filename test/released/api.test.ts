@@ -9,16 +9,6 @@ import { ADVICE, NEWEST, releasedText } from './releases.ts';
 /** Lines of `apiChanges` that correct a wrong result. Each has its line in `CHANGELOG.md`, too. */
 const CORRECTED: readonly string[] = [];
 
-/** Lines of `apiChanges` about the answers to requests that the release refused: increments of fields, and numbers with a fraction. */
-const ADDED: readonly string[] = ['/kv/{key}', '/namespaces/{ns}/kv/{key}'].flatMap((path) =>
-  [200, 201].flatMap((status) =>
-    ['number', 'object'].map((type) => `PATCH ${path}: the answer ${status}.value can be ${type}, before only integer`),
-  ),
-);
-
-/** Lines of `apiChanges` about short forms of the boolean `raw`. The server takes them still, as `openapi.test.ts` checks. */
-const SHORT_FORMS = /^(?:GET|HEAD) \S+: the query parameter "raw" no longer takes "1?"$/;
-
 describe('the API', () => {
   let today: OpenApi;
   beforeAll(async () => {
@@ -29,11 +19,8 @@ describe('the API', () => {
   it(`still offers what ${NEWEST} offered`, () => {
     const released = JSON.parse(releasedText(NEWEST, 'openapi.json')) as OpenApi;
     expect(Object.keys(released.paths).length).toBeGreaterThan(20);
-    const changes = apiChanges(released, today).filter((change) => ![...CORRECTED, ...ADDED].includes(change));
-    expect(
-      changes.filter((change) => !SHORT_FORMS.test(change)),
-      ADVICE,
-    ).toEqual([]);
+    const changes = apiChanges(released, today).filter((change) => !CORRECTED.includes(change));
+    expect(changes, ADVICE).toEqual([]);
   });
 
   it(`still has the names of ${NEWEST}, from which clients are generated`, () => {

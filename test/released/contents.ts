@@ -7,6 +7,8 @@ interface Found {
   readonly value?: unknown;
   readonly encoding?: string;
   readonly siblings?: readonly unknown[];
+  readonly conflict?: boolean;
+  readonly conflicts?: readonly (readonly string[])[];
   readonly contentType?: string;
   readonly expiresAt?: string | null;
   readonly etag?: string;

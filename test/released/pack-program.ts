@@ -7,16 +7,17 @@ import { rolldown } from 'rolldown';
 
 /**
  * What the archive contains. Other packages would make it several times as large, so the program uses those of the checkout
- * that runs it. Only migrations need kysely, so a later checkout may lack it.
+ * that runs it.
  */
-const INCLUDED = /^(?:[./]|@meridian\/|kysely(?:\/|$))/;
+const INCLUDED = /^(?:[./]|@meridian\/)/;
 const SERVER = fileURLToPath(new URL('../../packages/server/', import.meta.url));
+const ENTRIES = ['src/main.ts', 'src/adapters/compression/compression-thread.ts', 'src/adapters/lua/lua-thread.ts'];
 
-/** Packs the program of this checkout, ready to run: `dist/main.js`, the file that its threads run, and its version in `package.json`. */
+/** Packs the program of this checkout, ready to run: `dist/main.js`, the files that its threads run, and its version in `package.json`. */
 export async function packProgram(archive: URL): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'meridian-program-'));
   try {
-    const input = ['src/main.ts', 'src/adapters/compression/compression-thread.ts'].map((file) => join(SERVER, file));
+    const input = ENTRIES.map((file) => join(SERVER, file));
     const bundle = await rolldown({ input, platform: 'node', external: (id) => !INCLUDED.test(id) });
     await bundle.write({ dir: join(folder, 'dist'), format: 'esm', minify: true });
     await bundle.close();

@@ -1,12 +1,15 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdir, mkdtemp, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** Below `node_modules`, so that the program finds the libraries that are installed here. */
 const CACHE = fileURLToPath(new URL('../../node_modules/.cache/released/', import.meta.url));
+/** The program looks for the interpreter of scripts beside itself. */
+const LUA = dirname(createRequire(import.meta.resolve('@meridian/server/main')).resolve('lua-redis-wasm'));
 /** Runs the program as `bin/meridian` of the first release did. Later releases set `--no-allocation-site-pretenuring` themselves. */
 const LAUNCHER = `#!/bin/sh
 here=\${0%/*}
@@ -23,6 +26,7 @@ export async function releasedProgram(release: string): Promise<string> {
     const partial = await mkdtemp(`${folder}.`);
     execFileSync('tar', ['-xz', '-C', partial], { input: archive });
     await writeFile(join(partial, 'meridian'), LAUNCHER, { mode: 0o755 });
+    await symlink(LUA, join(partial, 'dist/lua'));
     await rename(partial, folder).catch(async (error: unknown) => {
       await rm(partial, { recursive: true, force: true });
       // Another process may have unpacked the same program first.

@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs';
 
 /** Commits that users come from, oldest first. Each has a folder here. */
-export const RELEASES = ['a84666b', '0399b2c', '6beaeba7'] as const;
+export const RELEASES = ['a84666b', '0399b2c', '6beaeba7', 'b3470861'] as const;
 
 export type Release = (typeof RELEASES)[number];
 
 export const FIRST = 'a84666b';
 
 /** It offered all that earlier releases did, so only its folder says what was offered. */
-export const NEWEST = '6beaeba7';
+export const NEWEST = 'b3470861';
 
 /** The last release whose embedded stores were in LMDB. Today's version copies such stores when it first opens them. */
 export const LAST_WITH_LMDB = '0399b2c';

@@ -145,7 +145,7 @@ export interface SlowRequest {
   readonly outcome: string;
   readonly tookMs: number;
   /** How many like operations with this id were slow. This is the slowest of them. */
-  readonly count?: number;
+  readonly count: number;
   /** The other nodes that it waited for, as in a receipt. Empty for most errors. */
   readonly hops: readonly {
     readonly node: string;

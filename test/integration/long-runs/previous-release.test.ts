@@ -1,5 +1,5 @@
 import type { MeridianClient } from '@meridian/client/client';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { releasedProgram } from '../../released/program.ts';
 import { playRedisSession } from '../../released/redis-session.ts';
 import { NEWEST } from '../../released/releases.ts';
@@ -90,22 +90,34 @@ describe(`a cluster in which some nodes still run ${NEWEST}`, () => {
     },
   );
 
-  it('removes deleted keys from every store', async () => {
-    await writeEverywhere('deleted', async (writer, key) => {
+  it('merges the fields that all nodes change at once, and shows them to watchers', async () => {
+    const mirrors = await Promise.all(NODES.map((node) => client(node).mirror('basket')));
+    onTestFinished(() => {
+      for (const mirror of mirrors) mirror.close();
+    });
+    await Promise.all(NODES.map((node) => client(node).increment('basket', { total: 1 })));
+    await Promise.all(NODES.map((node) => client(node).merge('basket', { [node]: true })));
+    const basket = { total: NODES.length, ...Object.fromEntries(NODES.map((node) => [node, true])) };
+    for (const mirror of mirrors) await expect.poll(() => mirror.get('basket')).toEqual(basket);
+  });
+
+  it('applies the transactions that all nodes run on the same keys at once', async () => {
+    const transfer = [
+      { op: 'increment', key: 'from', increment: -1 },
+      { op: 'increment', key: 'to', increment: 1 },
+    ] as const;
+    await Promise.all(NODES.map((node) => client(node, 'exact').transact(transfer)));
+    for (const node of NODES)
+      expect(await client(node, 'exact').transaction((tx) => tx.getMany(['from', 'to']))).toEqual([-4, 4]);
+  });
+
+  it('removes deleted and expired keys from every store', async () => {
+    await writeEverywhere('dead', async (writer, key) => {
+      await writer.put(`${key}-expired`, 1, { ttlSeconds: 1 });
       await writer.put(key, 1);
       await writer.delete(key);
     });
-    await expectOnlyKept('deleted');
-  });
-
-  // Nodes of 0.3.0 do not promise to leave expired values alone, which later nodes wait for.
-  it('removes expired keys from every store once all nodes are upgraded', async () => {
-    await writeEverywhere('expired', (writer, key) => writer.put(key, 1, { ttlSeconds: 1 }));
-    for (const node of NODES.filter((name) => !UPGRADED.includes(name))) {
-      await cluster.process(node).stop();
-      await cluster.start(node);
-    }
-    await expectOnlyKept('expired');
+    await expectOnlyKept('dead');
   });
 
   /** Each node calls `write` in each namespace. Then it writes a key that stays, which shows that the first has arrived. */

@@ -24,7 +24,7 @@ it('takes a cluster from the previous release to this version and back, node by 
 
 describe.each([
   { release: FIRST, format: 4, migration: '0002_protocol_10' },
-  { release: NEWEST, format: 5, migration: '0004_protocol_12' },
+  { release: NEWEST, format: 6, migration: '0005_protocol_13' },
 ])('after an upgrade from $release is finished', ({ release, format, migration }) => {
   let executable: string;
   let server: PostgresServer;

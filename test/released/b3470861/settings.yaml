@@ -6,9 +6,11 @@ value-bytes-max: { default: 8388608, takes: [[1KiB, 1024], ["2000", 2000], [64Mi
 request-timeout-ms: { default: 5000, takes: [["10", 10], ["30000", 30000]] }
 connections-max: { default: 4096, takes: [["1", 1], ["100000", 100000]] }
 connections-per-address-max: { default: 2048, takes: [["1", 1], ["100000", 100000]] }
+watchers-max: { default: 10000, takes: [["0", 0], ["1000000", 1000000]] }
 queue-ms-max: { default: 20, takes: [["0", 0], ["10000", 10000]] }
 idle-timeout-ms: { default: 3620000, takes: [["1000", 1000], ["86400000", 86400000]] }
 trusted-proxies: { takes: [["10.0.0.0/8, 192.0.2.7,fd00::/8", [10.0.0.0/8, 192.0.2.7, "fd00::/8"]]] }
+allowed-hosts: { takes: [["db.example, *.db.example", [db.example, "*.db.example"]], ["*", ["*"]]] }
 cors-origins: { takes: [["https://shop.example, http://localhost:5173", ["https://shop.example", "http://localhost:5173"]], ["*", ["*"]]] }
 console: { default: "on", takes: [["on", "on"], ["off", "off"]] }
 redis-listen: { takes: [["127.0.0.1:6379", "127.0.0.1:6379"], ["[::1]:6380", "[::1]:6380"], ["off", "off"]] }

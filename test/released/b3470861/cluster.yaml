@@ -53,6 +53,7 @@ limits:
   perAddress: { perSecond: 0.5 }
   roles: { carts: { perSecond: 50, burst: 1 } }
 backup:
+  places: ["file:///backups", "s3://backups/shop"]
   targets:
     - { name: near, url: "file:///backups", keep: 12h, every: 30s, bytesPerSecond: 1000000 }
     - { name: plain, url: /backups/plain, keep: 90m }
@@ -64,6 +65,7 @@ backup:
       credentialsFile: ./aws-credentials
       keep: 35d
     - { name: other, url: "s3://other", credentialsCommand: vault-credentials --json }
+    - { name: by-role, url: "s3://third", credentials: aws }
 alerts:
   webhook: https://chat.example/hooks/secret
   heartbeat: https://ping.example/secret
