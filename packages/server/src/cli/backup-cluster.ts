@@ -12,11 +12,11 @@ export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sl
 /** Their nodes refuse a restore that sends more than values. */
 const EARLIER_RELEASES = ['0.3.0', '0.4.0'];
 
+const isEarlier = (version: string | null): boolean => EARLIER_RELEASES.includes(String(version));
+
 /** Makes the calls of a restore over HTTP, at the node that flags and settings name. Nothing is retried here. */
 export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies): RestoreCluster {
   const client = clientOf(flags, dependencies);
-  const isEarlier = (version: string | null): boolean =>
-    version !== dependencies.version && EARLIER_RELEASES.includes(String(version));
   let versions: readonly (string | null)[] | undefined;
   /** Whether some node runs such a release. Behind a load balancer, that one may get the next request. */
   const hasNodeOf = async (isRelease: (version: string | null) => boolean): Promise<boolean> => {
