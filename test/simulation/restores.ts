@@ -264,10 +264,10 @@ class RestoresRun {
   }
 
   async #ask<Answer>(
-    call: (service: Service) => Promise<Answer>,
+    call: (service: Service) => Answer | Promise<Answer>,
     members: readonly Member[] = this.#cluster.members,
   ): Promise<Answer> {
-    const told = await this.#requests.ask(this.#random.pick(members), ({ service }) => call(service));
+    const told = await this.#requests.ask(this.#random.pick(members), async ({ service }) => call(service));
     if (told.kind !== 'answered') throw new InvariantBroken(11, `${String(call)} gets ${JSON.stringify(told)}`);
     return told.answer;
   }
