@@ -150,8 +150,8 @@ class WatchRun {
     watchers.start(WATCHERS, [this.#namespace], SCOPES);
     if (this.#variant === 'calm') for (const watcher of watchers.all) watcher.sleepMsMax = 5_000;
     for (const watcher of watchers.all) watcher.checksCuts = ['calm', 'late-flags'].includes(this.#variant);
-    // A store that silently misses both a proposal and its notice overrates its freshness until the row is streamed, as in `late-flags`.
-    if (this.#variant === 'calm') for (const watcher of watchers.all) watcher.acknowledged = this.#acknowledged;
+    if (this.#variant === 'calm' || (this.#variant === 'late-flags' && !this.#losesSilently))
+      for (const watcher of watchers.all) watcher.acknowledged = this.#acknowledged;
     this.#keepWriting().catch(this.#onBroken);
     await this.#injectFaults();
     this.#isOver = true;
@@ -200,6 +200,14 @@ class WatchRun {
   }
 
   /**
+   * Whether `late-flags` loses a proposal and its notice on a connection that stays open and carries later pings. TCP cannot do that. Cuts
+   * hold even so, but freshness is not judged then: a node takes a ping as proof that it has got the notices that were sent before.
+   */
+  get #losesSilently(): boolean {
+    return this.#seed % 20 < 10;
+  }
+
+  /**
    * Attacks the time within which streams carry a chosen value. One store misses a write, and the store that should send it cannot write
    * that it is chosen. The third has the value in its index meanwhile.
    */
@@ -210,9 +218,15 @@ class WatchRun {
     this.#isOver = true;
     await this.#time.sleep(10_000);
     this.#tell(`${missing.name} misses a write of ${proposer.name}, whose disk then fails`);
-    network.isLost = (_from, to, message) => to === missing.name && (isAccept(message) || message[0] === CHOSEN);
+    if (this.#losesSilently)
+      network.isLost = (_from, to, message) => to === missing.name && (isAccept(message) || message[0] === CHOSEN);
+    else network.cut(proposer.name, missing.name);
     await this.#write(proposer, 'a/1', false, null);
     ownDisk(proposer).failureShare = this.#random.chance(0.8) ? 1 : 0;
+    if (!this.#losesSilently) {
+      network.breakConnection(proposer.name, missing.name);
+      network.mend(proposer.name, missing.name);
+    }
     await this.#time.sleep(FAULTS_MS / 2);
     ownDisk(proposer).failureShare = 0;
     network.isLost = () => false;

@@ -69,6 +69,8 @@ export class Peer {
   registersFreshAtMs: number | undefined;
   /** Whether the peer knows of a chosen register value that it could not announce to all replicas. See `Peers.onUntold`. */
   hasUntold = false;
+  /** Whether this node may have missed a notice of the peer, and the peer has not reported since that it replicates all chosen values. */
+  mayLackNotices = false;
   unstreamed: Unstreamed = ALL_STREAMED;
   /** The offset of the peer's wall clock from this node's monotonic clock, for `ClusterClock`. `undefined` before its first ping. */
   clockAheadMs: number | undefined;

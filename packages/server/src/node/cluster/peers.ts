@@ -269,6 +269,7 @@ export class Peers {
     peer.layout = undefined;
     peer.progress = NO_PROGRESS;
     peer.upAtMs = this.#clock.monotonicMs();
+    peer.mayLackNotices = true;
     this.replied(peer);
   }
 
@@ -305,6 +306,7 @@ export class Peers {
     peer.copied = { keys, bytes };
     peer.isServing = isServing;
     peer.hasUntold = extraOf(ping, EXTRA.untold, hasUntold) ?? false;
+    peer.mayLackNotices ||= peer.hasUntold;
     const [records, registers] = extraOf(ping, EXTRA.unstreamed, toldUnstreamed) ?? [false, false];
     peer.unstreamed = { records, registers };
     peer.neverFilledAs = extraOf(ping, EXTRA.neverFilled, isNeverFilled) ? storeId : undefined;
@@ -356,7 +358,10 @@ export class Peers {
       if (other.storeId === storeId) sequence = Math.max(sequence, other.sequence);
     if (appliedOf(storeId) < sequence || peer.reportedAtMs === Number.NEGATIVE_INFINITY) return;
     peer.freshAtMs = peer.reportedAtMs;
-    if (!peer.hasUntold && peer.reportedAtMs - peer.upAtMs >= UNFLAGGED_MS) peer.registersFreshAtMs = peer.reportedAtMs;
+    if (peer.hasUntold || peer.reportedAtMs - peer.upAtMs < UNFLAGGED_MS) return;
+    // Replication makes up for a missed notice within that time only if the peer's disk takes its writes.
+    peer.mayLackNotices &&= peer.unstreamed.registers;
+    if (!peer.mayLackNotices) peer.registersFreshAtMs = peer.reportedAtMs;
   }
 }
 

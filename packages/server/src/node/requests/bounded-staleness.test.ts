@@ -2,6 +2,7 @@ import { CHOSEN } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
+import { UNFLAGGED_MS } from '../limits.ts';
 import { isAccept } from '../registers/register-messages.testing.ts';
 import type { RequestOptions } from '../service/request.ts';
 
@@ -11,8 +12,12 @@ const bounded = (more: Partial<RequestOptions> = {}) =>
   optionsOf({ maxStalenessMs: BOUND_MS, isDefaultLevel: true, ...more });
 
 /** The key has the value `0` everywhere. */
-const onNamespace = (mode: 'eventual' | 'strong', play: (cluster: TestCluster) => Promise<void>) =>
-  onCluster(THREE_REGIONS, async (cluster) => {
+const onNamespace = (
+  mode: 'eventual' | 'strong',
+  play: (cluster: TestCluster) => Promise<void>,
+  regions = THREE_REGIONS,
+) =>
+  onCluster(regions, async (cluster) => {
     await cluster.node('us-1').service.namespaces.put('prices', { mode }, optionsOf());
     await cluster.put('us-1', 'key', '0', { in: 'prices' });
     await cluster.settle();
@@ -110,6 +115,36 @@ it.each([true, false])(
       for (const reading of [list, read]) expect((await reading(cluster, 'ap-1')).values).toEqual(['1']);
     }),
 );
+
+it('sees a strong write from the time of a broken link, if its proposer cannot write that it is chosen', () =>
+  onNamespace('strong', async (cluster) => {
+    cluster.split('us-1', 'ap-1');
+    await cluster.settle();
+    await cluster.put('us-1', 'key', '1', { in: 'prices' });
+    cluster.disk('us-1').failureShare = 1;
+    cluster.heal();
+    await cluster.time.sleep(2 * UNFLAGGED_MS);
+    expect((await read(cluster, 'ap-1')).values).toEqual(['1']);
+    cluster.disk('us-1').failureShare = 0;
+    await cluster.time.sleep(2 * UNFLAGGED_MS);
+    expect(await read(cluster, 'ap-1')).toMatchObject({ values: ['1'], rounds: 0 });
+  }));
+
+it('sees a strong write of a node that is out of reach, while another node of the same store reports', () =>
+  onNamespace(
+    'strong',
+    async (cluster) => {
+      cluster.split('us-1', 'ap-1');
+      await cluster.settle();
+      await cluster.put('us-1', 'key', '1', { in: 'prices' });
+      await cluster.time.sleep(BOUND_MS + 100);
+      expect((await read(cluster, 'ap-1')).values).toEqual(['1']);
+      await cluster.time.sleep(2 * UNFLAGGED_MS);
+      const longer = { maxStalenessMs: UNFLAGGED_MS + BOUND_MS };
+      expect(await read(cluster, 'ap-1', longer)).toMatchObject({ values: ['1'], rounds: 0 });
+    },
+    { ...THREE_REGIONS, us: { sharing: 2 } },
+  ));
 
 it('refuses a bound with a majority in an eventual namespace, which may lack writes of any age', () =>
   onNamespace('eventual', async (cluster) => {

@@ -2,6 +2,7 @@ import type { NamespaceId } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
+import { UNFLAGGED_MS } from '../limits.ts';
 import { replicasPerRegion } from './catalog.ts';
 
 /**
@@ -28,11 +29,23 @@ export function stalenessMsIn(
   let oldestMs = Number.POSITIVE_INFINITY;
   for (const [, nodes] of peers.otherStores()) {
     if (namespace && replicasPerRegion(namespace, (nodes[0] as Peer).region) === 0) continue;
-    const freshAtMs = latest(nodes, ofRegisters);
+    const freshAtMs = ofRegisters ? registersFreshAtMs(nodes) : latest(nodes, false);
     if (freshAtMs === undefined) return null;
     if (freshAtMs < oldestMs) oldestMs = freshAtMs;
   }
   return oldestMs === Number.POSITIVE_INFINITY ? 0 : Math.max(0, Math.round(clock.monotonicMs() - oldestMs));
+}
+
+/**
+ * Each node of a shared store sends the notices of its own proposals, so no node can vouch for another. But what a node that is out of reach
+ * has had chosen arrives by replication within `UNFLAGGED_MS`.
+ */
+function registersFreshAtMs(nodes: readonly Peer[]): number | undefined {
+  const latestMs = latest(nodes, true);
+  if (latestMs === undefined) return undefined;
+  let earliestMs = latestMs;
+  for (const node of nodes) earliestMs = Math.min(earliestMs, node.registersFreshAtMs ?? Number.NEGATIVE_INFINITY);
+  return Math.max(earliestMs, latestMs - UNFLAGGED_MS);
 }
 
 /** The latest time at which this store was known to be caught up with another store, over all nodes of that store. */
