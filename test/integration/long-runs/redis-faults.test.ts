@@ -250,7 +250,7 @@ describe('data in Redis', () => {
     const [a, b] = KEYS as [RecordKey, RecordKey];
     const [look] = await cache.look(STORE, 0 as Sequence, [a]);
     await cache.fill(STORE, [{ key: a, entry: row(5), lease: look?.lease }]);
-    const placeOf = (key: RecordKey) => `meridian:1:${STORE}:${key}`;
+    const placeOf = (key: RecordKey) => `meridian:2:${STORE}:${key}`;
     await server.command('COPY', placeOf(a), placeOf(b));
     expect((await cache.look(STORE, 0 as Sequence, [b]))[0]).toEqual({});
     const whole = String(await server.command('GET', placeOf(a)));
@@ -276,7 +276,7 @@ describe('data in Redis', () => {
     const server = await startRedis();
     const { cached, store } = await openBench(server.url);
     const [foreign, ...others] = KEYS as [RecordKey, ...RecordKey[]];
-    const place = `meridian:1:${store.id}:${foreign}`;
+    const place = `meridian:2:${store.id}:${foreign}`;
     await server.command('RPUSH', place, 'of another program');
     for (const key of KEYS) await put(cached, key, 'one');
     await Promise.all(KEYS.map((key) => readText(cached, key)));

@@ -36,6 +36,18 @@ describe('entries as bytes', () => {
     );
   });
 
+  it('are ignored if any bit has changed, or the end is missing', () => {
+    fc.assert(
+      fc.property(keys, entries, fc.nat(), fc.nat(7), (key, entry, place, bit) => {
+        const value = encodeEntry(STORE, key, entry);
+        const at = place % value.length;
+        expect(decodeLook(key, value.subarray(0, at)).entry).toBeUndefined();
+        value.writeUInt8(value.readUInt8(at) ^ (1 << bit), at);
+        expect(decodeLook(key, value).entry).toBeUndefined();
+      }),
+    );
+  });
+
   it('begin with what the scripts compare', () => {
     const claims = new Map([[STORE, 12 as Sequence]]);
     const entry = { record: new Uint8Array(1), sequence: 7 as Sequence, claims, atMs: 1_700_000_000_000 };

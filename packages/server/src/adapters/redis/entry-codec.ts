@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib';
 import type { VersionVector } from '@meridian/core/causality/version-vector';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
 import { ByteReader, ByteWriter, MalformedBytes } from '@meridian/core/wire/bytes';
@@ -6,11 +7,12 @@ import type { CacheEntry, CacheLease, CacheLook } from '../../ports/cache.ts';
 /*
  * The format of a value. It begins with what the scripts compare, as decimal digits, which Lua can read:
  *   kind (R record, N none, L lease) | sequence | own claim | time     1 + 3 x 16 characters
- * After that, a lease has its token. An entry has its claims, its key, and its record up to the end. The key is included so
- * that the answer to another request is never used by mistake.
+ * After that, a lease has its token. An entry has its claims, its key, its record, and a CRC-32 of all that comes before. The
+ * key is included so that the answer to another request is never used by mistake.
  */
 const DIGITS = 16;
 export const HEADER_BYTES = 1 + 3 * DIGITS;
+const CHECKSUM_BYTES = 4;
 const [ZERO, RECORD, NONE, LEASE] = Buffer.from('0RNL') as Buffer & readonly [number, number, number, number];
 
 const writer = new ByteWriter();
@@ -22,12 +24,14 @@ export function encodeEntry(store: StoreId, key: RecordKey, entry: CacheEntry): 
   const header = `${record ? 'R' : 'N'}${digits(sequence)}${digits(claims.get(store) ?? 0)}${digits(atMs)}`;
   const keyBytes = Buffer.byteLength(key);
   const vector = claimBytes(claims);
-  const value = Buffer.allocUnsafe(HEADER_BYTES + vector.length + 2 + keyBytes + (record?.length ?? 0));
+  const checksumAt = HEADER_BYTES + vector.length + 2 + keyBytes + (record?.length ?? 0);
+  const value = Buffer.allocUnsafe(checksumAt + CHECKSUM_BYTES);
   let at = value.write(header, 0, 'latin1');
   value.set(vector, at);
   at = value.writeUInt16BE(keyBytes, at + vector.length);
   at += value.write(key, at);
   if (record) value.set(record, at);
+  value.writeUInt32BE(crc32(value.subarray(0, checksumAt)), checksumAt);
   return value;
 }
 
@@ -36,7 +40,7 @@ export function encodeLease(reached: Sequence, token: string): string {
   return `L${digits(reached)}${digits(0)}${digits(0)}${token}`;
 }
 
-/** Returns an empty result if the value has another format, or belongs to another key. */
+/** Returns an empty result if the value is damaged, has another format, or belongs to another key. */
 export function decodeLook(key: RecordKey, value: Buffer): CacheLook {
   const [kind] = value;
   const sequence = number(value, 1);
@@ -44,8 +48,10 @@ export function decodeLook(key: RecordKey, value: Buffer): CacheLook {
   if (sequence === undefined || atMs === undefined) return {};
   if (kind === LEASE) return { lease: value.toString('latin1', HEADER_BYTES) as CacheLease };
   if (kind !== RECORD && kind !== NONE) return {};
+  const checked = value.subarray(0, -CHECKSUM_BYTES);
+  if (crc32(checked) !== value.readUInt32BE(checked.length)) return {};
   try {
-    return entryLook(key, value, kind === RECORD, sequence as Sequence, atMs);
+    return entryLook(key, checked, kind === RECORD, sequence as Sequence, atMs);
   } catch (error) {
     if (error instanceof MalformedBytes) return {};
     throw error;

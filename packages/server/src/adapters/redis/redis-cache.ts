@@ -14,7 +14,7 @@ import { RedisConnection, type RedisServers } from './redis-connection.ts';
 import { LOOK, PUT, type Script, WRITTEN } from './scripts.ts';
 
 /** The format of the values. It is part of each key, so that nodes of two versions do not read each other's entries. */
-const FORM = '1';
+const FORM = '2';
 /** A reader that takes longer than this between its lookup and its fill does not fill the cache. */
 const LEASE_MS = 10_000;
 const TOKEN_LENGTH = 10;
