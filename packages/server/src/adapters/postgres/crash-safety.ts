@@ -1,17 +1,21 @@
 import type { Log } from '../../ports/log.ts';
 import type { Answer } from './pipeline.ts';
 
-const DANGERS = {
-  fsync: 'a crash of its machine can damage the whole database',
-  full_page_writes: 'a crash of its machine can damage pages, unless its file system always writes whole pages',
-} as const;
+/** In the order in which `SAFEGUARDS` returns the settings, from `FIRST_CELL` on. */
+const DANGERS = [
+  ['fsync', 'a crash of its machine can damage the whole database'],
+  ['full_page_writes', 'a crash of its machine can damage pages, unless its file system always writes whole pages'],
+  ['data_checksums', 'a damaged page can be read as a wrong value, which then reaches other regions'],
+] as const;
+const FIRST_CELL = 2;
 
 /**
- * Warns if the server's settings let a crash destroy committed data. Only its operator can change them, at any time.
+ * Warns if the server's settings let a crash destroy committed data, or let damage go unnoticed. Only its operator can change them, at any
+ * time.
  */
 export class CrashSafety {
   readonly #log: Pick<Log, 'warn'> | undefined;
-  #isOff: Readonly<Record<keyof typeof DANGERS, boolean>> = { fsync: false, full_page_writes: false };
+  readonly #wasOff: boolean[] = [];
 
   constructor(log: Pick<Log, 'warn'> | undefined) {
     this.#log = log;
@@ -19,11 +23,11 @@ export class CrashSafety {
 
   /** `safeguards` is the answer to the statement `SAFEGUARDS`. */
   check({ rows: [cells = []] }: Answer): void {
-    const isOff = { fsync: cells[2] === 'off', full_page_writes: cells[3] === 'off' };
-    for (const setting of ['fsync', 'full_page_writes'] as const) {
-      if (isOff[setting] && !this.#isOff[setting])
-        this.#log?.warn({ setting: `${setting} = off` }, `the database server is not safe: ${DANGERS[setting]}`);
+    for (const [at, [setting, danger]] of DANGERS.entries()) {
+      const isOff = cells[FIRST_CELL + at] === 'off';
+      if (isOff && !this.#wasOff[at])
+        this.#log?.warn({ setting: `${setting} = off` }, `the database server is not safe: ${danger}`);
+      this.#wasOff[at] = isOff;
     }
-    this.#isOff = isOff;
   }
 }

@@ -15,14 +15,14 @@ export const BEGIN: Statement = { name: 'begin', text: 'BEGIN ISOLATION LEVEL RE
  *   have a commit. They are left as they are, because with all of them the server waits for its own disk.
  * - `client_min_messages`: a cancelled wait for standbys is reported only as a warning.
  *
- * It also returns whether the server itself protects its commits from a crash. No session can change that.
+ * It also returns whether the server itself protects its commits from a crash and from damage. No session can change that.
  */
 export const SAFEGUARDS: Statement = {
   name: 'safeguards',
   text: `SELECT set_config('synchronous_commit', CASE current_setting('synchronous_commit') WHEN 'off' THEN 'on'
       ELSE current_setting('synchronous_commit') END, true),
     set_config('client_min_messages', 'warning', true),
-    current_setting('fsync', true), current_setting('full_page_writes', true)`,
+    current_setting('fsync', true), current_setting('full_page_writes', true), current_setting('data_checksums', true)`,
 };
 /**
  * Finds a row on Neon and Amazon Aurora. They keep committed changes outside the server, which therefore runs with \`fsync\` or
