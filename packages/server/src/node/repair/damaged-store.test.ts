@@ -143,15 +143,16 @@ describe('a salvaged store', () => {
     ));
 });
 
-describe('a store with damage that it has not found yet', () => {
+describe('a store with damage that only the read of a key finds', () => {
   it('makes no other store delete what it cannot read', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('eu-1', 'lost', 'value');
       await cluster.settle();
-      const store = cluster.member('us-1').process?.store;
+      const { store } = cluster.member('us-1').process!;
       const { from: key } = lostIn('default');
-      await store?.update([key], () => ({ writes: [{ key, record: null }], result: undefined }));
-      Object.assign(store as object, { verify: () => Promise.reject(new StoreFailedError('damaged')) });
+      await store.update([key], () => ({ writes: [{ key, record: null }], result: undefined }));
+      const get = store.get.bind(store);
+      store.get = (asked) => (asked === key ? Promise.reject(new StoreFailedError('damaged')) : get(asked));
       cluster.crash('ap-1');
       // A commit makes the store count its digest again.
       await cluster.put('us-1', 'lost/neighbour', 'value');
