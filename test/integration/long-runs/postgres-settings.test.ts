@@ -131,6 +131,15 @@ describe('a server that may lose commits', () => {
     }
   });
 
+  it('is logged when the store is opened, and not again with the first write', async () => {
+    await alterSystem('fsync', 'off');
+    const logged: object[] = [];
+    const database = await open({ log: { warn: (fields) => void logged.push(fields) } });
+    expect(logged).toEqual([{ setting: 'fsync = off' }]);
+    await put(database, 'k', '1');
+    expect(logged).toHaveLength(1);
+  });
+
   it.each([
     ['Neon', `ALTER DATABASE NAME SET neon.timeline_id = '70a96b36'`],
     ['Amazon Aurora', `CREATE FUNCTION aurora_version() RETURNS text LANGUAGE sql AS 'SELECT text ''17.4'''`],

@@ -2,6 +2,7 @@ import { type StoreId, type StoreName, storeIdFor } from '@meridian/core/ids';
 import type { Random } from '../../ports/random.ts';
 import { StoreOpenError } from '../../ports/store.ts';
 import type { SharedState } from '../shared-store/shared-database.ts';
+import type { CrashSafety } from './crash-safety.ts';
 import { failureOf, isPermanent, PostgresFailure } from './failures.ts';
 import { migrate } from './migrations.ts';
 import { type Answer, bind } from './pipeline.ts';
@@ -17,6 +18,7 @@ export interface OpeningOptions {
   readonly settings: PostgresSettings;
   readonly storeName: StoreName;
   readonly random: Random;
+  readonly crashSafety: CrashSafety;
 }
 
 export interface Opening {
@@ -67,12 +69,13 @@ function unusable(settings: PostgresSettings, failure: PostgresFailure): StoreOp
 }
 
 async function findOrCreate(
-  { settings, storeName }: OpeningOptions,
+  { settings, storeName, crashSafety }: OpeningOptions,
   id: StoreId,
   statements: Statements,
 ): Promise<Opening> {
   const session = await Session.open(settings);
   try {
+    if (session.safeguards && !session.storesElsewhere) crashSafety.check(session.safeguards);
     // This needs no safeguards: the server writes its log in order, so it is on disk before the first transaction is.
     await session.run(bind(statements.createStore, storeName));
     const owner = (await session.run(bind(statements.readName)))[0]?.rows[0]?.[0] as StoreName | undefined;

@@ -23,6 +23,7 @@ export class Session {
   #isWarned = false;
   #begin: readonly BoundStatement[] = [bind(BEGIN)];
   #storesElsewhere = false;
+  #safeguards: Answer | undefined;
 
   private constructor(client: Client) {
     this.#client = client;
@@ -51,6 +52,7 @@ export class Session {
         session.#runIfKnown(STORES_ELSEWHERE),
       ]);
       if (safeguards) session.#begin = [bind(BEGIN), bind(SAFEGUARDS)];
+      session.#safeguards = safeguards;
       session.#storesElsewhere = (elsewhere?.rows.length ?? 0) > 0;
       return session;
     } catch (error) {
@@ -66,6 +68,11 @@ export class Session {
   /** The statements that begin a write transaction. */
   get begin(): readonly BoundStatement[] {
     return this.#begin;
+  }
+
+  /** The answer to `SAFEGUARDS` when the session was opened. `undefined` if the engine lacks what it asks for. */
+  get safeguards(): Answer | undefined {
+    return this.#safeguards;
   }
 
   /** Whether a crash of the server's machine cannot damage what is committed, whatever its settings. */

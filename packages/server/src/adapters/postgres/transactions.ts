@@ -1,6 +1,5 @@
 import type { RecordKey } from '@meridian/core/ids';
 import type { CancelTimer } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import { type StoredRow, StoreFailedError, type TransactionRef } from '../../ports/store.ts';
 import type { CommitChanges } from '../commit-batch.ts';
@@ -11,7 +10,7 @@ import type {
   TransactionDecision,
 } from '../shared-store/shared-database.ts';
 import { byteaArray } from './binary-array.ts';
-import { CrashSafety } from './crash-safety.ts';
+import type { CrashSafety } from './crash-safety.ts';
 import { failureOf, PostgresFailure, storeError } from './failures.ts';
 import { type Answer, bind } from './pipeline.ts';
 import type { ReadsOptions } from './reads.ts';
@@ -27,7 +26,7 @@ const PROCESS_ID_LENGTH = 20;
 export interface TransactionsOptions extends ReadsOptions {
   readonly random: Random;
   readonly transactionsKept: number;
-  readonly log?: Pick<Log, 'warn'> | undefined;
+  readonly crashSafety: CrashSafety;
 }
 
 const NOT_ON_STANDBYS = new PostgresFailure(
@@ -68,7 +67,6 @@ export class Transactions {
   readonly #processId: string;
   #attempts = 0;
   readonly #stateRow = new StateRow();
-  readonly #crashSafety: CrashSafety;
   #session: Session | undefined;
   #lastSession: Session | undefined;
   #previous: Promise<unknown> = Promise.resolve();
@@ -78,7 +76,6 @@ export class Transactions {
   constructor(options: TransactionsOptions) {
     this.#options = options;
     this.#processId = options.random.id(PROCESS_ID_LENGTH);
-    this.#crashSafety = new CrashSafety(options.log);
   }
 
   /** @throws StoreFullError, StoreFailedError, or what `decide` throws */
@@ -187,7 +184,7 @@ export class Transactions {
         session.run(...readRows, readState),
       ]),
     );
-    if (begun && begun.length > 2 && !session.storesElsewhere) this.#crashSafety.check(begun[1] as Answer);
+    if (begun && begun.length > 2 && !session.storesElsewhere) this.#options.crashSafety.check(begun[1] as Answer);
     const [last, read] = answers?.toReversed() ?? [];
     const found = this.#stateRow.parse(last as Answer, known, seen);
     const rows = new Map<RecordKey, StoredRow>();
