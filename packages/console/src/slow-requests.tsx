@@ -42,7 +42,7 @@ export function SlowRequests({ connection }: { readonly connection: Connection }
 }
 
 function Row({ request }: { readonly request: SlowRequest }): VNode {
-  const { operation, namespace, level, outcome, requestId, tookMs, hops, atMs, count = 1 } = request;
+  const { operation, namespace, level, outcome, requestId, tookMs, hops, atMs, count } = request;
   const share = (ms: number): string => `${(100 * ms) / tookMs}%`;
   return (
     <tr>
