@@ -11,6 +11,7 @@ import type { Calls } from './cluster/calls.ts';
 import type { ClusterClock } from './cluster/cluster-clock.ts';
 import type { Unstreamed } from './cluster/peer.ts';
 import type { Peers } from './cluster/peers.ts';
+import type { Refusals } from './cluster/refusals.ts';
 import type { sharedCallsOf } from './cluster/shared-calls.ts';
 import type { Upgrade } from './cluster/upgrade.ts';
 import type { NamespaceQuotas } from './repair/namespace-quotas.ts';
@@ -84,6 +85,7 @@ export interface NodeContext {
   readonly coverage: Coverage;
   readonly filling: Filling;
   readonly peers: Peers;
+  readonly refusals: Refusals;
   readonly calls: Calls;
   readonly sharedCalls: ReturnType<typeof sharedCallsOf>;
   /** The decoded records of keys that are read often. */

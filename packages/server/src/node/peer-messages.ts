@@ -47,6 +47,7 @@ export class PeerMessages implements TransportHandler {
       this.#strangers.set(node, protocol);
       return;
     }
+    this.#context.refusals.forget(peer);
     this.#targets.notices.onReturn();
     this.#targets.heartbeat.onUp(peer, protocol);
   }
@@ -56,6 +57,7 @@ export class PeerMessages implements TransportHandler {
    * connected move to `#strangers`, the connected nodes outside the layout.
    */
   onPeersChange(gone: readonly Peer[]): void {
+    for (const peer of gone) this.#context.refusals.forget(peer);
     for (const { node, isUp, protocol } of gone)
       if (isUp && protocol !== undefined) this.#strangers.set(node, protocol);
     for (const [node, protocol] of this.#strangers) {
@@ -74,7 +76,7 @@ export class PeerMessages implements TransportHandler {
 
   onRefused(node: NodeName, refusal: Refusal | undefined): void {
     const peer = this.#context.peers.get(node);
-    if (peer) peer.refusal = refusal;
+    if (peer) this.#context.refusals.note(peer, refusal);
   }
 
   onPartialMessage(from: NodeName): void {

@@ -15,6 +15,8 @@ export interface Refusal {
   readonly reason: string;
   /** Whether the layout that the other node follows has no node of this name. */
   readonly isStranger: boolean;
+  /** Whether the settings of the two nodes do not fit together, such as their secrets. Other causes may lie in the network. */
+  readonly isOfSettings?: boolean;
 }
 
 export interface TransportHandler {

@@ -1,9 +1,12 @@
 import type { NodeName } from '@meridian/core/ids';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
+import type { Refusal } from '../../ports/transport.ts';
 import type { Address } from './address.ts';
 import { backoffMs } from './backoff.ts';
+import { PEER_REFUSED } from './handshake.ts';
 import type { TcpLimits } from './limits.ts';
+import type { Rejection } from './metrics.ts';
 import type { PeerConnection } from './peer-connection.ts';
 
 export interface TcpPeer extends Address {
@@ -13,6 +16,11 @@ export interface TcpPeer extends Address {
 /** A peer that this node connects to: connected, connecting, or waiting for the next attempt. */
 export class Dialer {
   readonly node: NodeName;
+  /**
+   * The peer has the smaller name, so it is the one to connect. This node only probes it while it does not: the peer ends every such
+   * handshake, but its reason tells whether it refuses this node. A peer that does not know this node would never connect to say so.
+   */
+  readonly isProbe: boolean;
   /** Tried in turn until one of them is the peer's. The first is the one to try next. */
   addresses: readonly TcpPeer[];
   failures = 0;
@@ -28,17 +36,29 @@ export class Dialer {
   /** Reasons already logged since the peer was last connected, so that each is logged once. */
   readonly loggedReasons = new Set<string>();
 
-  constructor(node: NodeName, addresses: readonly TcpPeer[]) {
+  constructor(node: NodeName, addresses: readonly TcpPeer[], isProbe: boolean) {
     this.node = node;
+    this.isProbe = isProbe;
     this.addresses = addresses;
   }
 
   /** After a connection or an attempt has ended: chooses the address of the next attempt, and returns the pause before it. */
-  nextPauseMs(nowMs: number, { settledMs, backoffMinMs, backoffMaxMs }: TcpLimits, random: Random): number {
+  nextPauseMs(nowMs: number, limits: TcpLimits, random: Random): number {
+    const { settledMs, backoffMinMs, backoffMaxMs, probeMs } = limits;
     if (this.provedAtMs === undefined) this.addresses = [...this.addresses.slice(1), ...this.addresses.slice(0, 1)];
     else if (nowMs - this.provedAtMs >= settledMs) this.failures = 0;
-    return backoffMs(this.failures++, backoffMinMs, backoffMaxMs, random);
+    return this.isProbe ? probeMs : backoffMs(this.failures++, backoffMinMs, backoffMaxMs, random);
   }
+}
+
+/** Rejections that last until an operator changes one of the two nodes. */
+const OF_SETTINGS: ReadonlySet<Rejection> = new Set(['version', 'cluster', 'secret', 'second-node']);
+
+/** What the node is told of a handshake that a peer, or this node, has ended. */
+export function refusalOf(rejection: Rejection, reason: string): Refusal {
+  // A proxy without a server behind it makes TLS fail too, so that counts only if the peer says it.
+  const isOfSettings = OF_SETTINGS.has(rejection) || (rejection === 'tls' && reason.startsWith(PEER_REFUSED));
+  return { reason, isStranger: rejection === 'unknown-node', isOfSettings };
 }
 
 /** In any order. */

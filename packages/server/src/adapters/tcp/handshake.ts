@@ -28,6 +28,8 @@ export interface HandshakeSelf {
   /** `used`: this connection has TLS. Otherwise it has none, and this is what the node's settings say. */
   readonly tls: 'used' | 'off' | 'accept' | 'require';
   isKnown(node: string): boolean;
+  /** The address at which this node has been connected to `node` for longer than a handshake takes. */
+  connectedAt?(node: string): string | undefined;
 }
 
 export type HandshakeStep =
@@ -141,9 +143,12 @@ function admit(self: HandshakeSelf, hello: Hello, proof: () => Uint8Array): Hand
     );
   if (!self.isKnown(hello.from))
     return refusing(self, 'unknown-node', `this cluster has no node ${quoted(hello.from)}`);
-  if (!isDialer(hello.from, self.node))
-    return refusing(self, 'wrong-direction', `${quoted(hello.from)} has the larger name, so it must not connect`);
-  return { kind: 'proved', peer: hello.from as NodeName, version: newestOfBoth(self, hello), reply: proof() };
+  const peer = hello.from as NodeName;
+  if (isDialer(peer, self.node)) return { kind: 'proved', peer, version: newestOfBoth(self, hello), reply: proof() };
+  // This is a probe (`Dialer.isProbe`), which no node sends while it is connected.
+  const former = self.connectedAt?.(peer);
+  if (former !== undefined) return secondNode(self, peer, former);
+  return refusing(self, 'wrong-direction', `${quoted(peer)} has the larger name, so it must not connect`);
 }
 
 /** The answer to a node that has proved itself, while another one of its name is connected from the address `former`. */
@@ -181,6 +186,9 @@ function otherCluster(hello: Hello, self: HandshakeSelf): HandshakeStep {
   );
 }
 
+/** Begins the text of a refusal that the other side has sent. */
+export const PEER_REFUSED = 'the peer refused: ';
+
 const REFUSED: Readonly<Record<RefusalReason, string>> = {
   version: '',
   cluster: 'it belongs to another cluster',
@@ -198,7 +206,7 @@ function refusalStep(frame: HandshakeFrame | undefined, self: HandshakeSelf): Ha
   if (!reason) return failed('garbage', `the peer refused, for reason ${frame.code}`);
   const because =
     reason === 'version' ? `it uses protocol version ${frame.version}, this node ${spoken(self)}` : REFUSED[reason];
-  return failed(reason, `the peer refused: ${because}`);
+  return failed(reason, `${PEER_REFUSED}${because}`);
 }
 
 function failed(reason: Rejection, text: string): HandshakeStep {

@@ -39,6 +39,11 @@ export interface TcpLimits {
    * others may connect to it, and if none does in time, its store takes a new id.
    */
   readonly backoffMaxMs: number;
+  /**
+   * A node that has waited this long for a peer to connect asks that peer whether it would be accepted. Peers that can connect do so
+   * sooner, and a new node has the answer before it says that it is ready.
+   */
+  readonly probeMs: number;
   /** After a connection that lasted this long, the next pause is the shortest again. */
   readonly settledMs: number;
 }
@@ -59,5 +64,6 @@ export const TCP_LIMITS: TcpLimits = {
   unprovedMax: 64,
   backoffMinMs: 100,
   backoffMaxMs: 750,
+  probeMs: 2_000,
   settledMs: 5_000,
 };

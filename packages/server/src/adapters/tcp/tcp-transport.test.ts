@@ -550,15 +550,53 @@ describe('the tcp transport', () => {
       expect(b.listener.messages.map(({ message }) => idOf(message))).toEqual([1]);
     });
 
-    it('tells a node that the others do not know it, until they do', async () => {
-      const b = await start(B, { peers: [] });
+    /** Starts a node that probes often, and collects what it is told of refusals. */
+    async function startRefused(node: NodeName, change: Partial<TcpOptions> = {}) {
       const refusals: (Refusal | undefined)[] = [];
-      const a = await start(A, {}, { onRefused: (_node, refusal) => refusals.push(refusal) });
-      await until(() => refusals.length > 0);
-      b.transport.follow([at(A), at(B)]);
+      const onRefused = (_node: NodeName, refusal: Refusal | undefined) => refusals.push(refusal);
+      return { ...(await start(node, { limits: { probeMs: 10 }, ...change }, { onRefused })), refusals };
+    }
+
+    describe.each([
+      [A, B],
+      [B, A],
+    ])('tells the node %s', (name, otherName) => {
+      it('that the other does not know it, until it does', async () => {
+        const other = await start(otherName, { peers: [] });
+        const { transport, refusals } = await startRefused(name);
+        await until(() => refusals.length > 0);
+        other.transport.follow([at(A), at(B)]);
+        await until(() => transport.isUp(otherName));
+        const reason = 'the peer refused: its cluster file has no node of this name';
+        expect(refusals).toEqual([{ reason, isStranger: true, isOfSettings: false }, undefined]);
+      });
+
+      it.each([{ secret: 'another secret' }, { cluster: 'another' }])('that it is refused for %o', async (change) => {
+        await start(otherName);
+        const { refusals } = await startRefused(name, change);
+        await until(() => refusals.length > 0);
+        expect(refusals).toMatchObject([{ isOfSettings: true }]);
+      });
+    });
+
+    it('takes it for no refusal if a peer knows the node, and cannot reach it', async () => {
+      const nowhere = { node: B, host: '127.0.0.1', port: await freeBasePort(1) };
+      const a = await start(A, { peers: [nowhere] });
+      const b = await startRefused(B);
+      await until(() => a.transport.figures().rejected['wrong-direction'] >= 3);
+      expect([b.refusals, a.log.warnings(), b.log.warnings()]).toEqual([[], [], []]);
+    });
+
+    it('tells a copy of a connected node that it is one, although no peer would connect to it', async () => {
+      const a = await start(A, { limits: { handshakeMs: 1_000 } });
+      await start(B);
       await until(() => a.transport.isUp(B));
-      const reason = 'the peer refused: its cluster file has no node of this name';
-      expect(refusals).toEqual([{ reason, isStranger: true }, undefined]);
+      const { refusals } = await startRefused(B, { listen: { host: '127.0.0.1', port: await freeBasePort(1) } });
+      await until(() => refusals.length > 0);
+      expect(refusals[0]).toMatchObject({
+        reason: expect.stringContaining('the same name') as string,
+        isOfSettings: true,
+      });
     });
 
     it('refuses a node that has left while it connected', async () => {

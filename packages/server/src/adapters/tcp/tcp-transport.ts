@@ -6,11 +6,11 @@ import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/prot
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
-import type { Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
+import type { Refusal, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
 import { deriveKey } from '../system/derive-key.ts';
 import type { PeerTls } from '../tls/peer-tls.ts';
 import { type Address, splitAddress } from './address.ts';
-import { Dialer, isSameList, isSamePlace, type TcpPeer } from './dialer.ts';
+import { Dialer, isSameList, isSamePlace, refusalOf, type TcpPeer } from './dialer.ts';
 import {
   dialerHandshake,
   type HandshakeSelf,
@@ -75,7 +75,6 @@ class TcpNode implements TcpTransport {
   readonly #figures = noFigures();
   readonly #parts: ConnectionParts;
   readonly #limitedLog: RateLimitedLog;
-  #known: ReadonlySet<string> = new Set();
   readonly #dialers = new Map<NodeName, Dialer>();
   readonly #live = new Map<NodeName, PeerConnection>();
   readonly #wasUp = new Set<NodeName>();
@@ -136,7 +135,7 @@ class TcpNode implements TcpTransport {
       });
     });
     this.#isListening = true;
-    for (const dialer of this.#dialers.values()) this.#dial(dialer);
+    for (const dialer of this.#dialers.values()) this.#begin(dialer);
   }
 
   follow(nodes: readonly TransportNode[]): void {
@@ -156,20 +155,27 @@ class TcpNode implements TcpTransport {
     const self = this.#options.node;
     const others = Map.groupBy(peers, ({ node }) => node);
     others.delete(self);
-    this.#known = new Set(others.keys());
     for (const [node, dialer] of this.#dialers) if (!others.has(node)) this.#forget(dialer);
     for (const [node, connection] of this.#live)
       if (!others.has(node)) connection.finish('it is not in the layout any more');
     for (const [node, addresses] of others) {
       const dialer = this.#dialers.get(node);
       if (dialer) this.#moveTo(dialer, addresses);
-      else if (isDialer(self, node)) this.#add(new Dialer(node, addresses));
+      else this.#add(new Dialer(node, addresses, !isDialer(self, node)));
     }
   }
 
   #add(dialer: Dialer): void {
     this.#dialers.set(dialer.node, dialer);
-    if (this.#isListening) this.#dial(dialer);
+    if (this.#isListening) this.#begin(dialer);
+  }
+
+  /** Connects at once, or gives a peer that is to connect the time for it. */
+  #begin(dialer: Dialer): void {
+    dialer.cancelRetry?.();
+    if (!dialer.isProbe) this.#dial(dialer);
+    else if (!this.#isStopping)
+      dialer.cancelRetry = this.#options.clock.timer(this.#limits.probeMs, () => this.#dial(dialer));
   }
 
   /** Its connection is not closed here, because it may still carry messages. */
@@ -186,8 +192,7 @@ class TcpNode implements TcpTransport {
     dialer.failures = 0;
     // An open connection stays. After it, the new addresses are tried.
     if (dialer.connection || !this.#isListening) return;
-    dialer.cancelRetry?.();
-    this.#dial(dialer);
+    this.#begin(dialer);
   }
 
   async stop(): Promise<void> {
@@ -237,8 +242,15 @@ class TcpNode implements TcpTransport {
       key: this.#key,
       otherKeys: this.#otherKeys,
       nonce: this.#options.random.id(NONCE_CHARS),
-      isKnown: (node) => this.#known.has(node),
+      isKnown: (node) => this.#dialers.has(node as NodeName),
+      connectedAt: (node) => this.#connectedAt(node as NodeName),
     };
+  }
+
+  #connectedAt(node: NodeName): string | undefined {
+    const sinceMs = this.#dialers.get(node)?.provedAtMs ?? Number.POSITIVE_INFINITY;
+    const isOld = this.#options.clock.monotonicMs() - sinceMs >= this.#limits.handshakeMs;
+    return isOld ? this.#live.get(node)?.remote : undefined;
   }
 
   #accept(socket: Socket): void {
@@ -258,7 +270,7 @@ class TcpNode implements TcpTransport {
   }
 
   #dial(dialer: Dialer): void {
-    if (this.#isStopping) return;
+    if (this.#isStopping || (dialer.isProbe && (dialer.connection || this.#live.has(dialer.node)))) return;
     const [address] = dialer.addresses as [TcpPeer];
     const { node, host, port } = address;
     const { tls } = this.#options;
@@ -307,9 +319,9 @@ class TcpNode implements TcpTransport {
 
   #proved(connection: PeerConnection, peer: NodeName, version: number): void {
     this.#unproved.delete(connection);
-    const dialer = this.#dialerOf(connection);
+    const dialer = this.#dialers.get(peer);
     if (dialer) {
-      dialer.provedAtMs = this.#options.clock.monotonicMs();
+      if (!dialer.isProbe) dialer.provedAtMs = this.#options.clock.monotonicMs();
       dialer.secondSinceMs = undefined;
       this.#noteRefusal(dialer, undefined);
       dialer.loggedReasons.clear();
@@ -338,9 +350,11 @@ class TcpNode implements TcpTransport {
     void connection.closed().then(() => this.#open.delete(connection));
     const dialer = this.#dialerOf(connection);
     const { peer, remote } = connection;
-    // A timeout of a connection that this node made is not the peer's fault.
-    const rejection = dialer && blamed === 'timeout' ? undefined : blamed;
+    // A probe that ends for its direction has found nothing wrong. Nor is a timeout of a connection that this node made the peer's fault.
+    const isFine = blamed === 'wrong-direction' || (dialer?.isProbe === true && this.#live.has(dialer.node));
+    const rejection = isFine || (dialer && blamed === 'timeout') ? undefined : blamed;
     if (rejection) this.#figures.rejected[rejection]++;
+    else if (blamed === 'wrong-direction' && !dialer) this.#figures.rejected[blamed]++;
     const wasUp = peer !== undefined && this.#live.get(peer) === connection;
     if (wasUp) {
       this.#live.delete(peer);
@@ -354,23 +368,26 @@ class TcpNode implements TcpTransport {
         { rejection, remote, ...(dialer ? { peer: dialer.node } : {}) },
         `refused a peer connection: ${reason}`,
       );
-    } else if (dialer && !dialer.loggedReasons.has(reason) && !this.#isStopping) {
+    } else if (dialer && !isFine && !dialer.loggedReasons.has(reason) && !this.#isStopping) {
       dialer.loggedReasons.add(reason);
       this.#options.log.info({ peer: dialer.node, remote }, `peer cannot be reached: ${reason}`);
     }
     if (dialer) {
       const isSecond = rejection === 'second-node';
       dialer.secondSinceMs = isSecond ? (dialer.secondSinceMs ?? this.#options.clock.monotonicMs()) : undefined;
-      this.#noteRefusal(dialer, rejection && reason, rejection === 'unknown-node');
+      this.#noteRefusal(dialer, rejection && refusalOf(rejection, reason));
       this.#retry(dialer);
     }
-    if (wasUp) this.#handler?.onDown(peer, reason);
+    if (!wasUp) return;
+    const probe = this.#dialers.get(peer);
+    if (probe?.isProbe) this.#begin(probe);
+    this.#handler?.onDown(peer, reason);
   }
 
-  #noteRefusal(dialer: Dialer, reason: string | undefined, isStranger = false): void {
-    if (reason === dialer.refusal) return;
-    dialer.refusal = reason;
-    this.#handler?.onRefused?.(dialer.node, reason === undefined ? undefined : { reason, isStranger });
+  #noteRefusal(dialer: Dialer, refusal: Refusal | undefined): void {
+    if (refusal?.reason === dialer.refusal) return;
+    dialer.refusal = refusal?.reason;
+    this.#handler?.onRefused?.(dialer.node, refusal);
   }
 
   #retry(dialer: Dialer): void {
@@ -378,6 +395,7 @@ class TcpNode implements TcpTransport {
     dialer.connection = undefined;
     if (this.#isStopping || this.#isCopy(dialer)) return;
     const pauseMs = dialer.nextPauseMs(clock.monotonicMs(), this.#limits, random);
+    dialer.cancelRetry?.();
     dialer.cancelRetry = clock.timer(pauseMs, () => this.#dial(dialer));
   }
 

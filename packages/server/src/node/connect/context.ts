@@ -6,6 +6,7 @@ import { RequestLimits } from '../access/request-limits.ts';
 import type { Calls } from '../cluster/calls.ts';
 import { ClusterClock } from '../cluster/cluster-clock.ts';
 import { Peers } from '../cluster/peers.ts';
+import { Refusals } from '../cluster/refusals.ts';
 import { sharedCallsOf } from '../cluster/shared-calls.ts';
 import { Upgrade } from '../cluster/upgrade.ts';
 import { type NodeContext, newMetrics, type Self } from '../context.ts';
@@ -89,6 +90,7 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
     coverage: new Coverage(store, catalog, peers, clock, () => filling.isFilled() && !later.hasPendingComparisons()),
     filling,
     peers,
+    refusals: new Refusals(peers),
     calls,
     sharedCalls: sharedCallsOf(calls, clock),
     hotRecords: new HotRecords(),

@@ -105,12 +105,11 @@ export class Status implements StatusService {
   }
 
   isReady(): boolean {
-    const { lifecycle, store } = this.#context;
+    const { lifecycle, store, refusals } = this.#context;
     const { gate, identity } = this.#parts;
     const isServing = lifecycle.isStarted && !lifecycle.isLeaving && gate.isReady && !store.damagedFiles;
-    return (
-      isServing && this.isMember() && identity.hasMetOthers && this.#isFilledOrLate() && !this.#isCutOffFromDatabase()
-    );
+    const isAccepted = this.isMember() && !refusals.isRefused;
+    return isServing && isAccepted && identity.hasMetOthers && this.#isFilledOrLate() && !this.#isCutOffFromDatabase();
   }
 
   isClusterWell(): boolean {

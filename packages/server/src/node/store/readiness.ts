@@ -20,23 +20,17 @@ export function isDamaged({ store, lostKeys }: NodeContext): boolean {
   return store.damagedFiles !== undefined || lostKeys.withoutReplica().length > 0;
 }
 
-/**
- * Says why this node is outside the cluster's layout and so has no data, as a phrase to follow "it". `undefined` if the node is in the
- * layout.
- */
-export function whyOutside({
-  placement,
-  self,
-  peers,
-  filling,
-}: Pick<NodeContext, 'placement' | 'self' | 'peers' | 'filling'>): string | undefined {
+/** Says why this node is outside the cluster and so lacks its data, as a phrase to follow "it". `undefined` if it belongs to the cluster. */
+export function whyOutside({ placement, self, peers, refusals, filling }: NodeContext): string | undefined {
   if (placement.node(self.node) === undefined) return 'has left the cluster';
-  if (filling.isFilled() || !(filling.isAlone || peers.isStranger)) return undefined;
-  return 'is not in the layout of the cluster yet';
+  if (filling.isFilled()) return undefined;
+  const refusal = filling.isNeverFilled ? refusals.ofEmptyStore : undefined;
+  if (filling.isAlone || peers.isStranger || refusal?.isStranger) return 'is not in the layout of the cluster yet';
+  return refusal && 'has no data yet, and another node refuses it';
 }
 
 /**
- * Refuses a request on a node that is outside the layout. Such a node has no data, and no peer would give it any.
+ * Refuses a request on a node that is outside the cluster. Such a node has no data, and no peer would give it any.
  * @throws REPLICA_UNAVAILABLE
  */
 export function refuseOutside(context: NodeContext): void {

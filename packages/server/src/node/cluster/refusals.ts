@@ -1,0 +1,54 @@
+import type { Refusal } from '../../ports/transport.ts';
+import type { Peer } from './peer.ts';
+import type { Peers } from './peers.ts';
+
+/**
+ * What a node concludes from the peers that refuse its connections. Two nodes that do not fit together refuse each other, so one refusal
+ * does not say which of them is wrong. A peer that is only silent never counts, because a region that is cut off must go on serving.
+ */
+export class Refusals {
+  readonly #peers: Peers;
+  /** The last lasting refusal of each peer since it was connected. Unlike `Peer.refusal`, it stays while that peer is down. */
+  readonly #remembered = new Map<Peer, Refusal>();
+
+  constructor(peers: Peers) {
+    this.#peers = peers;
+  }
+
+  /** `refusal` is `undefined` if the peer does not refuse this node any more, or cannot be reached. */
+  note(peer: Peer, refusal: Refusal | undefined): void {
+    peer.refusal = refusal;
+    if (isLasting(refusal)) this.#remembered.set(peer, refusal);
+  }
+
+  /** Call it when a peer has connected, or has left the layout. */
+  forget(peer: Peer): void {
+    this.#remembered.delete(peer);
+  }
+
+  /**
+   * Whether the fault is probably this node's. More peers must refuse it than are connected to it. If they refuse it for its settings,
+   * they must also be a majority of all nodes, or no peer has accepted this node since its start, which is when its settings were read.
+   */
+  get isRefused(): boolean {
+    const all = [...this.#peers.all()];
+    const connected = all.filter(({ isUp }) => isUp).length;
+    const refusals = all.flatMap(({ isUp, refusal }) => (!isUp && isLasting(refusal) ? refusal : []));
+    if (refusals.filter(({ isStranger }) => isStranger).length > connected) return true;
+    return refusals.length > connected && (2 * refusals.length > all.length + 1 || !this.#peers.isAnyGreeted);
+  }
+
+  /**
+   * The refusal that keeps an empty store from the cluster's data, unless a connected peer has that data. One is enough, because empty
+   * stores that accept each other look like a new cluster, however many they are.
+   */
+  get ofEmptyStore(): Refusal | undefined {
+    if ([...this.#peers.all()].some(({ isUp, isFilled }) => isUp && isFilled)) return undefined;
+    const refusals = [...this.#remembered.values()];
+    return refusals.find(({ isStranger }) => isStranger) ?? refusals[0];
+  }
+}
+
+function isLasting(refusal: Refusal | undefined): refusal is Refusal {
+  return refusal !== undefined && (refusal.isStranger || refusal.isOfSettings === true);
+}
