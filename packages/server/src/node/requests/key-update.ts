@@ -98,8 +98,13 @@ export class KeyUpdates {
     const hadValue = found !== undefined;
     const { upgrade, filling } = this.#context;
     // A new disk that has met no old node must not write a whole hash in the old format: that would be a put beside the real one.
-    if (edits.length > 0 && !upgrade.isOn(MERGING_SINCE) && !filling.isFilled() && upgrade.status().isFinished)
-      await upgrade.ensureOn(MERGING_SINCE, 'Values can be changed in place', options);
+    // Nor may a new cluster go one step at a time, as below: it would take the first, and refuse the edits after it.
+    if (
+      edits.length > 0 &&
+      (!filling.isFilled() || (namespace.mode !== 'strong' && edits.every(isKnownToRelease))) &&
+      upgrade.isAwaitingNodes
+    )
+      await upgrade.ensureMet('Values can be changed in place', options);
     const isMerging = upgrade.isOn(MERGING_SINCE) || (typeof found?.fields === 'object' && found.fields.hasChanges);
     if (namespace.mode === 'strong' || (!isMerging && !edits.every(isKnownToRelease))) {
       await write(wholeChangeOf(this.#context, { namespace, key, found }, updated), head.context, {
