@@ -48,8 +48,8 @@ export const HTTP_PROGRAM: Readonly<Record<string, (url: string) => Promise<void
     const { headers, body } = await fetch(`${url}/watch?prefix=news:`);
     expect(headers.get('content-type')).toContain('text/event-stream');
     let text = '';
-    for await (const chunk of (body as ReadableStream<Uint8Array>).pipeThrough(new TextDecoderStream())) {
-      text += chunk;
+    for await (const chunk of body as ReadableStream<Uint8Array>) {
+      text += Buffer.from(chunk).toString();
       if (text.includes('event: ready\n')) break;
     }
     expect(text.match(/(?<=^event: )(?:reset|put|ready)$/gm)).toEqual(['reset', 'put', 'ready']);
