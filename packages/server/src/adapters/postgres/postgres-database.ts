@@ -16,7 +16,7 @@ import { statementsFor } from './statements.ts';
 import { measureStore } from './store-size.ts';
 import { Transactions } from './transactions.ts';
 
-export interface PostgresDatabaseOptions extends OpeningOptions {
+export interface PostgresDatabaseOptions extends Omit<OpeningOptions, 'crashSafety'> {
   readonly clock: Clock;
   /** Gets a warning if the server's settings let a crash destroy committed data. */
   readonly log?: Pick<Log, 'warn'>;
