@@ -26,7 +26,8 @@ describe(`a cluster in which some nodes still run ${NEWEST}`, () => {
     const shared = ['eu-1', 'eu-2'].map((name) => ({ name, store: storeIn(server, 'eu'), storeName: 'eu' }));
     cluster = await newCluster({ 'us-east': ['us-1'], 'eu-central': shared, 'ap-northeast': ['ap-1'] });
     await cluster.startAll({ executable });
-    await client('us-1').putNamespace('exact', { mode: 'strong' });
+    await client('us-1').putNamespace('exact', { mode: 'strong', keepDeletedSeconds: 0 });
+    await client('us-1').putNamespace('default', { keepDeletedSeconds: 0 });
     await Promise.all(NODES.map((node) => cluster.process(node).stop()));
     redisPorts = await cluster.startAllWithRedis((node) => (UPGRADED.includes(node) ? {} : { executable }));
   });
@@ -75,8 +76,8 @@ describe(`a cluster in which some nodes still run ${NEWEST}`, () => {
           `HINCRBY user visits 1 => ${count}`,
           `HLEN user => ${count + 1}`,
           `SADD nodes ${node} => 1`,
-          'RENAME nodes renamed => "+OK"',
-          'RENAME renamed nodes => "+OK"',
+          // In an eventual namespace, only a node whose store holds both keys can rename.
+          ...(mode === 'strong' ? ['RENAME nodes renamed => "+OK"', 'RENAME renamed nodes => "+OK"'] : []),
           `SCARD nodes => ${count}`,
           `PERSIST hits => 1`,
         ];
