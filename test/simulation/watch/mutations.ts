@@ -69,7 +69,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: "reason: why }, why === 'start' ? reading.position : undefined)",
       },
     ],
-    ...seeds(3),
+    ...seeds(13),
   },
   'removed-deletes-go-unnoticed': {
     rule: 'a watcher that has missed a removed delete is reset',
@@ -81,7 +81,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       { file: `${WATCH}/source.ts`, find: 'expiredUpToMs >= from.timeMs &&', replacement: 'expiredUpToMs < 0 &&' },
     ],
-    ...seeds(28),
+    ...seeds(3),
   },
   'expiry-is-no-event': {
     rule: 'expired rows are sent',
