@@ -1,3 +1,4 @@
+import type { Doors, Reply } from './operation.ts';
 import {
   type Choice,
   type Expected,
@@ -138,9 +139,15 @@ function listKeys({ random, allKeys, prefix, namespace }: Choice): Operation {
   const operation = redis(keys, [[command, ...args]], (draftOf) => {
     const found = keys.filter((key) => draftOf(key).winner);
     if (command === 'DBSIZE') return found.length;
-    return command === 'KEYS' ? inAnyOrder(found) : ['0', inAnyOrder(found)];
+    return inAnyOrder(found);
   });
-  return { ...operation, isListing: true };
+  // A page ends early if its time runs out.
+  const scan = async (doors: Doors, cursor = '0', before: readonly Reply[] = []): Promise<Reply> => {
+    const reply = await doors.redis([command, ...args.with(0, cursor)]);
+    if (!Array.isArray(reply)) return reply;
+    return reply[0] === '0' ? [...before, ...reply[1]] : scan(doors, reply[0], [...before, ...reply[1]]);
+  };
+  return { ...operation, isListing: true, send: command === 'SCAN' ? scan : operation.send };
 }
 
 function flush({ random, allKeys }: Choice): Operation {

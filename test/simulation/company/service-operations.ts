@@ -264,18 +264,24 @@ export function deleteListed(keys: readonly string[], draftOf: (key: string) => 
   return listed.length;
 }
 
+/** A page ends early if its time runs out. */
+async function untilLastPage(read: (cursor: string | undefined) => Promise<string | undefined>): Promise<void> {
+  for (let cursor = await read(undefined); cursor !== undefined; ) cursor = await read(cursor);
+}
+
 function deletePage({ namespace, key, other, prefix }: Choice): Operation {
   return {
     text: `delete all that begins with ${prefix}`,
     keys: [key, other],
     isListing: true,
     send: async ({ service, options }) => {
-      const { deleted, failure } = await service.listing.deletePage(
-        namespace.name,
-        { prefix, limit: PAGE_KEYS },
-        options,
-      );
-      if (failure !== undefined) throw failure;
+      let deleted = 0;
+      await untilLastPage(async (cursor) => {
+        const page = await service.listing.deletePage(namespace.name, { prefix, limit: PAGE_KEYS, cursor }, options);
+        if (page.failure !== undefined) throw page.failure;
+        deleted += page.deleted;
+        return page.cursor;
+      });
       return deleted;
     },
     play: (draftOf) => {
@@ -304,8 +310,15 @@ export function list({ namespace, prefix, allKeys }: Pick<Choice, 'namespace' | 
     text: `list what begins with "${prefix}"`,
     keys,
     isListing: true,
-    send: async ({ service, options }) =>
-      (await service.listing.list(namespace.name, { prefix, limit: PAGE_KEYS }, options)).items.map(({ key }) => key),
+    send: async ({ service, options }) => {
+      const listed: string[] = [];
+      await untilLastPage(async (cursor) => {
+        const page = await service.listing.list(namespace.name, { prefix, limit: PAGE_KEYS, cursor }, options);
+        listed.push(...page.items.map(({ key }) => key));
+        return page.cursor;
+      });
+      return listed;
+    },
     play: (draftOf) => keys.filter((key) => draftOf(key).winner),
   };
 }
