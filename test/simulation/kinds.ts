@@ -21,6 +21,7 @@ export const KINDS: Readonly<Record<string, Kind>> = {
   transactions: { module: SIMULATOR, first: 5_000_001, last: 5_099_999 },
   'strong-steps': { module: SIMULATOR, first: 5_100_001, last: 5_999_999 },
   'eventual-steps': { module: SIMULATOR, first: 6_000_001, last: 6_999_999 },
+  laws: { module: 'test/simulation/laws/run.ts', first: 1, last: 999_999 },
   leases: { module: 'test/simulation/leases.ts', first: 1, last: 999_999 },
   backups: { module: 'test/simulation/backups.ts', first: 1, last: 999_999 },
   'backup-months': { module: 'test/simulation/backup-months.ts', first: 1, last: 999_999 },

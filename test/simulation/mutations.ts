@@ -1,6 +1,7 @@
 import { BACKUP_MUTATIONS, RESTORE_MUTATIONS } from './backup-mutations.ts';
 import { COMPANY_MUTATIONS } from './company/mutations.ts';
 import { COUNTER_MUTATIONS } from './counter-mutations.ts';
+import { LAW_MUTATIONS } from './laws/mutations.ts';
 import { LAYOUT_MUTATIONS } from './layout-mutations.ts';
 import { LEASE_MUTATIONS } from './lease-mutations.ts';
 import type { Mutation } from './mutation.ts';
@@ -20,6 +21,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...RESTORE_MUTATIONS,
   ...SHARING_MUTATIONS,
   ...COMPANY_MUTATIONS,
+  ...LAW_MUTATIONS,
   ...WATCH_MUTATIONS,
   ...TRANSACTION_MUTATIONS,
   ...STAGED_MUTATIONS,

@@ -76,7 +76,7 @@ export function writing(names: readonly string[], ...refused: Advice): Accepted 
 const request = { namespace: true, consistency: true, timeoutMs: true, signal: true } as const;
 const lifetime = { ttlSeconds: true, ttl: true } as const;
 const conditions = { context: true, ifMatch: true, ifNoneMatch: true, idempotencyKey: true } as const;
-const write = { ...request, ...lifetime, ...conditions, expiresAt: true } as const;
+const write = { ...request, ...lifetime, ...conditions, expiresAt: true, overlap: true } as const;
 const form = { contentType: true, encoding: true } as const;
 const read = namesOf<Options.ReadOptions>({ ...request, maxStalenessMs: true });
 
@@ -146,7 +146,9 @@ export const WRITE = writing(namesOf<Options.WriteOptions>(write));
 export const CREATE = writing(namesOf<Options.CreateValueOptions & Options.WriteOptions>({ ...write, ...form }));
 export const PUT = writing(namesOf<Options.PutOptions>({ ...write, ...form, valueContext: true, siblings: true }));
 export const UPDATE = writing(
-  namesOf<Options.UpdateOptions<unknown> & Omit<Options.CreateValueOptions & Options.WriteOptions, 'context'>>({
+  namesOf<
+    Options.UpdateOptions<unknown> & Omit<Options.CreateValueOptions & Options.WriteOptions, 'context' | 'overlap'>
+  >({
     ...request,
     ...lifetime,
     ...form,

@@ -162,10 +162,11 @@ export class MeridianClient extends ClusterClient {
   }
 
   /**
-   * Reads a value, lets `change` make the next one, and writes that. In a namespace of mode strong, this is repeated until
-   * nobody has written in between, so no change is lost. `change` gets `undefined` if there is no value.
+   * Reads a value, lets `change` make the next one, and writes that. `change` gets `undefined` if there is no value. If somebody has
+   * written in between, all this is repeated, so `change` may run more than once.
    *
-   * In other namespaces, updates at the same moment can leave several values. Pass `merge` to make one of them again.
+   * In an eventual namespace that holds within a region. Updates in different regions at the same moment leave several values. Pass
+   * `merge` to make one of them again.
    */
   async update<Value>(
     key: string,
@@ -557,7 +558,7 @@ type NotStorable =
 type Exact<Value> = 0 extends 1 & Value ? never : Value;
 
 function writeHeaders(options: WriteOptions): NonNullable<HttpRequest['headers']> {
-  return { 'meridian-context': options.context, ...conditionHeaders(options) };
+  return { 'meridian-context': options.context, 'meridian-overlap': options.overlap, ...conditionHeaders(options) };
 }
 
 /** In the query, because nodes of earlier releases refuse it there. They would ignore a header. */

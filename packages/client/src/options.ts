@@ -85,6 +85,11 @@ export interface WriteOptions extends RequestOptions, WriteConditions {
    * context means that no value was read.
    */
   readonly context?: string | undefined;
+  /**
+   * With `refuse`, the write fails with CONDITION_FAILED if its region has put or deleted the key since the read that gave `context`.
+   * By default an eventual namespace keeps both values.
+   */
+  readonly overlap?: 'keep' | 'refuse' | undefined;
 }
 
 /**
@@ -137,6 +142,6 @@ export interface UpdateOptions<Value> extends RequestOptions, Pick<WriteOptions,
 }
 
 /** A key that is created has no version to match yet. */
-export type CreateOptions = Omit<WriteOptions, 'ifMatch'>;
+export type CreateOptions = Omit<WriteOptions, 'ifMatch' | 'overlap'>;
 
 export type CreateValueOptions = CreateOptions & Pick<PutOptions, 'contentType' | 'encoding'>;

@@ -31,12 +31,15 @@ export async function update<Value>(
     const isMerged = merge !== undefined && values !== undefined;
     const value = await change(isMerged ? merge(values) : entry?.value);
     const seen = isMerged ? context : (contextOfWinner(entry) ?? context);
+    // An eventual namespace keeps the last try, if need be as a conflict.
+    const isLast = !mayRepeat || performance.now() > giveUpMs;
+    const overlap = isLast || seen === undefined ? undefined : 'refuse';
     try {
-      const written = await client.put(key, value, { ...formOf(entry, isMerged), ...options, context: seen });
+      const written = await client.put(key, value, { ...formOf(entry, isMerged), ...options, context: seen, overlap });
       return { ...written, value };
     } catch (error) {
       const wasFaster = error instanceof MeridianRequestError && error.code === 'CONDITION_FAILED';
-      if (!wasFaster || !mayRepeat || performance.now() > giveUpMs) throw error;
+      if (!wasFaster || isLast) throw error;
     }
     await pause(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** tries), signal);
   }

@@ -136,7 +136,7 @@ export class JudgedRequest implements Listener {
     );
     keepContext(history, {
       token: head.context,
-      seen: { facts },
+      seen: { facts, own: own[0] },
       text: `with the context of the put ${last.write.dot.sequence}`,
     });
   }
@@ -158,7 +158,6 @@ export class JudgedRequest implements Listener {
     const isLoose = (step: Step) =>
       this.operation.hasLooseEnd || (this.operation.isRedis && namesShortLifetime(step, [...drafts.values()], draft));
     steps = steps.map((step) => (isLoose(step) ? withEndOf(after, step) : step));
-    if (steps.some((step) => hasSeenFieldCountsBeyond(step, read, history, moment.vector))) history.isJudged = false;
     if (steps.some((step) => namesOneOfEqualValues(step, history, moment))) history.isJudged = false;
     if (steps.some((step) => namesAnotherSpelling(step, after))) history.isJudged = false;
     // The value may come from another key.
@@ -187,6 +186,8 @@ export class JudgedRequest implements Listener {
       nextOrder: history.nextOrder,
       read: read && seenIn(history, read.vector),
       knows: (fact) => known.has(fact),
+      isBehindClient: after.siblings[0]?.notes?.life.firstMs === 0,
+      past: seenIn(history, before ? before.vector : after.vector).facts,
     });
     const replaces = [...effect.replaces, ...removed];
     const write: KnownWrite = { ...effect, replaces, dot, state: 'decided', told: 'nothing', mayBeLost: false };
@@ -297,26 +298,6 @@ function committed({ writes }: Contact): Contact['writes'] {
   return writes.filter(({ write }) => write.state === 'committed');
 }
 
-/**
- * A context knows the paths of counts only by their digests. So a store that cannot get those counts before it writes leaves no marks, and
- * they count again if their stores have counted on (rule 4). The oracle has no totals, and cannot follow that.
- */
-function hasSeenFieldCountsBeyond(
-  step: Step,
-  read: Moment | undefined,
-  history: KeyHistory,
-  held: VersionVector,
-): boolean {
-  const context = 'context' in step ? step.context : undefined;
-  const seen = context === 'read' ? read && seenIn(history, read.vector) : context;
-  return history.writes.some(
-    ({ dot, facts }) =>
-      !covers(held, dot) &&
-      !covers(history.removed, dot) &&
-      facts.some((fact) => fact.kind === 'count' && fact.path.length > 0 && seen?.facts.has(fact)),
-  );
-}
-
 /** A context names a value by its bytes. The oracle cannot tell objects apart that differ only in the order of their members. */
 function namesOneOfEqualValues(step: Step, history: KeyHistory, { vector, nowMs }: Moment): boolean {
   const named = 'context' in step && typeof step.context === 'object' && step.context.named;
@@ -361,7 +342,12 @@ function lacking(history: KeyHistory, writes: readonly KnownWrite[], vector: Ver
 function isCarriedOut(contact: Contact, { steps, winner, before }: Draft): boolean {
   if (steps.length === 0 || committed(contact).length > 0) return true;
   // A delete of one value writes nothing if the key no longer shows that value.
-  if (steps.every((step) => step.kind === 'delete' && typeof step.context === 'object' && step.context.named))
+  if (
+    steps.every(
+      (step) =>
+        step.kind === 'delete' && typeof step.context === 'object' && (step.context.named || step.context.isOfOne),
+    )
+  )
     return true;
   const wasAbsent = contact.glimpses.some(({ vector, nowMs }) => contact.history.shownIn(vector, nowMs).length === 0);
   return !winner && (before.length === 0 || wasAbsent);

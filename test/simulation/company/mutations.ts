@@ -51,7 +51,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'members-outlive-their-object': bug(
     'setting a field replaces the changes below it',
     `${CORE}/changes/field-writes.ts`,
-    'draft.drop(key.parts.table.below(path));',
+    'draft.drop(below);',
     'void 0;',
   ),
   'put-replaces-unseen-changes': bug(
@@ -69,7 +69,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   ),
   'totals-of-context-ignored': bug(
     'a write replaces just the part of a count that its context has seen',
-    `${CORE}/changes/overwrite.ts`,
+    `${CORE}/changes/seen-counts.ts`,
     'path === KEY_PATH ? totals :',
     'path === KEY_PATH ? undefined :',
   ),
@@ -128,7 +128,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'untouched-field-competes': bug(
     'a put competes only for the fields that it has changed',
     `${CORE}/objects/shown-object.ts`,
-    'was === digest || ',
+    'isLeftAlone || ',
     '',
     5,
   ),
@@ -138,24 +138,18 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'if (isPutChanged && !isShared) {',
     'if (isPutChanged && !isShared && fields.length === 0) {',
   ),
-  'old-field-of-put-competes': bug(
-    'a put gets the present value in a field that it has left alone while others changed it several times',
-    `${CORE}/changes/left-alone.ts`,
-    'if (repeated.length === 0) return value;',
-    'if (repeated.length >= 0) return value;',
-  ),
   'one-version-replaces-all': bug(
     'a write with the context of one version keeps the others',
     `${CORE}/changes/record-writer.ts`,
-    '(_one, index) => index !== at',
-    '() => false',
+    'this.#replace(context, first, notes, folded);',
+    'this.#replace(context, first, notes, []);',
     7,
   ),
   'winner-written-out-first': bug(
     'values that are written out keep their order',
     `${CORE}/changes/record-writer.ts`,
-    'kept.toReversed().entries()',
-    'kept.entries()',
+    '.toReversed()',
+    '',
     4,
   ),
   'creations-pile-up': bug(

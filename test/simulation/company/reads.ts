@@ -1,5 +1,7 @@
-import type { Totals } from '@meridian/core/causality/totals';
+import { BY_DOT, type Context } from '@meridian/core/causality/context';
 import type { VersionVector } from '@meridian/core/causality/version-vector';
+import { digestOfText } from '@meridian/core/objects/digests';
+import { pathOf } from '@meridian/core/objects/paths';
 import type { SeenValue } from '@meridian/server/node/service/key-values';
 import { contextIn } from '../requests.ts';
 import { describeShown, describeVector, type KeyHistory, SHOWN } from './key-history.ts';
@@ -64,23 +66,28 @@ export function seenIn(history: KeyHistory, vector: VersionVector): Seen {
   return { facts: new Set(history.writesIn(vector).flatMap(({ facts }) => facts)) };
 }
 
-/** The increments of the key that a write has replaced without having them. A client that has seen that write has seen them too. */
-function markedCounts({ writes }: KeyHistory, seen: Seen, totals: Totals | undefined): readonly Fact[] {
+/** The increments that a write has replaced without having them. A client that has seen that write has seen them too. */
+function markedCounts({ writes }: KeyHistory, seen: Seen, { totals, fieldTotals }: Context): readonly Fact[] {
   const known = writes.filter(({ facts }) => facts.some((fact) => seen.facts.has(fact)));
   const replaced = new Set(known.flatMap(({ replaces }) => replaces));
-  return writes
-    .filter(({ dot }) => dot.sequence <= (totals?.get(dot.store)?.sequence ?? 0))
-    .flatMap(({ facts }) =>
-      facts.filter((fact) => fact.kind === 'count' && fact.path.length === 0 && replaced.has(fact)),
-    );
+  return writes.flatMap(({ dot, facts }) =>
+    facts.filter((fact) => {
+      if (fact.kind !== 'count' || !replaced.has(fact)) return false;
+      const ofPath = fact.type ? fieldTotals?.get(digestOfText(pathOf(fact.type, fact.path))) : totals;
+      return dot.sequence <= (ofPath?.get(dot.store)?.sequence ?? 0);
+    }),
+  );
 }
 
 export function keepContext(history: KeyHistory, { token, seen, ...rest }: KeptContext): void {
   const { contexts, key } = history;
   if (contexts.at(-1)?.token === token) return;
-  const { totals } = contextIn(key, token);
-  const facts = new Set([...seen.facts, ...markedCounts(history, seen, totals)]);
-  contexts.push({ ...rest, token, seen: { ...seen, facts, hasTotals: Boolean(totals?.size) } });
+  const context = contextIn(key, token);
+  const { totals, fieldTotals, vector, shownAs } = context;
+  const [past, isOfOne] = [seenIn(history, vector).facts, shownAs === BY_DOT];
+  const facts = new Set([...(isOfOne ? past : seen.facts), ...markedCounts(history, seen, context)]);
+  const hasTotals = Boolean(totals?.size || fieldTotals);
+  contexts.push({ ...rest, token, seen: { ...seen, facts, past, isOfOne, hasTotals } });
   if (contexts.length > CONTEXTS_KEPT) contexts.shift();
 }
 
@@ -96,12 +103,17 @@ export function keepContextsOf(
     const { value, base, changes } = whole;
     const own = values[at]?.context;
     if (!own) continue;
-    // In a key whose fields were changed, every value is named by its content.
-    const isNamed = history.factsIn(vector).some(({ kind }) => kind === 'stamp');
+    const { shownAs } = contextIn(history.key, own);
+    const isNamed = shownAs !== undefined && shownAs !== BY_DOT;
     const seen = isNamed
       ? { facts: new Set<never>(), named: value, spelling: Buffer.from(values[at]!.body).toString() }
-      : { facts: new Set([...(base ? [base] : []), ...changes]) };
-    keepContext(history, { token: own, seen, text: `with the context of ${describeShown([whole])} in ${where}` });
+      : { facts: shownAs ? seenIn(history, vector).facts : new Set([...(base ? [base] : []), ...changes]), own: base };
+    keepContext(history, {
+      token: own,
+      seen,
+      winner: value,
+      text: `with the context of ${describeShown([whole])} in ${where}`,
+    });
   }
   keepContext(history, {
     token,

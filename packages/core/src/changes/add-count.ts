@@ -20,7 +20,7 @@ export function addCount(
   rest: Pick<Count, 'place' | 'endMs' | 'session'>,
   keepsEarlier = false,
 ): void {
-  const { dot } = draft.writing;
+  const { dot, life } = draft.writing;
   const own = standingCounts(draft.at(path)).find((count) => count.dot.store === dot.store && !isLifted(count));
   if (own) draft.drop([own]);
   draft.add({
@@ -28,6 +28,7 @@ export function addCount(
     path,
     dot,
     timeMs: draft.timeMs,
+    life,
     start: own?.start ?? dot.sequence,
     total: (own?.total ?? 0n) + by,
     earlier:

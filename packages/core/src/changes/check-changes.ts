@@ -5,6 +5,7 @@ import { isFieldPath, KEY_PATH, namesIn, rootOf } from '../objects/paths.ts';
 import { MalformedBytes, sameBytes } from '../wire/bytes.ts';
 import { textOfUtf8 } from '../wire/texts.ts';
 import { ChangeTable, changesIn } from './change-table.ts';
+import { isEarlyPath } from './early-marks.ts';
 import { compareChanges, type RecordChange } from './record-change.ts';
 
 /**
@@ -18,6 +19,8 @@ export function checkChanges(table: ChangeTable, vector: VersionVector): void {
     const before = changes[at - 1];
     if (!covers(vector, change.dot) || (before && compareChanges(before, change) >= 0)) return false;
     if (change.kind === 'count' && (change.start < 1 || change.start > change.dot.sequence)) return false;
+    if (change.life && change.life.lastMs > change.timeMs) return false;
+    if (isEarlyPath(change.path)) return change.kind === 'mark';
     if (change.path === KEY_PATH) return change.kind !== 'field';
     if (!isFieldPath(change.path) || namesIn(change.path).length > JSON_DEPTH_MAX) return false;
     if (change.kind === 'mark') return true;

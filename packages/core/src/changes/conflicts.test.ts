@@ -49,7 +49,7 @@ describe('a conflict in a field', () => {
   it('never shows the blank that stands for an overwritten field of another value', () => {
     const replicas = after([put({ n: { x: 3 } }), merge({ n: 'text' }), merge({ n: { x: 1 } })]);
     replicas.write(0, put({ n: 5 }, undefined, NOTHING_SEEN), merge({ n: {} }));
-    expect(replicas.values()).toEqual([{ n: { x: 1 } }, { n: { x: 1 } }]);
+    expect(replicas.values()).toEqual([{ n: { x: 1 } }, { n: 5 }, { n: { x: 1 } }]);
   });
 
   it.each([

@@ -128,10 +128,7 @@ const MEETINGS: Meeting[] = [
     'several merges and a later put that is out of date',
     [put({ a: 0 })],
     [[merge({ a: 1 }), merge({ a: 2 })], [put({ a: 0, b: 1 })]],
-    [
-      { a: 2, b: 1 },
-      { a: 0, b: 1 },
-    ],
+    [{ a: 2, b: 1 }],
   ],
   ['two touches', [put(1, SHORT)], [[touch(LONG)], [touch(3_000)]], [1], LONG],
   ['a touch and a put', [put({ a: 1 }, SHORT)], [[touch(LONG)], [put({ a: 2 }, SHORT)]], [{ a: 2 }], LONG],
@@ -160,7 +157,6 @@ const MEETINGS: Meeting[] = [
     [put(5, SHORT), add(2)],
     [[touch(SHORT + LONG)], [wait(SHORT), add(1)]],
     [1],
-    LONG,
   ],
   [
     'an expired counter and a new life',

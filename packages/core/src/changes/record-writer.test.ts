@@ -66,7 +66,7 @@ describe('a write with an old context', () => {
     replicas.write(0, put({ status: 'new' }), merge({ status: 'paid' }));
     const context = replicas.context();
     replicas.write(0, merge({ status: 'shipped' }), put({ status: 'new' }, undefined, context));
-    expect(replicas.values()).toEqual([{ status: 'shipped' }, { status: 'new' }]);
+    expect(replicas.values()).toEqual([{ status: 'new' }, { status: 'shipped' }]);
   });
 
   it('keeps a few unseen increments of many counts, and stays beside the object after more', () => {

@@ -55,6 +55,7 @@ export const srem = (member: string) => merge({ [member]: null }, { type: 'set' 
 export class Replicas {
   nowMs = 1_000;
   mayWriteChanges = true;
+  mayWriteNotes = true;
   readonly bytes: (Uint8Array | undefined)[] = [undefined, undefined, undefined];
   readonly #sequences = [0, 0, 0];
   readonly #isLww: boolean;
@@ -85,6 +86,7 @@ export class Replicas {
         ledgerPolicy: this.#isLww ? { keepMs: 1_000_000 } : undefined,
         packing: this.#packing,
         mayWriteChanges: this.mayWriteChanges,
+        mayWriteNotes: this.mayWriteChanges && this.mayWriteNotes,
       });
       outcome = act(writer, this.nowMs);
       this.#sequences[at] = (this.#sequences[at] as number) + writer.steps;

@@ -88,6 +88,7 @@ export function play(history: readonly Step[], isLastWriterWins: boolean, upgrad
       ledgerPolicy,
       packing: NO_PACKING,
       mayWriteChanges,
+      mayWriteNotes: mayWriteChanges,
     });
   };
   const merge = (from: number, to: number): void => {

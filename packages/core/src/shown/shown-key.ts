@@ -1,4 +1,5 @@
 import { compareDots, type Dot } from '../causality/dot.ts';
+import { type Life, lifeOf } from '../causality/notes.ts';
 import type { Sibling, VersionedRecord } from '../causality/record.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import { sumOf } from '../changes/counts.ts';
@@ -63,6 +64,13 @@ export class ShownKey {
     const live = held.filter((value) => isLive(value) && !this.#isEmptied(value));
     const values = [...this.#withCounts(live), ...this.#objectsWithoutValue(held, live).filter(isLive)];
     this.values = values.length > 1 ? values.sort((one, other) => this.#compare(one, other)) : values;
+  }
+
+  /** The life that a write goes on with. It includes every value that is shown, even if a faster clock took that for ended. */
+  get life(): Life {
+    const { life } = this.parts;
+    if (this.record.changes) return life;
+    return { ...life, firstMs: Math.min(life.firstMs, ...this.values.map((value) => lifeOf(value).firstMs)) };
   }
 
   /** The fields of a value, if it is an object. */

@@ -1,4 +1,5 @@
 import { type Sequence, type StoreId, storeNameOf } from '../ids.ts';
+import { LIVES_SINCE, MERGING_SINCE } from './protocol.ts';
 
 /**
  * The version of the backup format. A backup consists of immutable objects, called segments, each with rows of one store. A segment's name
@@ -10,13 +11,19 @@ import { type Sequence, type StoreId, storeNameOf } from '../ids.ts';
  *
  * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time of the last>-<time of the first>-<number of segments>.tar`
  */
-export const BACKUP_FORMAT = 2;
+export const BACKUP_FORMAT = 3;
+
+export const FIRST_BACKUP_FORMAT = 1;
 
 /**
- * Format 2 differs from this one only in that its rows may have changes in place. Release 0.3.0 would take those for damaged rows, and
- * restore the rest. Each segment has its own format, so a backup that was begun before an upgrade goes on after it.
+ * The format of the segments of a store. Formats differ only in what their rows may have: changes in place from 2 on, and notes from 3 on.
+ * An earlier release would take such rows for damaged, and restore the rest. Each segment has its own format, so a backup that was begun
+ * before an upgrade goes on after it.
  */
-export const FIRST_BACKUP_FORMAT = 1;
+export function backupFormatOf(store: { isRequired(protocol: number): boolean }): number {
+  if (store.isRequired(LIVES_SINCE)) return BACKUP_FORMAT;
+  return store.isRequired(MERGING_SINCE) ? 2 : FIRST_BACKUP_FORMAT;
+}
 
 /** The name of the object that identifies a folder or bucket as a place for backups. */
 export const BACKUP_MARKER = 'meridian-backup.json';

@@ -97,6 +97,8 @@ export const EXTRA = {
   unstreamed: 25,
   /** REQUEST with a CHANGE: the `RegisterPast` of a restored key, encoded like the value of a register. The shape is `bytes`. */
   past: 26,
+  /** REQUEST with a WRITE: `KeyWrite.refusesOverlap`, in the shape `flag`. A node that skips it keeps the write as a conflict. */
+  refusesOverlap: 27,
 } as const;
 /**
  * The versions that a node announces. Fields:

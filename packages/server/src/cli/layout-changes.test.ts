@@ -95,7 +95,7 @@ describe('layout apply', () => {
     );
     const { code, out, err } = await meridian(['layout', 'apply', 'changed.yaml'], 'y\n');
     expect(code).toBe(0);
-    expect(out).toContain('us us-1  af af-1       1,024   100  4.8 KiB\n');
+    expect(out).toContain('us us-1  af af-1       1,024   100  4.9 KiB\n');
     expect(out.endsWith('The cluster has the new layout, version 8.\n')).toBe(true);
     expect(err).toBe(`Change the layout? Requests are served meanwhile. [y/N] step 1 of 6: connecting the new nodes
 step 2 of 6: copying data to its new stores (0 of about 100 keys, 0 B)

@@ -52,6 +52,7 @@ export interface NodeMetrics {
   writeBacks: number;
   writesAcknowledged: number;
   writesPassedOn: number;
+  conflicts: number;
   outcomesUnknown: number;
   storesReplaced: number;
   /** Completed anti-entropy comparisons with another store. */
@@ -123,6 +124,7 @@ export function newMetrics(): NodeMetrics {
     writeBacks: 0,
     writesAcknowledged: 0,
     writesPassedOn: 0,
+    conflicts: 0,
     outcomesUnknown: 0,
     storesReplaced: 0,
     comparisons: 0,

@@ -91,7 +91,15 @@ export class Writes {
     }
     const sessionToStore = request.level === 'session' ? session : EMPTY_VECTOR;
     const steps = update && { ...update, edits: update.edits.map((edit) => withDefaultLifetime(edit, namespace)) };
-    const outcome = await recordWrites.write({ key, change, context, session: sessionToStore, update: steps }, request);
+    const write = {
+      key,
+      change,
+      context,
+      session: sessionToStore,
+      update: steps,
+      refusesOverlap: request.refusesOverlap,
+    };
+    const outcome = await recordWrites.write(write, request);
     return this.#answer(key, outcome, session, request);
   }
 
@@ -139,8 +147,9 @@ export class Writes {
     asked: Change<PutValue>,
     contextText: string | undefined,
     overQuota: MeridianError | undefined,
-    { conditions }: RunningRequest,
+    { conditions, refusesOverlap }: RunningRequest,
   ): MeridianError | undefined {
+    if (refusesOverlap && contextText === undefined) throw overlapNeedsContext();
     if (namespace.mode !== 'strong') refuseInEventual(asked, contextText, conditions);
     const value = valueIn(asked);
     const refusal = (value && refusalIfExpired(value, this.#context.clusterClock)) ?? overQuota;
@@ -213,4 +222,12 @@ function refuseInEventual(
       'INVALID_CONTEXT',
       'A delete needs the context of a read that found a value, but this one found none. Nothing was deleted. Read the key again, and decide by what it has now.',
     );
+}
+
+function overlapNeedsContext(): MeridianError {
+  return new MeridianError(
+    'INVALID_PARAMETER',
+    'To refuse an overlap, a write needs the context of its read. Nothing was written. If the read found no value, send an empty context.',
+    { parameter: 'Meridian-Overlap' },
+  );
 }

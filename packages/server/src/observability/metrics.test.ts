@@ -45,6 +45,7 @@ const nodeFigures = {
   readsQuorum: 0,
   readRepairs: 0,
   writesPassedOn: 0,
+  conflicts: 0,
   outcomesUnknown: 0,
   storesReplaced: 0,
   comparisons: 0,

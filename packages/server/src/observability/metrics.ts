@@ -35,6 +35,11 @@ export class Metrics {
     add('reads_quorum_total', 'Reads of a majority', (now) => now.readsQuorum);
     add('read_repairs_total', 'Replicas repaired after a quorum read found them outdated', (now) => now.readRepairs);
     add('writes_passed_on_total', 'Writes forwarded to another node that holds the key', (now) => now.writesPassedOn);
+    add(
+      'conflicts_total',
+      'Conflicts that arose at this node between concurrent values or fields',
+      (now) => now.conflicts,
+    );
     add('outcomes_unknown_total', 'Writes with an unknown outcome', (now) => now.outcomesUnknown);
     add('reads_by_lease_total', 'Strong reads that this store has answered alone', (now) => now.readsByLease);
     this.#readEach({

@@ -1,9 +1,20 @@
 import type { ObjectType } from '@meridian/core/objects/object-types';
 import { counterAmong, type FieldStep, type Step } from './draft.ts';
-import { type Effect, type Fact, ofKind, type Seen } from './facts.ts';
-import { endOfKey, hiddenValues, type Whole, wholeValues } from './shown.ts';
 import {
-  describe,
+  type Earlier,
+  type Effect,
+  type Fact,
+  firstUnseen,
+  formOf,
+  hasFound,
+  type Life,
+  ofKind,
+  type Seen,
+  type Written,
+} from './facts.ts';
+import { othersBesideContent, othersBesideOne } from './other-values.ts';
+import { endOfKey, hiddenValues, presentLife, type Whole, wholeValues } from './shown.ts';
+import {
   type Fields,
   fieldAt,
   fieldOf,
@@ -14,8 +25,6 @@ import {
   NEVER,
   type Path,
   type Shown,
-  type Value,
-  withField,
 } from './values.ts';
 
 /** Where and when a write is made. */
@@ -31,6 +40,10 @@ export interface Writer {
   readonly read: Seen | undefined;
   /** Whether the record has this fact in its past after the write. A context may name a value that its store cannot get. */
   readonly knows: (fact: Fact) => boolean;
+  /** Whether the client has read more than the store has, of this key or of removed ones. */
+  readonly isBehindClient: boolean;
+  /** All that the record had seen before the write. */
+  readonly past: ReadonlySet<Fact>;
 }
 
 /** A value that belongs in the ledger. Of a version of an object, only the fields that it has lost matter. */
@@ -44,10 +57,11 @@ export interface WriteEffect extends Effect {
   readonly ledger: readonly Loser[];
 }
 
+type Notes = Pick<Written, 'past' | 'disputed'>;
 type Overwrite = Extract<Step, { kind: 'put' | 'delete' }>;
-type Unstated<Some = Fact> = Some extends Fact ? Omit<Some, 'store' | 'order'> : never;
+type Unstated<Some = Fact> = Some extends Fact ? Omit<Some, 'store' | 'order' | 'life'> : never;
 
-/** Rules 2, 3 and 8: what the steps of one write do to the facts that stand at its store. */
+/** Rules 2, 3, 8 and 9: what the steps of one write do to the facts that stand at its store. */
 export function effectOf(steps: readonly Step[], facts: readonly Fact[], writer: Writer): WriteEffect {
   const write = new Write(facts, writer);
   for (const step of steps) write.take(step);
@@ -71,6 +85,7 @@ class Write {
   readonly ledger: Loser[] = [];
   readonly #writer: Writer;
   #standing: readonly Fact[];
+  #life: Life = [0, 0];
 
   constructor(standing: readonly Fact[], writer: Writer) {
     this.#standing = standing;
@@ -78,6 +93,10 @@ class Write {
   }
 
   take(step: Step): void {
+    this.#life = presentLife(this.#standing);
+    const birthMs = Math.max(Math.floor(this.#writer.nowMs), this.#life[1] + 1);
+    if (step.kind !== 'delete' && this.#values().length === 0) this.#life = [birthMs, birthMs];
+    if (step.kind === 'put' && step.context && this.#writer.isBehindClient) this.#life = [0, this.#life[1]];
     if (step.kind === 'put' || step.kind === 'delete') {
       this.#overwrite(step);
       return;
@@ -96,14 +115,14 @@ class Write {
   }
 
   #state(unstated: Unstated): void {
-    const fact = { ...unstated, store: this.#writer.store, order: this.#writer.nextOrder() };
+    const fact = { ...unstated, store: this.#writer.store, order: this.#writer.nextOrder(), life: this.#life };
     this.facts.push(fact);
     this.#standing = [fact, ...this.#standing];
   }
 
   #replace(isReplaced: (fact: Fact) => boolean): void {
     const { isLww, nowMs } = this.#writer;
-    const replaced = this.#standing.filter(isReplaced);
+    const replaced = this.#standing.filter((fact) => fact.kind !== 'fold' && isReplaced(fact));
     if (isLww)
       this.ledger.push(...hiddenValues(this.#standing, nowMs).filter(({ base }) => replaced.includes(base as Fact)));
     this.replaces.push(...replaced);
@@ -112,9 +131,10 @@ class Write {
 
   #dropUnshown(): void {
     const values = this.#values();
+    const [sinceMs] = presentLife(this.#standing);
     const isShown = (fact: Fact) =>
       fact.kind === 'lifetime'
-        ? values.length > 0
+        ? values.length > 0 && fact.life[1] >= sinceMs
         : values.some(({ base, changes }) => base === fact || changes.includes(fact));
     this.#replace((fact) => fact.kind !== 'tombstone' && !isShown(fact));
   }
@@ -122,8 +142,9 @@ class Write {
   #overwrite(step: Overwrite): void {
     const { read, knows, nowMs, isLww } = this.#writer;
     const seen = step.context === 'read' ? read : step.context;
-    if (seen?.named) {
-      this.#writeOut(step, seen.named);
+    const notes = this.#notesOf(seen?.named ? undefined : seen);
+    if (seen?.named || seen?.isOfOne) {
+      this.#writeBeside(step, seen, notes);
       return;
     }
     const hasChanges = this.#writer.hasChanges || this.facts.length > 0 || seen?.hasTotals;
@@ -137,40 +158,56 @@ class Write {
     this.#replace(isReplaced);
     this.#state(
       step.kind === 'put'
-        ? { kind: 'value', value: this.#upToDate(step.value, seen), endMs: step.endMs }
+        ? { kind: 'value', value: step.value, endMs: step.endMs, ...notes }
         : { kind: 'tombstone', endMs },
     );
   }
 
-  /** A PUT that has in a field what one of several unseen changes found there has left that field alone. */
-  #upToDate(value: Value, seen: Seen | undefined): Value {
-    if (!seen || value.type !== 'json') return value;
-    const changes = ofKind(this.#standing, 'field').filter(({ type }) => type === 'json');
-    let { fields } = value;
-    for (const change of changes) {
-      const held = fieldAt(fields, change.path);
-      const hasRival = changes.some((other) => other !== change && other.path.join() === change.path.join());
-      if (
-        !hasRival &&
-        held !== undefined &&
-        change.earlier.some((one) => !seen.facts.has(one) && isSame(one.found, held))
-      )
-        fields = withField(fields, change.path, change.to);
-    }
-    return { ...value, fields };
+  /** What a PUT had seen, also through the values that it has read, and which fields it still disputes. */
+  #notesOf(seen: Seen | undefined): Notes {
+    const [facts, read] = [this.#standing, seen ? (seen.past ?? seen.facts) : this.#writer.past];
+    const isRead = (fact: Fact | undefined) => fact !== undefined && (read.has(fact) || fact === seen?.own);
+    const past = ofKind(facts, 'value')
+      .filter(isRead)
+      .reduce((all, value) => all.union(formOf(value, facts).past), read);
+    const values = seen ? wholeValues(facts, this.#writer.nowMs, false) : [];
+    const last =
+      values.find(({ base }) => base && base === seen?.own) ??
+      values.find(({ base, changes }) => isRead(base ?? changes[0]));
+    const base = last?.base;
+    if (!base) return { past, disputed: [] };
+    const form = formOf(base, facts);
+    const disputed = ofKind(last.changes, 'field').flatMap((change) => {
+      const [first, name] = [firstUnseen(change, read), [change.type, ...change.path].join()];
+      if (read.has(change) || first?.change !== firstUnseen(change, form.past)?.change) return [];
+      if (change.saw.has(base) && (first?.change === change || !seen?.own)) return [];
+      return base.disputed.includes(name) || !hasFound(first, fieldOf(form.value, change.path)) ? name : [];
+    });
+    return { past, disputed };
   }
 
-  #writeOut(step: Overwrite, named: Value): void {
-    const values = this.#values();
-    const replaced = values.find(({ value }) => describe(value) === describe(named));
-    const kept = values.filter((one) => one !== replaced);
-    if (kept.length === 0) {
-      this.#overwrite({ ...step, context: undefined });
-      return;
+  #writeBeside(step: Overwrite, seen: Seen, notes: Notes): void {
+    const { nowMs, past } = this.#writer;
+    const [facts, isPut] = [this.#standing, step.kind === 'put'];
+    const { folded, rewritten } = seen.named
+      ? othersBesideContent(seen.named, facts, nowMs)
+      : othersBesideOne(seen, isPut, facts, nowMs);
+    this.#dropUnshown();
+    this.replaces.push(...ofKind([...seen.facts], 'count'));
+    this.#replace((fact) =>
+      fact.kind === 'value'
+        ? !folded.some(({ base }) => base === fact)
+        : fact.kind === 'tombstone' || !seen.isOfOne || seen.facts.has(fact),
+    );
+    const replaced = seen.named ? past : past.intersection(seen.past!);
+    for (const { base, asPut, endMs, changes } of folded) {
+      const form = formOf(base!, facts);
+      if (changes.length > 0 || endMs !== form.endMs)
+        this.#state({ kind: 'fold', of: base!, value: asPut!(), endMs, past: form.past.union(replaced) });
     }
-    this.#replace(() => true);
-    for (const { value, endMs } of kept.toReversed()) this.#state({ kind: 'value', value, endMs });
-    if (step.kind === 'put') this.#state({ kind: 'value', value: step.value, endMs: step.endMs });
+    for (const { value, endMs } of rewritten.toReversed()) this.#state({ kind: 'value', value, endMs, ...notes });
+    if (step.kind === 'put') this.#state({ kind: 'value', value: step.value, endMs: step.endMs, ...notes });
+    else if (rewritten.length === 0) this.#state({ kind: 'tombstone', endMs: endOfKey(facts, nowMs, false) });
   }
 
   /** Without a named end, the lifetime is an implied one. Returns its end. */
@@ -181,7 +218,6 @@ class Write {
       kind: 'lifetime',
       endMs,
       isImplied: namedMs === undefined,
-      writtenAtMs: Math.floor(this.#writer.nowMs),
       saw: new Set(ofKind(this.#standing, 'value')),
     });
     return endMs;
@@ -218,15 +254,10 @@ class Write {
     const earlier = ofKind(this.#standing, 'field').find((fact) => isInside(fact) && fact.path.length === path.length);
     const hasOthers = values.some(({ base, value }) => base !== winner?.base && value.type === type);
     // There is nothing to remove.
-    if (to === undefined && shown === undefined && !earlier && !hasOthers) return;
+    const isStored = winner?.base && fieldOf(formOf(winner.base, this.#standing).value, path) !== undefined;
+    if (to === undefined && shown === undefined && !earlier && !hasOthers && !isStored) return;
     if (this.#writer.isLww && winner?.conflicts?.some((conflict) => isWithin(conflict.split('.'), path)))
       this.ledger.push(...losersAmong(values).filter(({ base, value }) => base === winner.base && value.type === type));
-    // What an earlier removal or the same change has found is still what a concurrent PUT may have left alone.
-    const isAlone =
-      this.#standing.filter((fact) => isInside(fact) && 'path' in fact && fact.path.length === path.length).length ===
-      1;
-    const isRepeat = shown === undefined ? to === undefined || isObject(to) : isAlone && isSame(shown, to);
-    const found = isRepeat && earlier ? earlier.found : shown;
     // Another value that has an object in this field keeps its members.
     const keeping = values
       .filter((one) => one.base !== winner?.base && one === values.find(({ base }) => base === one.base))
@@ -241,18 +272,28 @@ class Write {
     const saw = ofKind(this.#standing, 'value').filter(
       (value) => wasSeen(value) || !keeping.some(({ base }) => base === value),
     );
-    this.#replace(
+    const replaced = this.#standing.filter(
       (fact) => isInside(fact) && (keeping.length === 0 || ('path' in fact && fact.path.length === path.length)),
     );
-    const before = earlier && type === 'json' ? [...earlier.earlier, earlier] : [];
+    this.#replace((fact) => replaced.includes(fact));
+    const line = earlier ? [...earlier.earlier, { change: earlier }] : [];
+    const others = replaced.filter((fact) => fact !== earlier);
+    const before =
+      type === 'json' ? [...line, ...forgotten(others)] : forgotten([...line.map(({ change }) => change), ...others]);
     this.#state({
       kind: 'field',
       type,
       path,
       earlier: before,
-      found: keeping.length > 0 ? undefined : found,
+      found: keeping.length > 0 ? undefined : shown,
       to,
       saw: new Set(saw),
     });
   }
+}
+
+/** Of such changes, a field remembers only that the last of each store was there. */
+function forgotten(changes: readonly Fact[]): readonly Earlier[] {
+  const sorted = changes.toSorted((one, other) => one.store.localeCompare(other.store) || one.order - other.order);
+  return [...new Map(sorted.map((change) => [change.store, { change, isForgotten: true }])).values()];
 }

@@ -1,22 +1,59 @@
 import type { ObjectType } from '@meridian/core/objects/object-types';
-import type { Json, Path, Value } from './values.ts';
+import { isSame, type Json, type Path, type Value } from './values.ts';
 
 /**
  * The oracle has no vectors, marks, totals or pages. A write states facts, and names the earlier facts that it replaces. Every single
  * increment is a fact of its own.
  */
-export type Fact = Written | Tombstone | FieldChange | Count | Lifetime | Stamp;
+export type Fact = Written | Tombstone | FieldChange | Count | Lifetime | Stamp | Fold;
+
+/** When the first and the last of the lives began that a writer saw as one key. */
+export type Life = readonly [firstMs: number, lastMs: number];
 
 interface Stated {
   readonly store: string;
   /** Stands for the time. The writes of a key are made one after the other, so right clocks give them this order. */
   readonly order: number;
+  readonly life: Life;
 }
 
-export interface Written extends Stated {
-  readonly kind: 'value';
+/** What a value holds. */
+export interface Form {
   readonly value: Value;
   readonly endMs: number;
+  /** All that its writer had seen. */
+  readonly past: ReadonlySet<Fact>;
+}
+
+export interface Written extends Stated, Form {
+  readonly kind: 'value';
+  /** The paths that the value before it had changed, against a change that neither has seen. */
+  readonly disputed: readonly string[];
+}
+
+/** Gives a value another form, which has taken in changes. It matters for as long as that value stands. */
+export interface Fold extends Stated, Form {
+  readonly kind: 'fold';
+  readonly of: Written;
+}
+
+export function formOf(value: Written, facts: readonly Fact[]): Form {
+  return facts.find((fact): fact is Fold => fact.kind === 'fold' && fact.of === value) ?? value;
+}
+
+/** A change that a field has had. Only some still say what they had found. */
+export interface Earlier {
+  readonly change: Fact;
+  readonly isForgotten?: boolean;
+}
+
+/** The first change of a field that is not in `past`. */
+export function firstUnseen(change: FieldChange, past: ReadonlySet<Fact>): Earlier | undefined {
+  return [...change.earlier, { change }].find((one) => !past.has(one.change));
+}
+
+export function hasFound(earlier: Earlier | undefined, json: Json | undefined): boolean {
+  return earlier?.change.kind === 'field' && !earlier.isForgotten && isSame(earlier.change.found, json);
 }
 
 export interface Tombstone extends Stated {
@@ -32,8 +69,7 @@ export interface FieldChange extends Stated {
   /** `undefined` removes the field, and `{}` makes it an object. */
   readonly to: Json | undefined;
   readonly found: Json | undefined;
-  /** The changes that this field of a JSON object had before. */
-  readonly earlier: readonly FieldChange[];
+  readonly earlier: readonly Earlier[];
   readonly saw: ReadonlySet<Fact>;
 }
 
@@ -51,7 +87,6 @@ export interface Lifetime extends Stated {
   readonly kind: 'lifetime';
   readonly endMs: number;
   readonly isImplied: boolean;
-  readonly writtenAtMs: number;
   readonly saw: ReadonlySet<Fact>;
 }
 
@@ -74,6 +109,12 @@ export interface Effect {
 /** What a context stands for: the facts that its client has seen, or else one changed object that it names by its content. */
 export interface Seen {
   readonly facts: ReadonlySet<Fact>;
+  /** What its vector covers, if that differs from `facts`. */
+  readonly past?: ReadonlySet<Fact>;
+  /** The one value that it names besides. */
+  readonly own?: Fact | undefined;
+  /** Whether it replaces no other value than `own`, or than the object that only changes make. */
+  readonly isOfOne?: boolean;
   /** Whether it carries the totals of a counter. A write with it then leaves marks, and is one of a record with changes. */
   readonly hasTotals?: boolean | undefined;
   readonly named?: Value | undefined;
@@ -86,7 +127,7 @@ export function standing(writes: readonly Effect[]): readonly Fact[] {
   const replaced = new Set(writes.flatMap(({ replaces }) => replaces));
   return writes
     .flatMap(({ facts }) => facts)
-    .filter((fact) => !replaced.has(fact))
+    .filter((fact) => !replaced.has(fact.kind === 'fold' ? fact.of : fact))
     .sort(latestFirst);
 }
 

@@ -1,5 +1,15 @@
 import type { ObjectType } from '@meridian/core/objects/object-types';
-import { type Count, type FieldChange, latestFirst, ofKind, sumOf, type Written } from './facts.ts';
+import {
+  type Count,
+  type FieldChange,
+  type Form,
+  firstUnseen,
+  hasFound,
+  latestFirst,
+  ofKind,
+  sumOf,
+  type Written,
+} from './facts.ts';
 import { counted, type Fields, isObject, isSame, type Json, type Path, withField } from './values.ts';
 
 type Change = FieldChange | Count;
@@ -17,17 +27,27 @@ type Pick = (rivals: readonly [Rival, ...Rival[]], path: Path) => Rival;
 export interface DecidedObject {
   /** The object that wins, and then one more for each party that has lost a field. */
   readonly versions: readonly Fields[];
+  /** The store of each party that has lost. */
+  readonly losers: readonly (string | undefined)[];
   readonly conflicts: readonly string[];
+  /** The object if the PUT wins wherever it competes. */
+  readonly asPut: () => Fields;
 }
 
 const PUT = 'the PUT';
 const WINNER: Pick = ([winner]) => winner;
+const AS_PUT: Pick = (rivals) => rivals.find(({ party }) => party === PUT) ?? rivals[0];
 
 /** Rule 7: applies the changes of fields, the latest first, to a value or to nothing. */
-export function decideObject(type: ObjectType, put: Written | undefined, changes: readonly Change[]): DecidedObject {
-  const object = new ChangedObject(type, put);
+export function decideObject(
+  type: ObjectType,
+  put: Written | undefined,
+  form: Form | undefined,
+  changes: readonly Change[],
+): DecidedObject {
+  const object = new ChangedObject(type, put, form?.past ?? new Set());
   const version = (pick: Pick) =>
-    object.members([], put && 'fields' in put.value ? put.value.fields : {}, changes, pick);
+    object.members([], form && 'fields' in form.value ? form.value.fields : {}, changes, pick);
   const conflicts = new Set<string>();
   const losers: Rival[] = [];
   const winner = version(([first, ...others], path) => {
@@ -39,14 +59,21 @@ export function decideObject(type: ObjectType, put: Written | undefined, changes
   const lost = [...parties].map((party) =>
     version((rivals) => rivals.findLast((one) => one.party === party) ?? rivals[0]),
   );
-  return { versions: [winner, ...lost], conflicts: [...conflicts].sort() };
+  return {
+    versions: [winner, ...lost],
+    losers: [...parties].map((party) => (party === PUT ? put?.store : party)),
+    conflicts: [...conflicts].sort(),
+    asPut: () => version(AS_PUT),
+  };
 }
 
 class ChangedObject {
   readonly #type: ObjectType;
   readonly #put: Written | undefined;
+  readonly #past: Form['past'];
 
-  constructor(type: ObjectType, put: Written | undefined) {
+  constructor(type: ObjectType, put: Written | undefined, past: Form['past']) {
+    this.#past = past;
     this.#type = type;
     this.#put = put;
   }
@@ -65,8 +92,9 @@ class ChangedObject {
     const below = within.filter((change) => change.path.length > path.length);
     const whole = (to: Json | undefined, how: Pick) => (isObject(to) ? this.members(path, to, below, how) : to);
     const all = this.#rivals(path, held, ofKind(here, 'field'), below);
+    const written = ({ to, party }: Rival) => whole(to, party === PUT ? AS_PUT : WINNER);
     const rivals = all.filter(
-      (rival) => rival === all.find(({ to }) => isSame(whole(to, WINNER), whole(rival.to, WINNER))),
+      (rival) => rival === all.find((one) => one === rival || isSame(written(one), written(rival))),
     );
     const [first, second] = rivals as [Rival, ...Rival[]];
     const value = whole((second ? pick([first, ...rivals.slice(1)], path) : first).to, pick);
@@ -97,23 +125,25 @@ class ChangedObject {
 
     const hasPutChanged = held !== undefined && !this.#isAccepted(path, held, sets, below);
     const areJoined =
-      hasPutChanged && isObject(held) && sets.some(({ to, found }) => isObject(to) && found === undefined);
+      hasPutChanged &&
+      isObject(held) &&
+      sets.some((set) => isObject(set.to) && hasFound(firstUnseen(set, this.#past), undefined));
     const rivals = [
       ...(makesObject ? [rivalOf(makesObject, areJoined ? held : {})] : []),
       ...sets.filter(({ to }) => to !== undefined && !isObject(to)).map((set) => rivalOf(set, set.to)),
     ];
     if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));
     if (!hasPutChanged || areJoined) return rivals;
-    const isStale = sets.some(({ earlier }) =>
-      earlier.some(({ found }) => isSame(found, this.#ofPut(path, held, below))),
-    );
+    const isStale = sets.some(({ earlier }) => earlier.some(({ change }) => !this.#past.has(change)));
     return ofPut.order > latest.order && !isStale ? [ofPut, ...rivals] : [...rivals, ofPut];
   }
 
-  /** Whether one of these changes had seen the PUT, or has found or left in the field what the PUT has there. */
+  /** Whether one of these changes had seen the PUT, or the PUT has left the field alone or has written the same. */
   #isAccepted(path: Path, held: Json, sets: readonly FieldChange[], below: readonly Change[]): boolean {
     const now = this.#ofPut(path, held, below);
-    return sets.some((set) => this.#sawPut(set) || isSame(now, set.found) || isSame(now, set.to));
+    const isLeftAlone = (set: FieldChange) =>
+      hasFound(firstUnseen(set, this.#past), now) && !this.#put?.disputed.includes([set.type, ...path].join());
+    return sets.some((set) => this.#sawPut(set) || isLeftAlone(set) || isSame(now, set.to));
   }
 
   /** What the PUT has in a field, with the changes below it that had seen the PUT. */

@@ -1,4 +1,14 @@
-import { type Count, type Fact, latestFirst, ofKind, type Stamp, sumOf, type Written } from './facts.ts';
+import {
+  type Count,
+  type Fact,
+  formOf,
+  type Life,
+  latestFirst,
+  ofKind,
+  type Stamp,
+  sumOf,
+  type Written,
+} from './facts.ts';
 import { decideObject, givesValue } from './fields.ts';
 import { isAbsent, NEVER, numberIn, type Shown, text, type Value } from './values.ts';
 
@@ -6,6 +16,10 @@ import { isAbsent, NEVER, numberIn, type Shown, text, type Value } from './value
 export interface Whole extends Shown {
   readonly base: Written | undefined;
   readonly changes: readonly Fact[];
+  /** The store that has lost fields, if this is its version. */
+  readonly loser?: string | undefined;
+  /** The value if its PUT wins wherever it competes. Only the winning version of a value has it. */
+  readonly asPut?: () => Value;
 }
 
 /** The versions of one value, which stay together when the values are ordered. */
@@ -16,15 +30,34 @@ interface Group {
 
 const LAST = -1;
 
-/**
- * The values that count. Where the last writer wins, that is the first sibling, unless it is a tombstone. A value that had ended before the
- * key was created anew does not count.
- */
+/** The values that count. Where the last writer wins, that is the first sibling, unless it is a tombstone. */
 function heldValues(facts: readonly Fact[], isLww: boolean): readonly Written[] {
-  const [latest] = lifetimesThatCount(facts);
-  const createdAtMs = latest?.isImplied ? latest.writtenAtMs : 0;
-  const values = ofKind(ofKind(facts, 'value', 'tombstone').slice(0, isLww ? 1 : undefined), 'value');
-  return values.filter(({ endMs }) => endMs > createdAtMs);
+  return ofKind(ofKind(facts, 'value', 'tombstone').slice(0, isLww ? 1 : undefined), 'value');
+}
+
+/** Rule 9: a life that showed nothing when the next one began is over. */
+export function presentLife(facts: readonly Fact[]): Life {
+  const lives = facts.filter((fact) => fact.kind !== 'fold' && !('path' in fact && fact.type)).map(({ life }) => life);
+  const isApart = (atMs: number) => !lives.some(([firstMs, lastMs]) => firstMs < atMs && atMs <= lastMs);
+  const [first = 0, ...later] = [...new Set(lives.map(([firstMs]) => firstMs))].filter(isApart).sort((a, b) => a - b);
+  const sinceMs = later.reduce((fromMs, nextMs) => {
+    const old = facts.filter(({ kind, life }) => kind === 'fold' || (life[1] >= fromMs && life[0] < nextMs));
+    // A hash or set that was written whole keeps its life going, even without entries.
+    const hasValue = ofKind(old, 'value').some((value) => endOfValue(value, old) > nextMs);
+    return hasValue || [false, true].some((isLww) => valuesOfLife(old, nextMs, isLww).length > 0) ? fromMs : nextMs;
+  }, first);
+  return [sinceMs, Math.max(0, ...lives.map(([, lastMs]) => lastMs))];
+}
+
+/** All whole values that these standing facts make, the winner first. Under `lww` readers get only the first. */
+export function wholeValues(facts: readonly Fact[], nowMs: number, isLww: boolean): readonly Whole[] {
+  const [sinceMs] = presentLife(facts);
+  // The last writer wins whatever its life is, so a former sibling still hides earlier ones.
+  const present = facts.flatMap((fact): Fact[] => {
+    if (fact.kind === 'fold' || fact.life[1] >= sinceMs) return [fact];
+    return fact.kind === 'value' || fact.kind === 'tombstone' ? [{ ...fact, kind: 'tombstone', endMs: NEVER }] : [];
+  });
+  return valuesOfLife(present, nowMs, isLww);
 }
 
 function lifetimesThatCount(facts: readonly Fact[]) {
@@ -40,7 +73,7 @@ function longest(facts: readonly { readonly endMs: number }[]): number {
 /** Rule 6 for a value. */
 function endOfValue(value: Written, facts: readonly Fact[]): number {
   const lifetimes = ofKind(facts, 'lifetime').filter(({ isImplied }) => !isImplied);
-  return longest(lifetimes.some(({ saw }) => saw.has(value)) ? lifetimes : [value, ...lifetimes]);
+  return longest(lifetimes.some(({ saw }) => saw.has(value)) ? lifetimes : [formOf(value, facts), ...lifetimes]);
 }
 
 /** Rule 6 for the counts of the key, or for the creations of one type. */
@@ -49,7 +82,7 @@ function endOfChanges(changes: readonly (Count | Stamp)[], facts: readonly Fact[
   if (held.length > 0) return Math.max(...held.map((value) => endOfValue(value, facts)));
   const lifetimes = lifetimesThatCount(facts);
   if (lifetimes.length > 0) return longest(lifetimes);
-  const deletedEndMs = longest(ofKind(facts, 'tombstone'));
+  const deletedEndMs = longest(ofKind(facts, 'tombstone').filter(({ endMs }) => endMs !== NEVER));
   if (Number.isFinite(deletedEndMs)) return deletedEndMs;
   return longest(changes.filter((change) => change === changes.find(({ store }) => store === change.store)));
 }
@@ -58,13 +91,15 @@ function rootCounts(facts: readonly Fact[]): readonly Count[] {
   return ofKind(facts, 'count').filter(({ type }) => type === undefined);
 }
 
-/** Rules 5 to 7: all whole values that these standing facts make, the winner first. Under `lww` readers get only the first. */
-export function wholeValues(facts: readonly Fact[], nowMs: number, isLww: boolean): readonly Whole[] {
+/** Rules 5 to 7. */
+function valuesOfLife(facts: readonly Fact[], nowMs: number, isLww: boolean): readonly Whole[] {
   const isLive = ({ versions: [first] }: Group) => first.endMs > nowMs && !isAbsent(first.value);
   const held = heldValues(facts, isLww);
   const counts = rootCounts(facts);
   const countsEndMs = endOfChanges(counts, facts, isLww);
-  const live = held.map((value) => withChanges(value, value.value, facts, endOfValue(value, facts))).filter(isLive);
+  const live = held
+    .map((value) => withChanges(value, formOf(value, facts).value, facts, endOfValue(value, facts)))
+    .filter(isLive);
   const own: Group[] = [];
   if (counts.length > 0 && live.every(({ versions }) => numberIn(versions[0].value) === undefined))
     own.push(withChanges(undefined, text(0), facts, countsEndMs));
@@ -85,13 +120,23 @@ function withChanges(base: Written | undefined, value: Value, facts: readonly Fa
     const number = numberIn(value);
     const changes = number === undefined ? [] : rootCounts(facts);
     const sum = changes.length > 0 ? text((number ?? 0) + sumOf(changes)) : value;
-    return { order: orderOf(changes), versions: [{ value: sum, endMs, base, changes }] };
+    return { order: orderOf(changes), versions: [{ value: sum, endMs, base, changes, asPut: () => sum }] };
   }
   const { type } = value;
   const changes = ofKind(facts, 'field', 'count', 'stamp').filter((change) => change.type === type);
-  const { versions, conflicts } = decideObject(type, base, ofKind(changes, 'field', 'count'));
-  const [first, ...others] = versions.map((fields): Whole => ({ value: { type, fields }, endMs, base, changes }));
-  return { order: orderOf(changes), versions: [{ ...(first as Whole), conflicts }, ...others] };
+  const { versions, losers, conflicts, asPut } = decideObject(
+    type,
+    base,
+    base && formOf(base, facts),
+    ofKind(changes, 'field', 'count'),
+  );
+  const [first, ...others] = versions.map(
+    (fields, at): Whole => ({ value: { type, fields }, endMs, base, changes, loser: losers[at - 1] }),
+  );
+  return {
+    order: orderOf(changes),
+    versions: [{ ...(first as Whole), conflicts, asPut: () => ({ type, fields: asPut() }) }, ...others],
+  };
 }
 
 /** What readers get. */
@@ -104,7 +149,7 @@ export function shownValues(facts: readonly Fact[], nowMs: number, isLww: boolea
 export function hiddenValues(facts: readonly Fact[], nowMs: number): readonly Whole[] {
   const [winner] = heldValues(facts, true);
   const values = wholeValues(facts, nowMs, false).filter(({ base }) => base && base !== winner);
-  return values.filter((value) => value === values.find(({ base }) => base === value.base));
+  return values.flatMap((one) => (one.asPut ? { ...one, value: one.asPut() } : []));
 }
 
 /** When the key ends, or has ended. */

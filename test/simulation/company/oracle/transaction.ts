@@ -3,8 +3,8 @@ import type { Draft, FieldStep, Step } from './draft.ts';
 import type { Fields, Json } from './values.ts';
 
 /**
- * The steps that a Redis transaction writes: its net effect. Nothing before its last put or delete is written, a put takes the last
- * lifetime as its own, and a field that is set and then counted in is just set.
+ * The steps that a Redis transaction writes: its net effect. Nothing before its last put or delete is written, and a put takes the last
+ * lifetime as its own.
  */
 export function netSteps({ steps, before, winner, nowMs, defaultEndMs }: Draft): readonly Step[] {
   const deletion: Step[] = before.length > 0 ? [{ kind: 'delete', context: 'read' }] : [];
@@ -34,9 +34,11 @@ function netFieldSteps(steps: readonly FieldStep[], type: ObjectType, result: Fi
   const [sets, counts, removals]: [Record<string, Json>, Record<string, Json>, Record<string, Json>] = [{}, {}, {}];
   for (const name of new Set(steps.flatMap(({ patch }) => Object.keys(patch)))) {
     const own = steps.filter(({ patch }) => name in patch);
+    const setAt = own.findLastIndex(({ kind }) => kind === 'merge');
+    const later = own.slice(setAt + 1);
     if (!(name in result)) removals[name] = null;
-    else if (own.some(({ kind }) => kind === 'merge')) sets[name] = result[name] as Json;
-    else counts[name] = own.reduce((sum, { patch }) => sum + Number(patch[name]), 0);
+    else if (setAt >= 0) sets[name] = own[setAt]!.patch[name] ?? '0';
+    if (later.length > 0) counts[name] = later.reduce((sum, { patch }) => sum + Number(patch[name]), 0);
   }
   const all: readonly FieldStep[] = [
     { kind: 'merge', type, patch: sets, creates: true },

@@ -21,6 +21,7 @@ interface SentHeaders {
   readonly 'meridian-max-staleness'?: string;
   readonly 'meridian-session'?: string;
   readonly 'meridian-context'?: string;
+  readonly 'meridian-overlap'?: 'keep' | 'refuse';
   readonly 'if-match'?: string;
   readonly 'if-none-match'?: string;
   readonly 'idempotency-key'?: string;
@@ -83,6 +84,14 @@ export function writeOptionsOf(http: HttpContext, request: FastifyRequest): Requ
   const idempotencyKey = headers['idempotency-key'];
   if (ifMatch === undefined && ifNoneMatch === undefined && idempotencyKey === undefined) return options;
   return { ...options, conditions: { ifMatch, ifNoneMatch, idempotencyKey } };
+}
+
+/** The options of a put or a delete. */
+export function overwriteOptionsOf(http: HttpContext, request: FastifyRequest): RequestOptions {
+  const options = writeOptionsOf(http, request);
+  return (request.headers as SentHeaders)['meridian-overlap'] === 'refuse'
+    ? { ...options, refusesOverlap: true }
+    : options;
 }
 
 /** The token that says what the client has read. Not checked yet. */

@@ -115,6 +115,7 @@ describe('/openapi.json', () => {
       'If-Match',
       'If-None-Match',
       'Meridian-Context',
+      'Meridian-Overlap',
       'Meridian-Receipt',
       'Meridian-Session',
       'Meridian-Timeout',

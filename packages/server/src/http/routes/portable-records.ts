@@ -35,7 +35,15 @@ const SIBLING = {
   expiresAtMs: nullable(Instant),
   session: Type.Optional(Vector('What the session of the writer had seen.')),
 };
-const PortableSibling = strictModel('PortableSibling', SIBLING);
+const PortableSibling = strictModel('PortableSibling', {
+  ...SIBLING,
+  notes: Type.Optional(
+    Type.String({
+      maxLength: 65_536,
+      description: 'What the write has noted for later merges. Import it as it was exported.',
+    }),
+  ),
+});
 const PortableHidden = strictModel('PortableLedgerEntry', { ...SIBLING, hiddenAtMs: Instant, keepUntilMs: Instant });
 export const Portable = strictModel(
   'PortableRecord',

@@ -120,6 +120,16 @@ export const WriteHeaders = Type.Object({
   ),
 });
 
+export const OverwriteHeaders = Type.Object({
+  ...WriteHeaders.properties,
+  'Meridian-Overlap': Type.Optional(
+    oneOf(['keep', 'refuse'], {
+      description:
+        'What happens in an eventual namespace if this region has put or deleted the key since the read that gave the context. `keep`, the default, keeps both values. `refuse` answers `412`.',
+    }),
+  ),
+});
+
 /** The start of the paths of keys: in the namespace `default`, and in a named one. */
 export type Base = '' | '/namespaces/:ns';
 

@@ -1,15 +1,13 @@
 import { isInCatalog } from '@meridian/core/definitions/namespace-definition';
 import { NO_SEQUENCE, namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/ids';
 import {
-  BACKUP_FORMAT,
-  FIRST_BACKUP_FORMAT,
+  backupFormatOf,
   firstMsOf,
   folderOf,
   type SegmentName,
   segmentName,
   segmentsOf,
 } from '@meridian/core/wire/backup-names';
-import { MERGING_SINCE } from '@meridian/core/wire/protocol';
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import type { PageLimits } from '../../ports/store.ts';
 import type { NodeContext } from '../context.ts';
@@ -132,7 +130,7 @@ export async function copyStore(
       return copyStore(context, backup, { ...options, last: undefined, onRead: undefined });
     [after, covered] = [name.upTo, upTo ?? covered];
     // Do not ask `isOn`: other nodes may send records with changes before this one has learned that the upgrade is finished.
-    const format = context.upgrade.isRequired(MERGING_SINCE) ? BACKUP_FORMAT : FIRST_BACKUP_FORMAT;
+    const format = backupFormatOf(context.upgrade);
     writing = backup.encode(segment.take(format)).then(async (stored) => {
       await target.write(segmentName(name), stored);
       progress.upTo = upTo ?? progress.upTo;

@@ -1,7 +1,7 @@
 import type { VersionVector } from '@meridian/core/causality/version-vector';
 import type { RecordKey, StoreName } from '@meridian/core/ids';
 import { layoutFingerprint } from '@meridian/core/placement/layout';
-import { MERGING_SINCE } from '@meridian/core/wire/protocol';
+import { LIVES_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
 import { RequestLimits } from '../access/request-limits.ts';
 import type { Calls } from '../cluster/calls.ts';
 import { ClusterClock } from '../cluster/cluster-clock.ts';
@@ -57,11 +57,16 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
   const packer = new Packer(options.compressor, upgrade);
   const { inheritedClaims, removeAbsent } = later;
   const filling: Filling = new Filling({ ...options, peers, catalog, inheritedClaims, removeAbsent }, fingerprint);
+  const metrics = newMetrics();
   const localStore = new LocalStore(store, catalog, clusterClock, packer.atOnce, {
     // A restarted store counts as filled only once it has verified that it lost no writes. Until then its disk may turn out to be outdated,
     // and would have to be filled from the peers again.
     isSurelyFilled: () => filling.isFilled() && !gate.isHeld,
     mayWriteChanges: () => upgrade.isOn(MERGING_SINCE),
+    mayWriteNotes: () => upgrade.isOn(LIVES_SINCE),
+    onConflicts: (count) => {
+      metrics.conflicts += count;
+    },
     // A shared database may have been restored from a backup, and have lost writes. It merges records only after that is ruled out, because
     // merging advances its sequence, which would hide the loss.
     readyToMerge: () =>
@@ -102,7 +107,7 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
     seal,
     hashes,
     log,
-    metrics: newMetrics(),
+    metrics,
     alertNews: options.alertNews,
     adapterProblems: options.adapterProblems ?? (() => []),
     unstreamed: later.unstreamed,

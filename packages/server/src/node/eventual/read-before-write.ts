@@ -1,4 +1,4 @@
-import { vectorBeyond } from '@meridian/core/causality/context';
+import { BY_DOT, type Context, vectorBeyond } from '@meridian/core/causality/context';
 import { covers, descends, EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import { dependsOnPresence } from '@meridian/core/change';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
@@ -36,7 +36,8 @@ const CONTEXT_WAIT_MS = 1_000;
  * - A context may include an earlier write of the same client that this store lacks, and that the new one must replace.
  * - In a last-writer-wins namespace, a context may include values that are hidden under the winner. This store must have them
  *   to keep them in the ledger.
- * - A context may include counts in fields that this store lacks. The write can replace only those that it has.
+ * - A context may include counts in fields that this store lacks. With them, the write needs no early marks.
+ * - The context of one of several values replaces only the changes that this store has.
  * - A create, a delete or an edit at level quorum depends on what a majority holds.
  * - A write at level strong must follow everything that a majority holds (the writer of Attiya, Bar-Noy and Dolev, 1995).
  */
@@ -56,7 +57,7 @@ export class ReadBeforeWrite {
     if (mustReadMajority(write, request) || this.#lacksSession(write, request)) return true;
     const { key, change, context } = write;
     if (!context || change.kind === 'edit') return false;
-    return context.own !== undefined || context.fieldTotals !== undefined || this.#isLastWriterWins(key);
+    return context.own !== undefined || needsAllChanges(context) || this.#isLastWriterWins(key);
   }
 
   async read(write: KeyWrite, request: RunningRequest): Promise<ReadBefore> {
@@ -93,24 +94,29 @@ export class ReadBeforeWrite {
   /** Fetches and merges the versions that the client's context names and this store lacks, if the write needs them. */
   async #readContext({ key, change, context }: KeyWrite, request: RunningRequest): Promise<ReadOutcome | undefined> {
     const isLastWriterWins = this.#isLastWriterWins(key);
-    if (!context || change.kind === 'edit' || !(context.own || context.fieldTotals || isLastWriterWins))
+    if (!context || change.kind === 'edit' || !(context.own || needsAllChanges(context) || isLastWriterWins))
       return undefined;
     const held = await storeWithin(this.#context, request.deadline.leftMs, this.#context.localStore.read(key));
     const known = held?.vector ?? EMPTY_VECTOR;
     const needed = vectorBeyond(context);
     const lacksValues = isLastWriterWins ? !descends(known, needed) : !!context.own && !covers(known, context.own);
-    if (!lacksValues && (!context.fieldTotals || descends(known, needed))) return undefined;
-    const isDelete = change.kind === 'delete' && lacksValues;
-    const deadline = request.deadline.share(1 / 2, isDelete ? undefined : CONTEXT_WAIT_MS);
-    try {
-      const read = await this.#reads.read(key, needed, { ...request, level: 'session', deadline });
-      await this.#merge(key, read, request);
-      return read;
-    } catch (error) {
-      // Without the missing versions a delete must fail, because it cannot remove them. A put goes ahead, and becomes their sibling.
-      if (isDelete) throw error;
-      return undefined;
-    }
+    if (!lacksValues && (!needsAllChanges(context) || descends(known, needed))) return undefined;
+    // Without the missing versions a delete must fail, because it cannot remove them. A put goes ahead, and becomes their sibling.
+    return change.kind === 'delete' && lacksValues
+      ? this.#fetch(key, context, request)
+      : this.catchUp(key, context, request);
+  }
+
+  /** Merges what a context has seen into this store, if that can be had soon. Never rejects. */
+  catchUp(key: RecordKey, context: Context, request: RunningRequest): Promise<ReadOutcome | undefined> {
+    return this.#fetch(key, context, request, CONTEXT_WAIT_MS).catch(() => undefined);
+  }
+
+  async #fetch(key: RecordKey, context: Context, request: RunningRequest, waitMs?: number): Promise<ReadOutcome> {
+    const deadline = request.deadline.share(1 / 2, waitMs);
+    const read = await this.#reads.read(key, vectorBeyond(context), { ...request, level: 'session', deadline });
+    await this.#merge(key, read, request);
+    return read;
   }
 
   async #merge(key: RecordKey, { record }: ReadOutcome, { deadline }: RunningRequest): Promise<void> {
@@ -127,6 +133,10 @@ export class ReadBeforeWrite {
     const namespace = this.#context.catalog.byId(namespaceIdOf(key));
     return namespace !== undefined && namespace !== 'dropped' && namespace.conflict === 'lww';
   }
+}
+
+function needsAllChanges({ fieldTotals, shownAs }: Context): boolean {
+  return fieldTotals !== undefined || shownAs === BY_DOT;
 }
 
 function mustReadMajority({ change }: KeyWrite, { level }: RunningRequest): boolean {

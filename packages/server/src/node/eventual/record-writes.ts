@@ -1,7 +1,7 @@
 import { lastTimeOf } from '@meridian/core/causality/record';
 import { descends, EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import { tokenAfterRead } from '@meridian/core/coordination/session';
-import { NO_SEQUENCE, type NodeName, type RecordKey } from '@meridian/core/ids';
+import { NO_SEQUENCE, type NodeName, type RecordKey, type StoreName } from '@meridian/core/ids';
 import type { Replica } from '@meridian/core/placement/by-distance';
 import { isEnough } from '@meridian/core/placement/quorum';
 import type { EditedWriteResult, WriteCall, WriteManyCall } from '@meridian/core/wire/calls';
@@ -11,6 +11,7 @@ import type { Request } from '@meridian/core/wire/messages';
 import type { NodeContext, Self } from '../context.ts';
 import type { Deadline, RunningRequest } from '../deadline.ts';
 import { noReplicaHere, notReadyToWrite, outcomeUnknown, storeAway } from '../errors.ts';
+import { NOTHING_DONE } from '../replicas/forward.ts';
 import type { Served, WriteOutcome } from '../replicas/outcomes.ts';
 import type { Level } from '../service/request.ts';
 import { SharedTimeouts } from '../shared-timeouts.ts';
@@ -54,7 +55,10 @@ export class RecordWrites {
         request,
         !countsAllRegions(level) && !this.#readBefore.isNeeded(write, request),
       );
-    const written = this.#writeHere(write, this.#deciding(key, level), request);
+    const first = write.refusesOverlap ? this.#firstOfRegion(key) : undefined;
+    const written = first
+      ? this.#writeAt(first, write, request)
+      : this.#writeHere(write, this.#deciding(key, level), request);
     const { isChanging } = catalog.layout;
     if (!isChanging && !this.#mayAvoidLocalStore(level) && !hasEdits(write)) return written;
     return written.catch((error: unknown) => {
@@ -149,6 +153,31 @@ export class RecordWrites {
     });
     // An error of the whole call must not say that nothing was written, so only unknown outcomes are thrown.
     return deadline.race(Promise.all(results), () => storeUnconfirmed(deadline));
+  }
+
+  /**
+   * A store notices only the overlaps of its own writes. So all nodes of a region send writes that refuse overlaps to the first of its
+   * replicas that serves. Returns `undefined` if that is this node's store.
+   */
+  #firstOfRegion(key: RecordKey): StoreName | undefined {
+    const { catalog, self, peers } = this.#context;
+    const stores = catalog.replicasInRegion(key, self.region).map(({ store }) => store);
+    return stores.sort().find((store) => {
+      const peer = store < self.store && peers.ofStore(store);
+      return peer && !peers.isQuiet(peer) && peers.isStoreServing(store);
+    });
+  }
+
+  /** Has another replica take a write, and then fetches it, because the client goes on reading this one. */
+  async #writeAt(store: StoreName, write: KeyWrite, request: RunningRequest): Promise<WriteOutcome> {
+    try {
+      const outcome = await writeElsewhere(this.#context, write, request, false, store);
+      await this.#readBefore.catchUp(write.key, outcome.context, request);
+      return outcome;
+    } catch (error) {
+      if (!(error instanceof MeridianError && NOTHING_DONE.has(error.code))) throw error;
+      return this.#writeHere(write, this.#deciding(write.key, request.level), request);
+    }
   }
 
   /** Stores a write locally, and waits until a majority of `replicas` has it on disk. */

@@ -1,4 +1,4 @@
-import type { RecordKey } from '@meridian/core/ids';
+import type { RecordKey, StoreName } from '@meridian/core/ids';
 import { preferenceList, type Replica } from '@meridian/core/placement/by-distance';
 import type { Call } from '@meridian/core/wire/calls';
 import type { PeersKnow } from '@meridian/core/wire/change-entries';
@@ -80,12 +80,14 @@ export async function forwardWrite<Result>(
   key: RecordKey,
   request: RunningRequest,
   ask: (peer: Peer) => Promise<Result>,
+  only?: StoreName,
 ): Promise<Forwarded<Result>> {
   const { catalog, metrics } = context;
   metrics.writesPassedOn += 1;
   let refusal: MeridianError | undefined;
   for (const peer of targetsOf(context, key)) {
     if (request.deadline.isOver) break;
+    if (only !== undefined && peer.storeName !== only) continue;
     try {
       return await timed(peer, request, ask);
     } catch (error) {

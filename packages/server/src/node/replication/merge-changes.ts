@@ -3,6 +3,7 @@ import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
 import { invariant } from '@meridian/core/invariant';
 import { joinsOn, positionAfter, START_POSITION, type StreamPosition } from '@meridian/core/replication/change-stream';
 import type { Changes } from '@meridian/core/wire/messages';
+import type { Unpack } from '@meridian/core/wire/packed-value';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
 import { mergeRows, type RowToMerge } from '../store/merge-rows.ts';
 
@@ -31,6 +32,7 @@ interface Receiver {
   readonly missingOfFormerIds: () => readonly (readonly [StoreId, Sequence])[];
   readonly wallMs: number;
   readonly addChosen: AddChosen;
+  readonly unpack?: Unpack;
 }
 
 export interface MergedChanges {
@@ -38,6 +40,7 @@ export interface MergedChanges {
   readonly position: StreamPosition | undefined;
   readonly mergedTo: Sequence;
   readonly rows: number;
+  readonly newConflicts: number;
   readonly missingOwnSequence: Sequence | undefined;
 }
 
@@ -79,16 +82,25 @@ export function mergeChanges(
     offset += rows.length;
   }
   if (position === before)
-    return { writes: [], result: { position: undefined, mergedTo, rows: 0, missingOwnSequence: undefined } };
+    return {
+      writes: [],
+      result: { position: undefined, mergedTo, rows: 0, newConflicts: 0, missingOwnSequence: undefined },
+    };
   invariant(position.cursor >= before.cursor && position.applied >= before.applied, 'a stream never moves backwards');
   const shifted: UpdateView = { ...viewOf(view), record: (index) => view.record(at[index] as number) };
   const takesAll = isFill && !isFillEnding;
-  const rules = { wallMs, isFill, takesAll, addChosen, isArriving: receiver.isArriving };
+  const rules = { wallMs, isFill, takesAll, addChosen, isArriving: receiver.isArriving, unpack: receiver.unpack };
   const { writes, result } = mergeRows(shifted, joined, rules);
   return {
     writes,
     ...(isSamePosition(position, before) ? {} : { positions: positionsAfter(receiver, before, position) }),
-    result: { position, mergedTo, rows: joined.length, missingOwnSequence: result.missingOwnSequence },
+    result: {
+      position,
+      mergedTo,
+      rows: joined.length,
+      newConflicts: result.newConflicts,
+      missingOwnSequence: result.missingOwnSequence,
+    },
   };
 }
 

@@ -333,6 +333,7 @@ export class StreamReceiver {
         rows.map((row) => row.key),
         (view) =>
           mergeChanges(view, batches, {
+            unpack: this.#context.packer.atOnce.unpack,
             origin: origin.storeId,
             stream: { mergedTo, isFill },
             isFilled: this.#context.filling.isFilled(),
@@ -345,6 +346,7 @@ export class StreamReceiver {
           }),
       );
       if (origin.stream === stream) origin.mergedTo = merged.mergedTo;
+      this.#context.metrics.conflicts += merged.newConflicts;
       this.#afterMerge(origin, stream, merged);
     }
   }

@@ -1,4 +1,5 @@
 import type { VersionedRecord } from '@meridian/core/causality/record';
+import { hasNotes } from '@meridian/core/causality/record';
 import { covers, EMPTY_VECTOR, sequenceIn } from '@meridian/core/causality/version-vector';
 import {
   namespaceIdOf,
@@ -14,7 +15,7 @@ import type { Namespace } from '@meridian/core/placement/namespace';
 import { holdsValue } from '@meridian/core/shown/key-parts';
 import { STATUS, statusResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { EDITS_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
+import { EDITS_SINCE, LIVES_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
 import { decodeVector, encodeRecord } from '@meridian/core/wire/record-codec';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
@@ -98,6 +99,11 @@ export class RecordImport implements ImportService {
       }
       rows.push({ key, bytes: encodeRecord(record) });
     }
+    if (
+      !upgrade.isOn(LIVES_SINCE) &&
+      taken.some(({ record }) => hasNotes(record) || record.ledger.some(({ sibling }) => sibling.notes))
+    )
+      options = await upgrade.ensureOn(LIVES_SINCE, 'Records of this release can be imported', options);
     await this.#refuseFutureWrites(named, options);
     for (const [namespace, writes] of planned) {
       const refusal = await this.#quotaCheck.refusalOf(namespace, writes, options);

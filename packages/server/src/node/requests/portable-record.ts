@@ -1,6 +1,7 @@
 import type { Dot } from '@meridian/core/causality/dot';
 import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
 import { compareEntries } from '@meridian/core/causality/ledger';
+import type { Notes } from '@meridian/core/causality/notes';
 import { compareSiblings, type LedgerEntry, type Sibling, type VersionedRecord } from '@meridian/core/causality/record';
 import { covers, sameVector, type VersionVector } from '@meridian/core/causality/version-vector';
 import { changesIn } from '@meridian/core/changes/change-table';
@@ -19,9 +20,10 @@ import {
   SUBTOTAL,
 } from '@meridian/core/released/sibling-kinds';
 import { shownValues } from '@meridian/core/shown/whole-values';
-import { MalformedBytes } from '@meridian/core/wire/bytes';
+import { ByteReader, ByteWriter, MalformedBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { JSON_MEDIA } from '@meridian/core/wire/media-types';
+import { readNotes, writeNotes } from '@meridian/core/wire/notes-codec';
 import { type Unpack, unpacked } from '@meridian/core/wire/packed-value';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import type { PortableRecord, PortableSibling } from '../service/replication.ts';
@@ -72,7 +74,7 @@ function unpackedSibling(sibling: Sibling, unpack: Unpack): Sibling {
   return { ...sibling, body: overwriteBody(unpacked(overwriteIn(sibling), unpack)) };
 }
 
-function portableSibling({ dot, timeMs, body, contentType, expiresAtMs, session }: Sibling): PortableSibling {
+function portableSibling({ dot, timeMs, body, contentType, expiresAtMs, session, notes }: Sibling): PortableSibling {
   return {
     store: dot.store,
     sequence: dot.sequence,
@@ -81,7 +83,26 @@ function portableSibling({ dot, timeMs, body, contentType, expiresAtMs, session 
     ...(isPlain({ contentType }) ? { contentType } : { contentType: '', kind: KINDS.get(contentType) }),
     expiresAtMs,
     ...(session.size === 0 ? {} : { session: Object.fromEntries(session) }),
+    ...(notes && { notes: portableNotes(notes, timeMs) }),
   };
+}
+
+const writer = new ByteWriter();
+
+function portableNotes(notes: Notes, timeMs: number): string {
+  writeNotes(writer, notes, timeMs);
+  return writer.take().toBase64();
+}
+
+function notesFrom(text: string, timeMs: number): Notes {
+  try {
+    const reader = new ByteReader(Uint8Array.fromBase64(text));
+    const notes = readNotes(reader, timeMs);
+    if (reader.isAtEnd && notes.foldedMs <= VALUE_TIME_MS_MAX) return notes;
+  } catch (error) {
+    if (!(error instanceof MalformedBytes || error instanceof SyntaxError)) throw error;
+  }
+  throw invalid('The "notes" of a value are damaged. Send them as they were exported, or leave them out.');
 }
 
 /**
@@ -165,6 +186,7 @@ function siblingFrom(portable: PortableSibling, vector: VersionVector): Sibling 
     contentType: portable.kind === undefined ? portable.contentType : typeOfKind(portable.kind),
     expiresAtMs: portable.expiresAtMs === null ? null : timeFrom(portable.expiresAtMs),
     session: vectorFrom(portable.session ?? {}),
+    notes: portable.notes === undefined ? undefined : notesFrom(portable.notes, portable.timeMs),
   };
   if (portable.kind !== undefined && !isOfKind(sibling)) throw invalid(`A "${portable.kind}" has an invalid body.`);
   return sibling;

@@ -8,13 +8,14 @@ import { isPlainRecord } from '@meridian/core/shown/key-parts';
 import { type Showing, ShownKey } from '@meridian/core/shown/shown-key';
 import { liveSiblings, shownValues, winnerOf } from '@meridian/core/shown/whole-values';
 import { packedIn, plainBytesOf, typeOfValue } from '@meridian/core/wire/packed-value';
+import { LIVES_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../context.ts';
 import type { SeenValue } from '../service/key-values.ts';
 import type { Tokens } from './tokens.ts';
 
 const EMPTY_BODY = new Uint8Array(0);
 
-type Reader = Pick<NodeContext, 'clusterClock' | 'placement' | 'packer'>;
+type Reader = Pick<NodeContext, 'clusterClock' | 'placement' | 'packer' | 'upgrade'>;
 
 /** How a node shows the records of a namespace right now. */
 export function showingOf({ clusterClock, packer }: Reader, { conflict }: Namespace, record: VersionedRecord): Showing {
@@ -35,7 +36,7 @@ export function seenValues(
   if (live.length < 2) return live.map((value) => seenValue(reader, value, value.writer ?? value.dot.store));
   return live.map((value) => ({
     ...seenValue(reader, value, value.writer ?? value.dot.store),
-    context: tokens.context(key, contextOfValue(record, value, showing.unpack)),
+    context: tokens.context(key, contextOfValue(record, value, showing.unpack, reader.upgrade.isOn(LIVES_SINCE))),
     conflicts: value.conflicts,
   }));
 }

@@ -62,6 +62,8 @@ export interface PortableSibling {
   readonly expiresAtMs: number | null;
   /** The writer's session token: for each store, the highest sequence that the writer had seen. */
   readonly session?: Readonly<Record<string, number>> | undefined;
+  /** What the write has noted for later merges, in an internal format, as base64. */
+  readonly notes?: string | undefined;
 }
 
 export interface ReplicateAnswer {

@@ -39,6 +39,11 @@ export interface RequestOptions extends Caller {
   readonly onUnpacking?: ((bytes: number) => void) | undefined;
   /** Lets the caller of a step on several keys choose when each value is decoded, so that it can share the processor among its clients. */
   readonly inTurn?: (<Result>(work: () => Result | Promise<Result>) => Result | Promise<Result>) | undefined;
+  /**
+   * Makes a put or delete with a context fail with CONDITION_FAILED if its region has put or deleted the key since the read, or cannot tell
+   * which increments were read. Otherwise an eventual namespace keeps both values.
+   */
+  readonly refusesOverlap?: boolean | undefined;
   /** The session token as the client sent it. */
   readonly session?: string | undefined;
   readonly conditions?: WriteConditions | undefined;

@@ -3,6 +3,8 @@ import type { LocalStoreHooks } from './local-store.ts';
 /** For a local store that is tested without a node around it. */
 export const HOOKS_OF_LONE_STORE: LocalStoreHooks = {
   isSurelyFilled: () => true,
+  mayWriteNotes: () => true,
+  onConflicts: () => undefined,
   mayWriteChanges: () => true,
   readyToMerge: () => undefined,
   addChosen: (_key, state) => state,

@@ -40,6 +40,10 @@ export interface LocalStoreHooks {
   readonly isSurelyFilled: () => boolean;
   /** Whether the upgrade from release 0.3.0 is finished, so that every node can read records with changes. */
   readonly mayWriteChanges: () => boolean;
+  /** The same for release 0.4.0, and records with notes. */
+  readonly mayWriteNotes: () => boolean;
+  /** Called when committed writes or merges have made so many conflicts. */
+  readonly onConflicts: (count: number) => void;
   /** A promise that merges have to wait for, or `undefined` if they may begin. */
   readonly readyToMerge: () => Promise<void> | undefined;
   /** Flags a register's value as chosen, if this node knows in memory that consensus chose it and the stored row does not say so yet. */
@@ -239,7 +243,9 @@ export class LocalStore {
     const bytes = bytesOf(write);
     this.#admit(1, bytes);
     try {
-      return await this.update([write.key], (view) => this.#decideWrite(view, write, 0, view.nextSequence));
+      const stored = await this.update([write.key], (view) => this.#decideWrite(view, write, 0, view.nextSequence));
+      if (stored.isNewConflict) this.#hooks.onConflicts(1);
+      return stored;
     } finally {
       this.#pendingWrites -= 1;
       this.#pendingBytes -= bytes;
@@ -252,7 +258,7 @@ export class LocalStore {
     const keys = all.map(({ key }) => key);
     this.#admit(all.length, bytes);
     try {
-      return await this.update(keys, (view) => {
+      const stored = await this.update(keys, (view) => {
         const writes: RecordWrite[] = [];
         let sequence: number = view.nextSequence;
         const result = all.map((write, at) => {
@@ -265,6 +271,8 @@ export class LocalStore {
         });
         return { writes, result };
       });
+      this.#hooks.onConflicts(stored.filter(({ isNewConflict }) => isNewConflict).length);
+      return stored;
     } finally {
       this.#pendingWrites -= all.length;
       this.#pendingBytes -= bytes;
@@ -310,6 +318,7 @@ export class LocalStore {
       ledgerPolicy: this.#ledgerPolicy(namespaceIdOf(key)),
       packing: this.#packing,
       mayWriteChanges: this.#hooks.mayWriteChanges(),
+      mayWriteNotes: this.#hooks.mayWriteNotes(),
     });
     if (hasEdits(write) && decision.writes.length > 0 && (!this.isSurelyFilled() || this.#catalog.isArriving(key)))
       throw mayLackCount();
@@ -363,11 +372,13 @@ export class LocalStore {
         wallMs: this.#clock.wallMs(),
         isFill: !this.isSurelyFilled(),
         takesAll: false,
+        unpack: this.#packing.unpack,
         addChosen: this.addChosen,
         isArriving: (key) => this.#catalog.isArriving(key),
       }),
     );
     if (merged.missingOwnSequence !== undefined) this.#hooks.onOwnWriteMissing(merged.missingOwnSequence);
+    this.#hooks.onConflicts(merged.newConflicts);
     return merged;
   }
 }

@@ -5,6 +5,8 @@ import { type AddChosen, mergeRegister } from '@meridian/core/coordination/paxos
 import type { RecordKey, Sequence } from '@meridian/core/ids';
 import { invariant } from '@meridian/core/invariant';
 import { KeyParts } from '@meridian/core/shown/key-parts';
+import { isNewConflict } from '@meridian/core/shown/new-conflict';
+import type { Unpack } from '@meridian/core/wire/packed-value';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { isReadable } from '@meridian/core/wire/stored-record';
@@ -19,6 +21,8 @@ export interface RowToMerge {
 export interface MergeResult {
   /** The keys whose record the merge has changed. `isConflict` is true if it now has several live values, or rivals for a field. */
   readonly changed: readonly { readonly key: RecordKey; readonly isConflict: boolean }[];
+  /** How many conflicts have arisen in this merge, and were in neither record before. */
+  readonly newConflicts: number;
   /**
    * Set if the merge shows that this store has lost writes that it once sent, so that it must take a new id. It is the highest of this
    * store's sequences that an incoming record names, but that the store has not reached.
@@ -43,6 +47,8 @@ export interface MergeRules {
   readonly addChosen: AddChosen;
   /** Whether a layout change may have left this store without writes of the key. If so, no incoming version is dropped as already seen. */
   readonly isArriving: (key: RecordKey) => boolean;
+  /** Only a caller that counts `newConflicts` needs it. */
+  readonly unpack?: Unpack | undefined;
 }
 
 /**
@@ -52,10 +58,11 @@ export interface MergeRules {
 export function mergeRows(
   view: UpdateView,
   rows: readonly RowToMerge[],
-  { wallMs, isFill, takesAll, addChosen, isArriving }: MergeRules,
+  { wallMs, isFill, takesAll, addChosen, isArriving, unpack }: MergeRules,
 ): { readonly writes: readonly RecordWrite[]; readonly result: MergeResult } {
   const written = new Map<RecordKey, { record?: VersionedRecord; bytes: Uint8Array; isConflict: boolean }>();
   let missingOwnSequence: Sequence | undefined;
+  let newConflicts = 0;
   const merge = (row: RowToMerge, at: number): void => {
     if (isRegisterBytes(row.bytes)) {
       const before = written.get(row.key)?.bytes ?? view.record(at);
@@ -74,6 +81,13 @@ export function mergeRows(
     if (!outcome.changed) return;
     const { record } = outcome;
     invariant(!local || descends(record.vector, local.vector), 'a merge never forgets what a record has seen');
+    if (
+      local &&
+      unpack &&
+      !outcome.isIncoming &&
+      (outcome.hasRivals || isNewConflict(record, [local, incoming], wallMs, unpack))
+    )
+      newConflicts += 1;
     const bytes = outcome.isIncoming ? row.bytes : encodeRecord(record);
     written.set(row.key, { record, bytes, isConflict: outcome.hasRivals || hasSeveralValues(record, wallMs) });
   };
@@ -89,6 +103,7 @@ export function mergeRows(
   });
   const result: MergeResult = {
     changed: [...written].map(([key, { isConflict }]) => ({ key, isConflict })),
+    newConflicts,
     missingOwnSequence,
   };
   return { writes: [...written].map(([key, { bytes }]) => ({ key, record: bytes })), result };

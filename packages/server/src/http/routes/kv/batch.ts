@@ -251,7 +251,7 @@ function bodyOf(results: readonly Result[]): JsonWriter {
 
 /** Refuses headers with a condition, which cannot be meant for all operations of the batch. */
 function refuseConditions({ headers }: FastifyRequest): void {
-  for (const name of ['If-Match', 'If-None-Match', 'Idempotency-Key']) {
+  for (const name of ['If-Match', 'If-None-Match', 'Idempotency-Key', 'Meridian-Overlap']) {
     if (headers[name.toLowerCase()] !== undefined)
       throw new MeridianError(
         'INVALID_PARAMETER',

@@ -1,11 +1,11 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { App, HttpContext } from '../../http-context.ts';
-import { contextOf, keyOf, namespaceOf, serviceOf, writeOptionsOf } from '../../request/call.ts';
+import { contextOf, keyOf, namespaceOf, overwriteOptionsOf, serviceOf } from '../../request/call.ts';
 import { headersWithoutBody, keyHeaders, sendKeyNotFound } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
 import { send } from '../../response/send.ts';
 import { emptyAnswer, operationResponses } from '../responses.ts';
-import { type Base, KeyParams, NamespaceKeyParams, OptionsQuery, WriteHeaders } from '../schemas.ts';
+import { type Base, KeyParams, NamespaceKeyParams, OptionsQuery, OverwriteHeaders } from '../schemas.ts';
 
 export function deleteValueRoute(app: App, http: HttpContext, base: Base): void {
   app.route({
@@ -17,7 +17,7 @@ export function deleteValueRoute(app: App, http: HttpContext, base: Base): void 
       summary: 'Delete a value',
       params: base === '' ? KeyParams : NamespaceKeyParams,
       querystring: OptionsQuery,
-      headers: WriteHeaders,
+      headers: OverwriteHeaders,
       response: operationResponses({ 204: emptyAnswer('Deleted.', true) }, [
         'INVALID_KEY',
         'KEY_NOT_FOUND',
@@ -36,7 +36,7 @@ export function deleteValueRoute(app: App, http: HttpContext, base: Base): void 
 
 async function remove(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
   const key = keyOf(request);
-  const options = writeOptionsOf(http, request);
+  const options = overwriteOptionsOf(http, request);
   const { existed, head } = await serviceOf(http, request).keyValues.delete(
     namespaceOf(request),
     key,

@@ -4,7 +4,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import type { PutValue } from '../../../node/service/key-values.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { contextOf, keyOf, namespaceOf, serviceOf, writeOptionsOf } from '../../request/call.ts';
+import { contextOf, keyOf, namespaceOf, overwriteOptionsOf, serviceOf } from '../../request/call.ts';
 import { contextOfEnvelope, type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { storedType } from '../../request/media.ts';
 import { sendWritten } from '../../response/envelope.ts';
@@ -15,10 +15,10 @@ import {
   KeyParams,
   NamespaceKeyParams,
   OptionsQuery,
+  OverwriteHeaders,
   QueryTtl,
   strictModel,
   strictObject,
-  WriteHeaders,
   Written,
 } from '../schemas.ts';
 import { ENVELOPE_FIELDS } from './envelope-fields.ts';
@@ -44,7 +44,7 @@ export function putValueRoute(app: App, http: HttpContext, base: Base): void {
       description: `With \`Content-Type: ${JSON_MEDIA}\` the body is an envelope. With any other type the body is the value: its bytes are stored with their type.`,
       params: base === '' ? KeyParams : NamespaceKeyParams,
       querystring: WriteQuery,
-      headers: WriteHeaders,
+      headers: OverwriteHeaders,
       body: {
         content: { 'application/json': { schema: PutEnvelope }, '*/*': { schema: Type.String({ format: 'binary' }) } },
       },
@@ -70,7 +70,7 @@ export function putValueRoute(app: App, http: HttpContext, base: Base): void {
 
 async function put(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
   const key = keyOf(request);
-  const options = writeOptionsOf(http, request);
+  const options = overwriteOptionsOf(http, request);
   const namespace = namespaceOf(request);
   // The server would store a part as the whole value (RFC 9110, 14.5).
   if (request.headers['content-range'] !== undefined)

@@ -1,0 +1,51 @@
+// What a write notes of the key as it found it, so that a merge need not guess. Releases before 0.5.0 have written no notes.
+
+import type { VersionVector } from './version-vector.ts';
+
+/**
+ * A key begins a new life whenever a write finds it absent. A life is named by the time of that write. The two times differ if the writer
+ * saw several lives as one key, because regions had created it concurrently.
+ */
+export interface Life {
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
+/** Everything without notes belongs to this life. */
+export const EARLIEST_LIFE: Life = { firstMs: 0, lastMs: 0 };
+
+/** The notes of a value or a tombstone. A change notes only its life. */
+export interface Notes {
+  readonly life: Life;
+  /** The vector of the put's context. It is empty if the key never had changes. */
+  readonly seen: VersionVector;
+  /**
+   * The digests of the paths that the replaced value had changed, in conflict with a change that the put has not seen. If the put sets such
+   * a field back, it has not left it alone.
+   */
+  readonly disputed: readonly number[];
+  /** The time of the last write that has folded changes into this value, or 0. */
+  readonly foldedMs: number;
+}
+
+export const NO_PATHS: readonly number[] = [];
+
+/** The life of a sibling or a change. */
+export function lifeOf(written: { readonly notes?: Notes | undefined; readonly life?: Life | undefined }): Life {
+  return written.life ?? written.notes?.life ?? EARLIEST_LIFE;
+}
+
+export function sameLife(one: Life | undefined, other: Life | undefined): boolean {
+  return one?.firstMs === other?.firstMs && one?.lastMs === other?.lastMs;
+}
+
+/** The times at which separate lives began, the earliest first. Lives that a writer has seen together are one. */
+export function beginningsOf(lives: readonly Life[]): readonly number[] {
+  const beginnings: number[] = [];
+  let joinedUntilMs = -1;
+  for (const { firstMs, lastMs } of lives.toSorted((one, other) => one.firstMs - other.firstMs)) {
+    if (firstMs > joinedUntilMs) beginnings.push(firstMs);
+    joinedUntilMs = Math.max(joinedUntilMs, lastMs);
+  }
+  return beginnings;
+}

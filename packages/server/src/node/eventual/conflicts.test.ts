@@ -1,0 +1,145 @@
+import { hasNotes } from '@meridian/core/causality/record';
+import { namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
+import { recordKey } from '@meridian/core/ids';
+import { CONTEXT_TALLIES_MAX } from '@meridian/core/shown/contexts';
+import { LIVES_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
+import { decodeRecord } from '@meridian/core/wire/record-codec';
+import { describe, expect, it } from 'vitest';
+import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
+
+const bytesOf = (json: unknown) => Buffer.from(JSON.stringify(json));
+const keysAt = (cluster: TestCluster, node: string) => cluster.node(node).service.keyValues;
+const contextAt = async (cluster: TestCluster, node: string) =>
+  (await keysAt(cluster, node).get('default', 'k', optionsOf())).head.context;
+const merge = (cluster: TestCluster, node: string, patch: object) =>
+  keysAt(cluster, node).edit('default', 'k', { kind: 'merge', patch: bytesOf(patch) }, optionsOf());
+const count = (cluster: TestCluster, node: string, steps: object) =>
+  keysAt(cluster, node).edit('default', 'k', { kind: 'increment-fields', steps: bytesOf(steps) }, optionsOf());
+
+describe('a write that refuses overlaps', () => {
+  it.each([
+    ['one node', 1, 1],
+    ['two nodes on one database', { sharing: 2 }, 1],
+    ['three stores', 3, 1],
+    ['three replicas', 3, 3],
+  ] as const)('loses no update in a region of %s', (_name, us, replicas) =>
+    onCluster({ us, eu: 1 }, async (cluster) => {
+      await cluster.node('us-1').service.namespaces.put('carts', { placement: { us: replicas, eu: 1 } }, optionsOf());
+      await cluster.settle();
+      const nodes = cluster.simulated.members.map(({ name }) => name).filter((name) => name.startsWith('us'));
+      const update = async (node: string): Promise<void> => {
+        const read = await keysAt(cluster, node).get('carts', 'k', optionsOf());
+        const next = Number(valuesOf(read)[0] ?? 0) + 1;
+        const options = { in: 'carts', context: read.head.context, refusesOverlap: true };
+        if ((await codeOf(cluster.put(node, 'k', String(next), options))) === 'CONDITION_FAILED') return update(node);
+        expect(Number(await cluster.get(node, 'k', { in: 'carts' }))).toBeGreaterThanOrEqual(next);
+      };
+      await Promise.all(Array.from({ length: 12 }, (_none, at) => update(nodes[at % nodes.length]!)));
+      await cluster.settle();
+      expect(await cluster.get('eu-1', 'k', { in: 'carts' })).toEqual(['12']);
+    }),
+  );
+
+  it('is refused after a delete, and not after a merge or a write of another region', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      // Keeps the tombstone from being removed.
+      cluster.crash('ap-1');
+      const after = async (between: () => Promise<unknown>) => {
+        await cluster.put('us-1', 'k', '{}');
+        const context = await contextAt(cluster, 'us-1');
+        await between();
+        await cluster.settle();
+        return codeOf(cluster.put('us-1', 'k', '{"a":1}', { context, refusesOverlap: true }));
+      };
+      expect(await after(() => merge(cluster, 'us-1', { b: 1 }))).toBe('no error');
+      expect(await after(() => cluster.put('eu-1', 'k', '{}'))).toBe('no error');
+      expect(await after(() => keysAt(cluster, 'us-1').delete('default', 'k', undefined, optionsOf()))).toBe(
+        'CONDITION_FAILED',
+      );
+      expect(await codeOf(cluster.put('us-1', 'k', '{}', { refusesOverlap: true }))).toBe('INVALID_PARAMETER');
+    }));
+});
+
+it('refuses a delete that would take unseen increments of many counters', () =>
+  onCluster({ us: 1 }, async (cluster) => {
+    const names = Array.from({ length: CONTEXT_TALLIES_MAX + 1 }, (_none, at) => `page${at}`);
+    await count(cluster, 'us-1', Object.fromEntries(names.map((name) => [name, 1])));
+    const context = await contextAt(cluster, 'us-1');
+    for (let left = 20; left > 0; left--) await count(cluster, 'us-1', { page0: 1 });
+    await expect(keysAt(cluster, 'us-1').delete('default', 'k', context, optionsOf())).rejects.toMatchObject({
+      code: 'CONDITION_FAILED',
+      message: expect.stringContaining('too many counters'),
+    });
+    expect((await cluster.get('us-1', 'k'))[0]).toContain('"page0":21');
+  }));
+
+type Act = (cluster: TestCluster, node: string) => Promise<unknown>;
+const putting: Act = (cluster, node) => cluster.put(node, 'k', `{"a":"${node}"}`);
+const merging: Act = (cluster, node) => merge(cluster, node, { a: node });
+const counting: Act = (cluster, node) => count(cluster, node, { n: 1 });
+
+it.each<readonly [string, number, Act, Act]>([
+  ['two puts', 1, putting, putting],
+  ['two merges of a field', 1, merging, merging],
+  ['a put and a merge of a field', 1, putting, merging],
+  ['a put and an increment', 0, putting, counting],
+  ['two increments', 0, counting, counting],
+  [
+    'a put with an old context and an increment',
+    1,
+    (cluster, node) => cluster.put(node, 'k', '{}', { context: '' }),
+    counting,
+  ],
+])('counts %s as %i conflicts', (_name, conflicts, here, there) =>
+  onCluster({ us: 1, eu: 1 }, async (cluster) => {
+    await cluster.put('us-1', 'k', '{"a":0}');
+    await cluster.settle();
+    await Promise.all([here(cluster, 'us-1'), there(cluster, 'eu-1')]);
+    await cluster.settle();
+    await counting(cluster, 'eu-1');
+    await cluster.settle();
+    expect(cluster.node('us-1').figures().conflicts).toBe(conflicts);
+  }),
+);
+
+it('writes, imports and backs up notes only once the upgrade is finished', () =>
+  onCluster(
+    { us: 1 },
+    async (cluster) => {
+      cluster.crash('us-1');
+      cluster.member('us-1').protocol = LIVES_SINCE;
+      await cluster.start('us-1');
+      const { service } = cluster.node('us-1');
+      const value = {
+        store: 'far.abcd',
+        sequence: 1,
+        timeMs: 5,
+        body: '',
+        contentType: 'text/plain',
+        expiresAtMs: null,
+      };
+      const imported = {
+        namespace: 'default',
+        key: 'far',
+        vector: { 'far.abcd': 1 },
+        siblings: [{ ...value, notes: 'AA==' }],
+      };
+      const observed = async () => {
+        await cluster.put('us-1', 'k', '{}');
+        await merge(cluster, 'us-1', { a: 1 });
+        await service.backups.start({ target: 'file:///backups' }, optionsOf());
+        await cluster.settle();
+        return [
+          hasNotes(decodeRecord(cluster.disk('us-1').durableRecord(recordKey(namespaceIdFor('default', 1), 'k'))!)),
+          Math.max(...[...cluster.simulated.backups.objects.values()].map((bytes) => bytes[0]!)),
+          await codeOf(service.recordImport.importRecords([imported], optionsOf())),
+        ];
+      };
+      expect(await observed()).toEqual([false, 2, 'UPGRADE_NOT_READY']);
+      await service.upgrade.finish(optionsOf());
+      expect(await observed()).toEqual([true, 3, 'no error']);
+    },
+    (cluster) => {
+      cluster.member('us-1').protocol = MERGING_SINCE;
+    },
+  ));

@@ -1,0 +1,293 @@
+import type { Context } from '@meridian/core/causality/context';
+import type { Sibling } from '@meridian/core/causality/record';
+import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
+import type { RecordWriter } from '@meridian/core/changes/record-writer';
+import type { Edit } from '@meridian/core/edits/edit';
+import { mediaOf } from '@meridian/core/objects/object-types';
+import { CONTEXT_TALLIES_MAX } from '@meridian/core/shown/contexts';
+import { holdsValue } from '@meridian/core/shown/key-parts';
+import type { WholeValue } from '@meridian/core/shown/whole-values';
+import { FIELDS, type History, type Step } from './histories.ts';
+import { begins, holds, Judge, type Law, type Value, type View, type Write } from './laws.ts';
+import { isDead, Replica } from './replica.ts';
+
+const NEVER = Number.POSITIVE_INFINITY;
+const STEP_MS = 30;
+/** More increments than a count remembers. */
+const BURST = 9;
+
+/** What a client has last read or saved. */
+interface Held extends Value {
+  readonly context: Context;
+  readonly saw: ReadonlySet<Write>;
+  readonly isPart: boolean;
+  readonly own?: Write;
+}
+
+type Act = (writer: RecordWriter) => ReturnType<RecordWriter['edit' | 'overwrite']>;
+
+/** Plays a history on replicas of the real core, and has each judged whenever it changes. */
+export class HistoryRun {
+  /** The first complaint for each broken law. */
+  readonly broken = new Map<Law, string>();
+  readonly story: string[] = [];
+  readonly #history: History;
+  readonly #replicas: readonly Replica[];
+  /** The writes that have reached each replica. */
+  readonly #has: ReadonlySet<Write>[];
+  readonly #clients: (Held | undefined)[] = [];
+  #nowMs = 10_000;
+  #increments = 0;
+
+  constructor(history: History) {
+    const { aheadMs, isLww, setting, steps, workload } = history;
+    this.#history = history;
+    this.#replicas = aheadMs.map((ms, at) => new Replica(at, isLww, () => this.#nowMs + ms));
+    this.#has = aheadMs.map(() => new Set());
+    for (const replica of this.#replicas) replica.isUpgraded = setting !== 'upgrade' && setting !== 'old-record';
+    for (const step of steps) {
+      this.#nowMs += STEP_MS;
+      this.#actions[step.action]!(step);
+    }
+    this.#heal();
+    if (workload.mustEnd && this.#view(0).values.some(({ endMs }) => endMs === NEVER))
+      this.#complain('ends', 'the counter has no lifetime');
+    for (const ms of workload.hasTtls ? [1_100, 5_000] : []) {
+      this.#nowMs += ms;
+      this.#judge(0);
+    }
+  }
+
+  readonly #actions: Readonly<Record<string, (step: Step) => unknown>> = {
+    wait: ({ waitMs }) => (this.#nowMs += waitMs),
+    send: ({ at, to }) => {
+      this.#tell(`${at} reaches ${to}`);
+      this.#send(at, to);
+    },
+    heal: () => this.#heal(),
+    upgrade: ({ at }) => {
+      this.#tell(`${at} turns the new format on`);
+      this.#replicas[at]!.isUpgraded = true;
+      if (this.#history.setting === 'old-record') this.#clients.length = 0;
+    },
+    collect: ({ at }) => {
+      const isEverywhere = this.#has.every((has) => has.symmetricDifference(this.#has[at]!).size === 0);
+      if (!isEverywhere || !isDead(this.#replicas[at]!.bytes, this.#nowMs)) return;
+      this.#tell(`${at} removes the record`);
+      this.#replicas[at]!.remove();
+    },
+    merge: ({ at, field, value }) => this.#set(at, field, value),
+    create: ({ at, field, value, ttlMs }) => this.#set(at, field, value, true, ttlMs),
+    remove: ({ at, field }) => this.#set(at, field, null),
+    reset: ({ at, isUsual }) => this.#set(at, 'n', isUsual ? null : 0),
+    clear: ({ at }) => {
+      const about = { sets: [...FIELDS, 'n'], replaces: () => true };
+      this.#write(at, 'remove the inner object', edit({ kind: 'merge', patch: this.#bytesOf(null) }), about);
+    },
+    touch: ({ at, ttlMs = null }) => this.#write(at, 'touch', edit({ kind: 'touch', ttlMs }), { setsEnd: true }),
+    widen: ({ at }) => {
+      const fields = Array.from({ length: CONTEXT_TALLIES_MAX + 1 }, (_, index) => [`x${index}`, 1]);
+      const steps = this.#bytesOf(Object.fromEntries(fields));
+      this.#write(at, 'count in many fields', edit({ kind: 'increment-fields', steps }), { creates: true });
+    },
+    add: (step) => this.#add(step),
+    // A rate limiter: INCR, and EXPIRE if that has created the key.
+    hit: (step) => {
+      if (!begins(this.#add(step)!)) return;
+      if (step.isUsual) this.#actions.send!(step);
+      this.#actions.touch!({ ...step, ttlMs: 1_000 });
+    },
+    put: ({ at, field, value, ttlMs = NEVER }) => {
+      const [body, facts] = this.#history.workload.isNumber ? [0, []] : [{ [field]: value }, [{ field, value }]];
+      const endMs = this.#replicas[at]!.nowMs() + ttlMs;
+      const about = { isWhole: true, creates: true, setsEnd: true, endMs, facts, replaces: () => true };
+      this.#write(at, `put ${brief(body)}`, this.#overwrite(body, endMs), about);
+    },
+    delete: ({ at }) =>
+      holdsValue(this.#replicas[at]!.record) && this.#write(at, 'delete', this.#overwrite(null, NEVER), DELETE),
+    read: (step) => this.#read(step),
+    save: (step) => this.#save(step),
+    update: (step) => {
+      this.#read({ ...step, client: 2 });
+      this.#save({ ...step, client: 2 });
+    },
+    drain: ({ at, client }) => {
+      const held = this.#clients[client];
+      // A node refuses such a delete if it cannot get what the client has read.
+      if (!held || held.isPart || ((this.#history.isLww || held.own) && !held.saw.isSubsetOf(this.#has[at]!))) return;
+      const act = this.#overwrite(null, NEVER, held.context);
+      this.#write(at, `client ${client} deletes what it has read`, act, { ...DELETE, saw: held.saw });
+    },
+  };
+
+  #set(at: number, field: string, value: string | number | null, create = false, ttlMs?: number): void {
+    const patch = this.#bytesOf({ [field]: value });
+    const act = edit({ kind: 'merge', patch, create, ttlMs, type: this.#history.workload.type });
+    this.#write(at, `merge ${brief({ [field]: value })}${create ? ' with create' : ''}`, act, {
+      creates: create,
+      sets: [field],
+      setsEnd: ttlMs !== undefined,
+      facts: value ? [{ field, value }] : [],
+      replaces: (fact) => fact.field === field,
+    });
+  }
+
+  #add({ at, ttlMs, isUsual }: Step): Write | undefined {
+    const { isNumber, type, first } = this.#history.workload;
+    const by = 4 ** this.#increments++;
+    const amounts = [by, ...Array<number>(first === 'widen' && isUsual ? BURST : 0).fill(0)];
+    const editOf = (n: number): Edit =>
+      isNumber
+        ? { kind: 'increment', by: n, ttlMs }
+        : { kind: 'increment-fields', steps: this.#bytesOf({ n }), ttlMs, type };
+    const act: Act = (writer) => amounts.map((amount) => writer.edit(editOf(amount)))[0];
+    return this.#write(at, `add ${amounts.join(', ')}`, act, {
+      creates: true,
+      isBurst: amounts.length > 1,
+      facts: [{ field: 'n', by }],
+    });
+  }
+
+  #read({ at, client, isUsual }: Step): void {
+    const [winner, second] = this.#view(at).values;
+    const isPart = isUsual && second !== undefined;
+    const context = this.#replicas[at]!.context(isPart);
+    this.#clients[client] = winner && { ...winner, isPart, saw: this.#known(at), context };
+    this.#tell(`at ${at}: client ${client} reads ${brief(winner?.body)}${isPart ? ' with its valueContext' : ''}`);
+  }
+
+  /** Writes back what the client has read or last saved, with one field changed. */
+  #save({ at, client, field, value, asksRefusal }: Step): void {
+    const [held, replica] = [this.#clients[client], this.#replicas[at]!];
+    // A node first fetches the client's last write.
+    if (!held || held.endMs <= replica.nowMs() || (held.own && !this.#has[at]!.has(held.own))) return;
+    const { saw, endMs, isPart, context } = held;
+    const body = { ...held.body, [field]: value };
+    const name = `client ${client} saves ${brief(body)}${asksRefusal ? ' unless that is a conflict' : ''}`;
+    const own = this.#write(at, name, this.#overwrite(body, endMs, context, asksRefusal), {
+      ...{ isWhole: true, creates: true, isPart, body, saw, endMs },
+      facts: held.body[field] === value ? [] : [{ field, value }],
+      replaces: (fact) => !holds(body, fact) && (!isPart || holds(held.body, fact)),
+    });
+    if (own)
+      this.#clients[client] = {
+        ...held,
+        body,
+        own,
+        saw: new Set([...saw, own]),
+        context: replica.contextAfter(context),
+      };
+    else if (!asksRefusal) this.#complain('taken', `${name} is refused`);
+  }
+
+  #overwrite(json: unknown, endMs: number, context?: Context, asksRefusal = false): Act {
+    const [body, contentType] =
+      json === null ? [null, ''] : [this.#bytesOf(json), mediaOf(this.#history.workload.type ?? 'json')];
+    const value = { body, contentType, expiresAtMs: endMs === NEVER ? null : endMs, session: EMPTY_VECTOR };
+    return (writer) => writer.overwrite(context, value, asksRefusal);
+  }
+
+  #write(at: number, name: string, act: Act, about: Partial<Write>): Write | undefined {
+    const [replica, met, before] = [this.#replicas[at]!, this.#has[at]!, this.#view(at)];
+    // An edit that has to make the object around its field writes that object again, which ends a conflict about it.
+    const makesInner = this.#history.workload.isNested && !about.isWhole && !jsonOf(replica.values()[0])?.inner;
+    const { answer, isStored } = replica.write(act);
+    if (!isStored) {
+      this.#tell(`at ${at}: ${name} is refused`);
+      if (about.saw?.symmetricDifference(met).size === 0) this.#complain('taken', `${name} is refused`);
+      return undefined;
+    }
+    const endMs = (typeof answer === 'object' ? answer.expiresAtMs : null) ?? NEVER;
+    const write: Write = {
+      ...{ name: `"${name}"`, timeMs: replica.nowMs(), saw: this.#known(at), met, before, facts: [], endMs },
+      ...about,
+      replaces: (fact) => makesInner || (about.replaces?.(fact) ?? false),
+    };
+    this.#has[at] = new Set([...met, write]);
+    this.#tell(`at ${at}: ${name}${until(write.endMs)}`);
+    this.#judge(at);
+    return write;
+  }
+
+  #send(from: number, to: number): void {
+    const replica = this.#replicas[to]!;
+    replica.bytes = replica.mergedWith(this.#replicas[from]!);
+    this.#has[to] = this.#has[to]!.union(this.#has[from]!);
+    this.#judge(to);
+  }
+
+  #heal(): void {
+    this.#tell('all meet');
+    const [last, ...others] = this.#replicas.toReversed();
+    const inOtherOrder = last!.mergedWith(...others);
+    for (const from of [1, 2]) this.#send(from, 0);
+    for (const to of [1, 2]) this.#send(0, to);
+    const records = [inOtherOrder, ...this.#replicas.map(({ bytes }) => bytes)];
+    const mayBeRemoved = this.#history.setting === 'removal' && records.every((one) => isDead(one, this.#nowMs));
+    if (!mayBeRemoved && new Set(records.map((bytes) => bytes?.toBase64())).size > 1)
+      this.#complain('agree', 'the records differ');
+  }
+
+  /** The writes that a replica has, and those that their clients had read elsewhere. */
+  #known(at: number): ReadonlySet<Write> {
+    return [...this.#has[at]!].reduce((all, { saw }) => all.union(saw), this.#has[at]!);
+  }
+
+  #judge(at: number): void {
+    const { workload, aheadMs } = this.#history;
+    const has = this.#has[at]!;
+    // A client can carry what it has read to a replica that lacks it. That replica is judged once it has caught up.
+    if (this.#known(at).size > has.size) return;
+    const view = this.#view(at);
+    const clocks = {
+      latestMs: this.#nowMs + Math.max(...aheadMs),
+      skewMs: Math.max(...aheadMs) - Math.min(...aheadMs),
+    };
+    for (const [law, why] of new Judge(workload, [...has], view, clocks).complaints()) {
+      const shown = view.values.map(({ body, endMs }) => brief(body) + until(endMs)).join(' | ') || 'nothing';
+      this.#complain(law, `${why}: at ${this.#nowMs} replica ${at} shows ${shown}`);
+    }
+  }
+
+  #view(at: number): View {
+    const { isNumber, isNested } = this.#history.workload;
+    const plain = (value: Sibling & Pick<WholeValue, 'conflicts'>): Value => ({
+      body: isNumber ? { n: jsonOf(value) } : isNested ? (jsonOf(value).inner ?? {}) : jsonOf(value),
+      endMs: value.expiresAtMs ?? NEVER,
+      conflicts: value.conflicts?.flat() ?? [],
+    });
+    const values = this.#replicas[at]!.values().map(plain);
+    return { values, all: [...values, ...this.#replicas[at]!.ledger().map(plain)] };
+  }
+
+  #bytesOf(json: unknown): Uint8Array {
+    return Buffer.from(JSON.stringify(this.#history.workload.isNested ? { inner: json } : json));
+  }
+
+  #tell(line: string): void {
+    this.story.push(`${this.#nowMs} ${line}`);
+  }
+
+  #complain(law: Law, why: string): void {
+    if (!this.broken.has(law)) this.broken.set(law, why);
+  }
+}
+
+const DELETE = { isWhole: true, deletes: true, replaces: () => true };
+
+function edit(made: Edit): Act {
+  return (writer) => writer.edit(made);
+}
+
+function jsonOf(value: Sibling | undefined) {
+  return value?.body && JSON.parse(Buffer.from(value.body).toString());
+}
+
+/** Leaves out the fields that only make an object wide. */
+function brief(json: unknown): string {
+  return JSON.stringify(json, (name, value) => (name.startsWith('x') ? undefined : value)) ?? 'nothing';
+}
+
+function until(endMs: number): string {
+  return endMs === NEVER ? '' : ` (ends at ${endMs})`;
+}

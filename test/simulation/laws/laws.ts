@@ -1,0 +1,212 @@
+// The laws of merging, as a user would state them. They know only what clients have sent, what those were answered, and which writes have
+// reached a replica. They look into no record and no context.
+
+import { FIELDS, type Workload } from './histories.ts';
+
+export const LAWS = {
+  agree: 'Replicas that have the same writes agree, in whatever order they got them.',
+  once: 'No increment counts twice, and nothing shows that nobody wrote.',
+  kept: 'What was written shows, at least as a conflict, until somebody who saw it replaces it or its lifetime ends.',
+  alone: 'Writing back what was read changes only the fields that the client has changed.',
+  few: 'A write adds at most one value.',
+  gone: 'Nothing of an ended or deleted key shows in a later one, and neither does its lifetime.',
+  ends: 'A key ends if all who created it gave it a lifetime.',
+  taken: 'A put is refused only if its client asks for that. No write is if its replica has just what the client read.',
+};
+
+export type Law = keyof typeof LAWS;
+export type Body = Readonly<Record<string, string | number>>;
+
+export interface Value {
+  readonly body: Body;
+  readonly endMs: number;
+  /** The names of the fields that the answer lists as conflicts. */
+  readonly conflicts: readonly string[];
+}
+
+/** What a read gives, and `all` of that together with the ledger. */
+export interface View {
+  readonly values: readonly Value[];
+  readonly all: readonly Value[];
+}
+
+/** A field's value, or an increment. The increments of a history are powers of 4, so a sum tells which it has, and how often. */
+export interface Fact {
+  readonly field: string;
+  readonly value?: string | number;
+  readonly by?: number;
+}
+
+export interface Write {
+  readonly name: string;
+  /** By the clock of its replica. */
+  readonly timeMs: number;
+  /** When its client was told that the key ends. */
+  readonly endMs: number;
+  /** The writes that its client had seen. */
+  readonly saw: ReadonlySet<Write>;
+  /** The writes that its replica had. */
+  readonly met: ReadonlySet<Write>;
+  readonly before: View;
+  readonly facts: readonly Fact[];
+  /** Whether it is meant to replace a fact that it saw. */
+  readonly replaces: (fact: Fact) => boolean;
+  /** The fields that a merge sets or removes. */
+  readonly sets?: readonly string[];
+  /** What was written back after a read. */
+  readonly body?: Body;
+  /** It is a put or a delete. */
+  readonly isWhole?: boolean;
+  /** It has the context of one of several values. */
+  readonly isPart?: boolean;
+  /** It increments more often than an object with many counters remembers. */
+  readonly isBurst?: boolean;
+  readonly deletes?: boolean;
+  readonly setsEnd?: boolean;
+  /** It would create a key that is absent. */
+  readonly creates?: boolean;
+}
+
+export function holds(body: Body, { field, value, by }: Fact): boolean {
+  return by ? Math.floor(Number(body.n ?? 0) / by) % 4 > 0 : body[field] === value;
+}
+
+const shows = (values: readonly Value[], fact: Fact) => values.some(({ body }) => holds(body, fact));
+const areConcurrent = (one: Write, other: Write) => one !== other && !one.saw.has(other) && !other.saw.has(one);
+export const begins = ({ creates, before }: Write) => creates === true && before.values.length === 0;
+
+type WrittenFact = Fact & { readonly write: Write };
+
+export interface Clocks {
+  /** The time by the clock that is furthest ahead. */
+  readonly latestMs: number;
+  /** How far the clocks are apart. */
+  readonly skewMs: number;
+}
+
+/** Judges what one replica shows, by the writes that have reached it. */
+export class Judge {
+  readonly #workload: Workload;
+  readonly #writes: readonly Write[];
+  readonly #view: View;
+  readonly #clocks: Clocks;
+  readonly #facts: readonly WrittenFact[];
+  readonly #wholes: readonly Write[];
+  readonly #deletes: readonly Write[];
+  readonly #former: ReadonlySet<Write>;
+  readonly #present: readonly Write[];
+
+  constructor(workload: Workload, writes: readonly Write[], view: View, clocks: Clocks) {
+    this.#workload = workload;
+    this.#writes = writes;
+    this.#view = view;
+    this.#clocks = clocks;
+    this.#facts = writes.flatMap((write) => write.facts.map((fact) => ({ ...fact, write })));
+    this.#wholes = writes.filter(({ isWhole }) => isWhole);
+    this.#deletes = writes.filter(({ deletes }) => deletes);
+    this.#former = new Set(writes.filter(begins).flatMap((birth) => this.#writesOfKeyBefore(birth)));
+    this.#present = writes.filter((write) => !write.deletes && !this.#former.has(write));
+  }
+
+  *complaints(): Generator<readonly [Law, string]> {
+    const { values } = this.#view;
+    for (const { body, endMs } of values) {
+      const held = this.#facts.filter((fact) => holds(body, fact));
+      if (Number(body.n ?? 0) !== held.reduce((sum, { by = 0 }) => sum + by, 0))
+        yield ['once', 'the sum is not one of increments'];
+      for (const field of FIELDS)
+        if (field in body && !held.some((fact) => fact.field === field)) yield ['once', `nobody wrote this ${field}`];
+      if (this.#former.size > 0 && !this.#present.some((write) => write.endMs === endMs))
+        yield ['gone', 'no writer of this key was told that end'];
+    }
+    // A conflict in a field lists an object once for each party, so values are counted only while there is none.
+    if (values.every(({ conflicts }) => conflicts.length === 0) && values.length > this.#writes.length)
+      yield ['few', `${this.#writes.length} writes have left ${values.length} values`];
+    for (const fact of this.#facts) yield* this.#complaintsAbout(fact);
+  }
+
+  *#complaintsAbout(fact: WrittenFact): Generator<readonly [Law, string]> {
+    const { write } = fact;
+    const { values, all } = this.#view;
+    const replacers = this.#writes.filter((one) => one.saw.has(write) && one.replaces(fact));
+    const isCopied = this.#writes.some((one) => one !== write && one.body && holds(one.body, fact));
+    const isOver = this.#former.has(write) || replacers.some(({ deletes }) => deletes);
+    // Where the store cannot tell which increments a client had seen, they may become a conflict.
+    const isUnclear = this.#writes.some((one) => one.isBurst && this.#wholes.some((whole) => !whole.saw.has(one)));
+    if (isOver && !isCopied && !this.#workload.repeats && shows(isUnclear ? values.slice(0, 1) : values, fact))
+      yield ['gone', `${write.name} was over`];
+
+    if (values[0] && !isUnclear && this.#isOrderly()) {
+      const wins = holds(values[0].body, fact);
+      if (wins && isCopied && replacers.some((one) => one.sets && !this.#hasRival(one, fact.field)))
+        yield ['alone', `${write.name} was replaced and is back`];
+      if (!wins && shows(all, fact) && replacers.length === 0 && !this.#hasRival(write, fact.field))
+        yield ['alone', `${write.name} has lost without a rival`];
+    }
+    if (!shows(all, fact) && replacers.length === 0 && !this.#mayBeGone(fact)) yield ['kept', `${write.name} is lost`];
+  }
+
+  /** The writes that knew nothing of this beginning or a later one, if each was deleted or had been told that it ends before. */
+  #writesOfKeyBefore(birth: Write): readonly Write[] {
+    const [writes, deletes] = [this.#writes, this.#deletes];
+    const isLater = (one: Write) => one.met.has(birth) || (one.timeMs >= birth.timeMs && !birth.met.has(one));
+    const later = writes.filter((one) => begins(one) && isLater(one));
+    const old = writes.filter((write) => !write.deletes && !later.some((one) => one === write || write.met.has(one)));
+    // Clocks that differ cannot tell which of two beginnings was the earlier.
+    const isClose = (one: Write) => one !== birth && Math.abs(one.timeMs - birth.timeMs) <= this.#clocks.skewMs;
+    if (writes.some((one) => begins(one) && isClose(one) && !one.met.has(birth) && !birth.met.has(one))) return [];
+    // A client has read the old key, and written it back into the new one.
+    if (writes.some((write) => write.body && !old.includes(write) && !later.some((one) => write.saw.has(one))))
+      return [];
+    if (old.every(({ endMs }) => endMs <= birth.timeMs - this.#clocks.skewMs)) return old;
+    // A write that can create the key outlives a delete that had not seen it. The two keys are one if somebody wrote while both were alive.
+    const isAliveIn = (known: ReadonlySet<Write>) =>
+      old.some((one) => one.creates && known.has(one) && !deletes.some((by) => known.has(by) && by.saw.has(one)));
+    const wereOne = writes.some(({ met }) => later.some((one) => met.has(one)) && isAliveIn(met));
+    return wereOne || isAliveIn(new Set(writes)) ? [] : old;
+  }
+
+  /** Whether there is one line of whole values, so that it is clear which fields the winner must have. */
+  #isOrderly(): boolean {
+    if (this.#workload.repeats || this.#workload.hasTtls || this.#deletes.length > 0) return false;
+    // If a replica lacks the value that a client replaces, timestamps may decide between the two.
+    if (this.#clocks.skewMs > 0 && this.#wholes.some(({ saw, met }) => !saw.isSubsetOf(met))) return false;
+    const ofAllFields = this.#writes.filter(({ isWhole, sets = [] }) => isWhole || sets.length > 1);
+    return !ofAllFields.some((one) => this.#wholes.some((other) => areConcurrent(one, other)));
+  }
+
+  #hasRival(of: Write, field: string): boolean {
+    const competes = ({ sets, isWhole, body, facts }: Write) =>
+      sets?.includes(field) || (isWhole && !body) || (facts[0]?.field === field && !of.facts[0]?.by);
+    return this.#writes.some((one) => areConcurrent(one, of) && competes(one));
+  }
+
+  /** The reasons for which a fact may be gone that nobody has replaced. The guide names each. */
+  #mayBeGone(fact: WrittenFact): boolean {
+    const { write } = fact;
+    const writes = this.#writes;
+    if (this.#former.has(write)) return true;
+    // It was gone already where somebody wrote, and that was judged then.
+    if (writes.some(({ met, before }) => met.has(write) && (!shows(before.all, fact) || before.values.length === 0)))
+      return true;
+    // A plain merge needs its key. So it goes with a delete that it had not seen, or if somebody saw the key end.
+    const endsKey = (one: Write) => one.deletes || (begins(one) && one.met.size > 0);
+    if (!write.creates && writes.some((one) => endsKey(one) && !write.saw.has(one))) return true;
+    // A key has one lifetime, so one that was given concurrently counts too.
+    const isProlonged = (one: Write) =>
+      this.#deletes.length === 0 && writes.some((other) => other.setsEnd && other.saw.has(one));
+    if (this.#present.some((one) => one.endMs <= this.#clocks.latestMs && !isProlonged(one))) return true;
+    return this.#isSameContentReplaced(fact);
+  }
+
+  /** A merge in another region, or on another sibling, replaces the field of a put too if it has replaced the same content. */
+  #isSameContentReplaced(fact: WrittenFact): boolean {
+    const carries = (put: Write) =>
+      put === fact.write || (put.body && put.saw.has(fact.write) && (put.isPart || holds(put.body, fact)));
+    const isElsewhere = (merge: Write, put: Write) =>
+      [put, ...put.saw].some((other) => !other.met.has(merge) && !merge.met.has(other)) ||
+      this.#wholes.some((other) => areConcurrent(other, put) && merge.saw.has(other));
+    const merges = this.#writes.filter(({ sets, before }) => sets?.includes(fact.field) && shows(before.values, fact));
+    return this.#wholes.some((put) => carries(put) && merges.some((one) => !put.saw.has(one) && isElsewhere(one, put)));
+  }
+}

@@ -1,0 +1,96 @@
+import type { Context } from '@meridian/core/causality/context';
+import { mergeRecords } from '@meridian/core/causality/merge';
+import type { Sibling, VersionedRecord } from '@meridian/core/causality/record';
+import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
+import { checkChanges } from '@meridian/core/changes/check-changes';
+import { RecordWriter } from '@meridian/core/changes/record-writer';
+import type { Sequence, StoreId } from '@meridian/core/ids';
+import { recordBefore } from '@meridian/core/replication/removal';
+import { contextAfter, contextOfAll, contextOfValue } from '@meridian/core/shown/contexts';
+import { ShownKey } from '@meridian/core/shown/shown-key';
+import { hiddenValues, shownValues, type WholeValue } from '@meridian/core/shown/whole-values';
+import { NO_PACKING } from '@meridian/core/wire/packed-value.testing';
+import { decodeRecord, encodeRecord, recordDeadFromMs } from '@meridian/core/wire/record-codec';
+
+/** One store's copy of a key. It is the only part of this check that touches records and contexts. */
+export class Replica {
+  bytes: Uint8Array | undefined;
+  isUpgraded = false;
+  readonly nowMs: () => number;
+  readonly #store: StoreId;
+  readonly #isLww: boolean;
+  #sequence = 0;
+  #removed = EMPTY_VECTOR;
+
+  constructor(at: number, isLww: boolean, nowMs: () => number) {
+    this.#store = `store${at}.a` as StoreId;
+    this.#isLww = isLww;
+    this.nowMs = nowMs;
+  }
+
+  get record(): VersionedRecord | undefined {
+    return this.bytes && decodeRecord(this.bytes);
+  }
+
+  get #showing() {
+    return { nowMs: this.nowMs(), isLww: this.#isLww, unpack: NO_PACKING.unpack };
+  }
+
+  values(): readonly WholeValue[] {
+    return shownValues(this.record, this.#showing);
+  }
+
+  ledger(): readonly Sibling[] {
+    const record = this.#isLww ? this.record : undefined;
+    if (!record) return [];
+    return [...hiddenValues(new ShownKey(record, this.#showing)), ...record.ledger.map(({ sibling }) => sibling)];
+  }
+
+  context(isOfWinner: boolean): Context {
+    return isOfWinner
+      ? contextOfValue(this.record!, this.values()[0]!, NO_PACKING.unpack, this.isUpgraded)
+      : contextOfAll(this.record);
+  }
+
+  /** The context in the answer to this store's last write. */
+  contextAfter(sent: Context): Context {
+    return contextAfter(this.record!, sent, { store: this.#store, sequence: this.#sequence as Sequence });
+  }
+
+  write<Answer>(act: (writer: RecordWriter) => Answer): { readonly answer: Answer; readonly isStored: boolean } {
+    const writer = new RecordWriter(this.record ?? recordBefore(this.#removed), {
+      firstDot: { store: this.#store, sequence: (this.#sequence + 1) as Sequence },
+      wallMs: this.nowMs(),
+      session: EMPTY_VECTOR,
+      ledgerPolicy: this.#isLww ? { keepMs: 1e9 } : undefined,
+      packing: NO_PACKING,
+      mayWriteChanges: true,
+      mayWriteNotes: this.isUpgraded,
+    });
+    const answer = act(writer);
+    const { record, steps } = writer;
+    if (steps > 0) this.bytes = encodeRecord(record!);
+    // An import must accept all that a store writes.
+    if (steps > 0 && record?.changes) checkChanges(this.record!.changes!, record.vector);
+    this.#sequence += steps;
+    return { answer, isStored: steps > 0 };
+  }
+
+  /** What this store would hold after it has merged these records. */
+  mergedWith(...others: readonly Replica[]): Uint8Array | undefined {
+    return others.reduce((held, { bytes, record }) => {
+      if (!record) return held;
+      const merged = mergeRecords(held && decodeRecord(held), record, this.#removed);
+      return !merged.changed ? held : merged.isIncoming ? bytes : encodeRecord(merged.record);
+    }, this.bytes);
+  }
+
+  remove(): void {
+    this.#removed = this.record?.vector ?? this.#removed;
+    this.bytes = undefined;
+  }
+}
+
+export function isDead(bytes: Uint8Array | undefined, nowMs: number): boolean {
+  return !bytes || (recordDeadFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= nowMs;
+}
