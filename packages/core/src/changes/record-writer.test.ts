@@ -123,6 +123,20 @@ describe('a conflict in a field', () => {
   });
 });
 
+it.each([put({}), merge({ a: 9, b: 9 })])(
+  'keeps both losers in the ledger if a put and a merge have each lost a field',
+  (act) => {
+    const replicas = new Replicas(true);
+    replicas.write(0, put({ a: 0, b: 0 }));
+    const context = replicas.context();
+    replicas.write(0, merge({ a: 1 }), merge({ a: 2, b: 2 }), put({ a: 3, b: 3 }, undefined, context), act);
+    expect(replicas.hidden()).toEqual([
+      { a: 3, b: 3 },
+      { a: 2, b: 2 },
+    ]);
+  },
+);
+
 describe('an edit of concurrent values', () => {
   it.each([
     [merge({ items: { milk: 1 } }), { milk: 1 }, { tea: 5, milk: 1 }],

@@ -2,7 +2,7 @@ import { type Dot, dotText } from '../causality/dot.ts';
 import type { StoreId } from '../ids.ts';
 import { Memo } from '../objects/memo.ts';
 import { namesIn, type Path } from '../objects/paths.ts';
-import type { Choose, Rival, ShownObject } from '../objects/shown-object.ts';
+import { type Choose, PUT_PARTY, type Rival, type ShownObject } from '../objects/shown-object.ts';
 import { plainBytesOf } from '../wire/packed-value.ts';
 import type { ShownValue } from './shown-key.ts';
 
@@ -34,7 +34,7 @@ const remembered = new Memo<ObjectVersions>(
 /** Writes out the object of a value. Without `withLosers`, only the winner is set. */
 export function writtenOut({ sources }: ShownValue, object: ShownObject, withLosers: boolean): ObjectVersions {
   const compute = (): ObjectVersions =>
-    withLosers ? versionsOf(object) : { winner: object.json(), conflicts: [], losers: [] };
+    withLosers ? versionsOf(object, sources[0]?.dot) : { winner: object.json(), conflicts: [], losers: [] };
   const pages = object.changes.pagesOfFields(object.root.path).map(({ bytes }) => bytes);
   const bytes = pages.reduce(
     (sum, { length }) => sum + length,
@@ -51,7 +51,7 @@ export function writtenOut({ sources }: ShownValue, object: ShownObject, withLos
   });
 }
 
-function versionsOf(object: ShownObject): ObjectVersions {
+function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
   const paths = new Set<Path>();
   const parties = new Map<string, Rival>();
   const winner = object.json((path, [first, ...others]) => {
@@ -65,7 +65,9 @@ function versionsOf(object: ShownObject): ObjectVersions {
     .map(({ party, dot, timeMs, writer }) => {
       const choose: Choose = (_path, rivals) =>
         rivals.findLast((rival) => rival.party === party) ?? (rivals[0] as Rival);
-      return { body: object.json(choose), dot, timeMs, writer };
+      // A put and a merge can each lose a field to the other. The ledger keeps one value for each dot.
+      const isTaken = party === PUT_PARTY && dot.sequence === parties.get(dot.store)?.dot.sequence;
+      return { body: object.json(choose), dot: isTaken && put ? put : dot, timeMs, writer };
     });
   return { winner, conflicts: [...paths].sort().map(namesIn), losers };
 }
