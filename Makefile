@@ -4,7 +4,7 @@ export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
 
 # `make chaos` checks real processes while they have faults (test/chaos). SHAPE, MIX, REGIONS,
 # SECONDS_EACH and SEED are options.
-.PHONY: run check test test-long lint package bench sim soak chaos format clean
+.PHONY: run check test test-long lint package bench duel sim soak chaos format clean
 run: .stamp-install
 	@exec npm run --silent demo -- $(if $(ENGINE),--engine $(ENGINE))
 # Lint and the unit tests.
@@ -24,6 +24,9 @@ package: .stamp-install
 	@npm run --silent package
 bench: .stamp-install
 	@npm run --silent bench
+# The processor time of requests, beside the last release or the built checkout OLD. ONLY and ROUNDS are options.
+duel: .stamp-install
+	@exec npm run --silent duel -- $(if $(OLD),--old $(OLD)) $(if $(ONLY),--only $(ONLY)) $(if $(ROUNDS),--rounds $(ROUNDS))
 sim: .stamp-install
 	@npm run --silent sim -- $(if $(KIND),--kind $(KIND)) $(if $(SEED),--seed $(SEED)) $(if $(SEEDS),--seeds $(SEEDS))
 # Random seeds of all simulations. MINUTES, JOBS and KIND are options.

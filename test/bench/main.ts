@@ -23,7 +23,6 @@ import { redisPart } from './parts/redis.ts';
 import { redisChannelsPart } from './parts/redis-channels.ts';
 import { redisScriptsPart } from './parts/redis-scripts.ts';
 import { regionsPart } from './parts/regions.ts';
-import { releasePart } from './parts/release.ts';
 import { roundsPart } from './parts/rounds.ts';
 import { scalingPart } from './parts/scaling.ts';
 import { strongPart } from './parts/strong.ts';
@@ -38,7 +37,6 @@ const EXIT = { done: 0, failed: 1, usage: 2, interrupted: 130 } as const;
 const PART: Readonly<Record<PartName, Part>> = {
   get: getPart,
   put: putPart,
-  release: releasePart,
   redis: redisPart,
   'redis-channels': redisChannelsPart,
   'redis-scripts': redisScriptsPart,

@@ -3,7 +3,6 @@ import { parseArgs } from 'node:util';
 export const PARTS = [
   'get',
   'put',
-  'release',
   'redis',
   'redis-channels',
   'redis-scripts',
@@ -58,7 +57,7 @@ export interface Options {
   readonly isJson: boolean;
 }
 
-export const HELP = `Compares Meridian with a bare Fastify route, with its releases, with Garage and Valkey, and with etcd and pgbench if they are installed, and prints the ratios.
+export const HELP = `Compares Meridian with a bare Fastify route, with Garage and Valkey, and with etcd and pgbench if they are installed, and prints the ratios.
 
   npm run bench                    run all parts, in about an hour
   npm run bench -- --quick         run all parts faster, and less precisely

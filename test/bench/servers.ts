@@ -5,11 +5,11 @@ import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { releasedProgram } from '../released/program.ts';
-import { FIRST, type Release } from '../released/releases.ts';
+import type { Release } from '../released/releases.ts';
 import { layoutIn } from '../support/layout-in-file.ts';
 import { HttpClient } from './http-client.ts';
 import { freeBasePort } from './ports.ts';
-import { environment, ROOT, type Session } from './session.ts';
+import { ROOT, type Session } from './session.ts';
 import { keyOf, VALUE } from './workload.ts';
 
 export const MERIDIAN = join(ROOT, 'bin', 'meridian');
@@ -129,11 +129,7 @@ async function startIn(
 ): Promise<Server> {
   const serve = ['serve', '--cluster', file, '--node', name, ...args];
   const program = release === undefined ? MERIDIAN : await releasedProgram(release);
-  // The first release refuses these settings. It stops at once, and refuses no requests for load.
-  const child =
-    release === FIRST
-      ? startLogged(session, folder, serve, program, { ...environment(), MERIDIAN_QUEUE_MS_MAX: undefined })
-      : startLogged(session, folder, [...serve, '--stop-delay-ms', '0'], program);
+  const child = startLogged(session, folder, [...serve, '--stop-delay-ms', '0'], program);
   const url = `http://${http}`;
   const client = new HttpClient(1);
   // A node that joins is not ready until the layout has it.
@@ -173,16 +169,10 @@ export async function startBareRoute(session: Session, node: Server): Promise<Se
   return { url: message.url, pid: child.pid ?? 0, stop: () => session.stop(child) };
 }
 
-function startLogged(
-  session: Session,
-  folder: string,
-  args: readonly string[],
-  program = MERIDIAN,
-  env = environment(),
-): ChildProcess {
+function startLogged(session: Session, folder: string, args: readonly string[], program = MERIDIAN): ChildProcess {
   const log = openSync(join(folder, 'bench.log'), 'a');
   // The IPC channel closes if this process is killed, and the node then stops.
-  return session.start(program, args, { cwd: folder, env, stdio: ['ignore', log, log, 'ipc'] });
+  return session.start(program, args, { cwd: folder, stdio: ['ignore', log, log, 'ipc'] });
 }
 
 async function until(child: ChildProcess, folder: string, isReady: () => Promise<boolean>): Promise<void> {

@@ -1,0 +1,82 @@
+import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { releasedProgram } from '../../released/program.ts';
+import { NEWEST, RELEASES } from '../../released/releases.ts';
+import { readOptions, refuse, wholeNumber } from '../../simulation/arguments.ts';
+import { ROOT, Session } from '../session.ts';
+import { playRound } from './round.ts';
+import { type Counters, countersBy } from './side.ts';
+import { WORKLOADS } from './workloads.ts';
+
+const BUNDLE = 'packages/server/dist/main.js';
+const HELP = `Compares the processor time of a request in this checkout with that in another build. It needs Linux.
+
+  --old WHAT     a built checkout, or a release that has a Redis port (default: ${NEWEST})
+  --only A,B     workloads (default: all)
+  --rounds N     rounds of each workload, each with new processes (default: 3)
+  --json         one line of JSON for each workload
+
+The workloads: ${Object.keys(WORKLOADS).join(', ')}.`;
+
+const options = readOptions({
+  old: { type: 'string', default: NEWEST },
+  only: { type: 'string', default: Object.keys(WORKLOADS).join() },
+  rounds: { type: 'string', default: '3' },
+  json: { type: 'boolean', default: false },
+  help: { type: 'boolean', default: false },
+});
+if (options.help) {
+  console.log(HELP);
+  process.exit(0);
+}
+const [names, roundCount] = [options.only.split(','), Math.max(1, wholeNumber('rounds', options.rounds))];
+for (const name of names) if (!WORKLOADS[name]) refuse(`There is no workload called ${name}.\n\n${HELP}`);
+if (process.platform !== 'linux')
+  refuse('The duel needs Linux, for its counters and to keep all processes on one core.');
+const isRelease = RELEASES.some((release) => release === options.old);
+const old = isRelease ? join(await releasedProgram(options.old), '../dist/main.js') : resolve(options.old, BUNDLE);
+if (!existsSync(old)) refuse(`${options.old} is neither a release nor a checkout in which \`npm run build\` has run.`);
+
+// The load and the nodes share one core, and do not interrupt each other. So the size of a commit does not depend on a race between them.
+const core = /Cpus_allowed_list:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'latin1'))![1]!;
+execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', core, `${process.pid}`]);
+execFileSync('chrt', ['--all-tasks', '--batch', '--pid', '0', `${process.pid}`]);
+
+const session = new Session();
+for (const signal of ['SIGINT', 'SIGTERM'])
+  process.on(signal, () => void session.close().then(() => process.exit(130)));
+try {
+  for (const name of names) {
+    const rounds: (readonly Counters[])[] = [];
+    while (rounds.length < roundCount) {
+      if (process.stderr.isTTY) process.stderr.write(`${name}: round ${rounds.length + 1} of ${roundCount}\r`);
+      rounds.push(await playRound(session, [old, join(ROOT, BUNDLE)], WORKLOADS[name]!));
+    }
+    report(name, rounds);
+  }
+} catch (error) {
+  console.error(`duel: ${(error as Error).message}`);
+  process.exitCode = 1;
+}
+await session.close();
+
+function report(workload: string, rounds: readonly (readonly Counters[])[]): void {
+  const meanOf = (side: number) => countersBy((name) => mean(rounds.map((round) => round[side]![name])));
+  const [before, now] = [meanOf(0), meanOf(1)];
+  const ratios = rounds.map((round) => round[1]!.micros / round[0]!.micros);
+  const ratio = mean(ratios);
+  const standardError = Math.sqrt(mean(ratios.map((one) => (one - ratio) ** 2)) / (ratios.length - 1));
+  const both = (name: keyof Counters, digits: number) =>
+    `${before[name].toFixed(digits)} → ${now[name].toFixed(digits)}`;
+  const spread = ratios.length > 1 ? ` ± ${standardError.toFixed(2)}` : '';
+  console.log(
+    options.json
+      ? JSON.stringify({ workload, ratio, standardError, before, now })
+      : `${workload.padEnd(17)}${ratio.toFixed(2)}${spread}   ${both('micros', 1)} µs, ${both('bytes', 0)} bytes, ${both('promises', 1)} promises, ${both('calls', 2)} system calls`,
+  );
+}
+
+function mean(numbers: readonly number[]): number {
+  return numbers.reduce((sum, one) => sum + one, 0) / numbers.length;
+}

@@ -1,0 +1,130 @@
+import { STRONG_NAMESPACE, VALUE } from '../workload.ts';
+
+const STRONG = `/namespaces/${STRONG_NAMESPACE}`;
+const KEYS = 20_000;
+const ACCOUNTS = 4_000;
+const BATCH_KEYS = 500;
+const TRANSACTION_KEYS = 100;
+export const CONNECTIONS = 64;
+
+/** Requests come in waves of one for each connection. */
+export interface Load {
+  /** The waves of one turn, which should take about 30 ms. */
+  readonly waves: number;
+  readonly connections?: number;
+  /** How many operations one request stands for. */
+  readonly operations?: number;
+  readonly request: (index: number) => string;
+  /** The right answer of the Redis port. Without one, the requests are HTTP. */
+  readonly reply?: Buffer;
+}
+
+export interface Workload extends Load {
+  readonly nodes?: number;
+  /** One turn of it comes first. */
+  readonly fill?: Load;
+  /** For how long the nodes put work off. */
+  readonly restMs?: number;
+}
+
+export function times<Item>(count: number, make: (at: number) => Item): Item[] {
+  return Array.from({ length: count }, (_none, at) => make(at));
+}
+
+const keyOf = (index: number, keys = KEYS) => `key-${(index * 7_919) % keys}`;
+
+function http(method: string, path: string, json?: object): string {
+  const body = json ? JSON.stringify(json) : '';
+  const headers = json ? `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n` : '';
+  return `${method} ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\n${headers}\r\n${body}`;
+}
+
+function batches(nameOf: (index: number) => string, query = ''): Load['request'] {
+  const put = (index: number) => ({ op: 'put', key: nameOf(index), value: VALUE });
+  return (index) =>
+    http('POST', `/kv/batch${query}`, { operations: times(BATCH_KEYS, (at) => put(index * BATCH_KEYS + at)) });
+}
+
+function gets(query = '') {
+  const fill = { connections: 2, waves: KEYS / BATCH_KEYS / 2, request: batches(keyOf, query) };
+  return { fill, request: (index: number) => http('GET', `/kv/${keyOf(index)}${query}`) };
+}
+
+function puts(path: string, keys: number, query = '') {
+  return { request: (index: number) => http('PUT', `${path}/kv/${keyOf(index, keys)}${query}`, { value: VALUE }) };
+}
+
+const transaction = (operations: readonly object[]) => http('POST', `${STRONG}/transaction`, { operations });
+const bulk = (word: string) => `$${word.length}\r\n${word}\r\n`;
+
+function pipelines(
+  depth: number,
+  wordsOf: (key: string, at: number) => readonly string[],
+  replyOf: (at: number) => string,
+) {
+  const encoded = (words: readonly string[]) => `*${words.length}\r\n${words.map(bulk).join('')}`;
+  return {
+    operations: depth,
+    request: (index: number) => times(depth, (at) => encoded(wordsOf(keyOf(index * depth + at), at))).join(''),
+    reply: Buffer.from(times(depth, replyOf).join('')),
+  };
+}
+
+/** Pipelines of `SET` and `GET`, on keys that exist. */
+function strings(depth: number, isSet: (at: number) => boolean) {
+  return pipelines(
+    depth,
+    (key, at) => (isSet(at) ? ['SET', key, VALUE] : ['GET', key]),
+    (at) => (isSet(at) ? '+OK\r\n' : bulk(VALUE)),
+  );
+}
+
+const STRINGS = { ...strings(16, () => true), waves: Math.ceil(KEYS / 16 / CONNECTIONS) };
+const SCRIPT = "redis.call('set', KEYS[1], ARGV[1]) return redis.call('expire', KEYS[1], 600)";
+const QUORUM = '?consistency=quorum';
+
+export const WORKLOADS: Readonly<Record<string, Workload>> = {
+  get: { waves: 14, ...gets() },
+  put: { waves: 10, ...puts('', KEYS) },
+  load: {
+    waves: 1,
+    connections: 3,
+    operations: BATCH_KEYS,
+    request: batches((index) => `u:${(Math.imul(index, 0x9e3779b1) >>> 0).toString(36)}`),
+  },
+  'redis-get': { waves: 16, fill: STRINGS, ...strings(1, () => false) },
+  'redis-set': { waves: 10, ...strings(1, () => true) },
+  'redis-get16': { waves: 4, fill: STRINGS, ...strings(16, () => false) },
+  'redis-set16': { waves: 1, ...strings(16, () => true) },
+  'redis-mixed16': { waves: 1, fill: STRINGS, ...strings(16, (at) => at % 2 === 0) },
+  'redis-script': {
+    waves: 2,
+    ...pipelines(
+      1,
+      (key) => ['EVAL', SCRIPT, '1', key, VALUE],
+      () => ':1\r\n',
+    ),
+  },
+  'quorum-get': { nodes: 3, waves: 8, ...gets(QUORUM) },
+  'quorum-put': { nodes: 3, waves: 4, ...puts('', KEYS, QUORUM) },
+  'strong-put-alone': { waves: 6, ...puts(STRONG, ACCOUNTS) },
+  'strong-put': { nodes: 3, waves: 4, ...puts(STRONG, ACCOUNTS) },
+  transfer: {
+    nodes: 3,
+    waves: 1,
+    restMs: 4_500,
+    request: (index) =>
+      transaction([
+        { op: 'increment', key: keyOf(2 * index, ACCOUNTS - 1), increment: -1, min: 0 },
+        { op: 'increment', key: keyOf(2 * index + 1, ACCOUNTS - 1), increment: 1 },
+      ]),
+    fill: {
+      connections: 2,
+      waves: ACCOUNTS / TRANSACTION_KEYS / 2,
+      request: (index) =>
+        transaction(
+          times(TRANSACTION_KEYS, (at) => ({ op: 'put', key: `key-${index * TRANSACTION_KEYS + at}`, value: 1e6 })),
+        ),
+    },
+  },
+};
