@@ -39,6 +39,7 @@ const REFUSED_BY_WRITES: Advice = [
     /^(?:merge|mergefields)$/,
     'Use `merge`, which changes only the fields that it names. `{ create: true }` lets it create the key.',
   ],
+  [/overlap/, "Only `put` and `delete` take `overlap: 'refuse'`, with a `context`. `update` sets it by itself."],
   [/^(?:xx|ifexists)$/, "Use `ifMatch: '*'`, in a namespace of mode strong."],
   [/^(?:keepttl|get)$/, 'Use `update`, which passes the old value to a function and keeps its lifetime.'],
   [CONDITION, 'A write of one key takes `ifMatch` with the `head.etag` of a read, in a namespace of mode strong.'],
@@ -60,6 +61,7 @@ export const HINTS: Advice = [
   [/^(?:url|host|port)$/, 'The option `endpoint` of the constructor names the node.'],
   [/^type$/, 'The result of `get` has the parsed `value`, and `getRaw` returns the bytes.'],
   [/^wait/, 'To wait for a change, use `watch`.'],
+  [/^head$/, 'To follow up on a write, pass `{ context: written.head.context }`.'],
   [/^cachettl$/, 'Use `maxStalenessMs` to say how old a value may be.'],
   [/^metadata$/, 'It is not stored: put it into the value.'],
 ];

@@ -39,6 +39,7 @@ import type {
 } from './options.ts';
 import { keyPath, keysPath, namespacePath } from './paths.ts';
 import { JSON_BODY, Requests } from './requests.ts';
+import { RetryQueue } from './retry-queue.ts';
 import { TransactionRequests } from './transaction/request.ts';
 import { transact } from './transaction/transact.ts';
 import { transaction } from './transaction/transaction.ts';
@@ -79,6 +80,7 @@ export class MeridianClient extends ClusterClient {
   readonly #mirrors: Mirrors;
   readonly #transactions: TransactionRequests;
   /** What was rounded when the keys at these paths were read, the latest last. */
+  readonly #retries = new RetryQueue();
   readonly #digits = new Map<string, Digits>();
 
   constructor(options: ClientOptions | ClusterOptions) {
@@ -174,7 +176,7 @@ export class MeridianClient extends ClusterClient {
     given?: UpdateOptions<Value>,
   ): Promise<Api.Updated<Value>> {
     const options = optionsOf('update', given, Accepted.UPDATE);
-    return update(this, key, change, options);
+    return update(this, this.#retries, key, change, options);
   }
 
   /**

@@ -1,6 +1,7 @@
 import { MeridianRequestError } from './errors.ts';
 import type { PutOptions, RequestOptions, UpdateOptions } from './options.ts';
 import { pause } from './patience.ts';
+import type { RetryQueue } from './retry-queue.ts';
 import type { Finding, ReadEntry, Updated, Written } from './types.ts';
 import { contextOfWinner } from './values.ts';
 
@@ -17,6 +18,7 @@ interface ReadsAndWrites {
 /** See `MeridianClient.update`. */
 export async function update<Value>(
   client: ReadsAndWrites,
+  retries: RetryQueue,
   key: string,
   change: (value: Value | undefined) => Value | Promise<Value>,
   { merge, ...options }: UpdateOptions<Value>,
@@ -25,24 +27,41 @@ export async function update<Value>(
   const { namespace, consistency, timeoutMs, signal } = options;
   // A condition of the caller's own would fail again and again.
   const mayRepeat = !('ifMatch' in options || 'ifNoneMatch' in options);
-  for (let tries = 1; ; tries++) {
+  /** Returns the refusal if it is worth another try. */
+  const attempt = async (): Promise<Updated<Value> | MeridianRequestError> => {
     const { entry, context } = await client.read<Value>(key, { namespace, consistency, timeoutMs, signal });
     const values = entry?.siblings?.map((sibling) => sibling.value);
     const isMerged = merge !== undefined && values !== undefined;
     const value = await change(isMerged ? merge(values) : entry?.value);
     const seen = isMerged ? context : (contextOfWinner(entry) ?? context);
-    // An eventual namespace keeps the last try, if need be as a conflict.
-    const isLast = !mayRepeat || performance.now() > giveUpMs;
-    const overlap = isLast || seen === undefined ? undefined : 'refuse';
+    const overlap = seen === undefined ? undefined : 'refuse';
     try {
       const written = await client.put(key, value, { ...formOf(entry, isMerged), ...options, context: seen, overlap });
       return { ...written, value };
     } catch (error) {
-      const wasFaster = error instanceof MeridianRequestError && error.code === 'CONDITION_FAILED';
-      if (!wasFaster || isLast) throw error;
+      if (!(error instanceof MeridianRequestError) || !mayRepeat) throw error;
+      // The end that the value had when it was read has passed. It has expired, or somebody has prolonged it.
+      const hasEnded =
+        error.code === 'INVALID_BODY' && error.detail.includes('"expiresAt" has passed') && !('expiresAt' in options);
+      if (error.code === 'CONDITION_FAILED' || hasEnded) return error;
+      throw error;
     }
-    await pause(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** tries), signal);
-  }
+  };
+  const first = await attempt();
+  if (!(first instanceof MeridianRequestError)) return first;
+  return retries.run(`${namespace ?? ''}/${key}`, giveUpMs - performance.now(), signal, async () => {
+    for (let tries = 1; ; tries++) {
+      const outcome = await attempt();
+      if (!(outcome instanceof MeridianRequestError)) return outcome;
+      if (performance.now() > giveUpMs) throw alwaysOvertaken(key);
+      await pause(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** tries), signal);
+    }
+  });
+}
+
+function alwaysOvertaken(key: string): MeridianRequestError {
+  const detail = `Others have changed the key during each try of \`update\`, for ${COMPETE_MS_MAX / 1_000} seconds. Nothing was written. For a busy key, use \`increment\` or \`merge\`.`;
+  return new MeridianRequestError(412, 'CONDITION_FAILED', detail, { key });
 }
 
 /** The type and lifetime of the value, which the next one keeps. A merged value lives as long as the longest of them. */

@@ -52,6 +52,7 @@ const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
 
 /** Fields that must not simply be left out, because the request would then do something else. */
 const SAFEGUARDS: readonly (readonly [RegExp, string])[] = [
+  [/^overlap$/i, 'Send it as the header "Meridian-Overlap".'],
   [/^idempotency[-_]?key$/i, 'Send it as the header "Idempotency-Key".'],
   [
     /^if[-_]?(?:none[-_]?)?match$/i,

@@ -56,6 +56,9 @@ describe('a write that refuses overlaps', () => {
       expect(await after(() => keysAt(cluster, 'us-1').delete('default', 'k', undefined, optionsOf()))).toBe(
         'CONDITION_FAILED',
       );
+      const replacedElsewhere = async () =>
+        cluster.put('eu-1', 'k', '2', { context: (await cluster.put('us-1', 'k', '1')).head.context });
+      expect(await after(replacedElsewhere)).toBe('CONDITION_FAILED');
       expect(await codeOf(cluster.put('us-1', 'k', '{}', { refusesOverlap: true }))).toBe('INVALID_PARAMETER');
     }));
 });

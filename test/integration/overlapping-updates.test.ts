@@ -1,0 +1,41 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { type Cluster, newCluster } from '../support/cluster.ts';
+
+let cluster: Cluster;
+
+beforeAll(async () => {
+  cluster = await newCluster({ 'us-east': ['us-1'] });
+  await cluster.startAll();
+});
+afterAll(() => cluster.remove());
+
+it('loses none of many updates of one client, and tries each at most a few times', async () => {
+  const client = cluster.client('us-1');
+  let tries = 0;
+  const addOne = (count = 0) => {
+    tries += 1;
+    return count + 1;
+  };
+  await Promise.all(Array.from({ length: 40 }, () => client.update<number>('visits', addOne)));
+  expect(await client.get('visits')).toMatchObject({ value: 40, conflict: false });
+  expect(tries).toBeLessThan(3 * 40);
+});
+
+it('lets the function of an update wait for another update of the same key', async () => {
+  const client = cluster.client('us-1');
+  const addOne = () => client.update<number>('nested', (count = 0) => count + 1);
+  let tries = 0;
+  await client.update<number>('nested', async (count = 0) => {
+    if (++tries <= 2) await Promise.all([addOne(), addOne()]);
+    return count + 10;
+  });
+  expect((await client.get('nested'))?.value).toBe(14);
+});
+
+it('begins again if the value ends while the function runs', async () => {
+  const client = cluster.client('us-1');
+  await client.put('session', 5, { ttlSeconds: 1 });
+  const { value } = await client.update<number>('session', (count) => (count ? sleep(1_100, count + 1) : 1));
+  expect(value).toBe(1);
+});
