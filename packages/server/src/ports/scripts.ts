@@ -27,6 +27,8 @@ export interface Script {
 export interface ScriptHost {
   /** Identifies the client that sent the script. Each owner can run only one long script at a time. */
   readonly owner: object;
+  /** The long scripts of one namespace cannot take all threads. */
+  readonly namespace?: string | undefined;
   readonly msMax: number;
   /**
    * Runs a command of the script, and returns the reply in the given version of RESP. The engine calls this exactly once for each command,

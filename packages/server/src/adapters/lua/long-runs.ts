@@ -4,13 +4,14 @@ import { Thread } from './thread.ts';
 
 /** Each thread takes about 15 MB, and up to 64 MiB more for its script. */
 export const LONG_THREADS_MAX = 4;
+/** Further threads, for namespaces that have none while all are taken. */
+export const SPARE_THREADS = 2;
 /** A thread is terminated once it has been idle for this long. */
 const IDLE_MS = 30_000;
 
 const BUSY: ScriptEnd = { kind: 'stopped', limit: 'busy' };
 
-interface Waiting {
-  readonly owner: object;
+interface Waiting extends Pick<ScriptHost, 'owner' | 'namespace'> {
   readonly enter: (hasTurn: boolean) => void;
 }
 
@@ -18,7 +19,8 @@ interface Waiting {
 export class LongRuns {
   readonly #threads = new Set<Thread>();
   readonly #idle = new Map<Thread, NodeJS.Timeout>();
-  readonly #owners = new Set<object>();
+  /** The owners that have a thread, with their namespaces. */
+  readonly #owners = new Map<object, string | undefined>();
   readonly #waiting = new Set<Waiting>();
   #isClosed = false;
 
@@ -41,24 +43,24 @@ export class LongRuns {
    * Waits until the owner may use a thread. Gives up with `false` after twice the time limit of a script. The scripts that were running at
    * the start have ended by then, so a longer wait means that other scripts were queued ahead.
    */
-  #turn({ owner, msMax }: ScriptHost): Promise<boolean> {
+  #turn({ owner, namespace, msMax }: ScriptHost): Promise<boolean> {
     return new Promise((resolve) => {
       const enter = (hasTurn: boolean): void => {
         clearTimeout(late);
         this.#waiting.delete(waiting);
         resolve(hasTurn);
       };
-      const [waiting, late] = [{ owner, enter }, setTimeout(enter, 2 * msMax, false)];
+      const [waiting, late] = [{ owner, namespace, enter }, setTimeout(enter, 2 * msMax, false)];
       this.#waiting.add(waiting);
       this.#admit();
     });
   }
 
   #admit(): void {
-    for (const { owner, enter } of this.#waiting) {
-      if (this.#owners.size === LONG_THREADS_MAX) return;
-      if (this.#owners.has(owner)) continue;
-      this.#owners.add(owner);
+    for (const { owner, namespace, enter } of this.#waiting) {
+      const spare = [...this.#owners.values()].includes(namespace) ? 0 : SPARE_THREADS;
+      if (this.#owners.has(owner) || this.#owners.size >= LONG_THREADS_MAX + spare) continue;
+      this.#owners.set(owner, namespace);
       enter(true);
     }
   }

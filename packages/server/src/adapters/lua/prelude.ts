@@ -140,25 +140,32 @@ function tonumber(...)
   return number
 end
 
--- So "struct" gets integers of more than 4 bytes as strings. This returns its layout, and those integers by their place among the values.
+-- So "struct" gets integers of more than 4 bytes as strings. This returns its layout, and the wide and the short integers by their
+-- place among the values.
 local pack32, unpack32, size32 = struct.pack, struct.unpack, struct.size
 local function narrowed(layout, isRead)
-  if type(layout) ~= 'string' then return layout, {} end
-  local wide, at, order = {}, 0, '<'
+  if type(layout) ~= 'string' then return layout, {}, {} end
+  local wide, short, at, order = {}, {}, 0, '<'
   local narrow = layout:gsub('(%D)(%d*)', function(letter, count)
     if letter == '<' or letter == '>' then order = letter end
     if letter:find('[bBhHlLTiIfdcs]') and not (isRead and letter .. count == 'c0') then at = at + 1 end
     local bytes = letter:find('[lLT]') and 8 or letter:find('[iI]') and tonumber32(count)
-    if not bytes or bytes <= 4 then return nil end
+    if not bytes or bytes <= 4 then
+      short[at] = short[at] or letter:find('[bBhHiI]')
+      return nil
+    end
     if bytes > 8 or layout:find('!') then raise('UNSUPPORTED Integers of struct have at most 8 bytes, or 4 if aligned.') end
     wide[at] = { bytes = bytes, isBig = order == '>', isSigned = letter == 'l' or letter == 'i' }
     return 'c' .. bytes
   end)
-  return narrow, wide
+  return narrow, wide, short
 end
 function struct.size(layout) return size32((narrowed(layout))) end
 function struct.pack(layout, ...)
-  local values, narrow, wide = { ... }, narrowed(layout)
+  local values, narrow, wide, short = { ... }, narrowed(layout)
+  for at in next, short do
+    if tonumber32(values[at] or '') then values[at] = whole(values[at] + 0) % 2^32 end
+  end
   for at, form in next, wide do
     local number = whole(values[at] + 0)
     local text = pack32('<I4I4', number % 2^32, floor(number / 2^32) % 2^32):sub(1, form.bytes)
@@ -166,7 +173,7 @@ function struct.pack(layout, ...)
   end
   return pack32(narrow, unpack(values, 1, select('#', ...)))
 end
-function struct.unpack(layout, ...)
+local function unpacked(layout, ...)
   local narrow, wide = narrowed(layout, true)
   local values = { unpack32(narrow, ...) }
   for at, form in next, wide do
@@ -174,6 +181,23 @@ function struct.unpack(layout, ...)
     local low, high = unpack32('<I4' .. (form.isSigned and 'i' or 'I') .. form.bytes - 4, text)
     values[at] = high * 2^32 + low
   end
+  return values
+end
+-- "c0" takes its length from the number before it. A wide one is a string to the library, so the layout is cut there.
+function struct.unpack(layout, data, at)
+  local values = {}
+  while type(layout) == 'string' and not layout:find('!') do
+    local head, rest = layout:match('^(.-)c0(.*)$')
+    if not head or rest:find('^%d') then break end
+    for _, value in ipairs(unpacked(head, data, at)) do values[#values + 1] = value end
+    at = table.remove(values)
+    local length = tonumber32(values[#values] or '')
+    if not length then error("format 'c0' needs a previous size", 2) end
+    if length < 0 or at + length - 1 > #data then error("bad argument #2 to 'unpack' (data string too short)", 2) end
+    values[#values], at = data:sub(at, at + length - 1), at + length
+    layout = (head:match('([<>])[^<>]*$') or '') .. rest
+  end
+  for _, value in ipairs(unpacked(layout, data, at)) do values[#values + 1] = value end
   return unpack(values)
 end
 

@@ -9,9 +9,9 @@ afterAll(() => threaded.close());
 
 /** Returns the reply in RESP, or why there is none. */
 async function run(engine: ScriptEngine, source: string, given: Partial<ScriptHost & Script> = {}): Promise<string> {
-  const { owner = {}, msMax = 60_000, call = () => ':1\r\n', ...rest } = given;
+  const { owner = {}, namespace, msMax = 60_000, call = () => ':1\r\n', ...rest } = given;
   const script = { sha: source, source, keys: [], args: [], seed: 1, replyBytesMax: 1e6, isOnlyCompiled: false };
-  const end = await engine.run({ ...script, protocol: 2, ...rest }, { owner, msMax, call });
+  const end = await engine.run({ ...script, protocol: 2, ...rest }, { owner, namespace, msMax, call });
   return end.kind === 'replied' ? end.reply : end.kind === 'stopped' ? end.limit : end.message;
 }
 
@@ -19,6 +19,16 @@ describe.each([
   ['in threads', threaded],
   ['in the same thread', inThreadLua],
 ])('Lua %s', (_where, engine) => {
+  it.each([
+    ['dLc0', "7, 3, 'abc'", '7 abc 20'],
+    ['>Lc0Lc0H', "0, '', 2, 'ab', 258", ' ab 258 21'],
+    ['Bc0', "2, 'ab'", 'ab 4'],
+    ['>I4i2', '2^32 + 5, -2', '5 -2 7'],
+  ])('packs and unpacks the struct %s', async (layout, values, read) => {
+    const source = `return { ok = table.concat({ struct.unpack('${layout}', struct.pack('${layout}', ${values})) }, ' ') }`;
+    expect(await run(engine, source)).toBe(`+${read}\r\n`);
+  });
+
   it.each([1, 9, 10, 30])('sends each of %i commands once, and in order', async (count) => {
     const sent: string[] = [];
     const call = ([, at = '']: readonly string[]) => {
@@ -98,6 +108,18 @@ describe('Lua in threads', () => {
     expect(await run(engine, 'pcall(error) return 2')).toBe(':2\r\n');
     await engine.close();
     expect(new Set(await Promise.all(stuck))).toEqual(new Set(['busy']));
+  });
+
+  it('has a thread for a namespace while the clients of another hold all', async () => {
+    const [engine, reply] = [new ThreadedLua(), Promise.withResolvers<string>()];
+    const call = vi.fn(() => reply.promise);
+    const long = "for _ = 1, 1e5 do end return redis.call('x')";
+    const held = Array.from({ length: 2 * LONG_THREADS_MAX }, () => run(engine, long, { namespace: 'busy', call }));
+    await expect.poll(() => call.mock.calls.length).toBe(LONG_THREADS_MAX);
+    expect(await run(engine, long, { namespace: 'quiet' })).toBe(':1\r\n');
+    reply.resolve(':2\r\n');
+    expect(new Set(await Promise.all(held))).toEqual(new Set([':2\r\n']));
+    await engine.close();
   });
 
   it('lets a script go ahead of the many slow ones of another owner', async () => {
