@@ -1,4 +1,4 @@
-import { PUBLISHED } from '@meridian/core/wire/messages';
+import { CHANGES, PUBLISHED } from '@meridian/core/wire/messages';
 import { sha256 } from '@meridian/server/adapters/system/sha256';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
 import { CHANNEL_LIMITS } from '@meridian/server/node/limits';
@@ -217,5 +217,36 @@ describe('channels in a simulated cluster', () => {
       // Each message is meant for us-2 and eu-1.
       expect(await whileBusy(CHANNEL_LIMITS.waitingMsMax + 100, 'late')).toEqual([0, 2]);
       expect(await whileBusy(100, 'x'.repeat(CHANNEL_LIMITS.waitingBytesMax), 'too much')).toEqual([1, 4]);
+    }));
+});
+
+describe('a message behind a write of its connection', () => {
+  async function publishWhileReplicationWaits(cluster: TestCluster): Promise<Listener> {
+    const listener = await listen(serviceAt(cluster, 'ap-1'), 'default', channel('changed'));
+    const connection = optionsOf({ lastWrites: new Map() });
+    cluster.passes = (_from, _to, [kind]) => kind !== CHANGES;
+    await cluster.put('eu-1', 'price', 'new', connection);
+    for (const text of ['first', 'second']) {
+      await serviceAt(cluster, 'eu-1').channels.publish('default', channel('changed'), Buffer.from(text), connection);
+      await cluster.time.sleep(300);
+    }
+    expect(listener.texts).toEqual([]);
+    return listener;
+  }
+
+  it('reaches another region after that write, and holds up the next', () =>
+    play(async (cluster) => {
+      const { texts } = await publishWhileReplicationWaits(cluster);
+      cluster.passes = () => true;
+      await cluster.put('eu-1', 'other', 'shows the gap');
+      while (texts.length === 0) await cluster.time.sleep(1);
+      expect([texts, await cluster.get('ap-1', 'price')]).toEqual([['first', 'second'], ['new']]);
+    }));
+
+  it('does not wait for ever', () =>
+    play(async (cluster) => {
+      const { texts } = await publishWhileReplicationWaits(cluster);
+      await cluster.time.sleep(CHANNEL_LIMITS.waitingMsMax);
+      expect(texts).toEqual(['first', 'second']);
     }));
 });

@@ -99,6 +99,8 @@ export const EXTRA = {
   past: 26,
   /** REQUEST with a WRITE: `KeyWrite.refusesOverlap`, in the shape `flag`. A node that skips it keeps the write as a conflict. */
   refusesOverlap: 27,
+  /** PUBLISHED: the writes that the publishers had made before these messages, in the shape `vector`. */
+  after: 28,
 } as const;
 /**
  * The versions that a node announces. Fields:

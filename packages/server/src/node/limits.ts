@@ -187,6 +187,6 @@ export const CHANNEL_LIMITS = {
   linkBytesMax: 1024 * 1024,
   /** Messages that wait for a busy link, or for the check of a subscriber's token. Further ones are dropped. */
   waitingBytesMax: 32 * 1024 * 1024,
-  /** How long a message waits for a busy link. Its subscribers would hardly want it later. */
+  /** How long a message waits for a busy link, and for the writes before it. Its subscribers would hardly want it later. */
   waitingMsMax: 5_000,
 } as const;

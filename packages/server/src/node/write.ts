@@ -19,7 +19,7 @@ import type { QuotaCheck } from './requests/quota-check.ts';
 import type { StrongKeyValues } from './requests/strong-key-values.ts';
 import type { Tokens } from './requests/tokens.ts';
 import type { PutValue, WriteAnswer } from './service/key-values.ts';
-import type { WriteConditions } from './service/request.ts';
+import { noteWrite, type WriteConditions } from './service/request.ts';
 import { stalenessMs } from './store/staleness.ts';
 
 export interface WriteParts {
@@ -100,6 +100,7 @@ export class Writes {
       refusesOverlap: request.refusesOverlap,
     };
     const outcome = await recordWrites.write(write, request);
+    noteWrite(request, outcome.served.store, outcome.sequence);
     return this.#answer(key, outcome, session, request);
   }
 

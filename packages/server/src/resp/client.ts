@@ -75,6 +75,7 @@ export class Client {
       level: 'eventual',
       isDefaultLevel: true,
       isOrderedWithUpdates: true,
+      lastWrites: new Map(),
       timeoutMs: door.limits.operationTimeoutMs,
     };
     this.#certificate = certificate;

@@ -1,3 +1,4 @@
+import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
 import type { NodeName } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import {
@@ -7,8 +8,11 @@ import {
   subscribersResult,
 } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
+import { EXTRA, extraOf } from '@meridian/core/wire/extra-fields';
+import { vector } from '@meridian/core/wire/message-fields';
 import type { Published } from '@meridian/core/wire/messages';
 import { CHANNELS_SINCE } from '@meridian/core/wire/protocol';
+import { vectorOf } from '@meridian/core/wire/vector-entries';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
@@ -19,7 +23,9 @@ import type { Channel, ChannelService, ChannelSink, CountRequest, Subscription, 
 import type { RequestOptions } from '../service/request.ts';
 import { replicasPerRegion } from '../store/catalog.ts';
 import { refuseOutside } from '../store/readiness.ts';
+import { Inbox } from './inbox.ts';
 import type { Relay } from './relay.ts';
+import { bytesOfMessage } from './run.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { checkCounted } from './topics.ts';
 
@@ -34,12 +40,14 @@ export class Channels implements ChannelService {
   readonly #namespaces: Namespaces;
   readonly #relay: Relay;
   readonly #subscriptions: Subscriptions;
+  readonly #inbox: Inbox;
   #published = 0;
 
   constructor(context: NodeContext, namespaces: Namespaces, relay: Relay) {
     this.#context = context;
     this.#namespaces = namespaces;
     this.#relay = relay;
+    this.#inbox = new Inbox(context.coverage, context.clock);
     this.#subscriptions = new Subscriptions(context.clock);
   }
 
@@ -52,8 +60,11 @@ export class Channels implements ChannelService {
     checkName(channel);
     return this.#in(name, options, (namespace) => {
       this.#published += 1;
+      const after = options.lastWrites?.size ? new Map(options.lastWrites) : EMPTY_VECTOR;
+      // Later messages of this client follow this one anyway.
+      if (after.size > 0) options.lastWrites?.clear();
       for (const peer of this.#context.peers.all())
-        if (this.#takesPart(peer, namespace)) this.#relay.send(peer.node, namespace.id, channel, body);
+        if (this.#takesPart(peer, namespace)) this.#relay.send(peer.node, namespace.id, channel, body, after);
       return this.#subscriptions.take(namespace.id, channel, body);
     });
   }
@@ -142,6 +153,13 @@ export class Channels implements ChannelService {
 
   onPublished(from: NodeName, message: Published): void {
     if (!this.#relay.isNew(from, message)) return;
+    let bytes = 0;
+    for (const [, , name, bodies] of message[3]) for (const body of bodies) bytes += bytesOfMessage(name, body);
+    const after = vectorOf(extraOf(message, EXTRA.after, vector) ?? []);
+    this.#inbox.take(from, { after, bytes, deliver: () => this.#deliver(message) });
+  }
+
+  #deliver(message: Published): void {
     for (const [namespace, isShard, name, bodies] of message[3]) {
       const channel: Channel = { kind: isShard ? 'shard' : 'channel', name };
       for (const body of bodies) if (this.#subscriptions.take(namespace, channel, body) === 0) break;

@@ -1,5 +1,8 @@
+import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/causality/version-vector';
 import type { NamespaceId, NodeName } from '@meridian/core/ids';
+import { EXTRA, withExtras } from '@meridian/core/wire/extra-fields';
 import { PUBLISHED, type Published } from '@meridian/core/wire/messages';
+import { vectorEntries } from '@meridian/core/wire/vector-entries';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Transport } from '../../ports/transport.ts';
@@ -11,8 +14,14 @@ import { append, isContinued, RUN_BYTES, type Run } from './run.ts';
 const RETRY_MS = 5;
 const ORIGIN_LENGTH = 12;
 
+interface QueuedRun extends Run {
+  readonly sinceMs: number;
+  /** The writes that its publishers had made before. */
+  after: VersionVector;
+}
+
 interface Queue {
-  readonly runs: (Run & { readonly sinceMs: number })[];
+  readonly runs: QueuedRun[];
   bytes: number;
 }
 
@@ -40,7 +49,7 @@ export class Relay {
     this.#random = random;
   }
 
-  send(to: NodeName, namespace: NamespaceId, channel: Channel, body: Uint8Array): void {
+  send(to: NodeName, namespace: NamespaceId, channel: Channel, body: Uint8Array, after: VersionVector): void {
     const queue = this.#queues.get(to) ?? this.#newQueue(to);
     if (queue.bytes >= CHANNEL_LIMITS.waitingBytesMax) {
       this.dropped += 1;
@@ -48,9 +57,10 @@ export class Relay {
     }
     let run = queue.runs.at(-1);
     if (!run || !isContinued(run, namespace, channel)) {
-      run = { namespace, channel, bodies: [], bytes: 0, sinceMs: this.#clock.monotonicMs() };
+      run = { namespace, channel, bodies: [], bytes: 0, sinceMs: this.#clock.monotonicMs(), after };
       queue.runs.push(run);
     }
+    run.after = join(run.after, after);
     queue.bytes += append(run, body);
   }
 
@@ -66,7 +76,7 @@ export class Relay {
     const oldestMs = this.#clock.monotonicMs() - CHANNEL_LIMITS.waitingMsMax;
     const hasRoom = (): boolean => this.#transport.bufferedBytes(to) < CHANNEL_LIMITS.linkBytesMax;
     let [at, batchBytes] = [0, 0];
-    let batch: Run[] = [];
+    let batch: QueuedRun[] = [];
     for (const run of runs) {
       const isLate = batch.length === 0 && !hasRoom();
       if (isLate && run.sinceMs >= oldestMs) break;
@@ -87,12 +97,15 @@ export class Relay {
     else this.#clock.timer(RETRY_MS, () => this.#drain(to, queue));
   }
 
-  #sendBatch(to: NodeName, batch: readonly Run[]): void {
+  #sendBatch(to: NodeName, batch: readonly QueuedRun[]): void {
     this.#origin ??= this.#random.id(ORIGIN_LENGTH);
     const runs = batch.map(
       ({ namespace, channel, bodies }) => [namespace, channel.kind === 'shard', channel.name, bodies] as const,
     );
-    if (this.#transport.send(to, [PUBLISHED, this.#origin, ++this.#lastNumber, runs])) return;
+    const message: Published = [PUBLISHED, this.#origin, ++this.#lastNumber, runs];
+    const after = batch.reduce((all, run) => join(all, run.after), EMPTY_VECTOR);
+    if (this.#transport.send(to, after.size > 0 ? withExtras(message, [[EXTRA.after, vectorEntries(after)]]) : message))
+      return;
     for (const { bodies } of batch) this.dropped += bodies.length;
   }
 

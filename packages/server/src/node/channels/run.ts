@@ -24,8 +24,12 @@ export function isContinued(run: Run, namespace: NamespaceId, { kind, name }: Ch
 
 /** Adds a message to the run, and returns the number of bytes that the message counts towards size limits. */
 export function append(run: Run, body: Uint8Array): number {
-  const bytes = MESSAGE_BYTES + run.channel.name.length + body.length;
+  const bytes = bytesOfMessage(run.channel.name, body);
   run.bodies.push(body);
   run.bytes += bytes;
   return bytes;
+}
+
+export function bytesOfMessage(channel: string, body: Uint8Array): number {
+  return MESSAGE_BYTES + channel.length + body.length;
 }

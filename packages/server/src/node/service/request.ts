@@ -1,3 +1,5 @@
+import type { Sequence, StoreId } from '@meridian/core/ids';
+
 export const LEVELS = ['eventual', 'session', 'quorum', 'strong'] as const;
 export type Level = (typeof LEVELS)[number];
 
@@ -44,6 +46,10 @@ export interface RequestOptions extends Caller {
    * which increments were read. Otherwise an eventual namespace keeps both values.
    */
   readonly refusesOverlap?: boolean | undefined;
+  /** Shared by the requests of one connection. The node notes its writes here, so that its next message does not overtake them. */
+  readonly lastWrites?: Map<StoreId, Sequence> | undefined;
+  /** Lets a step in an eventual namespace use `LARGE_STEP_KEYS_MAX` keys, for a caller that cannot divide its work. */
+  readonly isLargeStep?: boolean | undefined;
   /** The session token as the client sent it. */
   readonly session?: string | undefined;
   readonly conditions?: WriteConditions | undefined;
@@ -57,4 +63,8 @@ export interface WriteConditions {
   readonly ifNoneMatch?: string | undefined;
   /** The `Idempotency-Key` header. A write that repeats an earlier write's header is not applied again, and gets the earlier answer. */
   readonly idempotencyKey?: string | undefined;
+}
+
+export function noteWrite({ lastWrites }: RequestOptions, store: StoreId, sequence: Sequence | undefined): void {
+  if (lastWrites && sequence !== undefined && sequence > (lastWrites.get(store) ?? 0)) lastWrites.set(store, sequence);
 }
