@@ -15,19 +15,19 @@ import { FIELD_ENTRIES_MAX } from '@meridian/core/released/field-map';
 import { CONTEXT_TALLIES_MAX } from '@meridian/core/shown/contexts';
 import { CONFLICTS_NAMED_MAX } from '@meridian/core/shown/object-versions';
 import { KEYS_KEPT_MS } from '@meridian/server/adapters/jwt/issuer-keys';
-import { LONG_THREADS_MAX } from '@meridian/server/adapters/lua/long-runs';
+import { LONG_THREADS_MAX, SPARE_THREADS } from '@meridian/server/adapters/lua/long-runs';
 import { SCRIPT_HEAP_BYTES } from '@meridian/server/adapters/lua/lua-module';
 import { TCP_LIMITS } from '@meridian/server/adapters/tcp/limits';
 import { KEY_BYTES_MAX } from '@meridian/server/front/check-key';
 import * as http from '@meridian/server/http/limits';
 import * as node from '@meridian/server/node/limits';
 import { WAITING_MAX } from '@meridian/server/node/registers/proposing/key-queues';
-import { STEP_BYTES_MAX, STEP_KEYS_MAX } from '@meridian/server/node/service/several-keys';
+import { LARGE_STEP_KEYS_MAX, STEP_BYTES_MAX, STEP_KEYS_MAX } from '@meridian/server/node/service/several-keys';
 import { PACKED_FROM_BYTES } from '@meridian/server/node/store/packer';
 import { TRANSACTIONS_WAITING_MAX } from '@meridian/server/node/transactions/transaction-queue';
 import { HISTORY_EVENTS_MAX, HISTORY_PERIODS_MAX } from '@meridian/server/observability/history/history';
 import { RESP_LIMITS } from '@meridian/server/resp/limits';
-import { UNNAMED_KEYS_MAX } from '@meridian/server/resp/one-step';
+import { SEARCHES_MAX } from '@meridian/server/resp/one-step';
 import { describe, expect, it } from 'vitest';
 
 const page = readFileSync(new URL('../../docs/reference/limits.md', import.meta.url), 'utf8');
@@ -70,7 +70,9 @@ const constants = new Map([
     SCRIPT_HEAP_BYTES,
     STEP_BYTES_MAX,
     STEP_KEYS_MAX,
-    UNNAMED_KEYS_MAX,
+    SEARCHES_MAX,
+    LARGE_STEP_KEYS_MAX,
+    SPARE_THREADS,
     MERGE_BYTES_MAX,
     CHANGES_BYTES_MAX,
     SCANNED_BYTES_MAX,

@@ -218,12 +218,17 @@ describe.each(['eventual', 'strong'] as const)('one %s namespace', (mode) => {
       expect(await one.get(`present?adapter=TagAwareAdapter&${largeTag}`)).toEqual([]);
     });
 
-    it('logs that RedisTagAwareAdapter cannot do that, because its script uses too many keys', async () => {
+    it('does that with RedisTagAwareAdapter too, or logs that a strong namespace allows fewer keys', async () => {
       const [one] = sites();
       expect(await one.get(`put?adapter=RedisTagAwareAdapter&${largeTag}`)).toBe(true);
-      await expect(one.get('invalidate?adapter=RedisTagAwareAdapter&tag=pages')).rejects.toThrow(
-        /returned false, and logged: .*VALUE_TOO_LARGE .*at most 100 keys/,
-      );
+      const invalidated = one.get('invalidate?adapter=RedisTagAwareAdapter&tag=pages');
+      if (mode === 'strong')
+        await expect(invalidated).rejects.toThrow(/returned false, and logged: .*VALUE_TOO_LARGE .*at most 100 keys/);
+      else
+        expect([await invalidated, await one.get(`present?adapter=RedisTagAwareAdapter&${largeTag}`)]).toEqual([
+          true,
+          [],
+        ]);
     });
 
     it('raises an error for its lock, which needs a sorted set', async () => {

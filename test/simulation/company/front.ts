@@ -70,8 +70,10 @@ export class Front {
       connection ??= connectToRedis(node, this.#random, namespace, options);
       return connection(...commands);
     };
+    const pipeline: Doors['redis'] = (...commands) =>
+      connectToRedis(node, this.#random, namespace, options, true)(...commands);
     const sleep = (ms: number) => this.cluster.time.sleep(ms);
-    const answered = request({ service: this.#noting(node.service), options, redis, sleep })
+    const answered = request({ service: this.#noting(node.service), options, redis, pipeline, sleep })
       .catch((error: unknown) => {
         if (!(error instanceof MeridianError) || error.code === 'INTERNAL') throw error;
         return `-${error.code}`;

@@ -18,6 +18,8 @@ export interface Doors {
   readonly options: RequestOptions;
   /** Sends commands, and returns the last reply. All calls of one request use the same connection. */
   readonly redis: (...commands: readonly (readonly string[])[]) => Promise<Reply>;
+  /** Sends commands at once on a new connection, and returns all replies. Each must name a key. */
+  readonly pipeline: Doors['redis'];
   readonly sleep: (ms: number) => Promise<unknown>;
 }
 

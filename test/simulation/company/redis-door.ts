@@ -8,6 +8,7 @@ import type { Log } from '@meridian/server/ports/log';
 import type { Random } from '@meridian/server/ports/random';
 import { Allowance } from '@meridian/server/resp/allowance';
 import { Client } from '@meridian/server/resp/client';
+import { CommandOrder } from '@meridian/server/resp/command-order';
 import { dispatch } from '@meridian/server/resp/dispatch';
 import { KeyOrder } from '@meridian/server/resp/key-order';
 import { RESP_LIMITS } from '@meridian/server/resp/limits';
@@ -51,6 +52,7 @@ export function connectToRedis(
   random: Random,
   namespace: string,
   { requestId, timeoutMs }: RequestOptions,
+  isPipeline = false,
 ): Doors['redis'] {
   const limits = { ...RESP_LIMITS, ...SETTINGS, operationTimeoutMs: timeoutMs };
   const door = {
@@ -77,6 +79,14 @@ export function connectToRedis(
   client.logIn(namespace, '');
   return async (...commands) => {
     await client.identify();
+    if (isPipeline) {
+      const order = new CommandOrder(client);
+      const replies: Promise<Single>[] = [];
+      for (const command of commands)
+        replies.push(Promise.resolve(order.add(await dispatch(client, command, false), true)));
+      order.begin();
+      return (await Promise.all(replies)).map((reply) => parse(linesOf(reply)));
+    }
     let reply: Single = null;
     for (const command of commands) reply = await attempt(client, await dispatch(client, command, false));
     return parse(linesOf(reply));

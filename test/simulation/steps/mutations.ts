@@ -49,6 +49,13 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'return [...checks.filter((check) => writes.some(({ key }) => key === check.key)), ...changes];',
     2,
   ),
+  'pipeline-out-of-order': bug(
+    EVENTUAL_STEP_SEEDS,
+    'the commands of a connection take effect in their order',
+    'packages/server/src/resp/command-order.ts',
+    '#byKey: KeyOrder | undefined;',
+    '#byKey: KeyOrder | undefined = new KeyOrder();',
+  ),
   'watch-ignores-versions': bug(
     EVENTUAL_STEP_SEEDS,
     'EXEC does nothing if a watched key has changed',

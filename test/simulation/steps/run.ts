@@ -10,11 +10,13 @@ import { SimulatedServer } from '../simulated-database.ts';
 import { Trace } from '../trace.ts';
 import { VirtualTime } from '../virtual-time.ts';
 import { until, untilLagEnds } from '../waits.ts';
+import { Pipelines } from './pipelines.ts';
 import { type Send, Shop } from './shop.ts';
 
 const SETUP_MS = 10_000;
 const FAULTS_MS = 5_000;
 const CLIENTS_OF_A_NODE = 2;
+const STRONG = 'exact';
 const LAYOUT = layoutOf([
   ['us-east', 1],
   ['eu-central', 2, 'shared'],
@@ -84,11 +86,20 @@ class StepRun {
     );
     // Until the nodes of a new cluster have learnt that none of them is old, they may go key by key.
     await untilLagEnds(cluster, 'the nodes to know each other');
+    const options = { requestId: 'setup', level: 'quorum', timeoutMs: SETUP_MS } as const;
+    await members[0]!.process!.node.service.namespaces.put(STRONG, { mode: 'strong' }, options);
+    const pipelines = Promise.all([
+      this.#sendPipelines(STRONG, members),
+      ...[...Map.groupBy(members, ({ storeName }) => storeName).values()].map((nodes) =>
+        this.#sendPipelines('default', nodes),
+      ),
+    ]);
     const clients = members.flatMap((member) => Array.from({ length: CLIENTS_OF_A_NODE }, () => this.#work(member)));
     void time.sleep(FAULTS_MS).then(() => (this.#isOver = true));
-    await Promise.all([...clients, this.#injectFaults(), this.#injectFaults()]);
+    await Promise.all([...clients, pipelines, this.#injectFaults(), this.#injectFaults()]);
     await untilLagEnds(cluster, 'lag to end');
     this.#front.mustSucceed = true;
+    for (const check of await pipelines) await check();
     for (const member of members) {
       for (const { storeName } of cluster.onePerStore()) await this.#shop.look(storeName, this.#sendTo(member));
       await this.#shop.checkCounts(this.#sendTo(member));
@@ -100,9 +111,21 @@ class StepRun {
       await this.#shop.act(member.storeName, this.#sendTo(member));
   }
 
-  #sendTo(member: Member): Send {
+  /** One writer and one reader at any of these nodes. Returns the check for the end. */
+  async #sendPipelines(namespace: string, nodes: readonly Member[]): Promise<() => Promise<void>> {
+    const random = this.#random.fork();
+    const pipelines = new Pipelines(random, `pages-${nodes[0]!.storeName}`);
+    const anywhere = () => this.#sendTo(random.pick(nodes), namespace);
+    const repeat = async (act: () => Promise<void>) => {
+      for (; !this.#isOver; await this.#time.sleep(random.between(1, 20))) await act();
+    };
+    await Promise.all([repeat(() => pipelines.write(anywhere())), repeat(() => pipelines.read(anywhere()))]);
+    return () => pipelines.check(anywhere());
+  }
+
+  #sendTo(member: Member, namespace = 'default'): Send {
     return (request) =>
-      this.#front.send({ member, namespace: 'default', level: 'eventual' }, (doors) =>
+      this.#front.send({ member, namespace, level: 'eventual' }, (doors) =>
         request({
           ...doors,
           redis: async (...commands) => {

@@ -3,6 +3,7 @@ import { encodeCommand } from '../../../../test/support/resp-client.ts';
 import type { Service } from '../node/service/service.ts';
 import { Output } from './output.ts';
 import { holdWrites, openResp } from './resp.testing.ts';
+import { Slot } from './slot.ts';
 
 const KIB = 1024;
 const TOO_LARGE = expect.stringContaining('-VALUE_TOO_LARGE');
@@ -96,16 +97,13 @@ describe('commands on large values', () => {
     ['APPEND', (key: string) => ['APPEND', key, '']],
     ['RENAME', (key: string) => ['RENAME', key, `new-${key}`]],
     ['SET', (key: string) => ['SET', key, 'x'.repeat(LARGE)]],
-  ])('wait for memory, of their connection and of all, while others go on: %s', async (_name, commandOn) => {
+  ])('wait for memory, of all connections together, while others go on: %s', async (_name, commandOn) => {
     const { connect, service, server } = await openResp({ limits });
-    const [first, second] = [connect(), connect()];
-    // After short answers, a connection begins many commands at once.
-    await first.pipeline(...times(8, (at) => ['SET', `k${at}`, 'v'.repeat(LARGE)]), ...times(30, () => 'SET small 1'));
-    await second.pipeline(...times(30, () => 'SET small 1'));
+    await connect().pipeline(...times(8, (at) => ['SET', `k${at}`, 'v'.repeat(LARGE)]), 'SET small 1');
     const { begun, release } = holdWrites(service);
-    const firsts = first.pipeline(...times(4, (at) => commandOn(`k${at}`)));
-    await expect.poll(() => begun.length).toBe(2);
-    const seconds = second.pipeline(...times(4, (at) => commandOn(`k${at + 4}`)));
+    const firsts = Promise.all(times(3, (at) => connect().send(commandOn(`k${at}`))));
+    await expect.poll(() => begun.length).toBe(3);
+    const seconds = connect().pipeline(...times(4, (at) => commandOn(`k${at + 4}`)));
     await expect.poll(() => server.door.memory.isAwaited).toBe(true);
     expect([await connect().send('GET small'), begun.length]).toEqual(['1', 3]);
     const releasing = setInterval(release, 1);
@@ -122,6 +120,15 @@ describe('commands on large values', () => {
     holdWrites(service);
     const replies = await client.pipeline('MULTI', ...times(6, () => 'GET a'), 'SET never 1', 'EXEC');
     expect(replies.at(-1)).toBe('closed');
+  });
+
+  it('end a step as soon as it has made more than it may write', async () => {
+    const client = (await openResp()).connect();
+    const made = vi.spyOn(Slot.prototype, 'setText');
+    onTestFinished(() => made.mockRestore());
+    const script = "for _, key in ipairs(KEYS) do redis.call('SETRANGE', key, 8000000, 'x') end";
+    expect(await client.send(['EVAL', script, '50', ...times(50, (at) => `map${at}`)])).toEqual(TOO_LARGE);
+    expect(made).toHaveBeenCalledTimes(3);
   });
 
   it('are answered whole and in order, between short ones', async () => {
@@ -150,6 +157,12 @@ function countReads({ keyValues, severalKeys }: Service): () => number {
   const getAll = severalKeys.get.bind(severalKeys);
   severalKeys.get = (namespace, keys, options) =>
     getAll(namespace, keys, { ...options, inTurn: (work) => options.inTurn?.(() => counted(work)) as never });
+  const updateAll = severalKeys.update.bind(severalKeys);
+  severalKeys.update = (namespace, keys, updater, options) =>
+    updateAll(namespace, keys, updater, {
+      ...options,
+      inTurn: (work) => options.inTurn?.(() => counted(work)) as never,
+    });
   return () => most;
 }
 
@@ -158,7 +171,7 @@ describe('costly commands', () => {
 
   it.each([
     ['a pipeline of reads', keys.map((key) => `GET ${key}`)],
-    ['reads behind a write of their key', ['SET a 1', ...keys.map(() => 'GET a')]],
+    ['reads behind a write', ['SET a 1', ...keys.map((key) => `GET ${key}`)]],
     ['a pipeline of changes', keys.map((key) => `HSET ${key} f v`)],
     ['a transaction', ['MULTI', ...keys.map((key) => `HLEN ${key}`), 'EXEC']],
     ['MGET', [['MGET', ...keys]]],

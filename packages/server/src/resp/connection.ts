@@ -201,6 +201,7 @@ export class Connection implements LimitedConnection, Outlet {
     } catch (thrown) {
       this.#fail(this.#client.failed(thrown));
     }
+    this.#pipeline.begin();
     this.#flushSoon();
   }
 
@@ -211,7 +212,7 @@ export class Connection implements LimitedConnection, Outlet {
     const queuedBytes = this.#client.transaction?.bytes ?? 0;
     const work = dispatch(this.#client, command, isOverloaded, this.#pipeline);
     if (!(work instanceof Promise)) {
-      this.#pipeline.add(work, bytes);
+      this.#pipeline.add(work, bytes, this.#parser.unreadBytes > 0);
       return;
     }
     this.#plannedBytes = bytes + queuedBytes;

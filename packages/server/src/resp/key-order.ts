@@ -1,6 +1,6 @@
 import type { WorkQueue } from '../front/turns.ts';
 
-/** Runs tasks on the same key one after another, and all others side by side. So writes of a pipeline share the syncs of the disk. */
+/** Runs tasks on the same key one after another, and all others side by side. */
 export class KeyOrder {
   readonly #last = new Map<string, Promise<unknown>>();
 

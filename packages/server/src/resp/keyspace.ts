@@ -27,6 +27,7 @@ export class Keyspace {
   readonly service: Service;
   readonly name: string;
   readonly options: RequestOptions;
+  #seemsStrong: boolean | undefined;
 
   constructor(door: Door, budget: Budget, service: Service, name: string, options: RequestOptions) {
     this.door = door;
@@ -43,6 +44,14 @@ export class Keyspace {
 
   async namespace(): Promise<Namespace> {
     return this.service.namespaces.find(this.name, this.options);
+  }
+
+  /** It may be out of date, so it must decide only which of two correct ways is faster. */
+  get seemsStrong(): boolean {
+    this.#seemsStrong ??= this.service.namespaces
+      .all()
+      .some(({ name, mode }) => name === this.name && mode === 'strong');
+    return this.#seemsStrong;
   }
 
   /** @throws RedisError if nobody waits for the answer any more */

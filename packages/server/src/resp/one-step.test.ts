@@ -122,7 +122,7 @@ describe.each(['eventual', 'strong'] as const)('in a namespace of mode %s', (mod
     service.severalKeys.update = update as typeof service.severalKeys.update;
     const summing = "local sum = 0 for n = 0, ARGV[1] - 1 do sum = sum + redis.call('INCR', 'k' .. n) end return sum";
     expect([await client.send(['EVAL', summing, '0', '100']), update.mock.calls.length]).toEqual([160, 8]);
-    expect(await client.pipeline(['EVAL', summing, '0', '102'], 'GET k0')).toEqual([
+    expect(await client.pipeline(['EVAL', summing, '0', mode === 'strong' ? '102' : '5002'], 'GET k0')).toEqual([
       expect.stringMatching(/^-VALUE_TOO_LARGE/),
       '2',
     ]);

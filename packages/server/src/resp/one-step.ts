@@ -1,14 +1,21 @@
+import { TRANSACTION_KEYS_MAX } from '@meridian/core/coordination/transactions/transaction';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { isSteps, type Steps } from '@meridian/core/steps';
 import type { ReadAnswer } from '../node/service/key-values.ts';
-import { type KeysUpdated, type KeyUpdated, NotOneStep, STEP_BYTES_MAX } from '../node/service/several-keys.ts';
+import {
+  type KeysUpdated,
+  type KeyUpdated,
+  LARGE_STEP_KEYS_MAX,
+  NotOneStep,
+  STEP_BYTES_MAX,
+} from '../node/service/several-keys.ts';
 import type { Reserve } from './budget.ts';
 import type { Client } from './client.ts';
 import { Dice } from './dice.ts';
 import { type Keyspace, writtenBytesOf } from './keyspace.ts';
 import { hasCode, type Reply, refusal } from './replies.ts';
 import type { Slot } from './slot.ts';
-import { MissingKey, Slots } from './slots.ts';
+import { EndOfAttempt, MissingKey, Slots } from './slots.ts';
 
 /** Works on keys in memory. It is called again for each attempt, so it must change nothing else (see `Slots.afterCommit`). */
 export type OnSlots = (slots: Slots) => Reply | Steps<Reply> | Promise<Reply>;
@@ -18,10 +25,12 @@ export interface StepOptions {
   readonly isReadOnly?: boolean | undefined;
   /** Further keys, which are replaced without being read, and so need no right to read. Their slots begin empty. */
   readonly replaced?: readonly string[] | undefined;
+  /** See `UpdatedKeys.unlocked`. */
+  readonly unlocked?: readonly string[] | undefined;
 }
 
-/** How many keys a step may add to those that it has named. */
-export const UNNAMED_KEYS_MAX = 100;
+/** How often a step is repeated to find keys that it has not named. */
+export const SEARCHES_MAX = 100;
 
 /**
  * Runs a transaction, a script or a command on several keys: a function from the values of some keys to changes and a reply. The node
@@ -68,7 +77,7 @@ const NO_TURN = refusal(
 
 /** Repeats a step until it has read all keys that it uses. */
 async function search(step: OneStep): Promise<Reply> {
-  while (step.read.length - step.named <= UNNAMED_KEYS_MAX) {
+  for (let left = SEARCHES_MAX; left > 0; left--) {
     try {
       return await committed(step);
     } catch (thrown) {
@@ -77,7 +86,7 @@ async function search(step: OneStep): Promise<Reply> {
   }
   throw refusal(
     'VALUE_TOO_LARGE',
-    `A script may use at most ${UNNAMED_KEYS_MAX} keys besides those in KEYS. It is run again to find them, so their names must not change from run to run, as they do with TIME. Nothing was written.`,
+    `A script is run again up to ${SEARCHES_MAX} times to find the keys that are not in KEYS. So their names must not change from run to run, as they do with TIME. Nothing was written.`,
   );
 }
 
@@ -115,18 +124,24 @@ interface Outcome {
 
 async function attempt(step: OneStep, reserve: Reserve): Promise<Outcome> {
   const { space, read } = step;
-  const { isReadOnly, replaced } = step.options;
+  const { isReadOnly, replaced, unlocked } = step.options;
   const { severalKeys } = space.service;
   space.ensureConnected();
   if (read.length === 0) return run(step, [], reserve);
   const inTurn = space.budget.queue.call.bind(space.budget.queue);
-  const options = { ...space.options, takesFields: true, onUnpacking: reserve, inTurn };
+  const options = {
+    ...space.options,
+    takesFields: true,
+    onUnpacking: reserve,
+    inTurn,
+    isLargeStep: read.length > step.named,
+  };
   if (isReadOnly) return run(step, await severalKeys.get(space.name, read, options), reserve);
   const decide = async (found: readonly ReadAnswer[], namespace: Namespace): Promise<KeysUpdated<Outcome>> => {
     const result = await run(step, found, reserve, namespace);
     return { result, writes: await space.budget.queue.run(writesOf(result.slots, space.nowMs(), reserve)) };
   };
-  return severalKeys.update(space.name, { read, replaced }, { decide }, options);
+  return severalKeys.update(space.name, { read, replaced, unlocked }, { decide }, options);
 }
 
 async function run(
@@ -135,16 +150,20 @@ async function run(
   reserve: Reserve,
   namespace?: Namespace,
 ): Promise<Outcome> {
-  reserve(found.reduce((sum, answer) => sum + space.memoryOf(answer), 0));
+  const readBytes = found.reduce((sum, answer) => sum + space.memoryOf(answer), 0);
+  reserve(readBytes);
   if (options.isReadOnly) for (const { values } of found) space.door.statistics.countRead(values.length > 0);
   // All keys of a step see the same time, as in Redis.
   const nowMs = space.nowMs();
-  // Each attempt may find as many new keys as all before it, so 100 keys take eight attempts, and few are read in vain.
-  const unnamed = read.length - named;
-  const missingMax = Math.max(1, Math.min(unnamed, UNNAMED_KEYS_MAX - unnamed));
+  // Each attempt may find as many new keys as all before it, so few are read in vain. Those few must not take it past a limit.
+  const room = (read.length < TRANSACTION_KEYS_MAX ? TRANSACTION_KEYS_MAX : LARGE_STEP_KEYS_MAX) - read.length;
+  const missingMax = Math.max(1, Math.min(read.length - named, room));
   const guess = (missing: number): Slot | undefined =>
     missing < missingMax ? space.slotOf(undefined, namespace, nowMs) : undefined;
-  const slots = new Slots(guess, dice.fromStart());
+  const slots: Slots = new Slots(guess, dice.fromStart(), (madeBytes) => {
+    if (madeBytes > STEP_BYTES_MAX && slots.byKey.size > 1) throw writesTooMuch();
+    reserve(Math.max(readBytes, madeBytes));
+  });
   for (const [at, key] of read.entries()) slots.add(key, space.slotOf(found[at], namespace, nowMs), found[at]);
   for (const key of options.replaced ?? []) slots.add(key, space.slotOf(undefined, namespace, nowMs));
   try {
@@ -153,7 +172,7 @@ async function run(
     if (slots.missing.length === 0) return { reply, slots };
   } catch (thrown) {
     // After a wrong guess, any failure may be due to that.
-    if (slots.missing.length === 0) throw thrown;
+    if (slots.missing.length === 0) throw thrown instanceof EndOfAttempt ? thrown.cause : thrown;
   }
   read.push(...slots.missing);
   throw new MissingKey();
@@ -168,10 +187,13 @@ function* writesOf({ byKey }: Slots, nowMs: number, reserve: Reserve): Steps<rea
     if (!change && edits.length === 0) continue;
     writes.push({ key, change, edits });
     bytes += writtenBytesOf({ change, edits });
-    if (byKey.size > 1 && bytes > STEP_BYTES_MAX)
-      throw new NotOneStep('size', `One step may write at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
+    if (byKey.size > 1 && bytes > STEP_BYTES_MAX) throw writesTooMuch();
     reserve(bytes);
     yield;
   }
   return writes;
+}
+
+function writesTooMuch(): NotOneStep {
+  return new NotOneStep('size', `One step may write at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
 }

@@ -1,5 +1,5 @@
 import type { Client } from './client.ts';
-import { KeyOrder } from './key-order.ts';
+import { CommandOrder } from './command-order.ts';
 import { Output } from './output.ts';
 import { bytesOf, encodeReply, type Single } from './replies.ts';
 import { attempt, type Done, isAlone, type Work } from './work.ts';
@@ -9,13 +9,13 @@ interface Place {
   reply: Single | undefined;
 }
 
-/** The commands of one connection that have begun. They end in any order, and are answered in the order in which they came. */
+/** The commands of one connection that have been read. They are answered in the order in which they came. */
 export class Pipeline {
   /** Answers that can be sent. */
   readonly ready = new Output();
   readonly #client: Client;
   readonly #onProgress: () => void;
-  readonly #order = new KeyOrder();
+  readonly #order: CommandOrder;
   readonly #places: Place[] = [];
   /** Of running commands, and of answers that wait for earlier ones. */
   #bytes = 0;
@@ -28,6 +28,7 @@ export class Pipeline {
   /** `onProgress` is called when a command ends that had to wait, and `onFailure` if its answer cannot be given. */
   constructor(client: Client, onProgress: () => void, onFailure: (thrown: unknown) => void) {
     this.#client = client;
+    this.#order = new CommandOrder(client);
     this.#onProgress = onProgress;
     this.#onFailure = onFailure;
   }
@@ -55,14 +56,13 @@ export class Pipeline {
     return this.heldBytes + length * expectedBytes < door.limits.connectionBytesMax;
   }
 
-  /** `argumentBytes`: what the arguments of its command take in memory. */
-  add(work: Work, argumentBytes: number): void {
+  /** `argumentBytes`: what the arguments of its command take in memory. If more commands `mayFollow` at once, call `begin` after the last. */
+  add(work: Work, argumentBytes: number, mayFollow = false): void {
     const client = this.#client;
     // A client that has gone may have sent the same to another node.
-    const start = (): Done => (client.budget.isGone ? null : attempt(client, work));
     const answer = isAlone(work)
-      ? this.#alone(start)
-      : this.#order.run(work.keys as readonly string[], this.#client.budget.queue, start);
+      ? this.#alone(() => (client.budget.isGone ? null : attempt(client, work)))
+      : this.#order.add(work, mayFollow);
     if (!(answer instanceof Promise) && this.isIdle) {
       encodeReply(answer, client.protocol, this.ready);
       return;
@@ -86,6 +86,10 @@ export class Pipeline {
         this.#onFailure(thrown);
       }
     }, this.#onFailure);
+  }
+
+  begin(): void {
+    this.#order.begin();
   }
 
   #fill(place: Place, reply: Single): void {

@@ -1,12 +1,12 @@
 interface Holdings {
-  /** The oldest first. */
+  /** The one that was used longest ago comes first. */
   readonly names: Set<string>;
   bytes: number;
 }
 
 /**
  * What the node keeps for its clients between their commands, up to a number of entries and of bytes in their values. When it is full,
- * whoever has most loses the oldest one. So no client can push out the few entries of another.
+ * whoever has most loses the least recently used. So no client can push out the few entries of another.
  */
 export class Remembered {
   readonly #countMax: number;
@@ -21,7 +21,10 @@ export class Remembered {
   }
 
   get(name: string): string | undefined {
-    return this.#entries.get(name)?.value;
+    const entry = this.#entries.get(name);
+    const names = entry && this.#byOwner.get(entry.owner)?.names;
+    if (names?.delete(name)) names.add(name);
+    return entry?.value;
   }
 
   /** The new entry always stays. */

@@ -41,7 +41,7 @@ describe("Meridian's own errors", () => {
     const remove = keyValues.delete.bind(keyValues);
     keyValues.delete = (...args) =>
       args[1].startsWith('far') ? Promise.reject(new MeridianError('REPLICA_UNAVAILABLE', 'Why.')) : remove(...args);
-    expect(await connect().pipeline('DEL far1 far2', 'DEL far1 near')).toEqual([
+    expect([await connect().send('DEL far1 far2'), await connect().send('DEL far1 near')]).toEqual([
       beginning('-TRYAGAIN '),
       beginning('-OUTCOME_UNKNOWN '),
     ]);

@@ -22,19 +22,7 @@ describe('a pipeline', () => {
     const client = connect();
     await client.pipeline(...Array.from({ length: 30 }, () => 'SET a 1'));
     await client.pipeline(...Array.from({ length: 100 }, (_none, at) => `GET key-${at}`));
-    expect(most).toBe(2);
-  });
-
-  it('runs commands on other keys side by side, those on one key in order, and answers in order', async () => {
-    const { connect, service } = await openResp();
-    const { begun, release } = holdWrites(service);
-    const replies = connect().pipeline('SET a 1', 'SET b 2', 'SET a 3', 'GET a', 'PING', 'DBSIZE');
-    await expect.poll(() => begun).toEqual(['a', 'b']);
-    release(1);
-    release();
-    await expect.poll(() => begun).toEqual(['a', 'b', 'a']);
-    release();
-    expect(await replies).toEqual(['+OK', '+OK', '+OK', '3', '+PONG', 2]);
+    expect(most).toBe(1);
   });
 
   it('changes the protocol and the namespace only for the commands behind', async () => {
@@ -72,8 +60,10 @@ describe('a pipeline', () => {
     const { connect, service, server } = await openResp();
     const { begun, release } = holdWrites(service);
     const client = connect();
-    void client.pipeline('SET a 1', 'SET a 2');
+    void client.send('SET a 1');
     await expect.poll(() => begun).toEqual(['a']);
+    void client.pipeline('SET a 2', 'SET a 3');
+    await expect.poll(() => server.door.statistics.commands).toBe(3);
     client.socket.resetAndDestroy();
     await expect.poll(() => server.connections).toBe(0);
     release();
@@ -98,8 +88,8 @@ describe('a command that reads a key and then writes it', () => {
     const appended = connect().send('APPEND a x');
     await expect.poll(() => begun).toEqual(['a']);
     const other = connect();
-    const later = other.pipeline('SET a y', 'SET b y');
-    await expect.poll(() => begun).toEqual(['a', 'a', 'b']);
+    const later = Promise.all([other.send('SET a y'), connect().send('SET b y')]);
+    await expect.poll(() => begun.toSorted()).toEqual(['a', 'a', 'b']);
     release(1);
     release(1);
     const reader = connect();

@@ -2,11 +2,11 @@ import type { AnswerHead, ReadAnswer } from '../node/service/key-values.ts';
 import type { Draws } from './dice.ts';
 import type { Slot } from './slot.ts';
 
-/**
- * Aborts an attempt that needs keys which were not read, so that the step is retried with those keys added. Any other code that catches
- * this error must rethrow it.
- */
-export class MissingKey extends Error {
+/** Ends an attempt in the middle of a command, for the reason in its `cause`. Only `inOneStep` handles it, and all others rethrow it. */
+export class EndOfAttempt extends Error {}
+
+/** The attempt needs keys which were not read, so the step is retried with those keys added. */
+export class MissingKey extends EndOfAttempt {
   override readonly name = 'MissingKey';
 }
 
@@ -20,12 +20,18 @@ export class Slots {
   /** Gives the same numbers in each attempt of the step. */
   readonly random: Draws;
   readonly #guess: (missing: number) => Slot | undefined;
+  readonly #onGrowth: (madeBytes: number) => void;
+  #madeBytes = 0;
+  /** The slot that a command has asked for last, and what it had made by then. */
+  #last: { readonly slot: Slot; readonly madeBytes: number } | undefined;
 
   /**
    * `guess` may return an empty slot for a key that was not read. The attempt then continues speculatively, and reveals more of the keys
-   * that it needs before the retry. The argument of `guess` is the number of missing keys so far.
+   * that it needs before the retry. The argument of `guess` is the number of missing keys so far. `onGrowth` is told the size of the
+   * strings that commands have made, and may end the attempt by throwing.
    */
-  constructor(guess: (missing: number) => Slot | undefined, random: Draws) {
+  constructor(guess: (missing: number) => Slot | undefined, random: Draws, onGrowth: (madeBytes: number) => void) {
+    this.#onGrowth = onGrowth;
     this.#guess = guess;
     this.random = random;
   }
@@ -36,12 +42,26 @@ export class Slots {
     if (found) this.#found.set(key, found);
   }
 
-  /** @throws MissingKey */
+  /** @throws EndOfAttempt */
   of(key: string): Slot {
+    this.#countLast();
     const slot = this.byKey.get(key) ?? this.#guess(this.missing.push(key));
     if (!slot) throw new MissingKey();
     this.byKey.set(key, slot);
+    this.#last = { slot, madeBytes: slot.madeBytes };
     return slot;
+  }
+
+  /** A short command can make a string of the largest size, so each is counted before the next command begins. */
+  #countLast(): void {
+    const growth = this.#last ? this.#last.slot.madeBytes - this.#last.madeBytes : 0;
+    this.#last = undefined;
+    this.#madeBytes += growth;
+    try {
+      if (growth > 0) this.#onGrowth(this.#madeBytes);
+    } catch (cause) {
+      throw new EndOfAttempt('The step has no room for its values.', { cause });
+    }
   }
 
   /** The version that the key had when it was read. See the function `versionOf` below. */

@@ -1,8 +1,12 @@
+import { randomBytes } from 'node:crypto';
+
 /** The rate of commands is measured over at least this time. */
 const RATE_MS = 1_000;
 
 /** What a Redis port has counted since its start, for `INFO`. */
 export class Statistics {
+  /** Differs after each start. Clients tell servers and restarts apart by it. */
+  readonly runId = randomBytes(20).toString('hex');
   /** The port on which it listens. */
   port = 0;
   openConnections = 0;

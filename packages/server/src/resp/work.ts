@@ -1,5 +1,6 @@
 import type { Verb } from '@meridian/core/access/grants';
 import { eachInSteps, type Steps, stepsOf } from '@meridian/core/steps';
+import type { UpdateChange } from '../node/service/key-values.ts';
 import { STEP_KEYS_MAX } from '../node/service/several-keys.ts';
 import type { Client } from './client.ts';
 import { encoded, Gathering } from './gathering.ts';
@@ -19,7 +20,7 @@ import {
   unsupported,
 } from './replies.ts';
 import type { Slot } from './slot.ts';
-import type { Slots } from './slots.ts';
+import { EndOfAttempt, type Slots } from './slots.ts';
 
 /** Waits for all commands before it, and all behind it wait. */
 export const ALONE = Symbol('alone');
@@ -29,11 +30,17 @@ export type SlotWork = (slot: Slot) => Reply | Steps<Reply>;
 
 /** What a command does, once its arguments are checked. */
 export interface Work {
-  /** It runs after earlier commands on these keys, and beside all others. */
+  /** Without any, it does not wait for earlier commands. */
   readonly keys: readonly string[] | typeof ALONE;
   readonly run: () => Answer;
   /** The same on keys in memory. Without it, the command cannot be part of a script, or of a transaction that is one step. */
   readonly onSlots?: OnSlots | undefined;
+  /** Where its keys are, if it only reads them. */
+  readonly reads?: Keyspace | undefined;
+  /** Whether it only deletes its keys. */
+  readonly deletes?: boolean | undefined;
+  /** What a `SET` without a condition, or a `DEL` of one key, writes. */
+  readonly blind?: (() => UpdateChange) | undefined;
   /** It names keys, but runs alone like `PUBLISH`, so that its messages follow the commands before it. */
   readonly mayPublish?: boolean;
   /** What it keeps in memory besides the arguments of its command. */
@@ -52,13 +59,19 @@ export function alone(run: () => Answer): Work {
 
 /** Looks at one key. */
 export function reading(space: Keyspace, key: string, onSlot: SlotWork): Work {
-  return { keys: [key], run: () => space.look(key, onSlot), onSlots: (slots) => onSlot(slots.of(key)) };
+  return { keys: [key], run: () => space.look(key, onSlot), onSlots: (slots) => onSlot(slots.of(key)), reads: space };
 }
 
 /** Changes one key. `withoutRead` does the same in one call of the node, which is faster, and needs no other region to agree. */
-export function changing(space: Keyspace, key: string, onSlot: SlotWork, withoutRead?: () => Answer): Work {
+export function changing(
+  space: Keyspace,
+  key: string,
+  onSlot: SlotWork,
+  withoutRead?: () => Answer,
+  blind?: Work['blind'],
+): Work {
   const run = withoutRead ?? ((): Answer => space.update(key, onSlot));
-  return { keys: [key], run, onSlots: (slots) => onSlot(slots.of(key)) };
+  return { keys: [key], run, onSlots: (slots) => onSlot(slots.of(key)), blind };
 }
 
 /** Changes several keys in one step. */
@@ -66,7 +79,7 @@ export function changingAll(client: Client, keys: readonly string[], onSlots: On
   return { keys, run: () => inOneStep(client, keys, onSlots), onSlots };
 }
 
-/** Runs work on keys in memory. @throws MissingKey; RedisError if the work cannot run there */
+/** Runs work on keys in memory. @throws EndOfAttempt; RedisError if the work cannot run there */
 export function runOn({ onSlots }: Work, slots: Slots): ReturnType<OnSlots> {
   if (onSlots) return onSlots(slots);
   throw unsupported('command in script', 'This command does not name its keys, so it cannot be part of a script.');
@@ -102,7 +115,13 @@ export function together(client: Client, command: ForEachKey): Work {
     return combine(replies);
   }
   const atOnce = command.atOnce ?? ((): Promise<Reply> => inOneStep(client, keys, onSlots, { isReadOnly: true }));
-  return { keys, run: () => atOnceOr(keys, atOnce, () => keyByKey(client, command)), onSlots };
+  return {
+    keys,
+    run: () => atOnceOr(keys, atOnce, () => keyByKey(client, command)),
+    onSlots,
+    reads: command.verb === 'read' ? client.keyspace() : undefined,
+    deletes: command.verb === 'delete',
+  };
 }
 
 /** Calls `atOnce`, and `otherwise` if that cannot be done in one step. A single key needs no such step. */
@@ -165,7 +184,10 @@ function finished(client: Client, reply: Reply): Done {
 /** So many parts of one command run at once. */
 const AT_ONCE = 64;
 
-/** Runs the parts of a command or a transaction, as those of a pipeline. Once their answers are too long, the others do not begin. */
+/**
+ * Runs the parts of a command or a transaction side by side, but those of each key in order.
+ * Once their answers are too long, the others do not begin.
+ */
 export async function runAll(client: Client, works: Iterable<Work>): Promise<readonly Single[]> {
   const { budget } = client;
   const gathering = new Gathering(client);
@@ -202,4 +224,53 @@ export async function runAll(client: Client, works: Iterable<Work>): Promise<rea
   } finally {
     gathering.end();
   }
+}
+
+/**
+ * Runs commands one after the other on keys in memory, and adds their replies to `replies`.
+ *
+ * An error that Redis also has is one of the replies, and the other commands take effect. No program expects that of Meridian's own
+ * refusals, so they end the whole step. @throws EndOfAttempt, Refusal. Nothing is written then.
+ */
+export async function runEach(
+  client: Client,
+  works: readonly Work[],
+  slots: Slots,
+  gathering: Gathering,
+  replies: Single[] = [],
+  afterEach?: (work: Work) => void,
+): Promise<Reply> {
+  const failed = (thrown: unknown): RedisError => {
+    if (thrown instanceof EndOfAttempt) throw thrown;
+    return client.failed(thrown);
+  };
+  function* add(made: Reply | Steps<Reply>): Steps<void> {
+    let reply: Single;
+    try {
+      reply = yield* encoded(client, yield* stepsOf(made));
+    } catch (thrown) {
+      reply = failed(thrown);
+    }
+    if (reply instanceof Refusal) throw reply;
+    gathering.count(bytesOf(reply));
+    afterEach?.(works[replies.length] as Work);
+    replies.push(reply);
+    yield;
+  }
+  /** Runs commands until one of them, such as a script, returns a promise. */
+  function* untilWaiting(): Steps<void | Promise<void>> {
+    while (replies.length < works.length) {
+      let made: ReturnType<typeof runOn>;
+      try {
+        made = runOn(works[replies.length] as Work, slots);
+      } catch (thrown) {
+        made = failed(thrown);
+      }
+      // A script's promise rejects if the script was stopped half-way. The rejection aborts the step, so that nothing is written.
+      if (made instanceof Promise) return made.then((reply) => client.budget.queue.run(add(reply)));
+      yield* add(made);
+    }
+  }
+  while (replies.length < works.length) await client.budget.queue.run(untilWaiting());
+  return replies;
 }

@@ -2,6 +2,7 @@ import { MeridianError } from '@meridian/core/wire/errors';
 import type { Clock } from '../../ports/clock.ts';
 
 interface Lock {
+  readonly key: string;
   holders: number;
   isExclusive: boolean;
   readonly waiting: { readonly isExclusive: boolean; readonly enter: () => void }[];
@@ -36,56 +37,51 @@ export class KeyLocks {
    * Runs `work` while holding the key's lock.
    * @throws RATE_LIMITED if the wait for the lock took longer than `timeoutMs`, because the client may have given up by then
    */
-  async hold<Result>(
-    { namespace, key, isExclusive, timeoutMs }: WantedLock,
-    work: () => Promise<Result>,
-  ): Promise<Result> {
-    const locks = this.#locks.get(namespace) ?? new Map<string, Lock>();
-    if (locks.size === 0) this.#locks.set(namespace, locks);
-    let lock = locks.get(key);
-    let waitedMs = 0;
-    if (!lock) {
-      lock = { holders: 1, isExclusive, waiting: [] };
-      locks.set(key, lock);
-    } else if (!isExclusive && !lock.isExclusive && lock.waiting.length === 0) {
-      lock.holders += 1;
-    } else {
-      const { waiting } = lock;
-      const sinceMs = this.#clock.monotonicMs();
-      await new Promise<void>((enter) => waiting.push({ isExclusive, enter }));
-      waitedMs = this.#clock.monotonicMs() - sinceMs;
-    }
-    try {
-      if (waitedMs > timeoutMs)
-        throw new MeridianError(
-          'RATE_LIMITED',
-          'Too many commands wait to change this key. Nothing was done. Try again later.',
-        );
-      return await work();
-    } finally {
-      this.#leave(locks, key, lock);
-      if (locks.size === 0) this.#locks.delete(namespace);
-    }
+  hold<Result>(wanted: WantedLock, work: () => Promise<Result>): Promise<Result> {
+    return this.holdAll(wanted, [wanted.key], work);
   }
 
   /** Like `hold`, for different keys. All callers take their locks in the same order, so no two can wait for each other. */
-  holdAll<Result>(
-    wanted: Omit<WantedLock, 'key'>,
+  async holdAll<Result>(
+    { namespace, isExclusive, timeoutMs }: Omit<WantedLock, 'key'>,
     keys: readonly string[],
     work: () => Promise<Result>,
   ): Promise<Result> {
-    const sorted = keys.toSorted();
-    const from = (at: number): Promise<Result> =>
-      at === sorted.length ? work() : this.hold({ ...wanted, key: sorted[at] as string }, () => from(at + 1));
-    return from(0);
+    const locks = this.#locks.get(namespace) ?? new Map<string, Lock>();
+    if (locks.size === 0 && keys.length > 0) this.#locks.set(namespace, locks);
+    const held: Lock[] = [];
+    try {
+      for (const key of keys.length > 1 ? keys.toSorted() : keys) {
+        const lock = locks.get(key) ?? { key, holders: 0, isExclusive, waiting: [] };
+        held.push(lock);
+        if (lock.holders === 0) locks.set(key, lock);
+        if (lock.holders === 0 || (!isExclusive && !lock.isExclusive && lock.waiting.length === 0)) lock.holders += 1;
+        else await this.#waitFor(lock, isExclusive, timeoutMs);
+      }
+      return await work();
+    } finally {
+      for (const lock of held) this.#leave(locks, lock);
+      if (locks.size === 0 && held.length > 0) this.#locks.delete(namespace);
+    }
   }
 
-  #leave(locks: Map<string, Lock>, key: string, lock: Lock): void {
+  /** The caller holds the lock afterwards, even if this throws. */
+  async #waitFor({ waiting }: Lock, isExclusive: boolean, timeoutMs: number): Promise<void> {
+    const sinceMs = this.#clock.monotonicMs();
+    await new Promise<void>((enter) => waiting.push({ isExclusive, enter }));
+    if (this.#clock.monotonicMs() - sinceMs > timeoutMs)
+      throw new MeridianError(
+        'RATE_LIMITED',
+        'Too many commands wait to change this key. Nothing was done. Try again later.',
+      );
+  }
+
+  #leave(locks: Map<string, Lock>, lock: Lock): void {
     lock.holders -= 1;
     if (lock.holders > 0) return;
     const { waiting } = lock;
     if (waiting.length === 0) {
-      locks.delete(key);
+      locks.delete(lock.key);
       return;
     }
     const sharers = waiting.findIndex(({ isExclusive }) => isExclusive);

@@ -33,6 +33,8 @@ export interface SeveralKeysService {
 
 /** Limits the keys of one step in an eventual namespace, because the store processes all of them without yielding to other work. */
 export const STEP_KEYS_MAX = 1_000;
+/** The same for a script that finds its keys as it runs, as one does that deletes the members of a tag. */
+export const LARGE_STEP_KEYS_MAX = 5_000;
 /** Limits the bytes that one step reads, and those that it writes, in an eventual namespace, because they are all in memory at once. */
 export const STEP_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -45,6 +47,8 @@ export interface UpdatedKeys {
   readonly read: readonly string[];
   /** Further keys, which the update may replace without reading them. */
   readonly replaced?: readonly string[] | undefined;
+  /** Those of `read` that other updates of this node need not wait for. The update still begins again if one of them changes. */
+  readonly unlocked?: readonly string[] | undefined;
 }
 
 export interface KeysUpdater<Result> {

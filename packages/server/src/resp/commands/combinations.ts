@@ -39,7 +39,12 @@ function combining(kind: Kind): Command {
   return onKeys('readonly', (keys, client) => {
     const onSlots = (slots: Slots): Steps<Reply> => combined(client, kind, keys, slots);
     const atOnce = (): Promise<Reply> => inOneStep(client, keys, onSlots, { isReadOnly: true });
-    return { keys, run: () => atOnceOr(keys, atOnce, () => combinedKeyByKey(client, kind, keys)), onSlots };
+    return {
+      keys,
+      run: () => atOnceOr(keys, atOnce, () => combinedKeyByKey(client, kind, keys)),
+      onSlots,
+      reads: client.keyspace(),
+    };
   });
 }
 

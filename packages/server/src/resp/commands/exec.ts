@@ -1,11 +1,11 @@
-import { Pace, type Steps, stepsOf } from '@meridian/core/steps';
+import { Pace, type Steps } from '@meridian/core/steps';
 import { NotOneStep, STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 import type { Client, Watched } from '../client.ts';
-import { encoded, Gathering } from '../gathering.ts';
+import { Gathering } from '../gathering.ts';
 import { inOneStep } from '../one-step.ts';
-import { bytesOf, hasCode, NO_LIST, RedisError, Refusal, type Reply, type Single } from '../replies.ts';
-import { MissingKey, type Slots } from '../slots.ts';
-import { ALONE, runAll, runOn, type Work } from '../work.ts';
+import { hasCode, NO_LIST, RedisError, type Reply } from '../replies.ts';
+import type { Slots } from '../slots.ts';
+import { ALONE, runAll, runEach, type Work } from '../work.ts';
 
 /** The commands between `MULTI` and `EXEC`, with their arguments checked. */
 interface Planned {
@@ -28,7 +28,13 @@ export function* executing(client: Client, planned: Planned): Steps<Work> {
     }
   const keys = works.some((work) => work.keys === ALONE) ? ALONE : named;
   const mayPublish = works.some((work) => work.mayPublish);
-  return { keys, mayPublish, run: () => execute(client, planned, [...distinct]) };
+  const run = (): Promise<Reply> => execute(client, planned, [...distinct]);
+  if (watched || !works.every(({ onSlots }) => onSlots)) return { keys, mayPublish, run };
+  const onSlots = (slots: Slots): Promise<Reply> => {
+    const gathering = new Gathering(client);
+    return runEach(client, works, slots, gathering).finally(() => gathering.end());
+  };
+  return { keys, mayPublish, run, onSlots, reads: planned.mayWrite ? undefined : client.keyspace() };
 }
 
 /**
@@ -73,43 +79,3 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
 const NAMES_NO_KEYS = new RedisError(
   'EXECABORT Transaction discarded: a command such as KEYS or FLUSHDB, which does not name its keys, cannot be in one step with others. Send it by itself.',
 );
-
-/**
- * An error that Redis also has is one of the replies, and the other commands take effect. No program expects that of Meridian's own
- * refusals, so they end the whole transaction. @throws MissingKey, Refusal. Nothing is written then.
- */
-async function runEach(client: Client, works: readonly Work[], slots: Slots, gathering: Gathering): Promise<Reply> {
-  const replies: Single[] = [];
-  const failed = (thrown: unknown): RedisError => {
-    if (thrown instanceof MissingKey) throw thrown;
-    return client.failed(thrown);
-  };
-  function* add(made: Reply | Steps<Reply>): Steps<void> {
-    let reply: Single;
-    try {
-      reply = yield* encoded(client, yield* stepsOf(made));
-    } catch (thrown) {
-      reply = failed(thrown);
-    }
-    if (reply instanceof Refusal) throw reply;
-    gathering.count(bytesOf(reply));
-    replies.push(reply);
-    yield;
-  }
-  /** Runs commands until one of them, such as a script, returns a promise. */
-  function* untilWaiting(): Steps<void | Promise<void>> {
-    while (replies.length < works.length) {
-      let made: ReturnType<typeof runOn>;
-      try {
-        made = runOn(works[replies.length] as Work, slots);
-      } catch (thrown) {
-        made = failed(thrown);
-      }
-      // A script's promise rejects if the script was stopped half-way. The rejection aborts the step, so that nothing is written.
-      if (made instanceof Promise) return made.then((reply) => client.budget.queue.run(add(reply)));
-      yield* add(made);
-    }
-  }
-  while (replies.length < works.length) await client.budget.queue.run(untilWaiting());
-  return replies;
-}

@@ -10,6 +10,7 @@ it('counts connections, commands and reads', async () => {
   const { connect, port } = await openResp();
   await connect().pipeline('SET a 1', 'GET a', 'GET b', 'HGET c f', 'APPEND d x', 'MGET a d');
   expect(fieldsOf(await connect().send('INFO'))).toMatchObject({
+    run_id: expect.stringMatching(/^[0-9a-f]{40}$/),
     tcp_port: String(port),
     connected_clients: '2',
     total_connections_received: '2',

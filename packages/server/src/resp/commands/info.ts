@@ -23,6 +23,7 @@ const SECTIONS: Readonly<Record<string, (client: Client, usage: StoreUsage) => F
       redis_mode: 'standalone',
       arch_bits: 64,
       ...(mayMonitor && { process_id: process.pid }),
+      run_id: client.door.statistics.runId,
       tcp_port: client.door.statistics.port,
       server_time_usec: client.keyspace().nowMs() * 1_000,
       uptime_in_seconds: seconds,

@@ -5,14 +5,16 @@ import { changing, reading, together, type Work } from '../work.ts';
 import { type Command, type Commands, onKey, onKeys } from './command.ts';
 import { MOVES } from './moves.ts';
 
-const deleting = counting('delete', (space, key) =>
-  changing(
+const deleting = counting('delete', (space, key) => ({
+  ...changing(
     space,
     key,
     (slot) => Number(slot.delete()),
     () => space.delete(key).then(Number),
+    () => DELETE,
   ),
-);
+  deletes: true,
+}));
 const finding = counting('read', (space, key) => reading(space, key, ({ type }) => Number(type !== undefined)));
 
 export const KEYS: Commands = {

@@ -112,13 +112,21 @@ function namesOf(items: readonly ListItem[]): readonly string[] {
   return items.map(({ key }) => binaryOfKey(key));
 }
 
-async function allKeys(client: Client, glob: Glob): Promise<Reply> {
+/** `isWanted` gets each key with the type of its value. */
+export async function allKeys(
+  client: Client,
+  glob: Glob,
+  isWanted?: (key: string, type: string | undefined) => boolean,
+): Promise<readonly string[]> {
   const { listedKeysMax } = client.door.limits;
   const keys: string[] = [];
   const gathering = new Gathering(client);
   try {
     for await (const items of pagesOf(client, glob.prefix)) {
-      for (const key of await client.budget.queue.run(glob.matching(namesOf(items)))) {
+      const wanted = isWanted
+        ? items.filter(({ key, values: [winner] }) => isWanted(key, winner && typeOf(winner)))
+        : items;
+      for (const key of await client.budget.queue.run(glob.matching(namesOf(wanted)))) {
         gathering.count(key.length);
         keys.push(key);
       }

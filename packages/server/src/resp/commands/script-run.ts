@@ -7,6 +7,7 @@ import {
   encodeList,
   encodeReply,
   isList,
+  OK,
   type Protocol,
   RedisError,
   Refusal,
@@ -14,9 +15,10 @@ import {
   refusal,
   unsupported,
 } from '../replies.ts';
-import { MissingKey, type Slots } from '../slots.ts';
+import { EndOfAttempt, type Slots } from '../slots.ts';
 import { runOn } from '../work.ts';
 import { type Command, quoted } from './command.ts';
+import { listInScript } from './script-listing.ts';
 
 /** A loaded script. */
 export interface Program {
@@ -32,9 +34,19 @@ export interface Program {
 export type FindCommand = (client: Client, words: readonly string[]) => readonly [name: string, command: Command];
 
 /** The commands without keys that scripts may use. The others would change the connection's state, or access keys outside the step. */
-const KEYLESS: ReadonlySet<string> = new Set(['echo', 'info', 'ping', 'publish', 'spublish', 'time']);
+const KEYLESS: ReadonlySet<string> = new Set([
+  'echo',
+  'info',
+  'keys',
+  'ping',
+  'publish',
+  'scan',
+  'select',
+  'spublish',
+  'time',
+]);
 /** Commands that Redis allows in scripts, but Meridian does not, because they go beyond the keys of the script's step. */
-const WHOLE_NAMESPACE: ReadonlySet<string> = new Set(['dbsize', 'flushall', 'flushdb', 'keys', 'scan', 'select']);
+const WHOLE_NAMESPACE: ReadonlySet<string> = new Set(['dbsize', 'flushall', 'flushdb']);
 
 /** Compiles a script without running it. The reply is the script's hash, or the compiler's error. */
 export async function compile(client: Client, program: Program): Promise<Reply> {
@@ -46,7 +58,7 @@ export async function compile(client: Client, program: Program): Promise<Reply> 
 /**
  * Runs a script against the in-memory keys in `slots`. If the script raises an error, that error becomes its reply, and the writes that it
  * made before the error are kept.
- * @throws MissingKey, or a refusal. In both cases, the caller must discard the script's writes.
+ * @throws EndOfAttempt, or a refusal. In both cases, the caller must discard the script's writes.
  */
 export function runScript(
   client: Client,
@@ -57,7 +69,7 @@ export function runScript(
   const { commandBytesMax, argumentsMax, answerBytesMax } = client.door.limits;
   let [count, bytes] = [0, 0];
   const failed = (thrown: unknown): RedisError => {
-    if (thrown instanceof MissingKey) throw thrown;
+    if (thrown instanceof EndOfAttempt) throw thrown;
     return client.failed(thrown);
   };
   function* answered(words: readonly string[], protocol: Protocol): Steps<string | Promise<string>> {
@@ -67,8 +79,13 @@ export function runScript(
     if (bytes > commandBytesMax) throw tooLarge('What a script sends', commandBytesMax);
     let reply: Reply;
     try {
-      const command = permitted(client, find, words, script.isReadOnly);
-      const made = runOn(yield* stepsOf(command.work(words.slice(1), client)), slots);
+      const [name, command] = permitted(client, find, words, script.isReadOnly);
+      const args = words.slice(1);
+      if (name === 'select') return yield* respOf(OK, protocol, answerBytesMax);
+      const made =
+        name === 'keys' || name === 'scan'
+          ? listInScript(client, name, args, slots)
+          : runOn(yield* stepsOf(command.work(args, client)), slots);
       if (made instanceof Promise)
         return made.catch(failed).then((later) => client.budget.queue.run(respOf(later, protocol, answerBytesMax)));
       reply = yield* stepsOf(made);
@@ -86,18 +103,22 @@ export function runScript(
  * change the connection's state.
  * @throws RedisError, MeridianError
  */
-function permitted(client: Client, find: FindCommand, words: readonly string[], isReadOnly: boolean): Command {
+function permitted(
+  client: Client,
+  find: FindCommand,
+  words: readonly string[],
+  isReadOnly: boolean,
+): ReturnType<FindCommand> {
   const [name, command] = found(client, find, words);
   if (WHOLE_NAMESPACE.has(name))
-    throw unsupported(
-      'script',
-      `A script cannot send ${quoted(name)}: it works only on keys that it names, in one namespace.`,
-    );
+    throw unsupported('script', `A script cannot send ${quoted(name)}: it works only on keys that it names or lists.`);
+  if (name === 'select' && words[1] !== String(client.database))
+    throw unsupported('script', 'A script can select only the database of its connection. Connect to the other one.');
   if (name === 'watch' || (command.keys[0] === 0 && !KEYLESS.has(name)))
     throw new RedisError('ERR This command is not allowed from script');
   if (isReadOnly && (command.effect === 'write' || name.endsWith('publish')))
     throw new RedisError('ERR Write commands are not allowed from read-only scripts.');
-  return command;
+  return [name, command];
 }
 
 /** Looks up a command. The errors for an unknown command and for a wrong number of arguments get the wording that Redis uses in scripts. */
@@ -145,7 +166,7 @@ async function replyOf(
   const { scriptMsMax, scriptAnswerBytesMax } = door.limits;
   const end: ScriptEnd = await door.lua.run(
     { sha, source, keys, args, protocol, seed, replyBytesMax: scriptAnswerBytesMax, isOnlyCompiled },
-    { owner: client, msMax: scriptMsMax, call },
+    { owner: client, namespace: client.user, msMax: scriptMsMax, call },
   );
   if (end.kind === 'stopped') throw stopped(end.limit, client);
   if (end.kind === 'invalid') {

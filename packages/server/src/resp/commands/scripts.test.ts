@@ -46,12 +46,32 @@ describe.each(['eventual', 'strong'] as const)('a script in a namespace of mode 
     ]);
   });
 
+  it('lists keys with its own changes, and deletes what it has found', async () => {
+    const client = await (await open())();
+    const pages = Array.from({ length: mode === 'strong' ? 90 : 1_200 }, (_none, at) => `page:${at}`);
+    await client.send(['MSET', 'user', 'ada', ...pages.flatMap((key) => [key, 'old'])]);
+    const script = `
+      redis.call('SELECT', 0)
+      redis.call('SADD', 'page:set', 'new')
+      for _, key in ipairs(redis.call('SCAN', 0, 'MATCH', 'page:*', 'TYPE', 'string')[2]) do redis.call('DEL', key) end
+      return redis.call('KEYS', '*')`;
+    expect(await client.pipeline(evaluate(script), 'DBSIZE')).toEqual([['page:set', 'user'], 2]);
+  });
+
+  it('stays loaded while many others are sent with EVAL', async () => {
+    const client = await (await open({ limits: { scriptsMax: 5 } }))();
+    await client.send(['SCRIPT', 'LOAD', 'return "kept"']);
+    await client.pipeline(...Array.from({ length: 10 }, (_none, at) => evaluate(`return ${at}`)));
+    expect(await client.send(['EVALSHA', shaOf('return "kept"'), '0'])).toBe('kept');
+  });
+
   it('writes nothing if it meets a limit or a refusal, even one that it tries to catch', async () => {
     const client = await (await open({ limits: { scriptAnswerBytesMax: 100, argumentsMax: 20 } }))();
     for (const [rest, error] of [
       [`return string.rep('x', 100)`, '-SCRIPT_STOPPED The script returned more'],
       [`redis.pcall('ZADD', 'b', 1, 'c')`, '-UNSUPPORTED .*no sorted sets'],
-      [`pcall(redis.call, 'KEYS', '*')`, '-UNSUPPORTED '],
+      [`pcall(redis.call, 'FLUSHDB')`, '-UNSUPPORTED '],
+      [`redis.pcall('SELECT', 1)`, '-UNSUPPORTED '],
       [`while true do redis.pcall('PING') end`, '-VALUE_TOO_LARGE .* at most 20 commands'],
     ] as const) {
       const script = evaluate(`redis.call('SET', KEYS[1], 1) ${rest}`, 'a');

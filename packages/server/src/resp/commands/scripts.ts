@@ -37,7 +37,13 @@ export function scripts(find: FindCommand): Commands {
         const onSlots: OnSlots = (slots) => runScript(client, find, call, slots);
         const run = (): Promise<Reply> => inOneStep(client, named, onSlots, { isReadOnly: call.isReadOnly });
         // A script that names no keys may use any, so it must not overtake the commands before it.
-        return { keys: named.length === 0 ? ALONE : named, mayPublish: /publish/i.test(call.source), run, onSlots };
+        return {
+          keys: named.length === 0 ? ALONE : named,
+          mayPublish: /publish/i.test(call.source),
+          run,
+          onSlots,
+          reads: call.isReadOnly ? client.keyspace() : undefined,
+        };
       },
       effect,
     );
@@ -74,7 +80,7 @@ const SCRIPT: Command = { ...ANSWERED_AT_ONCE, subcommands: ['load', ...(ANSWERE
 
 function loading(args: readonly string[], client: Client): Work {
   if (args.length !== 2) throw wrongArity('script|load');
-  const program = loaded(client, load(client, args[1] as string)) as Program;
+  const program = loaded(client, load(client, args[1] as string, true)) as Program;
   const run = (): Promise<Reply> => compile(client, program);
   return { keys: [], run, onSlots: run };
 }
@@ -109,14 +115,16 @@ function loaded(client: Client, sha: string): Program | undefined {
 }
 
 /** Returns the hash by which the client can name it from now on. It is forgotten again if it does not compile. */
-function load(client: Client, text: string): string {
+function load(client: Client, text: string, isLoaded = false): string {
   const { door, name, service } = allowed(client);
   if (text.length > door.limits.scriptBytesMax) throw tooLarge('A script', door.limits.scriptBytesMax);
   const sha = createHash('sha1').update(text, 'latin1').digest('hex');
-  if (door.scripts.get(`${name} ${sha}`) !== undefined) return sha;
+  if (door.scripts.get(`${name} ${sha}`) !== undefined && !isLoaded) return sha;
   parsed(text);
   // With an owner for each of its namespaces, a client could push out the scripts of others.
-  door.scripts.set(service.client?.name ?? name, `${name} ${sha}`, copyOf(text));
+  const owner = service.client?.name ?? name;
+  // Texts of `EVAL` have an owner of their own, so that a flood of them pushes out no script of `SCRIPT LOAD`.
+  door.scripts.set(isLoaded ? owner : `${owner} EVAL`, `${name} ${sha}`, copyOf(text));
   return sha;
 }
 

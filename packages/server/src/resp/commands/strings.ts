@@ -1,5 +1,5 @@
 import { mapInSteps } from '@meridian/core/steps';
-import type { ReadAnswer } from '../../node/service/key-values.ts';
+import type { PutValue, ReadAnswer } from '../../node/service/key-values.ts';
 import type { Client } from '../client.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { LARGE_BYTES } from '../limits.ts';
@@ -106,6 +106,7 @@ function getting(space: Keyspace, key: string, isStrict: boolean): Work {
     keys: [key],
     run: () => space.get(key, textIn),
     onSlots: (slots) => (isStrict || slots.of(key).type === 'string' ? slots.of(key).text() : null),
+    reads: space,
   };
 }
 
@@ -167,15 +168,18 @@ function setting(
     return old === undefined ? ifSet : old;
   };
   if (only === 'xx' || returnsOld || expiry === 'keepttl') return changing(space, key, onSlot);
-  const write = (): Promise<Reply> => {
+  const valueOfText = (): PutValue => {
     const { body, contentType } = storedForm(text);
-    const value = expiry?.isAbsolute
+    return expiry?.isAbsolute
       ? { body, contentType, expiresAtMs: expiry.ms }
       : { body, contentType, ttlSeconds: expiry && expiry.ms / 1_000 };
+  };
+  const write = (): Promise<Reply> => {
+    const value = valueOfText();
     if (only) return space.create(key, value).then((isSet) => (isSet ? ifSet : ifNot));
     return space.put(key, value).then(() => ifSet);
   };
-  return changing(space, key, onSlot, (): Answer => {
+  const run = (): Answer => {
     // The node refuses a value whose time has passed, and it may pass while the write waits.
     if (expiry?.isAbsolute && expiry.ms <= space.nowMs() + space.options.timeoutMs) return space.update(key, onSlot);
     if (text.length < LARGE_BYTES) return write();
@@ -183,7 +187,14 @@ function setting(
       reserve(text.length);
       return write();
     });
-  });
+  };
+  return changing(
+    space,
+    key,
+    onSlot,
+    run,
+    only || expiry?.isAbsolute ? undefined : () => ({ kind: 'put', value: valueOfText() }),
+  );
 }
 
 function getAndExpire(...[space, key, options]: Parameters<KeyWork>): Work {

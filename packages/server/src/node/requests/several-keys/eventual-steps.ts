@@ -8,8 +8,15 @@ import { MERGING_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../../context.ts';
 import { begin, type RunningRequest } from '../../deadline.ts';
 import type { Reads } from '../../read.ts';
-import type { PutValue, ReadAnswer } from '../../service/key-values.ts';
-import { type KeyUpdated, NotOneStep, STEP_BYTES_MAX, STEP_KEYS_MAX } from '../../service/several-keys.ts';
+import type { ReadAnswer } from '../../service/key-values.ts';
+import { noteWrite } from '../../service/request.ts';
+import {
+  type KeyUpdated,
+  LARGE_STEP_KEYS_MAX,
+  NotOneStep,
+  STEP_BYTES_MAX,
+  STEP_KEYS_MAX,
+} from '../../service/several-keys.ts';
 import { checkOf, type KeyWrite } from '../../store/next-record.ts';
 import type { WriteParts, Writes } from '../../write.ts';
 import { refusalIfExpired, withDefaultLifetime } from '../lifetime.ts';
@@ -34,9 +41,10 @@ export class EventualSteps implements StepsOfMode {
     this.#parts = parts;
   }
 
-  ensurePossible({ namespace, keys }: Step): void {
-    if (keys.length > STEP_KEYS_MAX)
-      throw new NotOneStep('size', `One step may use at most ${STEP_KEYS_MAX} keys. Nothing was done.`);
+  ensurePossible({ namespace, keys, options }: Step): void {
+    const keysMax = options.isLargeStep ? LARGE_STEP_KEYS_MAX : STEP_KEYS_MAX;
+    if (keys.length > keysMax)
+      throw new NotOneStep('size', `One step may use at most ${keysMax} keys. Nothing was done.`);
     if (keys.every((key) => this.#context.catalog.isReplicaHere(recordKey(namespace.id, key)))) return;
     throw new NotOneStep(
       'placement',
@@ -56,13 +64,21 @@ export class EventualSteps implements StepsOfMode {
     return this.#measured('transaction', step, async (request) => {
       if (!catalogWatch.isFresh(request.deadline.startedAtMs)) await catalogWatch.untilFresh(request.deadline);
       const { namespace } = step;
-      const prepared = await Promise.all(writes.map((write) => this.#prepared(namespace, write, found.get(write.key))));
+      const prepared: KeyWrite[] = [];
+      for (const write of writes) {
+        // Only a large value takes a promise, to be packed.
+        const change = this.#firstChangeOf(namespace, write);
+        prepared.push(
+          this.#writeOf(namespace, write, change instanceof Promise ? await change : change, found.get(write.key)),
+        );
+      }
       await this.#ensureRoom(namespace, writes, request);
-      const written = new Set(writes.map(({ key }) => key));
+      const written = new Set(found.size > 0 ? writes.map(({ key }) => key) : []);
       const checks = [...found]
         .filter(([key]) => !written.has(key))
         .map(([key, answer]) => checkOf(this.#readOf(namespace, key, answer), answer.values.length > 0));
       const results = await recordWrites.writeTogether([...prepared, ...checks], request);
+      for (const { store, sequence } of results) noteWrite(request, store, sequence);
       this.#context.metrics.writesAcknowledged += writes.length;
       return results.slice(0, writes.length).map(({ existed }) => existed);
     });
@@ -76,17 +92,21 @@ export class EventualSteps implements StepsOfMode {
     };
   }
 
-  async #prepared(namespace: Namespace, write: KeyUpdated, found: ReadAnswer | undefined): Promise<KeyWrite> {
-    const { key, change, edits = [] } = write;
+  #firstChangeOf(namespace: Namespace, { change, edits }: KeyUpdated): Change | Promise<Change> {
     const expired = change?.kind === 'put' && refusalIfExpired(change.value, this.#context.clusterClock);
     if (expired) throw expired;
-    const first: Change<PutValue> = change ?? { kind: 'edit', edit: edits[0] as Edit };
-    const later = (change ? edits : edits.slice(1)).map((edit) => withDefaultLifetime(edit, namespace));
+    return this.#parts.writes.prepare(namespace, change ?? { kind: 'edit', edit: edits?.[0] as Edit });
+  }
+
+  #writeOf(namespace: Namespace, write: KeyUpdated, change: Change, found: ReadAnswer | undefined): KeyWrite {
+    const { key, context } = this.#readOf(namespace, write.key, found);
+    const edits = write.edits?.slice(write.change ? 0 : 1).map((edit) => withDefaultLifetime(edit, namespace)) ?? [];
     return {
-      ...this.#readOf(namespace, key, found),
-      change: await this.#parts.writes.prepare(namespace, first),
+      key,
+      change,
+      context,
       session: EMPTY_VECTOR,
-      update: found && { hadValue: found.values.length > 0, edits: later },
+      update: found && { hadValue: found.values.length > 0, edits },
     };
   }
 

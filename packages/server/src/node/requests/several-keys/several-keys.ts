@@ -57,7 +57,7 @@ export class SeveralKeys implements SeveralKeysService {
 
   async update<Result>(
     name: string,
-    { read, replaced = [] }: UpdatedKeys,
+    { read, replaced = [], unlocked }: UpdatedKeys,
     updater: KeysUpdater<Result>,
     given: RequestOptions,
   ): Promise<Result> {
@@ -68,7 +68,9 @@ export class SeveralKeys implements SeveralKeysService {
     const [mode, step] = this.#begin(name, keys, options) ?? (await this.#beginLater(name, keys, options));
     const deadline = new Deadline(this.#context.clock, options.timeoutMs);
     const wanted = { namespace: name, isExclusive: true, timeoutMs: options.timeoutMs };
-    return this.#parts.locks.holdAll(wanted, keys, async () => {
+    const free = new Set(unlocked);
+    const locked = keys.filter((key) => !free.has(key));
+    return this.#parts.locks.holdAll(wanted, locked, async () => {
       const attempts = mode.attempts(step, read);
       do {
         const answers = await attempts.read();

@@ -1,0 +1,163 @@
+// A run is some consecutive commands of one connection, done in one atomic step. Unlike a transaction, it must look as if each had run by
+// itself. So if the step is refused, it is cut into parts, until each command has the outcome that it would have had alone.
+
+import { MeridianError } from '@meridian/core/wire/errors';
+import type { UpdateChange } from '../node/service/key-values.ts';
+import { NotOneStep, STEP_KEYS_MAX } from '../node/service/several-keys.ts';
+import type { Client } from './client.ts';
+import { Gathering } from './gathering.ts';
+import { writtenBytesOf } from './keyspace.ts';
+import { inOneStep } from './one-step.ts';
+import { hasCode, OK, RedisError, Refusal, type Reply, type Single } from './replies.ts';
+import type { Slots } from './slots.ts';
+import { runEach, type Work } from './work.ts';
+
+export type RunOutcome =
+  | { readonly kind: 'answered'; readonly replies: readonly Single[] }
+  /** Nothing was done. The run has to end before each of these commands. */
+  | { readonly kind: 'cut'; readonly before: readonly number[] }
+  /** Nothing was done, and no part would fare better. */
+  | { readonly kind: 'no-steps' };
+
+/** How often a run is tried while other writes keep coming between its read and its commit, before it takes a safer way. */
+const ATTEMPTS_MAX = 3;
+const CONTENDED = new RedisError('ERR Others change these keys all the time.');
+
+class MustCut extends RedisError {
+  readonly before: readonly number[];
+
+  constructor(before: readonly number[]) {
+    super('ERR These commands cannot share a step.');
+    this.before = before;
+  }
+}
+
+const keysOf = ({ keys }: Work): readonly string[] => keys as readonly string[];
+
+/** How many of these commands, from the first, can form a run. */
+export function runLengthOf(works: readonly Work[]): number {
+  let keys = 0;
+  for (const [at, work] of works.entries()) {
+    keys += keysOf(work).length;
+    if (!work.onSlots || keys > STEP_KEYS_MAX) return Math.max(1, at);
+  }
+  return works.length;
+}
+
+/** Never rejects. */
+export async function runTogether(client: Client, works: readonly Work[]): Promise<RunOutcome> {
+  const beganAtMs = client.door.clock.wallMs();
+  const replies: Single[] = [];
+  try {
+    const changes = blindChangesOf(works);
+    if (changes) return { kind: 'answered', replies: await writeBlindly(client, works, changes) };
+    await readAndWrite(client, works, replies);
+    return { kind: 'answered', replies };
+  } catch (thrown) {
+    if (thrown instanceof MustCut) return { kind: 'cut', before: thrown.before };
+    if (thrown instanceof NotOneStep && thrown.obstacle !== 'size') return { kind: 'no-steps' };
+    if (thrown === CONTENDED || hasCode(thrown, 'RATE_LIMITED')) return { kind: 'cut', before: [...works.keys()] };
+    if (thrown instanceof Refusal && replies.length < works.length)
+      return { kind: 'cut', before: [replies.length, replies.length + 1] };
+    const isUntouched =
+      thrown instanceof RedisError ||
+      (thrown instanceof MeridianError && !hasCode(thrown, 'OUTCOME_UNKNOWN', 'INTERNAL'));
+    // Each part would wait as long again for the replicas that are missing.
+    const hasWaited =
+      hasCode(thrown, 'QUORUM_UNAVAILABLE', 'REPLICA_UNAVAILABLE', 'STORE_UNAVAILABLE') &&
+      client.door.clock.wallMs() - beganAtMs > client.options.timeoutMs / works.length;
+    if (isUntouched && !hasWaited) return { kind: 'cut', before: [works.length >> 1] };
+    return { kind: 'answered', replies: Array<Single>(works.length).fill(client.failed(thrown)) };
+  }
+}
+
+/** The changes of a run that needs no read, by key. Of several puts of a key, the last counts. */
+function blindChangesOf(works: readonly Work[]): ReadonlyMap<string, UpdateChange> | undefined {
+  if (!works.every(({ blind }) => blind)) return undefined;
+  const changes = new Map<string, UpdateChange>();
+  for (const work of works) {
+    const [key, change] = [keysOf(work)[0] as string, work.blind?.() as UpdateChange];
+    const earlier = changes.get(key);
+    if (earlier && (earlier.kind === 'delete' || change.kind === 'delete')) return undefined;
+    changes.set(key, change);
+  }
+  return changes;
+}
+
+async function writeBlindly(
+  client: Client,
+  works: readonly Work[],
+  changes: ReadonlyMap<string, UpdateChange>,
+): Promise<readonly Single[]> {
+  const writes = Array.from(changes, ([key, change]) => ({ key, change }));
+  const existed = await client.budget.withMemory((reserve) => {
+    reserve(writes.reduce((sum, write) => sum + writtenBytesOf(write), 0));
+    return client.keyspace().writeAll(writes);
+  });
+  const ofDeletes = existed.filter((_existed, at) => writes[at]?.change.kind === 'delete');
+  return works.map(({ deletes }) => (deletes ? Number(ofDeletes.shift()) : OK));
+}
+
+/** Fills `replies`. If a command is refused, they end before it. */
+async function readAndWrite(client: Client, works: readonly Work[], replies: Single[]): Promise<void> {
+  const space = client.keyspace();
+  const written = new Set<string>();
+  for (const work of works)
+    for (const key of work.reads ? [] : keysOf(work)) {
+      // The node checks only what the run writes in the end.
+      space.checkAhead(work.deletes ? 'delete' : 'write', key);
+      written.add(key);
+    }
+  const keys = [...new Set(works.flatMap(keysOf))];
+  const step = async (unlocked: readonly string[]): Promise<void> => {
+    // A single key gets no turn among its rivals, as a transaction does.
+    let attemptsLeft = unlocked.length > 0 || keys.length === 1 ? ATTEMPTS_MAX : Number.POSITIVE_INFINITY;
+    let gathering = new Gathering(client);
+    const onSlots = (slots: Slots) => {
+      if (attemptsLeft-- === 0) throw CONTENDED;
+      gathering.end();
+      gathering = new Gathering(client);
+      replies.length = 0;
+      return written.size > 0
+        ? runChanging(client, works, slots, gathering, replies)
+        : runEach(client, works, slots, gathering, replies);
+    };
+    await inOneStep(client, keys, onSlots, { isReadOnly: written.size === 0, unlocked }).finally(() => gathering.end());
+  };
+  // With a lock on a key that all connections read, their runs would wait for each other's syncs.
+  const onlyRead = keys.filter((key) => !written.has(key));
+  await step(onlyRead).catch((thrown: unknown) =>
+    thrown === CONTENDED && onlyRead.length > 0 ? step([]) : Promise.reject(thrown),
+  );
+}
+
+/**
+ * A step writes only the result. If it created a key and deleted it again, or the reverse, `WATCH` and other regions would miss the delete.
+ * @throws MustCut if the commands do that
+ */
+async function runChanging(
+  client: Client,
+  works: readonly Work[],
+  slots: Slots,
+  gathering: Gathering,
+  replies: Single[],
+): Promise<Reply> {
+  const hasValue = (key: string): boolean => slots.of(key).type !== undefined;
+  const present = new Set(works.flatMap(keysOf).filter(hasValue));
+  const [flipped, cuts, hits] = [new Set<string>(), [] as number[], [] as boolean[]];
+  await runEach(client, works, slots, gathering, replies, (work) => {
+    if (work.reads) hits.push(...keysOf(work).map(hasValue));
+    const flips = new Set(keysOf(work).filter((key) => hasValue(key) !== present.has(key)));
+    if ([...flips].some((key) => flipped.has(key))) {
+      cuts.push(replies.length);
+      flipped.clear();
+    }
+    for (const key of flips) {
+      flipped.add(key);
+      if (!present.delete(key)) present.add(key);
+    }
+  });
+  if (cuts.length > 0) throw new MustCut(cuts);
+  slots.afterCommit(() => hits.map((isHit) => client.door.statistics.countRead(isHit)));
+  return replies;
+}
