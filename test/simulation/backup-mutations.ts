@@ -41,7 +41,10 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'copy-builds-on-nothing': {
     rule: 'a store is copied afresh if the target was emptied',
-    edits: [{ file: COPY, find: '(await target.has(segmentName(last)))', replacement: 'target !== undefined' }],
+    edits: [
+      { file: COPY, find: '(await target.has(segmentName(last)))', replacement: 'target !== undefined' },
+      { file: COPY, find: 'if (!isWhole) return', replacement: 'if (!isWhole && !target) return' },
+    ],
     ...seeds(2),
   },
   'copy-by-key-misses-changes': {

@@ -34,6 +34,8 @@ const AFRESH_MAX = 4;
 const COPIED_MS = 30_000;
 /** Time for scheduled copies to notice that the target is empty, and to fill it. */
 const NOTICED_MS = 4_000;
+/** Time for a copy to write its last segments to a target that is well. */
+const COPYING_MS = 150;
 /** The clocks of two nodes, and the two ends of a request. */
 const SLACK_MS = 5;
 /** Moments of a run that are restored at its end. */
@@ -88,6 +90,7 @@ class BackupRun {
   readonly #opened = new WeakMap<Uint8Array, readonly StoredSegment[]>();
   readonly counts = { written: 0, moments: 0, packs: 0 };
   #isOver = false;
+  #emptiedAtMs = Number.NEGATIVE_INFINITY;
   #isTargetWell = true;
   /** How long the target takes for each object. 0: it differs. */
   #writeMs = 0;
@@ -196,6 +199,7 @@ class BackupRun {
     await this.#backUpAll();
     const { backups } = this.#cluster;
     backups.objects.clear();
+    this.#emptiedAtMs = this.#time.nowMs;
     await this.#mustPut(EVENTUAL_NAMESPACES[0] as SimulatedNamespace, 'after-emptying');
     await this.#time.sleep(NOTICED_MS);
     const copied = pointAt((await listBackup(backups)).segments, Number.MAX_SAFE_INTEGER);
@@ -392,13 +396,15 @@ class BackupRun {
   }
 
   async #onWrite(name: string, store: () => void): Promise<void> {
+    const beganAtMs = this.#time.nowMs;
     await this.#time.sleep(this.#writeMs || this.#random.between(1, this.#isTargetWell ? 60 : 600));
     const fails = !this.#isTargetWell && this.#random.chance(0.3);
     // The answer may be lost, or the request.
     if (!fails || this.#random.chance(0.5)) {
       store();
       const segment = parseSegmentName(name);
-      if (segment?.isEnd && !segment.pack)
+      // A node can only notice afterwards that the target was emptied while it copied.
+      if (segment?.isEnd && !segment.pack && Math.abs(beganAtMs - this.#emptiedAtMs) > COPYING_MS)
         try {
           this.#checkState(segment);
         } catch (error) {

@@ -76,3 +76,18 @@ it('begins again if a copy by key was cut off, and then gets further with each a
     ]);
     expect(rows?.map(({ key }) => plainKeyOf(key))).toEqual(expect.arrayContaining(keys));
   }));
+
+it('begins again if the target is emptied during a copy', () =>
+  onCluster({ us: 1 }, async (cluster) => {
+    for (let at = 0; at < 60; at++) await cluster.put('us-1', `key-${at}`, 'a value');
+    const target = cluster.simulated.backups;
+    let written = 0;
+    target.onWrite = async (_name, _bytes, store) => {
+      if (++written === 3) target.objects.clear();
+      store();
+    };
+    await cluster.node('us-1').service.backups.start({ target: 'file:///backups' }, optionsOf());
+    await cluster.settle();
+    expect(written).toBeGreaterThan(3);
+    expect(pointAt((await listBackup(target)).segments, Number.MAX_SAFE_INTEGER).map(isWhole)).toEqual([true]);
+  }));

@@ -101,6 +101,7 @@ export async function copyStore(
   };
   // One segment is written while the next one is read.
   let writing: Promise<void> = Promise.resolve();
+  let oldest = before;
   for (;;) {
     let page = await nextPage();
     const segment = new SegmentWriter(page.isEnd ? undefined : limits.segmentBytes + limits.page.bytesMax);
@@ -142,8 +143,15 @@ export async function copyStore(
     writing.catch(() => undefined);
     if (bytesPerSecond !== undefined)
       await new Promise<void>((resolve) => void clock.timer((1_000 * bytes) / bytesPerSecond, resolve));
+    oldest ??= name;
     if (!isEnd) continue;
     await writing;
+    // If the target was emptied meanwhile, the next call would find the last segment, and build on a copy that lacks its beginning.
+    const isWhole =
+      oldest === name ||
+      (await target.has(segmentName(oldest))) ||
+      (await lastSegment(target, context, options)).isSound;
+    if (!isWhole) return copyStore(context, backup, { ...options, last: undefined, onRead: undefined });
     return { end: name, completeAtMs: atMs };
   }
 }
