@@ -109,6 +109,8 @@ async function readAndWrite(client: Client, works: readonly Work[], replies: Sin
       written.add(key);
     }
   const keys = [...new Set(works.flatMap(keysOf))];
+  const replaced = onlySetIn(works);
+  const read = keys.filter((key) => !replaced.has(key));
   const step = async (unlocked: readonly string[]): Promise<void> => {
     // A single key gets no turn among its rivals, as a transaction does.
     let attemptsLeft = unlocked.length > 0 || keys.length === 1 ? ATTEMPTS_MAX : Number.POSITIVE_INFINITY;
@@ -122,13 +124,25 @@ async function readAndWrite(client: Client, works: readonly Work[], replies: Sin
         ? runChanging(client, works, slots, gathering, replies)
         : runEach(client, works, slots, gathering, replies);
     };
-    await inOneStep(client, keys, onSlots, { isReadOnly: written.size === 0, unlocked }).finally(() => gathering.end());
+    await inOneStep(client, read, onSlots, {
+      replaced: [...replaced],
+      isReadOnly: written.size === 0,
+      unlocked,
+    }).finally(() => gathering.end());
   };
   // With a lock on a key that all connections read, their runs would wait for each other's syncs.
   const onlyRead = keys.filter((key) => !written.has(key));
   await step(onlyRead).catch((thrown: unknown) =>
     thrown === CONTENDED && onlyRead.length > 0 ? step([]) : Promise.reject(thrown),
   );
+}
+
+/** The keys that need not be read, because nothing but a plain `SET` uses them. */
+function onlySetIn(works: readonly Work[]): ReadonlySet<string> {
+  const isSet = ({ blind, deletes }: Work): boolean => blind !== undefined && !deletes;
+  const keys = new Set(works.some(({ hasScript }) => hasScript) ? [] : works.filter(isSet).flatMap(keysOf));
+  for (const work of works) if (!isSet(work)) for (const key of keysOf(work)) keys.delete(key);
+  return keys;
 }
 
 /**

@@ -41,6 +41,8 @@ export interface Work {
   readonly deletes?: boolean | undefined;
   /** What a `SET` without a condition, or a `DEL` of one key, writes. */
   readonly blind?: (() => UpdateChange) | undefined;
+  /** Whether it may also use keys that it has not named. */
+  readonly hasScript?: boolean | undefined;
   /** It names keys, but runs alone like `PUBLISH`, so that its messages follow the commands before it. */
   readonly mayPublish?: boolean;
   /** What it keeps in memory besides the arguments of its command. */

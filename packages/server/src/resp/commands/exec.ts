@@ -34,7 +34,14 @@ export function* executing(client: Client, planned: Planned): Steps<Work> {
     const gathering = new Gathering(client);
     return runEach(client, works, slots, gathering).finally(() => gathering.end());
   };
-  return { keys, mayPublish, run, onSlots, reads: planned.mayWrite ? undefined : client.keyspace() };
+  return {
+    keys,
+    mayPublish,
+    run,
+    onSlots,
+    hasScript: works.some((work) => work.hasScript),
+    reads: planned.mayWrite ? undefined : client.keyspace(),
+  };
 }
 
 /**

@@ -42,6 +42,7 @@ export function scripts(find: FindCommand): Commands {
           mayPublish: /publish/i.test(call.source),
           run,
           onSlots,
+          hasScript: true,
           reads: call.isReadOnly ? client.keyspace() : undefined,
         };
       },
