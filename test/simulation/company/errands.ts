@@ -47,7 +47,9 @@ export async function checkLedger(
     ...hiddenValues(facts, nowMs),
     ...moved.map((loser, at) => withEarliestEnd(withoutObjectsLostBefore(loser, moved.slice(0, at)), moved)),
   ];
-  const missing = losers.find((loser) => loser.endMs > nowMs && !isListed(loser, listed));
+  const missing = losers.find(
+    (loser) => loser.endMs > nowMs && !formsOf(loser, moved).some((form) => isListed(form, listed)),
+  );
   if (missing)
     throw history.broken(
       SHOWN,
@@ -84,6 +86,12 @@ function asListedBeside({ lostAt, ...loser }: Loser, moved: readonly Loser[]): L
 function withEarliestEnd(loser: Loser, moved: readonly Loser[]): Loser {
   const same = moved.filter(({ base, value }) => base === loser.base && isSame(value, loser.value));
   return { ...loser, endMs: Math.min(loser.endMs, ...same.map(({ endMs }) => endMs)) };
+}
+
+/** A value that lost as a whole is listed once, with the later changes that the store which moved it had got. */
+function formsOf(loser: Loser, moved: readonly Loser[]): readonly Loser[] {
+  if (loser.lostAt || !loser.base) return [loser];
+  return [loser, ...moved.filter(({ base, lostAt }) => base === loser.base && !lostAt)];
 }
 
 /** A write has one entry in the ledger, its first. So an object that it has lost is there without the later edits of its members. */
