@@ -45,7 +45,8 @@ export const TRANSACTION: Parts = {
 
 const VECTOR: Parts = { others: 'plain', max: STORES_MAX };
 const VALUE_MEMBERS = new Map<string, Shape>([
-  ...plain('store', 'sequence', 'timeMs', 'body', 'contentType', 'kind', 'expiresAtMs', 'hiddenAtMs', 'keepUntilMs'),
+  ...plain('store', 'sequence', 'timeMs', 'body', 'contentType', 'kind', 'expiresAtMs', 'notes'),
+  ...plain('hiddenAtMs', 'keepUntilMs'),
   ['session', VECTOR],
 ]);
 const RECORD = new Map<string, Shape>([
