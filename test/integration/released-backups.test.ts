@@ -56,6 +56,17 @@ it('restores an encrypted backup of format 2, with every kind of change', async 
   await playRedisSession(redisPort, session.join('\n'));
 });
 
+// Two regions wrote each key during a split. Only the notes of their writes lead to these values.
+it('restores an encrypted backup of format 3, with the notes of writes', async () => {
+  const client = (await restored(3)).cluster.client('sa-1');
+  // Read in one region, counted on there, and written back in the other.
+  expect((await client.get('account'))?.value).toEqual({ credit: 101, name: 'Ada' });
+  // Deleted and created anew in one region, and merged into in the other.
+  expect((await client.get('cart'))?.value).toEqual({ bread: 1 });
+  // Updated in one region, and merged into twice in the other.
+  expect(await client.get('profile')).toMatchObject({ value: { name: 'Grace', town: 'Rome' }, conflict: false });
+});
+
 it.each(['6beaeba7', 'b3470861'])(
   'restores the backup of the stores of %s, with counters, hashes and sets',
   async (release) => {
