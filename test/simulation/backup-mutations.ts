@@ -83,7 +83,9 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'if (!found) break;',
       },
     ],
-    ...seeds(6),
+    ...seeds(23),
+    // It shows only if the damaged object belongs to the store that is read first.
+    seedsMax: 80,
   },
   'copy-ends-too-early': {
     rule: 'a copy has what the store held when it was asked for, even if it was under way',
