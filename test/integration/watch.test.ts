@@ -160,9 +160,9 @@ it('prints changes on the command line', async () => {
   expect(watch.stdout).toEqual(['put\tcli/1\t{"on":true}', 'delete\tcli/1', 'put\tcli/2\t{"id":12345678901234567891}']);
 });
 
-it('takes more watchers than connections, refuses further ones, and still takes writes', async () => {
+it('takes more watchers than connections, refuses further ones, still takes writes, and shares the places', async () => {
   const closing = new AbortController();
-  const watch = () => fetch(`${url}/watch?key=k`, { headers, signal: closing.signal });
+  const watch = (prefix = '') => fetch(`${url}${prefix}/watch?key=k`, { headers, signal: closing.signal });
   await eventually(
     async () => /^meridian_watchers\S* 0$/m.test(await (await fetch(`${url}/metrics`, { headers })).text()),
     { what: 'no watchers' },
@@ -171,5 +171,11 @@ it('takes more watchers than connections, refuses further ones, and still takes 
   while (open.length <= WATCHERS_MAX) open.push(await watch());
   expect(open.map(({ status }) => status)).toEqual([...Array<number>(WATCHERS_MAX).fill(200), 429]);
   await Promise.all([1, 2, 3, 4].map((n) => client.put('k', n)));
+
+  // Another namespace gets up to half of the places, from the latest watchers.
+  const others: Response[] = [];
+  while (others.length <= WATCHERS_MAX / 2) others.push(await watch('/namespaces/exact'));
+  expect(others.map(({ status }) => status)).toEqual([...Array<number>(WATCHERS_MAX / 2).fill(200), 429]);
+  expect(await open[WATCHERS_MAX - 1]?.text()).toMatch(/event: error\n.*RATE_LIMITED/);
   closing.abort();
 });

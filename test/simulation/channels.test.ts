@@ -218,6 +218,23 @@ describe('channels in a simulated cluster', () => {
       expect(await whileBusy(CHANNEL_LIMITS.waitingMsMax + 100, 'late')).toEqual([0, 2]);
       expect(await whileBusy(100, 'x'.repeat(CHANNEL_LIMITS.waitingBytesMax), 'too much')).toEqual([1, 4]);
     }));
+
+  it('let the messages of one namespace pass the flood of another', () =>
+    play(async (cluster) => {
+      const listener = await listen(serviceAt(cluster, 'eu-1'), 'default', channel('a'));
+      const busy = vi.spyOn(SimulatedTransport.prototype, 'bufferedBytes').mockReturnValue(CHANNEL_LIMITS.linkBytesMax);
+      onTestFinished(() => busy.mockRestore());
+      const large = 'x'.repeat(CHANNEL_LIMITS.waitingBytesMax / 8);
+      for (let count = 0; count < 9; count++) await publish(cluster, 'us-1', 'near', 'a', large);
+      await publish(cluster, 'us-1', 'default', 'a', 'modest');
+      // The link takes one batch at a time.
+      for (let turn = 0; turn < 2; turn++) {
+        let room = 1;
+        busy.mockImplementation((to) => (to === 'eu-1' && room-- > 0 ? 0 : CHANNEL_LIMITS.linkBytesMax));
+        await cluster.time.sleep(500);
+      }
+      expect(listener.texts).toEqual(['modest']);
+    }));
 });
 
 describe('a message behind a write of its connection', () => {

@@ -148,16 +148,14 @@ export class Client {
     return this.#identity.service !== undefined;
   }
 
+  get namespace(): string {
+    return namespaceOf(this.#user, this.#database);
+  }
+
   /** @throws UNAUTHENTICATED, or REPLICA_UNAVAILABLE if its token cannot be checked */
   keyspace(): Keyspace {
     const service = this.#serviceOf(this.#identity);
-    this.#keyspace ??= new Keyspace(
-      this.door,
-      this.budget,
-      service,
-      namespaceOf(this.#user, this.#database),
-      this.options,
-    );
+    this.#keyspace ??= new Keyspace(this.door, this.budget, service, this.namespace, this.options);
     return this.#keyspace;
   }
 

@@ -82,6 +82,11 @@ export class Connection implements LimitedConnection, Outlet {
     socket.once('close', () => this.destroy());
   }
 
+  /** The namespace that its memory counts for. Clients that have not logged in count together. */
+  get namespace(): string | undefined {
+    return this.#client.isLoggedIn ? this.#client.namespace : undefined;
+  }
+
   get idleMs(): number {
     return this.#isIdle && !this.#isScheduled && !this.#client.isSubscribed ? this.#quietMs : 0;
   }

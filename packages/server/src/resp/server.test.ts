@@ -147,6 +147,20 @@ describe('a client that misbehaves', () => {
     expect(await modest.reply()).toBe('+OK');
   });
 
+  it('stays connected if many smaller connections of another namespace use up the memory', async () => {
+    const { connect, server } = await openResp({ limits: { heldBytesMax: 4 * MIB } });
+    const set = (bytes: number) => encodeCommand(['SET', 'a', 'v'.repeat(bytes)]);
+    const [single, crowd] = [connect(), Array.from({ length: 14 }, connect)];
+    single.socket.write(set(MIB).slice(0, -10));
+    for (const one of crowd) {
+      await one.send('SELECT 1');
+      one.socket.write(set(MIB / 4).slice(0, -10));
+    }
+    await expect.poll(() => server.connections).toBeLessThanOrEqual(crowd.length);
+    single.socket.write(set(MIB).slice(-10));
+    expect(await single.reply()).toBe('+OK');
+  });
+
   it('can go on after a value, an answer or a transaction that is too large', async () => {
     const client = (
       await openResp({

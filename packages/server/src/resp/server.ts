@@ -154,11 +154,15 @@ export class RespServer implements Turns {
   hold(bytes: number): void {
     this.#heldBytes += bytes;
     if (bytes < 0 || this.#heldBytes <= this.door.limits.heldBytesMax) return;
-    const largest = [...this.#connections].reduce((one, other) => (other.heldBytes > one.heldBytes ? other : one));
-    const { address, heldBytes } = largest;
+    const byNamespace = [...Map.groupBy(this.#connections, ({ namespace }) => namespace).values()].map((all) => ({
+      all,
+      heldBytes: all.reduce((sum, one) => sum + one.heldBytes, 0),
+    }));
+    const largest = largestOf(largestOf(byNamespace).all);
+    const { address, namespace, heldBytes } = largest;
     this.door.log.warn(
-      { address, heldBytes },
-      'Redis clients take too much memory, so the one that takes most is disconnected',
+      { address, namespace, heldBytes },
+      'Redis clients take too much memory, so the largest of the namespace that takes most is disconnected',
     );
     largest.destroy();
   }
@@ -167,6 +171,10 @@ export class RespServer implements Turns {
     this.door.statistics.sample();
     for (const connection of this.#connections) connection.watch(WATCH_MS);
   }
+}
+
+function largestOf<Holder extends { readonly heldBytes: number }>(holders: readonly Holder[]): Holder {
+  return holders.reduce((one, other) => (other.heldBytes > one.heldBytes ? other : one));
 }
 
 function refuseWithoutTls(socket: Socket): void {

@@ -20,15 +20,22 @@ interface QueuedRun extends Run {
   after: VersionVector;
 }
 
-interface Queue {
+/** What one namespace has for one node. */
+interface Lane {
   readonly runs: QueuedRun[];
+  bytes: number;
+}
+
+interface Queue {
+  /** In the order of their turns. None is empty. */
+  readonly lanes: Map<NamespaceId, Lane>;
   bytes: number;
 }
 
 /**
  * Sends published messages to other nodes, in batches. Messages share each link with replication. While a link is busy, they are queued
  * here instead of in the transport, so that they do not delay replication. Messages that wait too long are dropped, and none is ever
- * resent.
+ * resent. Namespaces take turns, and a full queue drops only the messages of those that have their share of it.
  */
 export class Relay {
   /** The number of dropped messages. A message is counted once for each node that it could not be sent to. */
@@ -51,49 +58,39 @@ export class Relay {
 
   send(to: NodeName, namespace: NamespaceId, channel: Channel, body: Uint8Array, after: VersionVector): void {
     const queue = this.#queues.get(to) ?? this.#newQueue(to);
-    if (queue.bytes >= CHANNEL_LIMITS.waitingBytesMax) {
+    const lane = queue.lanes.get(namespace) ?? { runs: [], bytes: 0 };
+    const { waitingBytesMax } = CHANNEL_LIMITS;
+    if (queue.bytes >= waitingBytesMax && lane.bytes >= waitingBytesMax / queue.lanes.size) {
       this.dropped += 1;
       return;
     }
-    let run = queue.runs.at(-1);
+    let run = lane.runs.at(-1);
     if (!run || !isContinued(run, namespace, channel)) {
       run = { namespace, channel, bodies: [], bytes: 0, sinceMs: this.#clock.monotonicMs(), after };
-      queue.runs.push(run);
+      lane.runs.push(run);
+      queue.lanes.set(namespace, lane);
     }
     run.after = join(run.after, after);
-    queue.bytes += append(run, body);
+    const bytes = append(run, body);
+    lane.bytes += bytes;
+    queue.bytes += bytes;
   }
 
   #newQueue(to: NodeName): Queue {
-    const queue = { runs: [], bytes: 0 };
+    const queue: Queue = { lanes: new Map(), bytes: 0 };
     this.#queues.set(to, queue);
     this.#clock.soon(() => this.#drain(to, queue));
     return queue;
   }
 
   #drain(to: NodeName, queue: Queue): void {
-    const { runs } = queue;
+    while (queue.lanes.size > 0 && this.#transport.bufferedBytes(to) < CHANNEL_LIMITS.linkBytesMax)
+      this.#sendBatch(to, nextBatch(queue));
     const oldestMs = this.#clock.monotonicMs() - CHANNEL_LIMITS.waitingMsMax;
-    const hasRoom = (): boolean => this.#transport.bufferedBytes(to) < CHANNEL_LIMITS.linkBytesMax;
-    let [at, batchBytes] = [0, 0];
-    let batch: QueuedRun[] = [];
-    for (const run of runs) {
-      const isLate = batch.length === 0 && !hasRoom();
-      if (isLate && run.sinceMs >= oldestMs) break;
-      at += 1;
-      queue.bytes -= run.bytes;
-      if (isLate) {
-        this.dropped += run.bodies.length;
-        continue;
-      }
-      batch.push(run);
-      batchBytes += run.bytes;
-      if (batchBytes < RUN_BYTES && at < runs.length) continue;
-      this.#sendBatch(to, batch);
-      [batch, batchBytes] = [[], 0];
-    }
-    runs.splice(0, at);
-    if (runs.length === 0) this.#queues.delete(to);
+    for (const namespace of queue.lanes.keys())
+      for (const { bodies } of takeWhile(queue, namespace, ({ sinceMs }) => sinceMs < oldestMs))
+        this.dropped += bodies.length;
+    if (queue.lanes.size === 0) this.#queues.delete(to);
     else this.#clock.timer(RETRY_MS, () => this.#drain(to, queue));
   }
 
@@ -116,4 +113,31 @@ export class Relay {
     this.#taken.set(from, { origin, number });
     return true;
   }
+}
+
+/** A namespace that has more than fits into the batch goes to the end of the queue. */
+function nextBatch(queue: Queue): readonly QueuedRun[] {
+  const batch: QueuedRun[] = [];
+  const restBytes = queue.bytes - RUN_BYTES;
+  for (const [namespace, lane] of queue.lanes) {
+    batch.push(...takeWhile(queue, namespace, () => queue.bytes > restBytes));
+    if (queue.bytes > restBytes) continue;
+    if (queue.lanes.delete(namespace)) queue.lanes.set(namespace, lane);
+    break;
+  }
+  return batch;
+}
+
+/** Removes the oldest runs of a namespace. */
+function takeWhile(queue: Queue, namespace: NamespaceId, isTaken: (run: QueuedRun) => boolean): readonly QueuedRun[] {
+  const lane = queue.lanes.get(namespace) as Lane;
+  let count = 0;
+  for (const run of lane.runs) {
+    if (!isTaken(run)) break;
+    count += 1;
+    lane.bytes -= run.bytes;
+    queue.bytes -= run.bytes;
+  }
+  if (count === lane.runs.length) queue.lanes.delete(namespace);
+  return lane.runs.splice(0, count);
 }

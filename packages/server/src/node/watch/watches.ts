@@ -19,6 +19,7 @@ import { requestIn, resultOf } from './page.ts';
 import { Pages } from './pages.ts';
 import { reachOf } from './reach.ts';
 import { type Reading, readingAt } from './reading.ts';
+import { Seats } from './seats.ts';
 import { WatchSource } from './source.ts';
 import { type UnshownParts, UnshownValues } from './unshown-values.ts';
 import { type NamespaceView, Views } from './views.ts';
@@ -46,10 +47,8 @@ export class Watches implements WatchService {
   readonly #catchUp: CatchUp;
   readonly #watcherParts: WatcherParts;
   readonly #feedParts: FeedParts;
-  readonly #watchers = new Set<Watcher>();
+  readonly #seats: Seats;
   readonly #feeds = new Map<NamespaceView, Feed>();
-  /** The reads that wait without a watcher, because none could be opened. */
-  #polling = 0;
   #resets = 0;
   #isTicking = false;
 
@@ -58,6 +57,7 @@ export class Watches implements WatchService {
     this.#context = context;
     this.#parts = parts;
     this.#limits = limits;
+    this.#seats = new Seats(limits.watchersMax);
     this.#cuts = new Cuts(context);
     this.#source = new WatchSource(context, this.#cuts, parts.promptFlags, new UnshownValues(context, parts), limits);
     const views = new Views(context);
@@ -77,7 +77,7 @@ export class Watches implements WatchService {
       cursors: new Cursors(seal, hashes),
       batchBytesMax: limits.batchBytesMax,
       reachIn: (name) => this.#reachIn(name),
-      onEnd: (watcher) => this.#watchers.delete(watcher),
+      onEnd: (watcher) => this.#seats.remove(watcher),
     };
     this.#feedParts = {
       clock,
@@ -91,7 +91,7 @@ export class Watches implements WatchService {
   }
 
   figures(): { readonly watchers: number; readonly resets: number } {
-    return { watchers: this.#watchers.size + this.#polling, resets: this.#resets };
+    return { watchers: this.#seats.taken, resets: this.#resets };
   }
 
   async open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
@@ -107,7 +107,7 @@ export class Watches implements WatchService {
         'REPLICA_UNAVAILABLE',
         "This node reaches no more replicas than the watcher's present one.",
       );
-    this.#ensureRoom();
+    this.#ensureRunning();
     const anew = cursor === 'now' ? 'now' : cursor ? 'cursor' : 'start';
     const watcher = new Watcher(
       namespace,
@@ -117,7 +117,7 @@ export class Watches implements WatchService {
       options,
       this.#watcherParts,
     );
-    this.#watchers.add(watcher);
+    this.#seats.add(watcher);
     this.#catchUp.add(watcher);
     return watcher;
   }
@@ -136,9 +136,8 @@ export class Watches implements WatchService {
       },
       watch: (sink) => this.open(namespace, asked, sink, options),
       poll: () => {
-        this.#ensureRoom();
-        this.#polling += 1;
-        return { close: () => this.#polling-- };
+        this.#ensureRunning();
+        return this.#seats.addPolling(namespace);
       },
     });
   }
@@ -148,15 +147,8 @@ export class Watches implements WatchService {
     return namespace ? reachOf(this.#context, namespace) : 1;
   }
 
-  #ensureRoom(): void {
-    const { watchersMax } = this.#limits;
+  #ensureRunning(): void {
     if (this.#context.lifecycle.isStopping) throw stopping();
-    if (this.figures().watchers < watchersMax) return;
-    throw new MeridianError(
-      'RATE_LIMITED',
-      `This node has ${watchersMax} watchers and waiting reads, which is its limit (--watchers-max). Try again later, or at another node.`,
-      { watchersMax },
-    );
   }
 
   #join(watcher: Watcher, view: NamespaceView, reading: Reading): void {
@@ -187,7 +179,7 @@ export class Watches implements WatchService {
   onTick(): void {
     this.#cuts.onTick();
     for (const feed of this.#feeds.values()) if (!this.#isCurrent(feed.view)) feed.end();
-    if (this.#watchers.size > 0 && !this.#isTicking)
+    if (this.#seats.taken > 0 && !this.#isTicking)
       inBackground(this.#context.log, 'telling watchers of progress', this.#tellProgress());
   }
 
@@ -196,7 +188,7 @@ export class Watches implements WatchService {
     this.#isTicking = true;
     try {
       let [nowMs, count] = [clock.monotonicMs(), 0];
-      for (const watcher of this.#watchers) {
+      for (const watcher of this.#seats.watchers()) {
         watcher.tellProgressIfDue(nowMs);
         if (++count % this.#limits.watchersInTurn !== 0) continue;
         await new Promise<void>((resolve) => clock.soon(resolve));
@@ -208,7 +200,7 @@ export class Watches implements WatchService {
   }
 
   stop(): void {
-    for (const watcher of this.#watchers) watcher.fail(stopping());
+    for (const watcher of this.#seats.watchers()) watcher.fail(stopping());
     this.#source.stop();
   }
 }

@@ -1,0 +1,68 @@
+import { MeridianError } from '@meridian/core/wire/errors';
+import type { Watch } from '../service/watch.ts';
+import type { Watcher } from './watcher.ts';
+
+interface Share {
+  readonly watchers: Set<Watcher>;
+  /** The watchers, and the reads that wait without one because none could be opened. */
+  taken: number;
+}
+
+/** Limits the watchers of a node. One namespace may take all seats, but has to give them up to others that have fewer. */
+export class Seats {
+  taken = 0;
+  readonly #max: number;
+  readonly #shares = new Map<string, Share>();
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  *watchers(): Generator<Watcher> {
+    for (const { watchers } of this.#shares.values()) yield* watchers;
+  }
+
+  /** @throws RATE_LIMITED */
+  add(watcher: Watcher): void {
+    this.#take(watcher.namespace).watchers.add(watcher);
+  }
+
+  remove(watcher: Watcher): void {
+    if (this.#shares.get(watcher.namespace)?.watchers.delete(watcher)) this.#free(watcher.namespace);
+  }
+
+  /** @throws RATE_LIMITED */
+  addPolling(namespace: string): Watch {
+    this.#take(namespace);
+    return { close: () => this.#free(namespace) };
+  }
+
+  #take(namespace: string): Share {
+    const share = this.#shares.get(namespace) ?? { watchers: new Set(), taken: 0 };
+    if (this.taken >= this.#max) this.#makeRoomFor(share);
+    this.#shares.set(namespace, share);
+    share.taken += 1;
+    this.taken += 1;
+    return share;
+  }
+
+  #free(namespace: string): void {
+    const share = this.#shares.get(namespace) as Share;
+    this.taken -= 1;
+    if (--share.taken === 0) this.#shares.delete(namespace);
+  }
+
+  #makeRoomFor(own: Share): void {
+    const watchersMax = this.#max;
+    const full = new MeridianError(
+      'RATE_LIMITED',
+      `This node has ${watchersMax} watchers and waiting reads, which is its limit (--watchers-max). Try again later, or at another node.`,
+      { watchersMax },
+    );
+    const largest = this.#shares.values().reduce((one, other) => (other.taken > one.taken ? other : one), own);
+    // With a lead of one, two namespaces would take the same seat from each other for ever.
+    const latest = largest.taken > own.taken + 1 ? [...largest.watchers].at(-1) : undefined;
+    if (!latest) throw full;
+    latest.fail(full);
+  }
+}
