@@ -12,6 +12,7 @@ import {
 import type { Reserve } from './budget.ts';
 import type { Client } from './client.ts';
 import { Dice } from './dice.ts';
+import { KeptListings } from './kept-listings.ts';
 import { type Keyspace, writtenBytesOf } from './keyspace.ts';
 import { hasCode, type Reply, refusal } from './replies.ts';
 import type { Slot } from './slot.ts';
@@ -77,9 +78,10 @@ const NO_TURN = refusal(
 
 /** Repeats a step until it has read all keys that it uses. */
 async function search(step: OneStep): Promise<Reply> {
-  for (let left = SEARCHES_MAX; left > 0; left--) {
+  const repeated = { ...step, listings: new KeptListings() };
+  for (let count = 0; count < SEARCHES_MAX; count++) {
     try {
-      return await committed(step);
+      return await committed(count === 0 ? step : repeated);
     } catch (thrown) {
       if (!(thrown instanceof MissingKey)) throw thrown;
     }
@@ -113,6 +115,7 @@ interface OneStep {
   /** How many keys were named. */
   readonly named: number;
   readonly dice: Dice;
+  readonly listings?: KeptListings;
   readonly onSlots: OnSlots;
   readonly options: StepOptions;
 }
@@ -145,7 +148,7 @@ async function attempt(step: OneStep, reserve: Reserve): Promise<Outcome> {
 }
 
 async function run(
-  { space, read, named, dice, onSlots, options }: OneStep,
+  { space, read, named, dice, listings, onSlots, options }: OneStep,
   found: readonly ReadAnswer[],
   reserve: Reserve,
   namespace?: Namespace,
@@ -164,6 +167,7 @@ async function run(
     if (madeBytes > STEP_BYTES_MAX && slots.byKey.size > 1) throw writesTooMuch();
     reserve(Math.max(readBytes, madeBytes));
   });
+  slots.listings = listings;
   for (const [at, key] of read.entries()) slots.add(key, space.slotOf(found[at], namespace, nowMs), found[at]);
   for (const key of options.replaced ?? []) slots.add(key, space.slotOf(undefined, namespace, nowMs));
   try {

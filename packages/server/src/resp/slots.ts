@@ -1,5 +1,6 @@
 import type { AnswerHead, ReadAnswer } from '../node/service/key-values.ts';
 import type { Draws } from './dice.ts';
+import type { KeptListings } from './kept-listings.ts';
 import type { Slot } from './slot.ts';
 
 /** Ends an attempt in the middle of a command, for the reason in its `cause`. Only `inOneStep` handles it, and all others rethrow it. */
@@ -19,6 +20,8 @@ export class Slots {
   readonly missing: string[] = [];
   /** Gives the same numbers in each attempt of the step. */
   readonly random: Draws;
+  /** Set if the step has been repeated several times. */
+  listings: KeptListings | undefined;
   readonly #guess: (missing: number) => Slot | undefined;
   readonly #onGrowth: (madeBytes: number) => void;
   #madeBytes = 0;

@@ -216,7 +216,7 @@ export async function runAll(client: Client, works: Iterable<Work>): Promise<rea
   };
   try {
     for (const work of works) {
-      const isApart = isAlone(work);
+      const isApart = isAlone(work) || work.hasScript;
       if (isApart || running.length === AT_ONCE || budget.isSpent) await finish();
       const begin = (): Done => budget.queue.call(() => start(work));
       running.push(isApart ? await begin() : order.run(work.keys as readonly string[], budget.queue, begin));

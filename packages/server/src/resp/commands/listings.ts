@@ -116,16 +116,14 @@ function namesOf(items: readonly ListItem[]): readonly string[] {
 export async function allKeys(
   client: Client,
   glob: Glob,
-  isWanted?: (key: string, type: string | undefined) => boolean,
+  isWanted?: (type: string | undefined) => boolean,
 ): Promise<readonly string[]> {
   const { listedKeysMax } = client.door.limits;
   const keys: string[] = [];
   const gathering = new Gathering(client);
   try {
     for await (const items of pagesOf(client, glob.prefix)) {
-      const wanted = isWanted
-        ? items.filter(({ key, values: [winner] }) => isWanted(key, winner && typeOf(winner)))
-        : items;
+      const wanted = isWanted ? items.filter(({ values: [winner] }) => isWanted(winner && typeOf(winner))) : items;
       for (const key of await client.budget.queue.run(glob.matching(namesOf(wanted)))) {
         gathering.count(key.length);
         keys.push(key);

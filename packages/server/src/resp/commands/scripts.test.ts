@@ -142,3 +142,23 @@ describe('a script', () => {
     expect((await client.send([...evaluate(source, 'a'), value])) === value).toBe(true);
   });
 });
+
+it('lets a script delete what it lists, although others keep creating such keys', async () => {
+  const { connect, service } = await openResp();
+  const [client, other] = [connect(), connect()];
+  await client.send('MSET page:a 1 page:b 1');
+  const list = service.listing.list.bind(service.listing);
+  let created = 0;
+  service.listing.list = async (...args) => {
+    await other.send(`SET page:${created++} 1`);
+    return list(...args);
+  };
+  const script = `for _, key in ipairs(redis.call('KEYS', 'page:*')) do redis.call('DEL', key) end return 'done'`;
+  expect(await client.pipeline(evaluate(script), 'EXISTS page:a page:b')).toEqual(['done', 0]);
+});
+
+it('keeps a script in its place in a transaction that is not one step, whichever keys it uses', async () => {
+  const client = (await openResp()).connect();
+  await client.pipeline('MULTI', 'DBSIZE', evaluate(`redis.call('SET', 'b', 'old')`, 'a'), 'SET b new', 'EXEC');
+  expect(await client.send('GET b')).toBe('new');
+});
