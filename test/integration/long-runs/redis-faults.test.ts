@@ -345,13 +345,27 @@ describe('a connection that the network dropped silently', () => {
 });
 
 describe('a Redis Cluster that loses a server', () => {
+  it('is probed at all of its servers', async () => {
+    const cluster = await RedisClusterProcesses.start();
+    cleanUps.push(() => cluster.stop());
+    const cache = openCache(cluster.url);
+    const haveAllKeys = async () => {
+      await cache.probe().catch(() => undefined);
+      return (await Promise.all(cluster.servers.map((server) => server.command('DBSIZE')))).every(Number);
+    };
+    await expect.poll(haveAllKeys).toBe(true);
+  });
+
   it('uses the other servers, and all again when it is back', async () => {
     const cluster = await RedisClusterProcesses.start();
     cleanUps.push(() => cluster.stop());
     const { cached } = await openBench(cluster.url, { timeoutMs: IMPATIENT_MS });
     for (const [at, key] of KEYS.entries()) await put(cached, key, `${at}`);
+    const entries = [...KEYS.entries()];
     const readAll = async () => {
-      for (const [at, key] of KEYS.entries()) expect(await readText(cached, key)).toBe(`${at}`);
+      // Each round begins elsewhere, because the first few keys may all be on the lost server, and open the breaker.
+      entries.push(...entries.splice(0, 1));
+      for (const [at, key] of entries) expect(await readText(cached, key)).toBe(`${at}`);
     };
     const hitsOfAll = async () => {
       const before = cached.cacheFigures.hits;

@@ -94,7 +94,9 @@ export class RedisCache implements Cache {
 
   async probe(): Promise<void> {
     this.#connection.replaceIfStalled();
-    await this.#run(LOOK, [`${this.#prefix}${FORM}:probe`], [String(LEASE_MS), 'probe']);
+    // With one key, a cluster would stay unused for as long as the server of that key is down.
+    const place = `${this.#prefix}${FORM}:probe${this.#isCluster ? this.#tokens++ : ''}`;
+    await this.#run(LOOK, [place], [String(LEASE_MS), 'probe']);
   }
 
   async close(): Promise<void> {
