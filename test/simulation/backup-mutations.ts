@@ -131,7 +131,7 @@ export const RESTORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'restore-swaps-winner': {
     rule: 'the winner among concurrent values stays the winner',
     edits: [{ file: 'packages/server/src/node/requests/restore.ts', find: 'alive.toReversed()', replacement: 'alive' }],
-    ...months(1),
+    ...months(3),
   },
   'restored-versions-begin-anew': {
     rule: 'a restored namespace gives out higher versions than the one before',
@@ -163,6 +163,6 @@ export const RESTORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'clusterClock ?',
       },
     ],
-    ...months(5),
+    ...months(1),
   },
 };

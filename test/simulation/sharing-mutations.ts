@@ -16,7 +16,7 @@ export const SHARING_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'one-claim-is-enough': {
     rule: 'a write waits for the claims of a whole quorum',
     edits: [{ file: CLAIMS, find: 'confirmed.push(peer) === write.needed', replacement: 'confirmed.push(peer) === 1' }],
-    ...seeds(20),
+    ...seeds(100),
   },
   'late-claim-confirms': {
     rule: 'a write that the streams have not confirmed in time is sent by calls',
@@ -32,7 +32,7 @@ export const SHARING_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '    if (wanted.length > 0) follower.held = [...wanted];',
       },
     ],
-    ...seeds(6),
+    ...seeds(57),
   },
   'hot-record-is-not-compared': {
     rule: 'a decoded record is used again only for the same bytes',

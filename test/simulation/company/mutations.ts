@@ -116,7 +116,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/overwrite.ts`,
     'value.body ? value.expiresAtMs : formerExpiryOf(key)',
     'value.expiresAtMs',
-    11,
+    4,
   ),
   'later-removal-wins': bug(
     'a set wins over a concurrent removal',
@@ -150,7 +150,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/record-writer.ts`,
     '.toReversed()',
     '',
-    4,
+    55,
   ),
   'creations-pile-up': bug(
     'the fields bound the changes of a record',

@@ -24,6 +24,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'changes/write-notes.ts',
     'former.lastMs + 1',
     '0',
+    6,
   ),
   'notes-wait-for-own-upgrade': bug(
     'a record with notes gets notes, also at a node that has not heard of the upgrade',
@@ -42,6 +43,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'changes/write-notes.ts',
     'unseen.filter(isDisputed)',
     '[]',
+    12,
   ),
   'other-values-get-new-dots': bug(
     'the values that a write keeps also keep their dots',
@@ -60,5 +62,6 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'changes/record-writer.ts',
     'const isUnknown = ',
     'const isUnknown = value.body && ',
+    2,
   ),
 };

@@ -81,7 +81,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       { file: `${WATCH}/source.ts`, find: 'expiredUpToMs >= from.timeMs &&', replacement: 'expiredUpToMs < 0 &&' },
     ],
-    ...seeds(3),
+    ...seeds(56),
   },
   'expiry-is-no-event': {
     rule: 'expired rows are sent',
