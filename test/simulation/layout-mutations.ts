@@ -44,7 +44,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'nothing-copied': {
     rule: 'a store copies what it gains before anybody asks it',
     edits: [{ file: `${NODE}/connect/layout.ts`, find: '(await arrivals.copy(running))', replacement: 'true' }],
-    ...seeds(11),
+    ...seeds(10),
   },
   'arrivals-dropped-as-known': {
     rule: 'the claims of a store say nothing of keys that it has yet to copy',
@@ -71,7 +71,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'register-not-rewritten': {
     rule: 'a register is proposed to its new replicas before they decide alone',
     edits: [{ file: `${NODE}/connect/layout.ts`, find: 'await rewriteMoved(context, registers);', replacement: '' }],
-    ...seeds(22),
+    ...seeds(26),
   },
   'removed-in-change': {
     rule: 'no deleted record is removed while a store copies',

@@ -79,7 +79,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 200,
-    knownSeed: 14,
+    knownSeed: 2,
     // A shared store has a cache in every eighth seed, from 6 on.
     step: 2,
   },
@@ -131,7 +131,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 20,
-    knownSeed: 3,
+    knownSeed: 1,
   },
   'cursor-before-records': {
     rule: 'a position is stored together with the records before it',
@@ -230,7 +230,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 20,
-    knownSeed: 4,
+    knownSeed: 1,
   },
   'write-has-seen-siblings': {
     rule: 'a writer has not seen the concurrent values beside its own',
@@ -314,7 +314,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 400,
-    knownSeed: 47,
+    knownSeed: 1,
   },
   'dropped-not-replicated': {
     rule: 'a dropped namespace is replicated until it is removed',
@@ -349,7 +349,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
     firstSeed: 2,
     step: 8,
     seedsMax: 200,
-    knownSeed: 17,
+    knownSeed: 9,
   },
   'ballot-of-removed-register': {
     rule: 'a proposer does not use the ballot that it had for a register before its removal',

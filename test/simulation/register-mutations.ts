@@ -193,7 +193,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 200,
-    knownSeed: 47,
+    knownSeed: 6,
   },
   'register-removed-by-majority': {
     rule: 'a deleted register is removed only once all replicas agree, not only a majority',
@@ -205,7 +205,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 780,
-    knownSeed: 455,
+    knownSeed: 39,
     // Replicas often miss writes of registers in these.
     step: 13,
   },

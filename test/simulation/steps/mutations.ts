@@ -24,7 +24,7 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${NODE}/requests/several-keys/eventual-steps.ts`,
     '[...prepared, ...checks]',
     'prepared',
-    3,
+    2,
   ),
   'step-stored-key-by-key': bug(
     EVENTUAL_STEP_SEEDS,
@@ -32,7 +32,7 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${NODE}/eventual/record-writes.ts`,
     'request.deadline, localStore.writeAll(writes), ',
     'request.deadline, Promise.all(writes.map((one) => localStore.writeAll([one]))).then((all) => all.flat()), ',
-    4,
+    13,
   ),
   'step-read-key-by-key': bug(
     EVENTUAL_STEP_SEEDS,
