@@ -65,7 +65,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 20,
-    knownSeed: 2,
+    knownSeed: 6,
     // Nodes share a store in every fourth seed.
     step: 2,
   },
@@ -79,7 +79,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 200,
-    knownSeed: 2,
+    knownSeed: 14,
     // A shared store has a cache in every eighth seed, from 6 on.
     step: 2,
   },
@@ -131,7 +131,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 20,
-    knownSeed: 1,
+    knownSeed: 3,
   },
   'cursor-before-records': {
     rule: 'a position is stored together with the records before it',
@@ -242,7 +242,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 60,
-    knownSeed: 2,
+    knownSeed: 1,
   },
   'unbounded-window': {
     rule: 'what is sent ahead to a slow follower is bounded',
@@ -314,7 +314,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 400,
-    knownSeed: 1,
+    knownSeed: 79,
   },
   'dropped-not-replicated': {
     rule: 'a dropped namespace is replicated until it is removed',

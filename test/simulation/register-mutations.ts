@@ -174,7 +174,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 60,
-    knownSeed: 1,
+    knownSeed: 2,
   },
   'recovered-by-ballot-check': {
     rule: 'a store that was replaced takes over all that the lost one may have accepted',
@@ -193,7 +193,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 200,
-    knownSeed: 6,
+    knownSeed: 44,
   },
   'register-removed-by-majority': {
     rule: 'a deleted register is removed only once all replicas agree, not only a majority',
@@ -205,7 +205,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 780,
-    knownSeed: 39,
+    knownSeed: 455,
     // Replicas often miss writes of registers in these.
     step: 13,
   },

@@ -62,5 +62,6 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'packages/server/src/resp/commands/exec.ts',
     'hasChanged ? NO_LIST :',
     'hasChanged && !mayWrite ? NO_LIST :',
+    2,
   ),
 };
