@@ -71,7 +71,8 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'register-not-rewritten': {
     rule: 'a register is proposed to its new replicas before they decide alone',
     edits: [{ file: `${NODE}/connect/layout.ts`, find: 'await rewriteMoved(context, registers);', replacement: '' }],
-    ...seeds(26),
+    ...seeds(35),
+    seedsMax: LAYOUT_SEEDS + 50,
   },
   'removed-in-change': {
     rule: 'no deleted record is removed while a store copies',
