@@ -133,7 +133,20 @@ export class Judge {
     const isOver = this.#former.has(write) || replacers.some(({ deletes }) => deletes);
     // Where the store cannot tell which increments a client had seen, they may become a conflict.
     const isUnclear = this.#writes.some((one) => one.isBurst && this.#wholes.some((whole) => !whole.saw.has(one)));
-    if (isOver && !isCopied && !this.#workload.repeats && shows(isUnclear ? values.slice(0, 1) : values, fact))
+    // Who replaces one version of an object with a conflict keeps the others, also against a concurrent delete.
+    const isKept = this.#wholes.some(
+      (one) =>
+        one.isPart &&
+        one.before.values.some(({ conflicts }) => conflicts.length > 0) &&
+        shows(one.before.values, fact) &&
+        !this.#deletes.some(({ saw }) => saw.has(one)),
+    );
+    if (
+      isOver &&
+      !isCopied &&
+      !this.#workload.repeats &&
+      shows(isUnclear || isKept ? values.slice(0, 1) : values, fact)
+    )
       yield ['gone', `${write.name} was over`];
 
     if (values[0] && !isUnclear && this.#isOrderly()) {
