@@ -59,7 +59,7 @@ export class Seats {
       `This node has ${watchersMax} watchers and waiting reads, which is its limit (--watchers-max). Try again later, or at another node.`,
       { watchersMax },
     );
-    const largest = this.#shares.values().reduce((one, other) => (other.taken > one.taken ? other : one), own);
+    const largest = [...this.#shares.values()].reduce((one, other) => (other.taken > one.taken ? other : one), own);
     // With a lead of one, two namespaces would take the same seat from each other for ever.
     const latest = largest.taken > own.taken + 1 ? [...largest.watchers].at(-1) : undefined;
     if (!latest) throw full;
