@@ -230,7 +230,7 @@ describe('channels in a simulated cluster', () => {
       // The link takes one batch at a time.
       for (let turn = 0; turn < 2; turn++) {
         let room = 1;
-        busy.mockImplementation((to) => (to === 'eu-1' && room-- > 0 ? 0 : CHANNEL_LIMITS.linkBytesMax));
+        busy.mockImplementation((to?: string) => (to === 'eu-1' && room-- > 0 ? 0 : CHANNEL_LIMITS.linkBytesMax));
         await cluster.time.sleep(500);
       }
       expect(listener.texts).toEqual(['modest']);
