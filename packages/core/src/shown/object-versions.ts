@@ -12,8 +12,6 @@ export interface ObjectVersions {
   readonly winner: Uint8Array;
   /** The paths of the fields in which concurrent writes disagree. */
   readonly conflicts: readonly (readonly string[])[];
-  /** Whether the stored value is among the losers. */
-  readonly hasBeatenPut?: boolean;
   /** The object once more for each party that has lost, with the fields that it has lost. The latest comes first. */
   readonly losers: readonly {
     readonly body: Uint8Array;
@@ -71,5 +69,5 @@ function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
       const isTaken = party === PUT_PARTY && dot.sequence === parties.get(dot.store)?.dot.sequence;
       return { body: object.json(choose), dot: isTaken && put ? put : dot, timeMs, writer };
     });
-  return { winner, conflicts: [...paths].sort().map(namesIn), hasBeatenPut: parties.has(PUT_PARTY), losers };
+  return { winner, conflicts: [...paths].sort().map(namesIn), losers };
 }
