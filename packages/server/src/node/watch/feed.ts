@@ -32,6 +32,8 @@ export interface FeedParts {
 
 interface Member {
   readonly watcher: Watcher;
+  /** How many watchers have joined before it. */
+  readonly number: number;
   /** Its own reading, until it is at the feed's places in all sources. */
   own: Reading | undefined;
   /** The sources from which it has not had a complete page of the feed. */
@@ -55,7 +57,8 @@ export class Feed {
   #scopes: readonly Scope[] | undefined;
   #reading: Reading;
   /** The last event of each register, whose row is written several times for one value. */
-  #lastEvents = new Map<RecordKey, Pick<KeyEvent, 'type' | 'version'>>();
+  #lastEvents = new Map<RecordKey, Pick<KeyEvent, 'type' | 'version'> & { readonly joins: number }>();
+  #joins = 0;
   /** Pages are delivered one at a time, so that the cursor of one never covers another that is half delivered. */
   #delivered: Promise<unknown> = Promise.resolve();
   /** For each source that waits for a change, what gives up that wait. */
@@ -78,7 +81,7 @@ export class Feed {
   }
 
   join(watcher: Watcher, own: Reading): void {
-    const member: Member = { watcher, own, unserved: new Set(this.view.sources) };
+    const member: Member = { watcher, number: this.#joins++, own, unserved: new Set(this.view.sources) };
     const { scope } = watcher.asked;
     this.#members.add(member);
     this.#joining.add(member);
@@ -175,8 +178,9 @@ export class Feed {
     const batches = new Map<Member, Entry[]>([...joining].map((member) => [member, []]));
     const place = placeIn(this.#reading, source);
     for (const entry of entries) {
-      const isNew = isBeyond(entry, place) && !this.#isRepeated(entry);
+      const newFrom = isBeyond(entry, place) ? this.#firstWithout(entry) : this.#joins;
       for (const member of this.#byScope.itemsOf(plainKeyOf(entry.key))) {
+        const isNew = member.number >= newFrom;
         if (!(member.own ? joining.has(member) && isBeyond(entry, placeIn(member.own, source)) : isNew)) continue;
         const batch = batches.get(member);
         if (batch) batch.push(entry);
@@ -186,14 +190,18 @@ export class Feed {
     return batches;
   }
 
-  /** An expiry has the version of its value. If the row is written just then, no other list tells of it. */
-  #isRepeated({ list, key, event: { type, version } }: Entry): boolean {
-    if (version === undefined || list !== WRITTEN) return false;
+  /**
+   * The number of the first member that may lack this event. A tombstone can be removed and written again, and who has joined in between
+   * has never seen it. An expiry has the version of its value. If the row is written just then, no other list tells of it.
+   */
+  #firstWithout({ list, key, event: { type, version } }: Entry): number {
+    if (version === undefined || list !== WRITTEN) return 0;
     const last = this.#lastEvents.get(key);
-    if (last?.version === version && last.type === type) return true;
+    const isRepeated = last?.version === version && last.type === type;
+    if (isRepeated && type === 'put') return this.#joins;
     if (this.#lastEvents.size === VERSIONS_MAX) this.#lastEvents = new Map();
-    this.#lastEvents.set(key, { type, version });
-    return false;
+    this.#lastEvents.set(key, { type, version, joins: this.#joins });
+    return isRepeated ? last.joins : 0;
   }
 
   #serve(member: Member, page: FetchedPage, entries: readonly Entry[], ofFeed: Reading): void {
