@@ -64,7 +64,6 @@ export class Replica {
       session: EMPTY_VECTOR,
       ledgerPolicy: this.#isLww ? { keepMs: 1e9 } : undefined,
       packing: NO_PACKING,
-      mayWriteChanges: true,
       mayWriteNotes: this.isUpgraded,
     });
     const answer = act(writer);

@@ -263,11 +263,11 @@ describe('an edit that does not fit', () => {
 describe('a record of release 0.3.0', () => {
   it('keeps a hidden subtotal out of the ledger while it is a sibling', () => {
     const replicas = new Replicas(true);
-    replicas.mayWriteChanges = false;
+    replicas.writesReleased = true;
     replicas.write(0, add(1));
     replicas.write(1, put({ a: 0 }));
     replicas.heal();
-    replicas.mayWriteChanges = true;
+    replicas.writesReleased = false;
     for (const at of [0, 1]) replicas.write(at, merge({ a: at + 1 }));
     replicas.heal();
     replicas.write(0, merge({ a: 3 }));
@@ -276,14 +276,14 @@ describe('a record of release 0.3.0', () => {
 
   it('counts on from its subtotals, and keeps the lifetime that it had', () => {
     const replicas = new Replicas();
-    replicas.mayWriteChanges = false;
+    replicas.writesReleased = true;
     replicas.write(0, put(10), add(1), touch(5_000));
     replicas.heal();
     replicas.write(1, add(2));
     replicas.heal();
     const [{ expiresAtMs } = { expiresAtMs: 0 }] = replicas.shown();
     expect(replicas.record()?.changes).toBeUndefined();
-    replicas.mayWriteChanges = true;
+    replicas.writesReleased = false;
     replicas.write(1, add(0.5));
     replicas.write(2, add(4));
     replicas.heal();

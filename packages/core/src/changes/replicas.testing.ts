@@ -5,6 +5,7 @@ import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import type { Edit } from '../edits/edit.ts';
 import type { Sequence, StoreId } from '../ids.ts';
 import type { ObjectType } from '../objects/object-types.ts';
+import { ReleasedWriter } from '../released/writer.testing.ts';
 import { contextOfAll } from '../shown/contexts.ts';
 import { ShownKey } from '../shown/shown-key.ts';
 import { hiddenValues, shownValues, type WholeValue } from '../shown/whole-values.ts';
@@ -14,7 +15,7 @@ import { decodeRecord, encodeRecord } from '../wire/record-codec.ts';
 import { RecordWriter } from './record-writer.ts';
 
 /** What a client does at one replica. */
-export type Act = (writer: RecordWriter, nowMs: number) => unknown;
+export type Act = (writer: Pick<RecordWriter, 'record' | 'edit' | 'overwrite'>, nowMs: number) => unknown;
 
 export const jsonOf = (value: unknown): Buffer =>
   Buffer.from(typeof value === 'string' ? value : JSON.stringify(value));
@@ -54,7 +55,8 @@ export const srem = (member: string) => merge({ [member]: null }, { type: 'set' 
 /** Three replicas of one key. They keep their records as bytes, and share a clock that each write moves on by a millisecond. */
 export class Replicas {
   nowMs = 1_000;
-  mayWriteChanges = true;
+  /** Set it to make the records that release 0.3.0 has left on disks. */
+  writesReleased = false;
   mayWriteNotes = true;
   readonly bytes: (Uint8Array | undefined)[] = [undefined, undefined, undefined];
   readonly #sequences = [0, 0, 0];
@@ -79,14 +81,13 @@ export class Replicas {
   write(at: number, ...acts: readonly Act[]): unknown {
     let outcome: unknown;
     for (const act of acts) {
-      const writer = new RecordWriter(this.record(at), {
+      const writer = new (this.writesReleased ? ReleasedWriter : RecordWriter)(this.record(at), {
         firstDot: { store: `store${at}.a` as StoreId, sequence: ((this.#sequences[at] as number) + 1) as Sequence },
         wallMs: ++this.nowMs,
         session: EMPTY_VECTOR,
         ledgerPolicy: this.#isLww ? { keepMs: 1_000_000 } : undefined,
         packing: this.#packing,
-        mayWriteChanges: this.mayWriteChanges,
-        mayWriteNotes: this.mayWriteChanges && this.mayWriteNotes,
+        mayWriteNotes: this.mayWriteNotes,
       });
       outcome = act(writer, this.nowMs);
       this.#sequences[at] = (this.#sequences[at] as number) + writer.steps;

@@ -14,6 +14,7 @@ import { holdsValue } from '../shown/key-parts.ts';
 import { shownValues } from '../shown/whole-values.ts';
 import { NO_PACKING } from '../wire/packed-value.testing.ts';
 import { decodeRecord, encodeRecord } from '../wire/record-codec.ts';
+import { ReleasedWriter } from './writer.testing.ts';
 
 const REPLICAS = 3;
 
@@ -80,15 +81,13 @@ export function play(history: readonly Step[], isLastWriterWins: boolean, upgrad
     return { store: storeOf(replica), sequence: sequences[replica] as Sequence };
   };
   const writerAt = (replica: number, firstDot: Dot, wallMs: number) => {
-    const mayWriteChanges = wallMs >= upgradeAtMs;
-    return new RecordWriter(records[replica], {
+    return new (wallMs >= upgradeAtMs ? RecordWriter : ReleasedWriter)(records[replica], {
       firstDot,
       wallMs,
       session: EMPTY_VECTOR,
       ledgerPolicy,
       packing: NO_PACKING,
-      mayWriteChanges,
-      mayWriteNotes: mayWriteChanges,
+      mayWriteNotes: true,
     });
   };
   const merge = (from: number, to: number): void => {

@@ -4,7 +4,7 @@ import { dot, record, sibling } from '@meridian/core/causality/record.testing';
 import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
 import { amountOfWhole } from '@meridian/core/edits/amount';
-import { incrementRecord } from '@meridian/core/released/counter';
+import { incrementRecord } from '@meridian/core/released/counter.testing';
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../test/simulation/simulated-target.ts';
 import { listBackup } from '../node/backup/listing.ts';

@@ -231,7 +231,6 @@ export class Slot {
   }
 }
 
-/** Nodes of release 0.3.0 know only the duration, so it is given too. */
 export function touchUntil(expiresAtMs: number | null, nowMs: number): Edit {
   return expiresAtMs === null
     ? { kind: 'touch', ttlMs: null }

@@ -11,7 +11,6 @@ import { MeridianError } from '@meridian/core/wire/errors';
 import { EXTRA, extraOf } from '@meridian/core/wire/extra-fields';
 import { vector } from '@meridian/core/wire/message-fields';
 import type { Published } from '@meridian/core/wire/messages';
-import { CHANNELS_SINCE } from '@meridian/core/wire/protocol';
 import { vectorOf } from '@meridian/core/wire/vector-entries';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -28,8 +27,6 @@ import type { Relay } from './relay.ts';
 import { bytesOfMessage } from './run.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { checkCounted } from './topics.ts';
-
-const POSSIBLE = 'Channels can be used';
 
 /**
  * Publish and subscribe. Subscriptions are known only to their own node, and each message is broadcast to all nodes in the regions of its
@@ -70,14 +67,9 @@ export class Channels implements ChannelService {
   }
 
   reach(name: string, channel: Channel): number {
-    const { upgrade, catalog } = this.#context;
+    const { catalog } = this.#context;
     checkName(channel);
     refuseOutside(this.#context);
-    if (!upgrade.isOn(CHANNELS_SINCE))
-      throw new MeridianError(
-        'UPGRADE_NOT_READY',
-        `${POSSIBLE} once all nodes have met, and any upgrade is finished: meridian upgrade finish.`,
-      );
     const namespace = catalog.get(name);
     return namespace ? this.#subscriptions.reach(namespace.id, channel) : 0;
   }
@@ -123,17 +115,13 @@ export class Channels implements ChannelService {
   }
 
   /**
-   * Calls `use` with the namespace. The call is synchronous, unless the namespace is not yet known here or channels are not yet enabled.
+   * Calls `use` with the namespace. The call is synchronous, unless the namespace is not yet known here.
    */
   #in<Result>(name: string, options: RequestOptions, use: (namespace: Namespace) => Result): Result | Promise<Result> {
-    const { upgrade, catalog } = this.#context;
+    const { catalog } = this.#context;
     refuseOutside(this.#context);
     const known = catalog.get(name);
-    if (known && upgrade.isOn(CHANNELS_SINCE)) return use(known);
-    return upgrade
-      .ensureOn(CHANNELS_SINCE, POSSIBLE, options)
-      .then(() => this.#namespaces.find(name, options))
-      .then(use);
+    return known ? use(known) : this.#namespaces.find(name, options).then(use);
   }
 
   #takesPart(peer: Peer, namespace: Namespace): boolean {

@@ -1,7 +1,7 @@
 import type { NodeName, StoreName } from '@meridian/core/ids';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { AnnouncedVersions } from '@meridian/core/wire/extra-fields';
-import { MERGING_SINCE, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Store } from '../../ports/store.ts';
@@ -125,20 +125,6 @@ export class Upgrade implements UpgradeService {
       ? `all nodes have met.${missing}`
       : 'the upgrade is finished: meridian upgrade finish.';
     throw new MeridianError('UPGRADE_NOT_READY', `${possible} once ${condition}`, { waitingFor });
-  }
-
-  /**
-   * Whether this looks like a new cluster that has not turned its features on. It must hear from all nodes first: one that is missing may
-   * run an earlier release, and the stores that have met may be new disks of its cluster.
-   */
-  get isAwaitingNodes(): boolean {
-    return !this.isOn(MERGING_SINCE) && this.#madeBy(this.#met()) >= MERGING_SINCE;
-  }
-
-  async ensureMet(possible: string, options: RequestOptions): Promise<boolean> {
-    if (!this.isAwaitingNodes) return false;
-    await this.ensureOn(MERGING_SINCE, possible, options);
-    return true;
   }
 
   /** Whether the features of `version` will be enabled without further action: it made the cluster, or an operator finished its upgrade. */

@@ -1,8 +1,6 @@
 import type { Change, UpdateSteps } from '@meridian/core/change';
-import { type Edit, isReleasedEdit } from '@meridian/core/edits/edit';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { MERGING_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../context.ts';
 import type { Deadline } from '../deadline.ts';
 import type { KeyValueService, PutValue, ReadAnswer, Updated, Updater, WriteAnswer } from '../service/key-values.ts';
@@ -46,7 +44,6 @@ const RETRY_MS = 2;
 export class KeyUpdates {
   readonly #context: NodeContext;
   readonly #calls: SingleCalls;
-  #hasAwaitedUpgrade = false;
 
   constructor(context: NodeContext, calls: SingleCalls) {
     this.#context = context;
@@ -56,8 +53,7 @@ export class KeyUpdates {
   /** @throws RATE_LIMITED if other writes came first until the deadline */
   async run<Result>(update: KeyUpdate<Result>): Promise<Result> {
     const { namespace, key, updater, options, deadline } = update;
-    const { upgrade, clock } = this.#context;
-    if (!upgrade.isOn(MERGING_SINCE) && !this.#hasAwaitedUpgrade) await this.#awaitNewCluster(options);
+    const { clock } = this.#context;
     const read = () => this.#calls.get(namespace.name, key, { ...options, takesFields: true });
     let attempts = 0;
     do {
@@ -70,54 +66,20 @@ export class KeyUpdates {
     throw alwaysOvertaken();
   }
 
-  /**
-   * The nodes of a new cluster need a moment to learn that none of them is old. The first updates wait for that, so that they need not write
-   * in the old formats. If the moment passes in vain, later updates do not wait again.
-   */
-  async #awaitNewCluster(options: RequestOptions): Promise<void> {
-    await this.#context.upgrade
-      .ensureOn(MERGING_SINCE, '', { ...options, timeoutMs: options.timeoutMs / 2 })
-      .catch(() => {
-        this.#hasAwaitedUpgrade = true;
-      });
-  }
-
   async #write(
     { namespace, key, options }: KeyUpdate<unknown>,
     updated: Updated<unknown>,
     { head, values: [found] }: ReadAnswer,
   ): Promise<void> {
     const { change, edits = [] } = updated;
-    const [first, ...others]: Change<PutValue>[] = [
-      ...(change ? [change] : []),
-      ...edits.map((edit) => ({ kind: 'edit', edit }) as const),
-    ];
+    const [edit] = edits;
+    const first: Change<PutValue> | undefined = change ?? (edit && { kind: 'edit', edit });
     if (!first) return;
-    const write = (one: Change<PutValue>, context?: string, steps?: UpdateSteps) =>
-      this.#calls.write(namespace.name, key, one, context, options, steps);
     const hadValue = found !== undefined;
-    const { upgrade, filling } = this.#context;
-    // A new disk that has met no old node must not write a whole hash in the old format: that would be a put beside the real one.
-    // Nor may a new cluster go one step at a time, as below: it would take the first, and refuse the edits after it.
-    if (
-      edits.length > 0 &&
-      (!filling.isFilled() || (namespace.mode !== 'strong' && edits.every(isKnownToRelease))) &&
-      upgrade.isAwaitingNodes
-    )
-      await upgrade.ensureMet('Values can be changed in place', options);
-    const isMerging = upgrade.isOn(MERGING_SINCE) || (typeof found?.fields === 'object' && found.fields.hasChanges);
-    if (namespace.mode === 'strong' || (!isMerging && !edits.every(isKnownToRelease))) {
-      await write(wholeChangeOf(this.#context, { namespace, key, found }, updated), head.context, {
-        hadValue,
-        edits: [],
-      });
-    } else if (isMerging) {
-      await write(first, head.context, { hadValue, edits: change ? edits : edits.slice(1) });
-    } else {
-      // Nodes of release 0.3.0 take one step at a time.
-      await write(first, head.context, { hadValue, edits: [] });
-      for (const other of others) await write(other);
-    }
+    const write = (one: Change<PutValue>, further: UpdateSteps['edits']) =>
+      this.#calls.write(namespace.name, key, one, head.context, options, { hadValue, edits: further });
+    if (namespace.mode === 'strong') await write(wholeChangeOf(this.#context, { namespace, key, found }, updated), []);
+    else await write(first, change ? edits : edits.slice(1));
   }
 }
 
@@ -126,11 +88,6 @@ export function alwaysOvertaken(): MeridianError {
     'RATE_LIMITED',
     'Others change this key all the time. Nothing was written. Try again later.',
   );
-}
-
-/** Release 0.3.0 adds only to whole numbers. */
-function isKnownToRelease(edit: Edit): boolean {
-  return isReleasedEdit(edit) && (edit.kind !== 'increment' || edit.needsWhole === true);
 }
 
 /**

@@ -17,7 +17,6 @@ import { countedJsonOf } from '@meridian/core/edits/edit-value';
 import { recordKey } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { TRANSACTIONS_SINCE } from '@meridian/core/wire/protocol';
 import { utf8BytesOf } from '@meridian/core/wire/texts';
 import type { NodeContext } from '../context.ts';
 import { begin, type RunningRequest } from '../deadline.ts';
@@ -121,7 +120,7 @@ export class Transactions implements TransactionService {
   }
 
   async #find(name: string, request: RunningRequest): Promise<Namespace> {
-    const { catalog, upgrade } = this.#context;
+    const { catalog } = this.#context;
     const { catalogWatch, namespaces } = this.#parts;
     if (!catalogWatch.isFresh(request.deadline.startedAtMs)) await catalogWatch.untilFresh(request.deadline);
     const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
@@ -130,8 +129,6 @@ export class Transactions implements TransactionService {
         'CONDITION_NEEDS_STRONG_NAMESPACE',
         `The namespace "${name}" is eventual, so each region writes by itself. Nothing was done. Transactions need a namespace of mode strong.`,
       );
-    if (!upgrade.isOn(TRANSACTIONS_SINCE))
-      await upgrade.ensureOn(TRANSACTIONS_SINCE, 'Transactions can be used', request);
     return namespace;
   }
 

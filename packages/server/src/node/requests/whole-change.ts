@@ -1,12 +1,6 @@
-import type { Edit } from '@meridian/core/edits/edit';
 import { refusedEdit } from '@meridian/core/edits/edit-refusals';
 import { editValueInTurn, type PlainValue } from '@meridian/core/edits/edit-value';
-import { collectionOf } from '@meridian/core/objects/object-types';
 import type { Namespace } from '@meridian/core/placement/namespace';
-import { valueOfFieldMap } from '@meridian/core/released/collections';
-import { FieldMap } from '@meridian/core/released/field-map';
-import { editFieldMap } from '@meridian/core/released/released-form';
-import type { TypedBytes } from '@meridian/core/wire/packed-value';
 import type { NodeContext } from '../context.ts';
 import type { PutValue, SeenValue, UpdateChange, Updated } from '../service/key-values.ts';
 import { withDefaultLifetime, withLifetime } from './lifetime.ts';
@@ -20,7 +14,6 @@ interface ReadKey {
 
 /**
  * Turns all that an update wants to do into one put or delete. A strong namespace needs no more, because the key cannot change in between.
- * An eventual one does this only until the upgrade from release 0.3.0 is finished.
  * @throws what a refused edit throws
  */
 export function wholeChangeOf(
@@ -40,9 +33,7 @@ export function wholeChangeOf(
   const edited = editValueInTurn(start, prepared, wallMs, { ...packer.atOnce, pack: (value) => value });
   if (typeof edited === 'string') throw refusedEdit(edited, key);
   if (!edited.value) return { kind: 'delete' };
-  const { expiresAtMs } = edited.value;
-  const { body, contentType } =
-    namespace.mode === 'strong' ? edited.value : nextVersionOf(change ? undefined : found, edits, edited.value);
+  const { body, contentType, expiresAtMs } = edited.value;
   return {
     kind: 'put',
     value: { body, contentType, ...(expiresAtMs === null ? { ttlSeconds: null } : { expiresAtMs }) },
@@ -51,12 +42,4 @@ export function wholeChangeOf(
 
 function plainValueOf({ body, contentType, expiresAtMs, fields }: SeenValue): PlainValue {
   return { body, contentType, ...(typeof fields === 'object' && fields.whole()), expiresAtMs };
-}
-
-/** Release 0.3.0 merges concurrent versions of a hash or set by the history of their entries, so the next version must carry that on. */
-function nextVersionOf(found: SeenValue | undefined, edits: readonly Edit[], edited: TypedBytes): TypedBytes {
-  const type = collectionOf(edited.contentType);
-  if (!type) return edited;
-  const map = typeof found?.fields === 'object' ? found.fields.toFieldMap() : new FieldMap();
-  return valueOfFieldMap(type, editFieldMap(type, map, edits));
 }

@@ -67,10 +67,10 @@ export interface KeysUpdated<Result> {
 /** What an update writes to one key: a change, edits, or both. */
 export type KeyUpdated = { readonly key: string } & Omit<Updated<unknown>, 'result'>;
 
-/** Why keys cannot be used in one step: they are too many or too large, this node's store lacks some of them, or some node is too old. */
-export type Obstacle = 'size' | 'placement' | 'upgrade';
+/** Why keys cannot be used in one step: they are too many or too large, or this node's store lacks some of them. */
+export type Obstacle = 'size' | 'placement';
 
-const CODES = { size: 'VALUE_TOO_LARGE', placement: 'INVALID_PARAMETER', upgrade: 'UPGRADE_NOT_READY' } as const;
+const CODES = { size: 'VALUE_TOO_LARGE', placement: 'INVALID_PARAMETER' } as const;
 
 export class NotOneStep extends MeridianError {
   readonly obstacle: Obstacle;

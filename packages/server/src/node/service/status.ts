@@ -96,18 +96,11 @@ export interface UpgradeService {
    * @throws UPGRADE_NOT_READY
    */
   finish(options: RequestOptions): Promise<UpgradeStatus>;
-  /**
-   * Waits briefly until the nodes of a new cluster have met. Until then they refuse changes in place, and have no steps on several keys.
-   * Call it before doing something in the way of an earlier release, which a new cluster never needs. Resolves with whether it had to wait.
-   * @throws UPGRADE_NOT_READY. Its message begins with `possible`, a phrase that says what can be done once they have met
-   */
-  ensureMet(possible: string, options: RequestOptions): Promise<boolean>;
 }
 
 export const UPGRADE_RIGHTS: Rights<UpgradeService> = {
   status: onCluster('monitor'),
   finish: onCluster('admin', { act: 'finish upgrade' }),
-  ensureMet: forEverybody,
 };
 
 /** What everybody may know of a node's health. */

@@ -5,7 +5,6 @@ export const HOOKS_OF_LONE_STORE: LocalStoreHooks = {
   isSurelyFilled: () => true,
   mayWriteNotes: () => true,
   onConflicts: () => undefined,
-  mayWriteChanges: () => true,
   readyToMerge: () => undefined,
   addChosen: (_key, state) => state,
   onOwnWriteMissing: () => undefined,

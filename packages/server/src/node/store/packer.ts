@@ -1,9 +1,6 @@
-import { releasedFormOf } from '@meridian/core/released/released-form';
-import { isCollectionMedia, isCompressedType } from '@meridian/core/wire/media-types';
+import { isCompressedType } from '@meridian/core/wire/media-types';
 import { type Packing, packedValue, type TypedBytes } from '@meridian/core/wire/packed-value';
-import { MERGING_SINCE, PACKING_SINCE } from '@meridian/core/wire/protocol';
 import type { Compressor } from '../../ports/compressor.ts';
-import type { Upgrade } from '../cluster/upgrade.ts';
 import type { SeenValue } from '../service/key-values.ts';
 
 /** Values shorter than this are not compressed, because it would save too little. */
@@ -19,11 +16,9 @@ export class Packer {
   /** Whether this node can compress with zstd. If not, it only decompresses. */
   readonly canPack: boolean;
   readonly #compressor: Compressor;
-  readonly #upgrade: Pick<Upgrade, 'isOn'>;
 
-  constructor(compressor: Compressor, upgrade: Pick<Upgrade, 'isOn'>) {
+  constructor(compressor: Compressor) {
     this.#compressor = compressor;
-    this.#upgrade = upgrade;
     this.canPack = compressor.codings.includes('zstd');
     const { zstd, unpack } = compressor.atOnce;
     const pack = (value: TypedBytes): TypedBytes =>
@@ -33,23 +28,15 @@ export class Packer {
 
   /**
    * Returns the form in which a value is stored: compressed if that pays, and unchanged if it does not or if the compressor is too busy.
-   * Until the upgrade from release 0.3.0 is finished, a hash or set gets the format of that release.
    */
-  pack(given: TypedBytes): TypedBytes | Promise<TypedBytes> {
-    const value =
-      isCollectionMedia(given.contentType) && !this.#upgrade.isOn(MERGING_SINCE) ? releasedFormOf(given) : given;
+  pack(value: TypedBytes): TypedBytes | Promise<TypedBytes> {
     if (!this.#isWorthTrying(value)) return value;
     const frame = this.#compressor.compress(value.body, 'zstd');
     return frame instanceof Promise ? frame.then((later) => this.#smaller(value, later)) : this.#smaller(value, frame);
   }
 
-  /**
-   * Whether to try compressing a value. Nothing is compressed until the upgrade is finished, because a node of the previous release would
-   * treat a compressed value as damaged.
-   */
   #isWorthTrying({ body, contentType }: TypedBytes): boolean {
-    if (body.length < PACKED_FROM_BYTES || !this.canPack) return false;
-    return !isCompressedType(contentType) && this.#upgrade.isOn(PACKING_SINCE);
+    return body.length >= PACKED_FROM_BYTES && this.canPack && !isCompressedType(contentType);
   }
 
   #smaller(value: TypedBytes, frame: Uint8Array | undefined): TypedBytes {

@@ -46,8 +46,7 @@ export function* executing(client: Client, planned: Planned): Steps<Work> {
 
 /**
  * Runs the queued commands as one atomic step. If that is impossible, a strong namespace refuses the transaction. An eventual namespace
- * falls back to running the commands as a pipeline, as release 0.3.0 did, but refuses too if keys are watched. So does a new cluster
- * whose nodes have not all met, because it would apply some of the writes and refuse others.
+ * falls back to running the commands as a pipeline, but refuses too if keys are watched.
  */
 async function execute(client: Client, planned: Planned, keys: readonly string[]): Promise<Reply> {
   const { works, watched, mayWrite } = planned;
@@ -75,9 +74,7 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
     const isImpossible =
       thrown instanceof NotOneStep || thrown === NAMES_NO_KEYS || (hasCode(thrown, 'FORBIDDEN') && !hasRead);
     if (!isImpossible || watched || (await space.namespace()).mode === 'strong') throw thrown;
-    // If the nodes meet while it waits, one step may have become possible.
-    const hasWaited = mayWrite && (await space.service.upgrade.ensureMet('A transaction can write', space.options));
-    return hasWaited ? execute(client, planned, keys) : runAll(client, works);
+    return runAll(client, works);
   } finally {
     gathering.end();
   }

@@ -57,9 +57,8 @@ function move(slots: Slots, from: string, to: string): void {
 }
 
 /**
- * The non-atomic rename of release 0.3.0. It is the fallback during an upgrade from that release, and for values that are too large for a
- * transaction. The new key is written first, so that a failure loses no data. If another client writes the old key meanwhile, that write is
- * kept.
+ * A rename that is not atomic, for values that are too large for one step. The new key is written first, so that a failure loses no data.
+ * If another client writes the old key meanwhile, that write is kept.
  */
 async function copyAndDelete(space: Keyspace, from: string, to: string, reserve: Reserve): Promise<Reply> {
   const { value, context } = await space.load(from, reserve, (slot, head) => {

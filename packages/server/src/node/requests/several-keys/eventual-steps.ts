@@ -4,7 +4,6 @@ import type { Edit } from '@meridian/core/edits/edit';
 import { addedBytesMax } from '@meridian/core/edits/edit-value';
 import { recordKey } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
-import { MERGING_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../../context.ts';
 import { begin, type RunningRequest } from '../../deadline.ts';
 import type { Reads } from '../../read.ts';
@@ -32,7 +31,6 @@ interface Parts extends Pick<WriteParts, 'catalogWatch' | 'quotaCheck' | 'record
 
 /** In an eventual namespace, each read and each commit of a step is one transaction of this node's store. */
 export class EventualSteps implements StepsOfMode {
-  readonly since = MERGING_SINCE;
   readonly #context: NodeContext;
   readonly #parts: Parts;
 

@@ -5,13 +5,7 @@ import { Deadline } from '../../deadline.ts';
 import type { Namespaces } from '../../namespaces/namespaces.ts';
 import type { KeyValueService, ReadAnswer, Updater } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
-import {
-  type KeyChange,
-  type KeysUpdater,
-  NotOneStep,
-  type SeveralKeysService,
-  type UpdatedKeys,
-} from '../../service/several-keys.ts';
+import type { KeyChange, KeysUpdater, SeveralKeysService, UpdatedKeys } from '../../service/several-keys.ts';
 import { refuseOutside } from '../../store/readiness.ts';
 import type { KeyLocks } from '../key-locks.ts';
 import { alwaysOvertaken, falseIfOvertaken } from '../key-update.ts';
@@ -34,7 +28,6 @@ type Begun = readonly [StepsOfMode, Step];
 export class SeveralKeys implements SeveralKeysService {
   readonly #context: NodeContext;
   readonly #parts: Parts;
-  #notUpgraded: NotOneStep | undefined;
 
   constructor(context: NodeContext, parts: Parts) {
     this.#context = context;
@@ -97,21 +90,15 @@ export class SeveralKeys implements SeveralKeysService {
 
   /**
    * The synchronous way to begin a step, so that the work is charged to the caller's time slice. Returns `undefined` if the step must first
-   * wait for its namespace or for an upgrade, which `#beginLater` does.
+   * wait for its namespace, which `#beginLater` does.
    */
   #begin(name: string, keys: readonly string[], options: RequestOptions): Begun | undefined {
-    const { catalog, upgrade } = this.#context;
-    const namespace = catalog.get(name);
-    return namespace && upgrade.isOn(this.#modeOf(namespace).since)
-      ? this.#beginIn({ namespace, keys, options })
-      : undefined;
+    const namespace = this.#context.catalog.get(name);
+    return namespace && this.#beginIn({ namespace, keys, options });
   }
 
-  /** An unfinished upgrade is reported before any other obstacle, because callers then do what the previous release did. */
   async #beginLater(name: string, keys: readonly string[], options: RequestOptions): Promise<Begun> {
-    const namespace = await this.#parts.namespaces.find(name, options);
-    await this.#awaitUpgrade(this.#modeOf(namespace), options);
-    return this.#beginIn({ namespace, keys, options });
+    return this.#beginIn({ namespace: await this.#parts.namespaces.find(name, options), keys, options });
   }
 
   #beginIn(step: Step): Begun {
@@ -123,20 +110,6 @@ export class SeveralKeys implements SeveralKeysService {
 
   #modeOf({ mode }: Namespace): StepsOfMode {
     return mode === 'strong' ? this.#parts.strong : this.#parts.eventual;
-  }
-
-  /**
-   * Waits until all nodes are known to support steps, which takes a moment in a newly started cluster. If the wait has failed once, later
-   * steps fail at once instead of waiting again, until the upgrade is finished.
-   */
-  async #awaitUpgrade({ since }: StepsOfMode, options: RequestOptions): Promise<void> {
-    const { upgrade } = this.#context;
-    const what = 'Several keys can be used in one step';
-    if (!this.#notUpgraded)
-      await upgrade.ensureOn(since, what, { ...options, timeoutMs: options.timeoutMs / 2 }).catch((error: Error) => {
-        this.#notUpgraded = new NotOneStep('upgrade', error.message);
-      });
-    if (this.#notUpgraded && !upgrade.isOn(since)) throw this.#notUpgraded;
   }
 }
 

@@ -16,8 +16,6 @@ export type FoundKeys = ReadonlyMap<string, ReadAnswer>;
 
 /** How the namespaces of one mode read and write several keys at once. */
 export interface StepsOfMode {
-  /** The protocol version that all nodes must have before steps can be used in this mode. */
-  readonly since: number;
   /** @throws NotOneStep */
   ensurePossible(step: Step): void;
   get(step: Step): Promise<readonly ReadAnswer[]>;

@@ -1,6 +1,5 @@
 import { TRANSACTION_KEYS_MAX, TRANSACTION_NAME_BYTES_MAX } from '@meridian/core/coordination/transactions/transaction';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { TRANSACTIONS_SINCE } from '@meridian/core/wire/protocol';
 import { utf8BytesOf } from '@meridian/core/wire/texts';
 import type { Random } from '../../../ports/random.ts';
 import type { NodeContext } from '../../context.ts';
@@ -19,7 +18,6 @@ const IDEMPOTENCY_KEY_LENGTH = 26;
 
 /** In a strong namespace, each read and each commit of a step is a transaction. */
 export class StrongSteps implements StepsOfMode {
-  readonly since = TRANSACTIONS_SINCE;
   readonly #context: NodeContext;
   readonly #transactions: TransactionService;
   readonly #random: Random;

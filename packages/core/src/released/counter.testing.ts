@@ -1,5 +1,4 @@
-// Writes counters and lifetimes as release 0.3.0 does: increment, touch (a new expiry time), and overwriting a counter. Nodes do so only
-// until the upgrade from that release is finished, so the next release can delete this file.
+// Makes the records of counters and lifetimes that release 0.3.0 has left on disks, for the tests of the code that reads and merges them.
 //
 // Invariant: a record has at most one subtotal for each store, and only that store adds to it.
 
