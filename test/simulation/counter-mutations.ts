@@ -9,41 +9,11 @@ function ofModel(rule: string, file: string, find: string, replacement: string):
 }
 
 export const COUNTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
-  'subtotal-forgets-total': ofModel(
-    'an increment adds to the subtotal of its store',
-    'released/counter.ts',
-    'total: subtotal.total + by',
-    'total: by',
-  ),
-  'subtotal-of-another-store': ofModel(
-    'an increment replaces no subtotal of another store',
-    'released/counter.ts',
-    'contentType === SUBTOTAL && held.store === dot.store',
-    'contentType === SUBTOTAL',
-  ),
-  'overwrite-without-marks': ofModel(
-    'a write notes what the subtotals had counted',
-    'released/counter.ts',
-    '[marksIn(before), totals]',
-    '[marksIn(before)]',
-  ),
-  'earlier-marks-dropped': ofModel(
-    'a write keeps the marks of earlier ones',
-    'released/counter.ts',
-    '[marksIn(before), totals]',
-    '[totals]',
-  ),
   'mark-of-earlier-subtotal': ofModel(
     'a mark counts only for the subtotal that it has seen',
     'changes/counts.ts',
     'mark && mark.upTo >= start ?',
     'mark ?',
-  ),
-  'overwrite-of-unseen-count': ofModel(
-    'a write replaces only the count that its writer has seen',
-    'released/counter.ts',
-    'context ? (context.totals ?? totalsWithin(before, seen.vector)) : totalsIn(before)',
-    'totalsIn(before)',
   ),
   'count-without-base': ofModel(
     'subtotals are added to the number that was written',
@@ -56,8 +26,8 @@ export const COUNTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/requests/key-update.ts',
-        find: 'updated), head.context,',
-        replacement: 'updated), undefined,',
+        find: 'key, one, head.context,',
+        replacement: 'key, one, undefined,',
       },
     ],
     firstSeed: 6,

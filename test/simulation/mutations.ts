@@ -83,20 +83,6 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
     // A shared store has a cache in every eighth seed, from 6 on.
     step: 2,
   },
-  'new-field-for-old-node': {
-    rule: 'a node of the previous release gets no field that it does not know',
-    edits: [
-      {
-        file: 'packages/core/src/wire/messages.ts',
-        find: 'version < EXTRA_FIELDS_SINCE && hasExtras(sent)',
-        replacement: 'false',
-      },
-    ],
-    seedsMax: 20,
-    knownSeed: 4,
-    // Every ninth seed upgrades the cluster.
-    step: 9,
-  },
   'applied-moves-with-cursor': {
     rule: 'a claim moves only with the end of a complete view',
     edits: [

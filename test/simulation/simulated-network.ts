@@ -1,6 +1,6 @@
 import type { NodeName } from '@meridian/core/ids';
 import { MalformedBytes } from '@meridian/core/wire/bytes';
-import { checkMessage, type Message, messageFor } from '@meridian/core/wire/messages';
+import { checkMessage, type Message } from '@meridian/core/wire/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import type { Transport, TransportHandler } from '@meridian/server/ports/transport';
 import type { SeededRandom } from './seeded-random.ts';
@@ -162,9 +162,8 @@ export class SimulatedNetwork {
     this.inspect(from, to, message);
     const { loss, duplication } = this.weather;
     if (this.#isCut(from, to) || this.isLost(from, to, message) || this.#random.chance(loss)) return true;
-    const sent = messageFor(link.version, message);
-    this.#deliverLater(link, from, to, sent);
-    if (this.#random.chance(duplication)) this.#deliverLater(link, from, to, sent);
+    this.#deliverLater(link, from, to, message);
+    if (this.#random.chance(duplication)) this.#deliverLater(link, from, to, message);
     return true;
   }
 
@@ -179,15 +178,15 @@ export class SimulatedNetwork {
       if (this.link(from, to) !== link || !link.isUp || this.#isCut(from, to)) return;
       this.delivered += 1;
       this.#trace.add(`${this.#time.nowMs} ${from}>${to} ${message[0]} ${String(message[1])}`);
-      const received = this.#received(message, link.version);
+      const received = this.#received(message);
       if (received) this.#endpoints.get(to)?.take((handler) => handler.onMessage(from, received));
       else this.#disconnect(from, to, 'it sent an invalid message');
     });
   }
 
-  #received(message: Message, version: number): Message | undefined {
+  #received(message: Message): Message | undefined {
     try {
-      return checkMessage(message, version);
+      return checkMessage(message);
     } catch (error) {
       if (error instanceof MalformedBytes) return undefined;
       throw error;
@@ -241,6 +240,11 @@ export class SimulatedTransport implements Transport {
   requireVersion(version: number): void {
     this.oldestVersion = Math.max(this.oldestVersion, version);
     this.#network.cutOffOlder(this);
+  }
+
+  /** No simulated node runs a release before 0.4.0, so there is nothing to find out. */
+  askVersions(): ReturnType<Transport['askVersions']> {
+    return Promise.resolve(new Map());
   }
 
   isUp(node: NodeName): boolean {

@@ -1,31 +1,26 @@
 import { MeridianError } from '@meridian/core/wire/errors';
-import { EDITS_SINCE, MERGING_SINCE, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import type { Member } from './member.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 
 const FINISH_MS = 5_000;
-/** Releases 0.3.0 and 0.4.0 have edits, in forms that upgraded nodes must go on writing. The first release has no features to turn on. */
-const RELEASED_VERSIONS = [EDITS_SINCE, MERGING_SINCE, PROTOCOL_VERSION_MIN];
 
 /**
- * An upgrade under faults. An earlier release made the cluster. Nodes change between its program and this one at random times,
+ * An upgrade under faults. The previous release made the cluster. Nodes change between its program and this one at random times,
  * and now and then somebody tries to finish the upgrade.
  */
 export class Upgrades {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #tell: (line: string) => void;
-  /** The protocol version of the release. */
-  readonly #released: number;
   #isOver = false;
 
   constructor(cluster: SimulatedCluster, random: SeededRandom, tell: (line: string) => void) {
     this.#cluster = cluster;
     this.#random = random;
     this.#tell = tell;
-    this.#released = random.pick(RELEASED_VERSIONS);
-    for (const member of cluster.members) member.protocol = this.#released;
+    for (const member of cluster.members) member.protocol = PROTOCOL_VERSION_MIN;
     cluster.installsNeededProgram = true;
   }
 
@@ -39,10 +34,10 @@ export class Upgrades {
   }
 
   async #changeProgram(member: Member): Promise<void> {
-    const isOld = member.protocol === this.#released;
+    const isOld = member.protocol === PROTOCOL_VERSION_MIN;
     // More often forward than back, so that at times all run the new one.
     if (!isOld && this.#random.chance(0.7)) return;
-    member.protocol = isOld ? PROTOCOL_VERSION : this.#released;
+    member.protocol = isOld ? PROTOCOL_VERSION : PROTOCOL_VERSION_MIN;
     this.#tell(`${member.name} goes on with version ${member.protocol}`);
     if (!member.process) return;
     this.#cluster.crash(member);

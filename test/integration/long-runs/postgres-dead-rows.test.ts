@@ -129,7 +129,7 @@ describe('a value with a lifetime that is written again', () => {
   });
 });
 
-it(`an expired value is removed by release ${LAST_WITH_LMDB} if a cluster goes back to it, and by this one if that wrote it`, async () => {
+it(`an expired value that release ${LAST_WITH_LMDB} wrote is removed`, async () => {
   const name = await server.newDatabase();
   const cluster = await newCluster({ 'us-east': [{ name: 'us-1', store: server.url(name) }] });
   const rows = () =>
@@ -142,8 +142,7 @@ it(`an expired value is removed by release ${LAST_WITH_LMDB} if a cluster goes b
   };
   try {
     const old = { executable: await releasedProgram(LAST_WITH_LMDB) };
-    // A cluster that this release begins has the newest schema at once, and cannot go back.
-    for (const program of [old, {}, old, {}]) {
+    for (const program of [old, {}]) {
       const node = await cluster.start('us-1', { ...program, args: ['--stop-delay-ms', '0'] });
       // What the program before has written.
       await expect.poll(rows).toEqual([]);

@@ -90,11 +90,9 @@ const CHANGES_IN_SPLIT = [US, EU, AP].flatMap((node, at): readonly Step[] => [
 
 const USER = { name: 'ada', city: 'london', visits: '8', f0: 'v0', f1: 'v1', f2: 'v2' };
 
-const withoutDraft = (shown: ShownInAll) => ({ ...shown, siblings: { ...shown.siblings, draft: undefined } });
-
 /**
- * The release writes the same keys four times. Those with the prefix `kept:` never change. `released:` and `mixed:` get the same changes,
- * from the release alone and in the middle of the upgrade. `later:` changes after the upgrade. Each test goes on from the one before.
+ * The release writes the same keys four times. Those with the prefix `kept:` never change. `released:` and `upgraded:` get the same changes,
+ * from the release and before the upgrade is finished. `later:` changes after the upgrade. Each test goes on from the one before.
  */
 describe(`counters, lifetimes, hashes and sets that ${RELEASE} wrote`, () => {
   let executable: string;
@@ -140,7 +138,7 @@ describe(`counters, lifetimes, hashes and sets that ${RELEASE} wrote`, () => {
     executable = await releasedProgram(RELEASE);
     doors = await Doors.start({ 'us-east': [US], 'eu-central': [EU], 'ap-northeast': [AP] }, executable);
     await doors.makeNamespaces();
-    for (const prefix of ['kept:', 'released:', 'mixed:', 'later:']) {
+    for (const prefix of ['kept:', 'released:', 'upgraded:', 'later:']) {
       await doors.inTurn(prefix, FIRST_STEPS);
       await doors.inSplit(prefix, SPLIT_STEPS);
       await doors.inTurn(prefix, LAST_STEPS);
@@ -171,48 +169,17 @@ describe(`counters, lifetimes, hashes and sets that ${RELEASE} wrote`, () => {
     });
   });
 
-  it('show the same and take the same changes while one region still runs the release', async () => {
-    for (const node of [US, AP]) await doors.restart(node);
+  it('show the same and take the same changes once all nodes have started with this version', async () => {
+    await doors.restartAll();
     expect(await doors.shownInAll('kept:')).toEqual(kept);
-    expect(await change('mixed:')).toEqual(replies);
-    expect(await doors.shownInAll('mixed:')).toEqual(changed);
-  });
-
-  it('take none of the new edits until the upgrade is finished', async () => {
-    for (const kind of KINDS)
-      for (const body of [{ merge: { a: 1 }, create: true }, { increment: { items: { tea: 2 } } }]) {
-        const answer = await ask(doors.url(US, kind, 'kept:cart'), { method: 'PATCH', body });
-        expect([kind, body, answer.body?.code]).toEqual([kind, body, 'UPGRADE_NOT_READY']);
-      }
-  });
-
-  it('are backed up by both versions, and restored by each through a node of the other', async () => {
-    await succeed(['backup', 'create', `file://${place('mixed')}`], doors.cluster.url(US));
-    for (const [node, program] of [[EU], [US, executable]] as const) {
-      for (const namespace of [NAMESPACES.siblings, NAMESPACES.strong]) {
-        await doors.cluster.client(node, { namespace }).deletePrefix('mixed:');
-        await doors.agree();
-        const restore = ['backup', 'restore', `file://${place('mixed')}`, '--namespace', namespace];
-        await succeed([...restore, '--prefix', 'mixed:', '--yes'], doors.cluster.url(node), program);
-      }
-      await doors.agree();
-      const shown = await doors.shownInAll('mixed:');
-      // A node of the release lets another of the concurrent values win.
-      if (node === EU) expect(withoutDraft(shown)).toEqual(withoutDraft(changed));
-      else expect(shown).toEqual(changed);
-    }
-  });
-
-  it('show the same at a node that goes back to the release', async () => {
-    await doors.restart(US, executable);
-    expect(await doors.shownInAll('mixed:')).toEqual(changed);
+    expect(await change('upgraded:')).toEqual(replies);
+    expect(await doors.shownInAll('upgraded:')).toEqual(changed);
   });
 
   it('show the same once the upgrade is finished', async () => {
-    for (const node of [US, EU]) await doors.restart(node);
     await succeed(['upgrade', 'finish'], doors.cluster.url(US));
     expect(await doors.shownInAll('kept:')).toEqual(kept);
-    for (const prefix of ['released:', 'mixed:']) expect(await doors.shownInAll(prefix)).toEqual(changed);
+    for (const prefix of ['released:', 'upgraded:']) expect(await doors.shownInAll(prefix)).toEqual(changed);
   });
 
   it.each(KINDS)('are plain objects over HTTP, in the namespace of kind %s', async (kind) => {

@@ -53,10 +53,11 @@ export class Doors {
     await client.putNamespace(NAMESPACES.lww, { conflict: 'lww' });
   }
 
-  /** Without `executable`, the node goes on with the program of this checkout. */
-  async restart(node: string, executable?: string): Promise<void> {
-    expect((await this.cluster.process(node).stop()).code).toBe(0);
-    await this.#start(node, executable);
+  /** Stops all nodes, and then starts them with the program of this checkout. */
+  async restartAll(): Promise<void> {
+    const { nodes } = this.cluster;
+    for (const node of nodes) expect((await this.cluster.process(node).stop()).code).toBe(0);
+    await Promise.all(nodes.map((node) => this.#start(node, undefined)));
     await this.cluster.waitUntilConnected();
   }
 

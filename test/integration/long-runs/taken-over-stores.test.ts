@@ -141,12 +141,12 @@ describe('an embedded store in LMDB', () => {
     await root.close();
   });
 
-  it('does not count any more once the upgrade is finished', async () => {
+  it('does not count any more once a node has begun to serve', async () => {
     // The release was killed while it copied its rows into new files.
     await cp(join(path, 'data.mdb'), join(path, 'new-files', 'data.mdb'));
     const store = await open();
     const expected = await contentsOf(store);
-    await store.requireVersion(11);
+    await store.requireVersion(12);
     await store.close();
     expect((await readdir(path)).sort()).toEqual(['data.mdb', 'leveldb', 'owner.lock']);
     const again = await open();
@@ -160,7 +160,7 @@ describe('an embedded store in LMDB', () => {
     const store = await open();
     const expected = await contentsOf(store);
     vi.spyOn(Database.prototype, 'setFinal').mockRejectedValueOnce(new Error('killed'));
-    await expect(store.requireVersion(11)).rejects.toThrow('killed');
+    await expect(store.requireVersion(12)).rejects.toThrow('killed');
     await store.close();
     expect([...(await releasedFiles()).keys()]).toEqual(['data.mdb']);
     const again = await open();

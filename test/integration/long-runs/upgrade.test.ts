@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { MIXES, type Mix } from '../../chaos/mixes.ts';
 import { runMix } from '../../chaos/run-mix.ts';
 import { releasedProgram } from '../../released/program.ts';
-import { FIRST, NEWEST } from '../../released/releases.ts';
+import { NEWEST } from '../../released/releases.ts';
 import { type Cluster, type NodeStore, newCluster } from '../../support/cluster.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 import { PostgresServer } from '../../support/postgres.ts';
@@ -22,22 +22,19 @@ it('takes a cluster from the previous release to this version and back, node by 
   expect(counts.ok).toBeGreaterThan(100);
 });
 
-describe.each([
-  { release: FIRST, format: 4, migration: '0002_protocol_10' },
-  { release: NEWEST, format: 6, migration: '0005_protocol_13' },
-])('after an upgrade from $release is finished', ({ release, format, migration }) => {
+describe(`after an upgrade from ${NEWEST} is finished`, () => {
   let executable: string;
   let server: PostgresServer;
   beforeAll(async () => {
-    [executable, server] = await Promise.all([releasedProgram(release), PostgresServer.start()]);
+    [executable, server] = await Promise.all([releasedProgram(NEWEST), PostgresServer.start()]);
   });
   afterAll(() => server?.remove());
 
   const stores = [
-    ['an embedded store', `written by another version (format ${format})`, () => 'us-1'],
+    ['an embedded store', 'written by another version (format 6)', () => 'us-1'],
     [
       'a store on PostgreSQL',
-      `made by a newer version (${migration})`,
+      'made by a newer version (0005_protocol_13)',
       async (): Promise<NodeStore> => ({ name: 'us-1', store: server.url(await server.newDatabase()) }),
     ],
   ] as const;

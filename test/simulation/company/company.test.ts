@@ -15,7 +15,7 @@ const CALLS_LEFT_OUT: Readonly<Record<string, string>> = {
   drops: 'It hides whole namespaces, whatever their keys hold. `drops.ts` does that.',
   layout: 'It moves whole records. `layout-changes.ts` and `retirement.ts` do that in some seeds of this run.',
   storeComparison: 'It merges whole records. Nodes do the same by themselves after a lost disk.',
-  upgrade: 'Nodes write the released forms until it is finished. `upgrades.ts` does that.',
+  upgrade: 'Nodes write the forms of 0.4.0 until it is finished. `upgrades.ts` does that.',
   watches:
     'It changes no key. The watchers of `../watch` follow the keys of this run, and its own seeds have reads that wait.',
   channels: 'Messages are not stored. `../channels.test.ts` sends them under splits and crashes.',

@@ -17,7 +17,7 @@ export function createsKey(edit: Edit): boolean {
   return edit.kind === 'merge' ? edit.create === true : edit.kind !== 'touch';
 }
 
-/** Whether release 0.3.0 knows the edit. Others have to wait until the upgrade from that release is finished. */
+/** Whether release 0.3.0 knew the edit. The ids of such requests are stored in registers, so they are still made as it made them. */
 export function isReleasedEdit(edit: Edit): boolean {
   if (edit.kind === 'merge') return !edit.create && edit.ttlMs === undefined && edit.type === undefined;
   if (edit.kind !== 'increment') return edit.kind === 'touch';

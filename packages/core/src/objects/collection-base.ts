@@ -1,7 +1,6 @@
 // Parses the hashes and sets that are stored as whole values: in strong namespaces, after a restore or a rename, and by release 0.3.0.
 
 import { type Dot, dotText } from '../causality/dot.ts';
-import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import { readObject, readQuotedName, readValue } from '../edits/json-members.ts';
 import { JsonError, JsonScanner } from '../json/scanner.ts';
 import { fieldMapOf, membersOfFieldMap } from '../released/collections.ts';
@@ -49,7 +48,7 @@ function parsed(versions: readonly StoredCollection[], unpack: Unpack): MembersB
   const first = versions[0] as StoredCollection;
   const released = releasedCollectionOf(typeOfValue(first));
   try {
-    if (released) return new MembersBase(membersOfFieldMap(released, fieldMapOf(versions, EMPTY_VECTOR, unpack)));
+    if (released) return new MembersBase(membersOfFieldMap(released, fieldMapOf(versions, unpack)));
     return new MembersBase(membersOfCollection(unpacked(first, unpack).body));
   } catch (error) {
     if (error instanceof RangeError) return 'too-large';

@@ -1,8 +1,8 @@
 import { compareDots, type Dot, sameDot } from '../causality/dot.ts';
-import { covers, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
+import { covers, type VersionVector } from '../causality/version-vector.ts';
 import type { Sequence, StoreId } from '../ids.ts';
 import { parseLists } from '../json/lists.ts';
-import { Pace, STEP_LENGTH, type Steps } from '../steps.ts';
+import { Pace, type Steps } from '../steps.ts';
 
 /**
  * Limits on the entries of a map. They are needed because a client can write any value over HTTP and label it as a Redis hash. They leave
@@ -13,33 +13,26 @@ const ENTRIES_OF_FIELD_MAX = 1_000;
 const SEEN_STORES_MAX = 10_000;
 
 /**
- * A map of fields, such as a Redis hash, whose concurrent versions are merged field by field. It is an observed-remove map without
+ * A hash or set as release 0.3.0 stored it, whose concurrent versions are merged field by field. It is an observed-remove map without
  * tombstones (Bieniusa et al., *An optimized conflict-free replicated set*, 2012).
  *
  * Invariant: each field names the write that set it, and each version lists the writes that its writer had seen. So if a version lacks a
  * field whose write its writer had seen, that writer removed the field.
  *
- * Stores keep concurrent versions side by side, as for any other key. Readers merge them, and the next write replaces them all.
+ * Stores keep concurrent versions side by side, as for any other key. Readers merge them.
  */
 export class FieldMap {
   #fields = new Map<string, readonly Entry[]>();
-  #seen = EMPTY_VECTOR;
-  isChanged = false;
 
   /**
-   * Merges the concurrent versions of a key. `vector` is the version vector of the record that holds them.
+   * Merges the concurrent versions of a key.
    * @throws SyntaxError, TypeError for a damaged version; RangeError for too many entries
    */
-  static *merged(versions: Iterable<FieldVersion>, vector: VersionVector): Steps<FieldMap> {
+  static *merged(versions: Iterable<FieldVersion>): Steps<FieldMap> {
     const found = new FoundEntries();
     for (const version of versions) yield* found.add(version);
     const map = new FieldMap();
-    map.#seen = vector;
     const pace = new Pace();
-    for (const seen of found.seen) {
-      map.#seen = join(map.#seen, seen);
-      if (pace.isDue(ENTRY_LENGTH * map.#seen.size)) yield;
-    }
     map.#fields = found.fields;
     // An entry counts as removed only if another concurrent version of the map lacks it, so the check is skipped if there is one version.
     const isAlone = found.seen.length === 1;
@@ -52,16 +45,8 @@ export class FieldMap {
     return map;
   }
 
-  get size(): number {
-    return this.#fields.size;
-  }
-
   names(): readonly string[] {
     return [...this.#fields.keys()];
-  }
-
-  has(name: string): boolean {
-    return this.#fields.has(name);
   }
 
   /** Returns the value of a field. Among concurrent values, the latest wins. If it is an integer, all increments are added to it. */
@@ -73,81 +58,6 @@ export class FieldMap {
     if (counts.length === 0 || !WHOLE.test(value)) return value;
     return String(counts.reduce((sum, count) => sum + BigInt(count.value), BigInt(value)));
   }
-
-  set(name: string, value: string): void {
-    this.#fields.set(name, [{ value, isCount: false }]);
-    this.isChanged = true;
-  }
-
-  /** Increments a field. Concurrent increments on different stores add up when their versions are merged. */
-  count(name: string, by: bigint): void {
-    this.#fields.set(name, folded([...(this.#fields.get(name) ?? []), { value: String(by), isCount: true }]));
-    this.isChanged = true;
-  }
-
-  /** Returns whether the field was there. */
-  delete(name: string): boolean {
-    const wasThere = this.#fields.delete(name);
-    this.isChanged ||= wasThere;
-    return wasThere;
-  }
-
-  /** Serializes the map as JSON, to be stored as the next version. Gives up and returns `undefined` if the text exceeds `lengthMax`. */
-  *text(lengthMax: number): Steps<string | undefined> {
-    const places = new Map([...this.#seen.keys()].map((store, at) => [store, at]));
-    const [values, counts] = [new ListText(), new ListText()];
-    const pace = new Pace();
-    for (const [name, entries] of this.#fields)
-      for (const { value, isCount, write } of entries) {
-        const list = isCount ? counts : values;
-        const row: StoredEntry = write
-          ? [name, value, places.get(write.store) ?? -1, write.sequence, write.timeMs]
-          : [name, value];
-        const length = name.length + value.length;
-        if (length > STEP_LENGTH) yield* list.addLong(row, lengthMax);
-        else list.add(row);
-        if (!pace.isDue(length)) continue;
-        if (values.text().length + counts.text().length > lengthMax) return undefined;
-        yield;
-      }
-    const text = `{"values":[${values.text()}],"counts":[${counts.text()}],"seen":${JSON.stringify([...this.#seen])}}`;
-    return text.length > lengthMax ? undefined : text;
-  }
-}
-
-/** Builds the JSON text of a list of rows, without the enclosing brackets. */
-class ListText {
-  #text = '';
-  #rows: StoredEntry[] = [];
-
-  add(row: StoredEntry): void {
-    this.#rows.push(row);
-  }
-
-  /**
-   * Adds a row with a long name or value. Escaping it for JSON is slow, as it can make a string six times as long, so that is done in
-   * pieces with pauses. Stops early once the text exceeds `lengthMax`.
-   */
-  *addLong([name, value, ...write]: StoredEntry, lengthMax: number): Steps<void> {
-    const before = this.text();
-    this.#text = before === '' ? '[' : `${before},[`;
-    for (const [string, end] of [[name, '",'] as const, [value, '"'] as const]) {
-      this.#text += '"';
-      for (let at = 0; at < string.length && this.#text.length <= lengthMax; at += STEP_LENGTH) {
-        this.#text += JSON.stringify(string.slice(at, at + STEP_LENGTH)).slice(1, -1);
-        yield;
-      }
-      this.#text += end;
-    }
-    this.#text += `${write.map((number) => `,${number}`).join('')}]`;
-  }
-
-  text(): string {
-    if (this.#rows.length === 0) return this.#text;
-    this.#text += (this.#text === '' ? '' : ',') + JSON.stringify(this.#rows).slice(1, -1);
-    this.#rows = [];
-    return this.#text;
-  }
 }
 
 export interface Write extends Dot {
@@ -155,7 +65,7 @@ export interface Write extends Dot {
 }
 
 export interface FieldVersion {
-  /** The JSON that `FieldMap.text` produced. */
+  /** The JSON of the stored form. */
   readonly text: string;
   /** The write that stored this version. `undefined` if the key cannot have concurrent versions. */
   readonly write: Write | undefined;

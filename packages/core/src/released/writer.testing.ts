@@ -4,8 +4,9 @@ import { type NewValue, updateRecord, type Writing } from '../causality/update.t
 import type { WriteSetting } from '../changes/record-writer.ts';
 import { amountOf } from '../edits/amount.ts';
 import type { Edit } from '../edits/edit.ts';
-import { endOf } from '../edits/edit-value.ts';
+import { expiryAfter } from '../edits/edit-value.ts';
 import { isPlainRecord } from '../shown/key-parts.ts';
+import { shownValues } from '../shown/whole-values.ts';
 import { incrementRecord, overwriteCounter, touchRecord } from './counter.testing.ts';
 
 /** Stands in for a `RecordWriter`, and makes one put, delete, increment or touch as release 0.3.0 did. */
@@ -31,7 +32,13 @@ export class ReleasedWriter {
   }
 
   edit(edit: Edit): { readonly record: VersionedRecord; readonly expiresAtMs: number | null } {
-    const expiresAtMs = endOf(edit.ttlMs ?? null, this.#setting.wallMs);
+    const { wallMs, ledgerPolicy, packing } = this.#setting;
+    const [shown] = shownValues(this.record, {
+      nowMs: wallMs,
+      isLww: ledgerPolicy !== undefined,
+      unpack: packing.unpack,
+    });
+    const expiresAtMs = expiryAfter(edit, shown, wallMs);
     if (edit.kind === 'touch') this.record = touchRecord(this.record ?? EMPTY_RECORD, expiresAtMs, this.#writing);
     else if (edit.kind === 'increment')
       this.record = incrementRecord(this.record, amountOf(String(edit.by)) ?? 0n, expiresAtMs, this.#writing);

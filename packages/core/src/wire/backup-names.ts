@@ -1,5 +1,5 @@
 import { type Sequence, type StoreId, storeNameOf } from '../ids.ts';
-import { LIVES_SINCE, MERGING_SINCE } from './protocol.ts';
+import { LIVES_SINCE } from './protocol.ts';
 
 /**
  * The version of the backup format. A backup consists of immutable objects, called segments, each with rows of one store. A segment's name
@@ -21,8 +21,7 @@ export const FIRST_BACKUP_FORMAT = 1;
  * before an upgrade goes on after it.
  */
 export function backupFormatOf(store: { isRequired(protocol: number): boolean }): number {
-  if (store.isRequired(LIVES_SINCE)) return BACKUP_FORMAT;
-  return store.isRequired(MERGING_SINCE) ? 2 : FIRST_BACKUP_FORMAT;
+  return store.isRequired(LIVES_SINCE) ? BACKUP_FORMAT : 2;
 }
 
 /** The name of the object that identifies a folder or bucket as a place for backups. */

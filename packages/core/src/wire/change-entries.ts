@@ -1,5 +1,5 @@
 import { type Change, DELETE, editsOf, type UpdateSteps, valueIn } from '../change.ts';
-import { detailedEditEntries, detailedEditOf, editEntries, editOf } from './edit-entries.ts';
+import { detailedEditEntries, detailedEditOf, editOf } from './edit-entries.ts';
 import { sentEdit } from './edit-fields.ts';
 import { EXTRA, type Extras, type ExtraTag, extraOf, sentDetails } from './extra-fields.ts';
 import type { Request } from './messages.ts';
@@ -17,19 +17,14 @@ export interface ChangeEntries {
   readonly ttlMs: number | null;
 }
 
-/** What every node of the cluster understands: no extra fields at all, extra fields that it may skip, or `EXTRA.details`. */
-export type PeersKnow = 'no-extras' | 'extras' | 'details';
-
 export function changeEntries(
   change: Change,
   update: UpdateSteps | undefined,
-  peers: PeersKnow,
 ): ChangeEntries & { readonly extras: Extras } {
   const { body = null, contentType = '', ttlMs = null, expiresAtMs = null } = valueIn(change) ?? {};
   const edits = editsOf(change, update);
   const extras: [ExtraTag, unknown][] = [];
-  if (change.kind === 'edit' && peers !== 'details') extras.push([EXTRA.edit, editEntries(change.edit)]);
-  if (peers !== 'no-extras' && (expiresAtMs !== null || edits.length > 0 || update))
+  if (expiresAtMs !== null || edits.length > 0 || update)
     extras.push([
       EXTRA.details,
       [expiresAtMs, edits.map(detailedEditEntries), update?.hadValue ?? null, change.kind === 'edit'],
@@ -49,8 +44,9 @@ export function changeOf(
   checkPacked({ body, contentType });
   const [expiresAtMs, sent, hadValue, isEdit] = extraOf(request, EXTRA.details, sentDetails) ?? [null, [], null, false];
   const edits = sent.map(detailedEditOf);
-  const released = extraOf(request, EXTRA.edit, sentEdit);
-  const edit = isEdit ? edits.shift() : released && editOf(released);
+  // A node of release 0.4.0 sends this short form until it has heard that its features are on.
+  const short = extraOf(request, EXTRA.edit, sentEdit);
+  const edit = isEdit ? edits.shift() : short && editOf(short);
   const update = hadValue === null ? undefined : { hadValue, edits };
   if (edit) return { change: { kind: 'edit', edit }, update };
   if (body === null) return { change: DELETE, update };

@@ -3,7 +3,7 @@ import type { DetailedEdit, SentEdit } from './edit-fields.ts';
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Encodes an edit as nodes of version 11 read it. They know no default lifetime, so an increment gets that as its own. */
+/** Encodes the short form of an edit. It has no default lifetime, so an increment gets that as its own. */
 export function editEntries(edit: Edit): SentEdit {
   if (edit.kind === 'merge') return [edit.kind, '0', null, null, null, edit.patch];
   if (edit.kind === 'increment-fields') return [edit.kind, '0', null, null, null, edit.steps];
@@ -13,7 +13,7 @@ export function editEntries(edit: Edit): SentEdit {
   return [kind, String(by), textOf(min), textOf(max), ttlMs, null];
 }
 
-/** Decodes an edit that a node of version 11 has sent. Its increments take only whole numbers. */
+/** Decodes an edit that was sent in the short form alone. Its increments take only whole numbers. */
 export function editOf(sent: SentEdit): Edit {
   const [kind, , , , ttlMs] = sent;
   return detailedEditOf([sent, kind === 'merge' ? [] : [ttlMs], [], null, null, kind === 'increment']);

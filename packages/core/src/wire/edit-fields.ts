@@ -18,7 +18,7 @@ export type SentEdit = ValueOf<typeof sentEdit>;
 /** A lifetime that may be left out: no entry, `null` for ever, or milliseconds. */
 const optionalTtl = list(nullable(whole), 1);
 /**
- * An edit in protocol version 12. The fields are: the `sentEdit`, the edit's own lifetime, the namespace's default lifetime, the expiry
+ * An edit with all its options. The fields are: the `sentEdit`, the edit's own lifetime, the namespace's default lifetime, the expiry
  * time that a touch sets, the type of the object, and a flag. For a merge, the flag says that it may create the key. For an increment, the
  * flag says that the number must be an integer.
  */

@@ -11,17 +11,6 @@ import { wireShapes } from './wire-shapes.testing.ts';
 
 /** Hash of the message shapes of each protocol version. Add lines for new versions, but never change one. */
 const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
-  1: '8a3893fca05f21358a76aae701e8146875403034e50bb8adfa887100ce650eb5',
-  2: 'dc5f926b91ea1f468d3cca22d612be6d3e5b90f04ce57c1a27a327b8e6bd3da3',
-  3: 'e85ab988b0b398db31018c52c751dbeaf3f38702bf5bf66e63da9c0d7ec06443',
-  4: 'ae4165eb23f7343479c2e9d8600d4ab98e50eb1e05a784ffae53235555b6a00a',
-  5: '66199d2149b00727bbdb5a3c3e493347b70cf85a6c95fc2824eeda3157181267',
-  6: '5e9c98fd6348553e460f8619fa6dac6f37deeff70d93e896d05a231d18677f78',
-  7: '3b2fd4416a1aa31d8dc179d266f8541a588868564be104ba2dcf57dc84db8ba2',
-  8: '99765ee5735be96efca685a2c999fa20095000eb72970bb9211cc30b632f56a5',
-  9: '27f4e6bd89222cacb8fd303b0b42956e4f2b0c5776c1e4704784cf077a36685d',
-  10: 'd86de674af0e5485f253ef2ed1c84af1291d1458afb2a1bcbdf57abc859e6317',
-  11: 'a0491fbb0667e1c21e566b2548c812edbd06bff326b2dec29fdefe675abecf17',
   12: 'c063af8693745a11bdd5d49f0c5124afa89caa29a31dcf555112534db9b2a205',
   13: 'c063af8693745a11bdd5d49f0c5124afa89caa29a31dcf555112534db9b2a205',
 };
@@ -34,16 +23,14 @@ const SUPPORTED = Array.from(
 
 describe('the protocol', () => {
   it.each(SUPPORTED)('does not change in version %i', (version) => {
-    const hash = createHash('sha256').update(wireShapes(version)).digest('hex');
+    const hash = createHash('sha256').update(wireShapes()).digest('hex');
     expect(hash, 'Released nodes cannot read these messages. Add a version here and in protocol.ts.').toBe(
       SHAPES_BY_VERSION[version],
     );
   });
 
   it('has a hash for every version', () => {
-    expect(Object.keys(SHAPES_BY_VERSION).map(Number)).toEqual(
-      Array.from({ length: PROTOCOL_VERSION }, (_, at) => at + 1),
-    );
+    expect(Object.keys(SHAPES_BY_VERSION).map(Number)).toEqual(SUPPORTED);
   });
 
   it('includes every field of every message and result in the hash', () => {
@@ -113,9 +100,9 @@ const messages: Readonly<Record<string, readonly unknown[]>> = {
 };
 const each = Object.entries(messages);
 
-const isMessage = (value: unknown, version = PROTOCOL_VERSION): boolean => {
+const isMessage = (value: unknown): boolean => {
   try {
-    return wire.checkMessage(value, version) === value;
+    return wire.checkMessage(value) === value;
   } catch (error) {
     if (error instanceof MalformedBytes) return false;
     throw error;
@@ -151,11 +138,10 @@ describe('extra fields', () => {
   const greeting = messages.greeting as unknown as wire.Greeting;
   const extended = withExtras(greeting, [[EXTRA.versions, '1.2.3']]);
 
-  it('can follow any message from version 10 on', () => {
+  it('can follow any message', () => {
     for (const [, message] of each) {
       const sent = withExtras(message as unknown as wire.Message, [[EXTRA.layout, [1, 2]]]);
-      expect(isMessage(sent, 10)).toBe(true);
-      expect(isMessage(sent, 9)).toBe(false);
+      expect(isMessage(sent)).toBe(true);
     }
   });
 
@@ -164,12 +150,6 @@ describe('extra fields', () => {
     expect(extraOf(extended, EXTRA.versions, whole)).toBeUndefined();
     expect(extraOf(extended, EXTRA.layout, text(64))).toBeUndefined();
     expect(extraOf(greeting, EXTRA.versions, text(64))).toBeUndefined();
-  });
-
-  it('are removed for a node of version 9', () => {
-    expect(wire.messageFor(9, extended)).toEqual(greeting);
-    expect(wire.messageFor(9, greeting)).toBe(greeting);
-    expect(wire.messageFor(10, extended)).toBe(extended);
   });
 
   it('are refused unless they are pairs of a tag and a value', () => {
@@ -213,23 +193,19 @@ describe('an invalid message', () => {
       [0],
       1.5,
       -1,
-      40,
       Number.NaN,
       Number.POSITIVE_INFINITY,
       {},
       { toString: 1 },
     ]) {
       for (const rest of [[], [1], [1, 'a', 'b', 7, 5]]) {
-        expect(isMessage([kind, ...rest], 9)).toBe(false);
-        expect(isMessage(request([kind, ...rest]), 9)).toBe(false);
-        if (kind === 40) continue;
         expect(isMessage([kind, ...rest])).toBe(false);
         expect(isMessage(request([kind, ...rest]))).toBe(false);
       }
     }
   });
 
-  it('is accepted from version 10 on if its kind may be of a later program', () => {
+  it('is accepted if its kind may be of a later program', () => {
     expect(isMessage([40, 'new', 1])).toBe(true);
     expect(isMessage(request([40, 'new', 1]))).toBe(true);
   });

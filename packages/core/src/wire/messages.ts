@@ -1,6 +1,6 @@
 import type { ProposerId } from '../coordination/paxos/ballot.ts';
 import type { NamespaceId } from '../ids.ts';
-import { allCalls, type Call, strictCall } from './calls.ts';
+import { allCalls, type Call } from './calls.ts';
 import {
   extraFields,
   type RowEntries,
@@ -13,7 +13,6 @@ import {
   transactionName,
   vector,
 } from './message-fields.ts';
-import { EXTRA_FIELDS_SINCE, PROTOCOL_VERSION } from './protocol.ts';
 import {
   bytes,
   ensure,
@@ -21,7 +20,6 @@ import {
   flag,
   list,
   nullable,
-  oneOf,
   oneOfOrLater,
   only,
   type Shape,
@@ -98,8 +96,7 @@ const ping = tuple(only(PING), whole, storeId, sequence, flag, vector, whole, fl
 const pong = tuple(only(PONG), whole);
 
 /** A remote call. Fields: an id that the answer repeats, the client's request id for the logs, the time left in ms, and the call. */
-const requestWith = (call: Shape<Call>) => tuple(only(REQUEST), whole, requestId, whole, call);
-const request = requestWith(strictCall);
+const request = tuple(only(REQUEST), whole, requestId, whole, oneOfOrLater(allCalls) as Shape<Call>);
 /** The error in the answer to a failed call. Fields: the error code (errors.ts), the detail, and the figures as JSON. */
 const failure = tuple(text(64), text(1000), text(4000));
 export type Failure = ValueOf<typeof failure>;
@@ -147,7 +144,7 @@ const published = tuple(
   list(tuple(text<NamespaceId>(200), flag, text(1024), list(bytes, 4096)), 4096),
 );
 
-const messagesOfVersion11 = [
+const messages = [
   greeting,
   follow,
   changes,
@@ -159,17 +156,12 @@ const messagesOfVersion11 = [
   chosen,
   unfollow,
   committed,
+  decided,
+  published,
 ] as const;
-const messages = [...messagesOfVersion11, decided, published] as const;
-/** Checks a message of protocol version 9, which allows neither extra fields nor unknown kinds. */
-export const strictMessage = oneOf(messagesOfVersion11);
-export const messageWith = (known: Parameters<typeof oneOfOrLater>[0]) =>
-  oneOfOrLater(
-    (known === allCalls ? [...messages] : [...messagesOfVersion11])
-      .with(REQUEST, requestWith(oneOfOrLater(known) as Shape<Call>))
-      .map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)),
-  );
-export const message = messageWith(allCalls);
+export const message = oneOfOrLater(
+  messages.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)),
+);
 export type Message = ValueOf<(typeof messages)[number]>;
 export type Greeting = ValueOf<typeof greeting>;
 export type Follow = ValueOf<typeof follow>;
@@ -191,17 +183,11 @@ export type Committed = ValueOf<typeof committed>;
 export type ChosenBallots = ValueOf<typeof chosen>;
 
 /**
- * Checks a message that was received in this version of the protocol. From version 10 on, the kind of a message or call may
- * be one that only later versions of the program know.
+ * Checks a message that was received. The kind of a message or call may be one that only later versions of the program know.
  * @throws MalformedBytes if `value` is not a message
  */
-export function checkMessage(value: unknown, version = PROTOCOL_VERSION): Message {
-  return ensure(version < EXTRA_FIELDS_SINCE ? strictMessage : (message as Shape<Message>), value);
-}
-
-/** Removes extra fields from a message if this version of the protocol does not support them. */
-export function messageFor(version: number, sent: Message): Message {
-  return version < EXTRA_FIELDS_SINCE && hasExtras(sent) ? (sent.slice(0, -1) as unknown as Message) : sent;
+export function checkMessage(value: unknown): Message {
+  return ensure(message as Shape<Message>, value);
 }
 
 export function hasExtras(sent: Message): boolean {

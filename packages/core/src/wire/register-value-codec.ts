@@ -22,9 +22,9 @@ const FLAG_TOMBSTONE = 2;
 const FLAG_EXPIRES = 4;
 const FLAG_SESSION = 8;
 const FLAG_REQUESTS = 16;
-/** Set if the value is packed (compressed). Its type is then written as an empty text. Versions before `PACKING_SINCE` cannot read it. */
+/** Set if the value is packed (compressed). Its type is then written as an empty text. */
 const FLAG_PACKED = 32;
-/** Set if an intent or notes follow the body. Versions before `TRANSACTIONS_SINCE` can read neither this flag nor the next. */
+/** Set if an intent or notes follow the body. */
 const FLAG_TRACES = 64;
 /** Set once the key has been in a transaction. */
 const FLAG_TRANSACTED = 128;
@@ -38,7 +38,7 @@ const REQUEST_EXISTED = 2;
 const REQUEST_OF_VALUE = 4;
 const REQUEST_EXPIRES = 8;
 const REQUEST_WRITER = 16;
-/** Set if the request was an increment, whose result follows its id. Versions before `EDITS_SINCE` cannot read it. */
+/** Set if the request was an increment, whose result follows its id. */
 const REQUEST_COUNTED = 32;
 /** Set in the receipt of a transaction, whose results follow the id. */
 const REQUEST_ANSWERED = 64;

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReadingCluster } from '../backup/compare-reads.ts';
-import { hasCollections, withReleasedCollections } from '../backup/released-collections.ts';
 import type { RestoreCluster, Time } from '../backup/surroundings.ts';
 import { type ClientFlags, clientOf, findNamespace } from './client.ts';
 import type { Dependencies } from './dependencies.ts';
@@ -9,21 +8,18 @@ import { errorLine } from './failure-text.ts';
 
 export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sleep };
 
-/** Their nodes refuse a restore that sends more than values. */
-const EARLIER_RELEASES = ['0.3.0', '0.4.0'];
-
-const isEarlier = (version: string | null): boolean => EARLIER_RELEASES.includes(String(version));
+/** Nodes of that release refuse a restore that sends more than values. */
+const isEarlier = (version: string | null): boolean => version === '0.4.0';
 
 /** Makes the calls of a restore over HTTP, at the node that flags and settings name. Nothing is retried here. */
 export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies): RestoreCluster {
   const client = clientOf(flags, dependencies);
   let versions: readonly (string | null)[] | undefined;
-  /** Whether some node runs such a release. Behind a load balancer, that one may get the next request. */
-  const hasNodeOf = async (isRelease: (version: string | null) => boolean): Promise<boolean> => {
+  /** Whether some node runs 0.4.0. Behind a load balancer, that one may get the next request. */
+  const hasEarlierNode = async (): Promise<boolean> => {
     versions ??= (await client.regions()).flatMap(({ nodes }) => nodes.map(({ version }) => version));
-    return versions.some(isRelease);
+    return versions.some(isEarlier);
   };
-  const hasReleasedNode = () => hasNodeOf((version) => version === '0.3.0');
   return {
     namespaceNames: async () => (await client.namespaces()).map(({ name }) => name),
     hasNamespace: async (name) => (await findNamespace(client, name)) !== undefined,
@@ -46,19 +42,17 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       const { name, bytesFree } = (await client.health()).store;
       return { name: String(name), bytesFree: typeof bytesFree === 'number' ? bytesFree : undefined };
     },
-    async prepare(name, { formerVersionBase, formerIds, ...settings }) {
+    async prepare(name, { formerIds, ...settings }) {
       return client.prepareRestore(name, {
         ...settings,
-        ...(formerVersionBase !== undefined && !(await hasReleasedNode()) && { formerVersionBase }),
-        ...(formerIds && !(await hasNodeOf(isEarlier)) && { formerIds }),
+        ...(formerIds && !(await hasEarlierNode()) && { formerIds }),
       });
     },
     async write(into, all, how) {
-      const records = (await hasNodeOf(isEarlier))
+      const records = (await hasEarlierNode())
         ? all.flatMap(({ key, values }) => (values.length > 0 ? { key, values } : []))
         : all;
-      const isConverted = hasCollections(records) && (await hasReleasedNode());
-      return client.restoreRecords(into, isConverted ? records.map(withReleasedCollections) : records, how);
+      return client.restoreRecords(into, records, how);
     },
     async swap(name, id) {
       await client.restoreNamespace(name, id, { replace: true });

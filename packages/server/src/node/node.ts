@@ -6,6 +6,7 @@ import type { CancelTimer, WallClock } from '../ports/clock.ts';
 import type { Commit } from '../ports/store.ts';
 import { type BackgroundTask, backgroundTasks } from './background-tasks.ts';
 import { shareCommits } from './cluster/shared-store-nodes.ts';
+import { VersionGate } from './cluster/version-gate.ts';
 import { connectParts, type NodeParts } from './connect-parts.ts';
 import { PING_MS } from './limits.ts';
 import type { NodeOptions } from './node-options.ts';
@@ -33,7 +34,8 @@ export class MeridianNode {
   readonly #tasks: readonly BackgroundTask[];
   #cancelTick: CancelTimer = () => {};
 
-  constructor(options: NodeOptions) {
+  constructor(given: NodeOptions) {
+    const options = { ...given, transport: new VersionGate(given.transport, given.log) };
     const parts = connectParts(options);
     this.#options = options;
     this.#parts = parts;
@@ -57,7 +59,7 @@ export class MeridianNode {
     await catalog.load(store);
     store.shared?.onRegressed((seen) => identity.takeNewIdIfBehind(seen, true));
     shareCommits(context, transport);
-    context.upgrade.start();
+    await context.upgrade.start();
     identity.start();
     await this.#parts.damagedStore.beginFill();
     await filling.start();

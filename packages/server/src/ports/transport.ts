@@ -19,6 +19,12 @@ export interface Refusal {
   readonly isOfSettings?: boolean;
 }
 
+/** The protocol versions that a node can use, from the oldest to the newest. */
+export interface SpokenVersions {
+  readonly oldest: number;
+  readonly newest: number;
+}
+
 export interface TransportHandler {
   /**
    * A connection is open, and both ends have proved that they know the cluster's secret. It uses `version`, the newest protocol
@@ -57,6 +63,11 @@ export interface Transport {
   follow(nodes: readonly TransportNode[]): void;
   /** Disconnects and refuses peers that speak only earlier versions of the protocol. */
   requireVersion(version: number): void;
+  /**
+   * Asks the nodes that run now which versions they speak, without connecting to them. Those that do not answer soon are left out. It can be
+   * called before `start`. The answers are not proved by the cluster's secret.
+   */
+  askVersions(): Promise<ReadonlyMap<NodeName, SpokenVersions>>;
   /** The bytes that wait in memory for this peer. They are limited. */
   bufferedBytes(node: NodeName): number;
 }

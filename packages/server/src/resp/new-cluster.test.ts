@@ -6,22 +6,39 @@ function splitOff(cluster: TestCluster): void {
   for (const node of ['us-1', 'eu-1']) cluster.split(node, 'ap-1');
 }
 
-describe('a new cluster, one of whose nodes has met no other,', () => {
-  async function open() {
-    const opened = await openResp();
-    await opened.node.reset({ regions: THREE_REGIONS, prepare: splitOff });
-    return opened.connect();
-  }
+/** Lets the nodes meet until `us-1` is filled, which is a moment before they have agreed on their versions. */
+async function meetBriefly(cluster: TestCluster): Promise<void> {
+  cluster.heal();
+  while (!(await cluster.node('us-1').service.status.health()).store.isFilled) await cluster.time.sleep(10);
+  splitOff(cluster);
+  await cluster.settle();
+}
 
-  it('applies all of a MULTI', async () => {
-    const client = await open();
-    expect((await client.pipeline('MULTI', 'SET order 1', 'INCR orders', 'EXEC')).at(-1)).toEqual(['+OK', 1]);
+async function open(hasMet: boolean) {
+  const opened = await openResp();
+  await opened.node.reset({ regions: THREE_REGIONS, prepare: splitOff });
+  if (hasMet) await opened.node.onCluster(meetBriefly);
+  const client = opened.connect();
+  const exec = async (...commands: readonly string[]) => (await client.pipeline('MULTI', ...commands, 'EXEC')).at(-1);
+  return { client, exec };
+}
+
+const SCRIPT = ['EVAL', "redis.call('DEL', KEYS[1]) return redis.call('INCRBY', KEYS[1], 5)", '1', 'b'];
+
+describe('a new cluster with a node missing', () => {
+  it('takes a MULTI, changes in place and scripts as soon as the store is filled', async () => {
+    const { client, exec } = await open(true);
+    expect(await exec('SET order 1', 'INCR orders')).toEqual(['+OK', 1]);
+    expect(await client.pipeline('SET b 1', 'HSET user name ada')).toEqual(['+OK', 1]);
+    expect(await client.send(SCRIPT)).toBe(5);
   });
 
-  it('changes values in place, also in a script', async () => {
-    const client = await open();
-    expect(await client.pipeline('SET b 1', 'HSET user name ada')).toEqual(['+OK', 1]);
-    const script = "redis.call('DEL', KEYS[1]) return redis.call('INCRBY', KEYS[1], 5)";
-    expect(await client.send(['EVAL', script, '1', 'b'])).toBe(5);
+  it('takes whole values before that, and nothing of a MULTI or script that changes one in place', async () => {
+    const { client, exec } = await open(false);
+    const refused = expect.stringMatching(/^-TRYAGAIN REPLICA_UNAVAILABLE: .* all of its data yet/) as string;
+    expect(await exec('SET a 1', 'SET b 2')).toEqual(['+OK', '+OK']);
+    expect(await exec('SET order 1', 'INCR orders')).toEqual(refused);
+    expect(await client.send(SCRIPT)).toEqual(refused);
+    expect(await client.pipeline('RENAME a c', 'MGET a b c order')).toEqual(['+OK', [null, '2', '1', null]]);
   });
 });

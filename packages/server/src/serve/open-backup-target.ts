@@ -35,7 +35,7 @@ export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces 
     const { CodedBackup } = await import('../adapters/backup/coded-backup.ts');
     await ensureAllowed(url, { stores, places: found ? undefined : backupPlaces });
     const place = await openBackupTarget(url, options);
-    // The marker is the same in all formats. With a higher number, nodes of release 0.3.0 could not add to the backup during an upgrade.
+    // The marker is the same in all formats. With a higher number, nodes of the previous release could not add to the backup.
     const marker = { format: FIRST_BACKUP_FORMAT, cluster, store: writer.store, isEncrypted: publicKey !== undefined };
     const number = await numberIn(place, target, marker, writer, numbers.get(url));
     const own = targetOfCluster(place, number);

@@ -25,11 +25,6 @@ export const IDEMPOTENCY_KEY_LENGTH = 20;
 /** The most changes of one key that are batched into one proposal. */
 export const CHANGES_TOGETHER_MAX = 32;
 /**
- * The value of `OWN_REQUEST_VERSIONS` in the previous release. Nodes of that release drop a change without an idempotency key from a
- * register's list of applied requests after this many further changes.
- */
-export const OWN_REQUEST_VERSIONS_OF_RELEASE = 64;
-/**
  * For how many further changes a register remembers a proposal whose changes have no idempotency key: 64 full batches. A proposer that
  * retries later than that cannot find out whether its proposal was applied (`mayBeForgotten`). Each proposer has at most one such entry
  * in a register, because its next proposal drops the previous entry.
@@ -114,16 +109,11 @@ export function versionBefore(current: RegisterValue | null, floor: Floor): numb
 
 /**
  * Whether a request is so old that the register may have forgotten applying it. `version` is the version that the request would have
- * created, and the register remembers a request for `keptVersions` further changes. A retry of such a request must not be applied, even
+ * created, and the register remembers a request for `OWN_REQUEST_VERSIONS` further changes. A retry of such a request must not be applied, even
  * if the register does not list it.
  */
-export function mayBeForgotten(
-  current: RegisterValue | null,
-  version: number,
-  floor: Floor,
-  keptVersions = OWN_REQUEST_VERSIONS,
-): boolean {
-  return versionBefore(current, floor) - version >= keptVersions;
+export function mayBeForgotten(current: RegisterValue | null, version: number, floor: Floor): boolean {
+  return versionBefore(current, floor) - version >= OWN_REQUEST_VERSIONS;
 }
 
 /** The time until which the value must be kept because clients may still retry with its idempotency keys; 0 if it has none. */

@@ -5,7 +5,6 @@ import { NO_PACKING } from '../../wire/packed-value.testing.ts';
 import {
   IDEMPOTENCY_KEY_LENGTH,
   mayBeForgotten,
-  OWN_REQUEST_VERSIONS_OF_RELEASE,
   outdatedRequests,
   ownRequestId,
   REQUEST_ID_LENGTH_MAX,
@@ -285,8 +284,6 @@ describe('a register forgets', () => {
     ]);
     expect(mayBeForgotten(value(2_049), 2, NO_FLOOR)).toBe(false);
     expect(mayBeForgotten(value(2_050), 2, NO_FLOOR)).toBe(true);
-    expect(mayBeForgotten(value(65), 2, NO_FLOOR, OWN_REQUEST_VERSIONS_OF_RELEASE)).toBe(false);
-    expect(mayBeForgotten(value(66), 2, NO_FLOOR, OWN_REQUEST_VERSIONS_OF_RELEASE)).toBe(true);
   });
 
   it('an idempotency key when it is two hours old by most clocks', () => {

@@ -27,11 +27,6 @@ export interface Proposer {
   /** The quorum among all replicas of the key, including those whose ids are unknown. */
   readonly quorum: Quorum;
   readonly packing: Packing;
-  /**
-   * For how many further changes a register is sure to remember a request that has no idempotency key. The default is
-   * `OWN_REQUEST_VERSIONS`. It is lower while nodes of the previous release may run, because they drop such requests sooner.
-   */
-  readonly keptVersions?: number | undefined;
   /** What this node knows of transactions. Each proposal resolves and drops the traces that this allows. */
   readonly fateOf?: FateOf | undefined;
 }

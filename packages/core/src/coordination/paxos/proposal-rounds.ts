@@ -92,8 +92,7 @@ function decideChanges(
   const made = sent.find(({ id }) => isRemembered(value, id));
   if (made) return { verdicts: made.verdicts.map(repeated), value };
   const hasOwn = changes.some(({ idempotencyId }) => idempotencyId === null);
-  if (hasOwn && sent.some(({ version }) => mayBeForgotten(value, version, floor, proposer.keptVersions)))
-    return 'unknown';
+  if (hasOwn && sent.some(({ version }) => mayBeForgotten(value, version, floor))) return 'unknown';
   const ownId = ownRequestId(proposer.id, attempt.round);
   return applyChanges(value, changes, {
     proposer: proposer.id,

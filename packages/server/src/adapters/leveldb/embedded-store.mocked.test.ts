@@ -443,7 +443,7 @@ describe('an embedded store', () => {
 
   it('shuts out earlier releases before it closes, or not at all', async () => {
     const store = await open();
-    const required = store.requireVersion(11).then(() => 'required');
+    const required = store.requireVersion(12).then(() => 'required');
     await store.close();
     const files = await readdir(path);
     expect(await required).toBe('required');

@@ -1,5 +1,5 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
-import { LIVES_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
+import { LIVES_SINCE } from '@meridian/core/wire/protocol';
 import { xxh32 } from '@node-rs/xxhash';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Row } from '../commit-batch.ts';
@@ -49,8 +49,7 @@ export const CHECKSUM_FORMAT = 6;
  * cannot read the records: 5 keeps out 0.3.0, and 6 keeps out 0.4.0.
  */
 export function formatFor(version: number): number {
-  if (version >= LIVES_SINCE) return NEWEST_FORMAT;
-  return version >= MERGING_SINCE ? 5 : FIRST_FORMAT;
+  return version >= LIVES_SINCE ? NEWEST_FORMAT : 5;
 }
 
 export function isKnownFormat(format: number): boolean {

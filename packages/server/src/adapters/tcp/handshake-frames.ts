@@ -1,4 +1,5 @@
 import { ByteReader, ByteWriter } from '@meridian/core/wire/bytes';
+import type { SpokenVersions } from '../../ports/transport.ts';
 
 /** A nonce has this many letters and digits, which is 201 bits. */
 export const NONCE_CHARS = 39;
@@ -23,12 +24,6 @@ export const REFUSAL_CODES = {
   'second-node': 8,
 } as const;
 export type RefusalReason = keyof typeof REFUSAL_CODES;
-
-/** The protocol versions that a node can use, from the oldest to the newest. */
-export interface SpokenVersions {
-  readonly oldest: number;
-  readonly newest: number;
-}
 
 /** Names both sides, and asks for a proof over a new nonce. */
 export interface Hello {
@@ -60,9 +55,8 @@ function begin(kind: number): ByteWriter {
 }
 
 /**
- * Nodes of version 9 only accept a hello with exactly these fields, and with their own version in it. So a hello names
- * the sender's oldest version there, and adds its newest one to the end of the nonce. The proofs cover both, so nobody
- * between two nodes can make them use an older version than necessary.
+ * A hello names the sender's oldest version as a field, and adds its newest one to the end of the nonce. Every release reads this form.
+ * The proofs cover both, so nobody between two nodes can make them use an older version than necessary.
  */
 export function encodeHello({ versions, cluster, from, to, nonce, offersTls }: Hello): Uint8Array {
   const writer = begin(HELLO);

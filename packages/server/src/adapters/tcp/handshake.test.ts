@@ -25,8 +25,6 @@ function self(node: string, change: Partial<HandshakeSelf> = {}): HandshakeSelf 
   };
 }
 
-const NEEDS_10 = { versions: { oldest: 10, newest: 10 } };
-
 /** As nodes of version 9 write it. */
 function helloOf9(from: string, to: string): Uint8Array {
   const writer = new ByteWriter();
@@ -100,12 +98,14 @@ describe('the handshake', () => {
   });
 
   it('reports at both ends that there is no common version', () => {
-    expect(converse(self('a', { versions: { oldest: 9, newest: 9 } }), 'b', self('b', NEEDS_10))).toEqual({
-      atDialer: 'version: the peer refused: it uses protocol version 10, this node 9',
-      atListener: 'version: it uses protocol version 9, this node 10',
+    const [old, today] = [{ versions: { oldest: 9, newest: 11 } }, { versions: { oldest: 12, newest: 13 } }];
+    expect(converse(self('a', old), 'b', self('b', today))).toEqual({
+      atDialer: 'version: the peer refused: it uses protocol version 13, this node 9 to 11',
+      atListener:
+        'version: it uses protocol version 11, this node 12 to 13. Upgrade it to 0.4.0, and finish that upgrade first',
     });
-    expect(converse(self('a', NEEDS_10), 'b', self('b', { versions: { oldest: 9, newest: 9 } })).atListener).toBe(
-      'version: it uses protocol version 10, this node 9',
+    expect(converse(self('a', today), 'b', self('b', old)).atListener).toBe(
+      'version: it uses protocol version 12, this node 9 to 11',
     );
   });
 

@@ -1,6 +1,8 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { NodeName } from '@meridian/core/ids';
 import { ByteWriter } from '@meridian/core/wire/bytes';
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import type { SpokenVersions } from '../../ports/transport.ts';
 import {
   decodeHandshakeFrame,
   encodeHello,
@@ -10,7 +12,6 @@ import {
   type Hello,
   REFUSAL_CODES,
   type RefusalReason,
-  type SpokenVersions,
 } from './handshake-frames.ts';
 import type { Rejection } from './metrics.ts';
 
@@ -156,6 +157,24 @@ export function secondNode(self: HandshakeSelf, name: NodeName, former: string):
   return refusing(self, 'second-node', `another node ${quoted(name)} is connected from ${former}`);
 }
 
+/** Sends a hello, and passes the versions in the answer to `onTold`. It proves nothing, so the other side never takes the connection. */
+export function askingHandshake(
+  self: HandshakeSelf,
+  to: NodeName,
+  onTold: (versions: SpokenVersions) => void,
+): DialerHandshake {
+  return {
+    opening: helloTo(to, self),
+    take: (bytes) => {
+      const frame = decodeHandshakeFrame(bytes, self.versions);
+      if (frame?.kind === 'hello' && frame.cluster === self.cluster) onTold(frame.versions);
+      if (frame?.kind === 'refusal' && frame.code === REFUSAL_CODES.version)
+        onTold({ oldest: frame.version, newest: frame.version });
+      return failed('version', 'it was only asked for its versions');
+    },
+  };
+}
+
 function helloTo(to: string, { versions, cluster, node, nonce, tls }: HandshakeSelf): Uint8Array {
   return encodeHello({ versions, cluster, from: node, to, nonce, offersTls: tls !== 'off' });
 }
@@ -173,8 +192,7 @@ function proofOf(key: Uint8Array, role: 'dialer' | 'listener', opening: Uint8Arr
 }
 
 function unexpected(frame: HandshakeFrame | undefined, self: HandshakeSelf): HandshakeStep {
-  if (frame?.kind === 'foreign-hello')
-    return refusing(self, 'version', `it uses protocol version ${frame.version}, this node ${spoken(self)}`);
+  if (frame?.kind === 'foreign-hello') return refusing(self, 'version', otherVersion(frame.version, self));
   return failed('garbage', 'it did not send a handshake');
 }
 
@@ -204,8 +222,7 @@ function refusalStep(frame: HandshakeFrame | undefined, self: HandshakeSelf): Ha
   if (frame?.kind !== 'refusal') return undefined;
   const reason = (Object.keys(REFUSAL_CODES) as RefusalReason[]).find((name) => REFUSAL_CODES[name] === frame.code);
   if (!reason) return failed('garbage', `the peer refused, for reason ${frame.code}`);
-  const because =
-    reason === 'version' ? `it uses protocol version ${frame.version}, this node ${spoken(self)}` : REFUSED[reason];
+  const because = reason === 'version' ? otherVersion(frame.version, self) : REFUSED[reason];
   return failed(reason, `${PEER_REFUSED}${because}`);
 }
 
@@ -215,6 +232,11 @@ function failed(reason: Rejection, text: string): HandshakeStep {
 
 function refusing(self: HandshakeSelf, reason: RefusalReason, text: string): HandshakeStep {
   return { kind: 'failed', reason, text, reply: encodeRefusal(self.versions.newest, reason) };
+}
+
+function otherVersion(version: number, self: HandshakeSelf): string {
+  const advice = version < PROTOCOL_VERSION_MIN ? '. Upgrade it to 0.4.0, and finish that upgrade first' : '';
+  return `it uses protocol version ${version}, this node ${spoken(self)}${advice}`;
 }
 
 function spoken({ versions: { oldest, newest } }: HandshakeSelf): string {

@@ -1,6 +1,5 @@
 import { MalformedBytes } from '@meridian/core/wire/bytes';
 import { checkMessage, type Message } from '@meridian/core/wire/messages';
-import { PROTOCOL_VERSION } from '@meridian/core/wire/protocol';
 import { Packr, RESERVE_START_SPACE, RESET_BUFFER_MODE, Unpackr } from 'msgpackr';
 import { isPlainMessage } from './message-scan.ts';
 
@@ -46,13 +45,7 @@ export function packLarge(message: Message, bytesAtMost: number): Uint8Array {
  * would keep a whole chunk with other frames in memory.
  * @throws MalformedBytes if it is not a message. The error contains none of its bytes.
  */
-export function unpackMessage(
-  bytes: Uint8Array,
-  from: number,
-  to: number,
-  isOwned: boolean,
-  version = PROTOCOL_VERSION,
-): Message {
+export function unpackMessage(bytes: Uint8Array, from: number, to: number, isOwned: boolean): Message {
   if (!isPlainMessage(bytes, from, to)) throw new MalformedBytes('a frame without a plain list of values');
   let value: unknown;
   try {
@@ -62,5 +55,5 @@ export function unpackMessage(
   } catch {
     throw new MalformedBytes('a frame that cannot be unpacked');
   }
-  return checkMessage(value, version);
+  return checkMessage(value);
 }

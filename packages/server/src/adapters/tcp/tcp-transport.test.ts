@@ -1,7 +1,5 @@
 import { connect, createServer, type Socket } from 'node:net';
-import type { NodeName, RegionName, Sequence, StoreId, StoreName } from '@meridian/core/ids';
-import { EXTRA, withExtras } from '@meridian/core/wire/extra-fields';
-import { GREETING, type Greeting } from '@meridian/core/wire/messages';
+import type { NodeName, RegionName } from '@meridian/core/ids';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { Packr } from 'msgpackr';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -151,38 +149,20 @@ describe('the tcp transport', () => {
       expect(a.log.warnings()[0]).toMatch(/it belongs to another cluster/);
     });
 
-    it('sends no extra fields to a node of version 9, and refuses them from it', async () => {
-      const { transport } = await start(B);
-      const greeting: Greeting = [GREETING, 'b' as StoreName, 'b.1' as StoreId, 1 as Sequence, true, []];
-      const extended = withExtras(greeting, [[EXTRA.versions, '1.2.3']]);
-      for (const [versions, expected] of [
-        [{ oldest: 9, newest: 9 }, greeting],
-        [VERSIONS, extended],
-      ] as const) {
-        const peer = await provedStranger(versions);
-        await until(() => transport.isUp(A));
-        transport.send(A, extended);
-        expect(new Packr({ useRecords: false }).unpack(await peer.frame())).toEqual(expected);
-        peer.socket.write(framed(new Packr({ useRecords: false }).pack(extended)));
-        if (versions.newest === 9) await until(() => peer.isClosed);
-        expect(transport.isUp(A)).toBe(versions.newest > 9);
-      }
-    });
-
     it('disconnects and refuses a peer whose version is not sufficient any more, and keeps the others', async () => {
       const { transport } = await start(B);
-      const old = await provedStranger({ oldest: 9, newest: 9 });
+      const old = await provedStranger({ oldest: PROTOCOL_VERSION_MIN, newest: PROTOCOL_VERSION_MIN });
       await until(() => transport.isUp(A));
-      transport.requireVersion(10);
+      transport.requireVersion(PROTOCOL_VERSION);
       await until(() => old.isClosed);
       expect(transport.figures().rejected.version).toBe(1);
       const again = stranger(B);
-      again.socket.write(hello({ versions: { oldest: 9, newest: 9 } }));
+      again.socket.write(hello({ versions: { oldest: PROTOCOL_VERSION_MIN, newest: PROTOCOL_VERSION_MIN } }));
       await until(() => again.isClosed);
       expect(transport.figures().rejected.version).toBe(2);
       await provedStranger();
       await until(() => transport.isUp(A));
-      transport.requireVersion(10);
+      transport.requireVersion(PROTOCOL_VERSION);
       expect(transport.isUp(A)).toBe(true);
     });
 
@@ -199,6 +179,14 @@ describe('the tcp transport', () => {
       expect(a.log.warnings()[0]).toMatch(
         `protocol version ${PROTOCOL_VERSION + 6}, this node ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}`,
       );
+    });
+
+    it('tells its versions to a node that only asks, and does not take that for a connection', async () => {
+      const a = await start(A);
+      expect(await a.transport.askVersions()).toEqual(new Map());
+      const b = await start(B, { secret: 'another secret, so that they stay apart' });
+      expect(await a.transport.askVersions()).toEqual(new Map([[B, VERSIONS]]));
+      expect(b.transport.isUp(A)).toBe(false);
     });
 
     it('reports that a node is not in the cluster', async () => {

@@ -6,10 +6,11 @@ import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/prot
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
-import type { Refusal, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
+import type { Refusal, SpokenVersions, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
 import { deriveKey } from '../system/derive-key.ts';
 import type { PeerTls } from '../tls/peer-tls.ts';
 import { type Address, splitAddress } from './address.ts';
+import { askVersions } from './ask-versions.ts';
 import { Dialer, isSameList, isSamePlace, refusalOf, type TcpPeer } from './dialer.ts';
 import {
   dialerHandshake,
@@ -223,6 +224,17 @@ class TcpNode implements TcpTransport {
     for (const connection of [...this.#live.values()])
       if (connection.version < this.#oldestVersion)
         connection.close(`it uses protocol version ${connection.version}, but the cluster needs ${version}`, 'version');
+  }
+
+  async askVersions(): Promise<ReadonlyMap<NodeName, SpokenVersions>> {
+    const tls = this.#options.tls?.mode === 'require' ? this.#options.tls : undefined;
+    const told = new Map<NodeName, SpokenVersions>();
+    const ask = async (address: TcpPeer): Promise<void> => {
+      const versions = await askVersions(address, this.#self(tls !== undefined), this.#parts, tls);
+      if (versions) told.set(address.node, versions);
+    };
+    await Promise.all([...this.#dialers.values()].flatMap(({ addresses }) => addresses.map(ask)));
+    return told;
   }
 
   bufferedBytes(node: NodeName): number {

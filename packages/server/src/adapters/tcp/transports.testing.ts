@@ -4,11 +4,11 @@ import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/prot
 import { expect } from 'vitest';
 import { Listener, realTime } from '../../../../../test/conformance/transport.ts';
 import { KeptLog, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
-import type { TransportHandler } from '../../ports/transport.ts';
+import type { SpokenVersions, TransportHandler } from '../../ports/transport.ts';
 import { deriveKey } from '../system/derive-key.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { dialerHandshake, type HandshakeStep } from './handshake.ts';
-import { NONCE_CHARS, type SpokenVersions } from './handshake-frames.ts';
+import { NONCE_CHARS } from './handshake-frames.ts';
 import type { TcpOptions, TcpTransport } from './tcp-transport.ts';
 
 export const A = 'a' as NodeName;

@@ -73,6 +73,9 @@ class Below implements Transport {
   follow(): void {}
   readonly newestVersion = 10;
   requireVersion(): void {}
+  askVersions(): ReturnType<Transport['askVersions']> {
+    return Promise.resolve(new Map());
+  }
   bufferedBytes(): number {
     return this.isFull ? 1_000 : 0;
   }

@@ -122,6 +122,10 @@ export class WanTransport implements Transport {
     this.#inner.requireVersion(version);
   }
 
+  askVersions(): ReturnType<Transport['askVersions']> {
+    return this.#inner.askVersions();
+  }
+
   status(): WanStatus {
     return this.#network.status();
   }

@@ -60,7 +60,7 @@ async function backUp(
   if (missing.length > 0)
     await printNote(
       dependencies.stderr,
-      `Not included, because they cannot be reached or run an earlier version: ${missing.join(', ')}. What only they have is missing.`,
+      `Not included, because they cannot be reached: ${missing.join(', ')}. What only they have is missing.`,
       flags,
     );
   const uncut = stores.find(({ problem }) => problem !== null);

@@ -2,7 +2,6 @@ import type { AccessRules } from '@meridian/core/access/access-rules';
 import type { NodeName } from '@meridian/core/ids';
 import type { MeridianError } from '@meridian/core/wire/errors';
 import { REQUEST } from '@meridian/core/wire/messages';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { sha256 } from '../../adapters/system/sha256.ts';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -250,16 +249,6 @@ describe('a new cluster', () => {
       }
     }, regions),
   );
-
-  it('names the nodes that were never started, because it does not know their version', () =>
-    onClosed(async (cluster) => {
-      await startAnew(cluster, ['us-1', 'eu-1', 'ap-1']);
-      for (const node of NODES) cluster.wipe(node);
-      await Promise.all(['us-1', 'eu-1'].map((node) => cluster.start(node)));
-      await cluster.settle();
-      const refused = admin(cluster).access.createToken('first', ['writer'], null, optionsOf());
-      await expect(refused).rejects.toMatchObject({ code: 'UPGRADE_NOT_READY', figures: { waitingFor: ['ap-1'] } });
-    }));
 });
 
 describe('tokens cannot be created', () => {
@@ -282,27 +271,5 @@ describe('tokens cannot be created', () => {
       },
       { us: 1 },
       { ...RULES, mode: 'log' },
-    ));
-
-  it('while a node runs the previous release, which could not read them', () =>
-    onCluster(
-      THREE_REGIONS,
-      async (cluster) => {
-        for (const node of NODES) {
-          expect(await codeOf(admin(cluster).access.createToken('x', [], null, optionsOf()))).toBe('UPGRADE_NOT_READY');
-          cluster.crash(node);
-          cluster.member(node).protocol = PROTOCOL_VERSION_MIN + 1;
-          await cluster.start(node);
-          await cluster.settle();
-        }
-        expect(await codeOf(admin(cluster).access.createToken('x', [], null, optionsOf()))).toBe('UPGRADE_NOT_READY');
-        await admin(cluster).upgrade.finish(optionsOf());
-        await cluster.settle();
-        expect(await codeOf(admin(cluster).access.createToken('x', [], null, optionsOf()))).toBe('no error');
-      },
-      ({ simulated }) => {
-        simulated.accessRules = RULES;
-        for (const member of simulated.members) member.protocol = PROTOCOL_VERSION_MIN;
-      },
     ));
 });

@@ -7,7 +7,6 @@ import {
   type StoredToken,
 } from '@meridian/core/definitions/access-definition';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { ACCESS_DEFINITION_SINCE } from '@meridian/core/wire/protocol';
 import type { Sha256 } from '../../ports/digest.ts';
 import type { Random } from '../../ports/random.ts';
 import type { NodeContext } from '../context.ts';
@@ -180,18 +179,16 @@ export class AccessAdministration implements AccessService {
 
   /**
    * Changes the stored tokens and roles by consensus, and drops expired tokens on the way.
-   * @throws ACCESS_CONFLICT, UPGRADE_NOT_READY, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, and what `change` throws
+   * @throws ACCESS_CONFLICT, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, and what `change` throws
    */
   async #change(options: RequestOptions, change: (found: AccessDefinition) => AccessDefinition): Promise<void> {
-    const { upgrade } = this.#context;
     // Refuse changes on an open cluster (one without access control), because anybody could create a token there that would still work
     // after access control is turned on.
     if (!this.#rules)
       throw conflict(
         'Every client of this cluster may do everything. Add the section "access" to the cluster file first.',
       );
-    const request = await upgrade.ensureOn(ACCESS_DEFINITION_SINCE, 'Tokens and roles can be changed', options);
-    await this.#definitions.change(ACCESS_NAME, request, (found = NO_ACCESS_DEFINITION) =>
+    await this.#definitions.change(ACCESS_NAME, options, (found = NO_ACCESS_DEFINITION) =>
       change({ ...found, tokens: this.#live(found) }),
     );
   }

@@ -2,7 +2,6 @@ import { NO_SEQUENCE, type Sequence, type StoreId } from '@meridian/core/ids';
 import type { SegmentName } from '@meridian/core/wire/backup-names';
 import { BACKUP, type BackupCall, type BackupResult, backupResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { BACKUPS_SINCE, PROTOCOL_VERSION } from '@meridian/core/wire/protocol';
 import {
   type Backup,
   type BackupPlace,
@@ -253,9 +252,7 @@ export class Backups implements BackupService {
     await Promise.all(
       [...peers.all()].map(async (peer) => {
         const { node, region, storeName } = peer;
-        // Skip nodes that are down or too old. A node with protocol version 9 closes the connection when it gets a call that it does not
-        // know.
-        if (!peers.isLive(peer) || (peer.protocol ?? PROTOCOL_VERSION) < BACKUPS_SINCE) return;
+        if (!peers.isLive(peer)) return;
         const results = await calls.call(node, requestId, timeoutMs, call, backupResult).catch(() => []);
         add({ node, region, store: storeName }, results);
       }),

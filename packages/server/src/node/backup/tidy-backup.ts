@@ -1,6 +1,5 @@
 import type { StoreName } from '@meridian/core/ids';
 import { segmentsOf } from '@meridian/core/wire/backup-names';
-import { MERGING_SINCE } from '@meridian/core/wire/protocol';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../context.ts';
 import { namesToPrune } from './copy-notes.ts';
@@ -40,9 +39,7 @@ export async function tidyBackup(context: NodeContext, target: BackupTarget, opt
     if (originals && !refusal && isKept(pack) && (await hasAll(target, pack, originals)))
       await remove(namesOf(originals));
   }
-  // Release 0.3.0 cannot read packs.
-  const mayPack = context.upgrade.isRequired(MERGING_SINCE);
-  for (const run of mayPack ? runsToPack(listing.segments.filter(isKept), nowMs, periods).toReversed() : []) {
+  for (const run of runsToPack(listing.segments.filter(isKept), nowMs, periods).toReversed()) {
     ensureGoingOn();
     if (await writePack(target, run)) await remove(namesOf(run));
   }

@@ -7,7 +7,7 @@ import type { Peer } from './peer.ts';
 
 /**
  * Exchanges claims (how far a store has merged the writes of each other store) with the peers, in pings. Once a peer has confirmed an
- * update, it gets only the claims that have changed since. Nodes of the previous release never confirm, so they always get all claims.
+ * update, it gets only the claims that have changed since.
  */
 export class ClaimExchange {
   readonly #told = new ToldClaims();

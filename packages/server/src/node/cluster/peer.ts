@@ -76,7 +76,7 @@ export class Peer {
   clockAheadMs: number | undefined;
   /** The protocol version of the connection to the peer. `undefined` until it has connected. */
   protocol: number | undefined;
-  /** The versions of the peer's program and store. `undefined` until a ping brings them; nodes of the previous release never send them. */
+  /** The versions of the peer's program and store. `undefined` until a ping brings them. */
   versions: PeerVersions | undefined;
   /** What the peer reports about its cluster file and the stores that it reaches. `undefined` until a ping brings it. */
   layout: PeerLayout | undefined;
@@ -128,7 +128,7 @@ export interface PeerVersions {
   readonly madeBy: number;
   /** The protocol version that a program must speak to open the store. */
   readonly needed: number;
-  /** The protocol version that all stores require, as far as the node knows. 0 for nodes before 0.4.0, which do not report it. */
+  /** The protocol version that all stores require, as far as the node knows. */
   readonly neededByAll: number;
 }
 

@@ -14,7 +14,6 @@ import {
   writeManyResult,
 } from '@meridian/core/wire/calls';
 import type { Extras } from '@meridian/core/wire/extra-fields';
-import { SHARED_CALLS_SINCE } from '@meridian/core/wire/protocol';
 import type { Shape } from '@meridian/core/wire/shape';
 import type { Clock } from '../../ports/clock.ts';
 import { CALLS_PENDING_MAX } from '../limits.ts';
@@ -70,7 +69,7 @@ interface Group<Question, Result> {
 /**
  * Sends the questions that one turn of the event loop has for a peer in one call. Most of the cost of a small call is its message, its
  * timer and its checks. A call is as slow as its slowest question, so the peer answers only those that need not wait for other nodes. It
- * hands the others back, and they are sent again alone. So is a question that has no company, or whose peer runs release 0.3.0.
+ * hands the others back, and they are sent again alone. So is a question that has no company.
  */
 class SharedCalls<Question, Result> {
   readonly #kind: Sharable<Question, Result>;
@@ -88,7 +87,6 @@ class SharedCalls<Question, Result> {
 
   /** @throws like `Calls.call` */
   ask(peer: Peer, question: Question, asker: Asker): Promise<Result> {
-    if ((peer.protocol ?? 0) < SHARED_CALLS_SINCE) return this.#askAlone(peer, question, asker);
     const { members } = this.#groupFor(peer, asker);
     return new Promise((resolve, reject) => void members.push({ question, asker, resolve, reject }));
   }

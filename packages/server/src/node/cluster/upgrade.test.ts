@@ -1,6 +1,6 @@
 import { EXTRA } from '@meridian/core/wire/extra-fields';
 import { PING } from '@meridian/core/wire/messages';
-import { EDITS_SINCE, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -42,7 +42,7 @@ describe('an upgrade from the previous release', () => {
           await cluster.settle();
           for (const reader of NODES) expect(await cluster.get(reader, 'k')).toEqual([value]);
         }
-        for (const node of NODES) expect(cluster.member(node).disk.versionNeeded).toBe(0);
+        for (const node of NODES) expect(cluster.member(node).disk.versionNeeded).toBe(PROTOCOL_VERSION_MIN);
       }
     });
   });
@@ -59,12 +59,7 @@ describe('an upgrade from the previous release', () => {
       await cluster.settle();
       expect(us.service.upgrade.status().waitingFor).toEqual(['ap-1']);
       expect(await codeOf(us.service.upgrade.finish(optionsOf()))).toBe('UPGRADE_NOT_READY');
-      expect(cluster.member('us-1').disk.versionNeeded).toBe(0);
-      expect((await us.service.status.regions()).map(({ nodes }) => nodes[0]?.version)).toEqual([
-        'simulated',
-        'simulated',
-        '0.1.0',
-      ]);
+      expect(cluster.member('us-1').disk.versionNeeded).toBe(PROTOCOL_VERSION_MIN);
     });
   });
 
@@ -109,7 +104,7 @@ describe('an upgrade from the previous release', () => {
       for (const node of NODES) await restart(cluster, node, PROTOCOL_VERSION);
       await cluster.settle();
       const finishing = codeOf(cluster.node('us-1').service.upgrade.finish(optionsOf()));
-      while (cluster.member('us-1').disk.versionNeeded === 0) await cluster.time.sleep(1);
+      while (cluster.member('us-1').disk.versionNeeded < PROTOCOL_VERSION) await cluster.time.sleep(1);
       await cluster.time.sleep(100);
       cluster.crash('us-1');
       void finishing;
@@ -147,18 +142,6 @@ describe('a node with a new disk, while another store is lost,', () => {
       expect(isOn(cluster)('eu-1')).toBe(true);
     }));
 
-  it('writes no set in the old format before it has heard from the others', () =>
-    onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.wipe('eu-1');
-      const { name } = cluster.member('eu-1');
-      for (const other of cluster.simulated.members) cluster.simulated.network.cut(other.name, name);
-      await cluster.start('eu-1');
-      const edits = [{ kind: 'merge', patch: Buffer.from('{"a":true}'), create: true, type: 'set' }] as const;
-      const { keyValues } = cluster.node('eu-1').service;
-      const adding = keyValues.update('default', 's', { decide: () => ({ result: 1, edits }) }, optionsOf());
-      expect(await codeOf(adding)).toBe('UPGRADE_NOT_READY');
-    }));
-
   it('uses no feature that the others do not use yet', () =>
     onReleased(FOUR_REGIONS, async (cluster) => {
       for (const node of NODES) await restart(cluster, node, PROTOCOL_VERSION);
@@ -166,47 +149,62 @@ describe('a node with a new disk, while another store is lost,', () => {
       cluster.wipe('eu-1');
       await cluster.start('eu-1');
       await cluster.settle();
-      expect(await increment(cluster, 'eu-1')).toBe('UPGRADE_NOT_READY');
-      expect(cluster.member('eu-1').disk.versionNeeded).toBe(0);
+      expect(cluster.member('eu-1').disk.versionNeeded).toBe(PROTOCOL_VERSION_MIN);
     }));
 });
 
-describe('an upgrade from a release that has edits', () => {
+describe('a cluster with disks of the previous release', () => {
   const madeWith = (nodes: readonly string[]) => (cluster: TestCluster) => {
-    for (const node of nodes) cluster.member(node).protocol = EDITS_SINCE;
+    for (const node of nodes) cluster.member(node).protocol = PROTOCOL_VERSION_MIN;
   };
 
   async function expectUnfinishedWithEdits(cluster: TestCluster): Promise<void> {
     for (const node of NODES) {
       expect(await increment(cluster, node)).toBe('no error');
-      expect(cluster.member(node).disk.versionNeeded).toBe(EDITS_SINCE);
+      expect(cluster.member(node).disk.versionNeeded).toBe(PROTOCOL_VERSION_MIN);
     }
   }
 
-  it('keeps them on, and does not finish by itself, while each disk is replaced', () =>
-    onCluster(
-      THREE_REGIONS,
-      async (cluster) => {
-        // Release 0.3.0 does not say which features are on.
-        cluster.passes = (_from, _to, message) => {
-          const extras = message[0] === PING ? (message.at(-1) as unknown as [number, unknown][]) : [];
-          for (const extra of extras) if (extra[0] === EXTRA.neededByAll) extra[1] = 0;
-          return true;
-        };
-        for (const node of NODES) {
-          cluster.wipe(node);
-          cluster.member(node).protocol = PROTOCOL_VERSION;
-          await cluster.start(node);
-          await cluster.settle();
-          await expectUnfinishedWithEdits(cluster);
-        }
-        expect(cluster.node('ap-1').service.upgrade.status()).toMatchObject({ isFinished: false, waitingFor: [] });
-      },
-      madeWith(NODES),
-    ));
+  it('does not finish the upgrade by itself while each disk is replaced', () =>
+    onReleased(THREE_REGIONS, async (cluster) => {
+      for (const node of NODES) {
+        cluster.wipe(node);
+        cluster.member(node).protocol = PROTOCOL_VERSION;
+        await cluster.start(node);
+        await cluster.settle();
+        await expectUnfinishedWithEdits(cluster);
+      }
+      expect(cluster.node('ap-1').service.upgrade.status()).toMatchObject({ isFinished: false, waitingFor: [] });
+    }));
 
-  it('turns them on in a cluster that both versions have made', () =>
+  it('has the features of that release if both versions have made it', () =>
     onCluster(THREE_REGIONS, expectUnfinishedWithEdits, madeWith(['eu-1'])));
+});
+
+describe('a node of the previous release whose own upgrade is not finished', () => {
+  it('gets no message, is named with what to do, and is taken in once it has finished', () =>
+    onReleased({ us: 1, eu: 1 }, async (cluster) => {
+      cluster.crash('us-1');
+      let [isFinished, sentToIt] = [false, 0];
+      cluster.passes = (from, _to, message) => {
+        if (from === 'us-1') sentToIt += 1;
+        else if (message[0] === PING && !isFinished)
+          for (const extra of message.at(-1) as unknown as [number, unknown][])
+            if (extra[0] === EXTRA.versions) extra[1] = ['0.4.0', 11, 11];
+        return true;
+      };
+      await restart(cluster, 'us-1', PROTOCOL_VERSION);
+      await cluster.time.sleep(TOLD_MS);
+      await cluster.put('us-1', 'k', 'written meanwhile');
+      await cluster.time.sleep(TOLD_MS);
+      const health = async () => JSON.stringify(await cluster.node('us-1').service.status.health());
+      expect(sentToIt).toBe(0);
+      expect(await health()).toMatch(/eu-1.*its upgrade to 0\.4\.0 is not finished.*meridian upgrade finish/);
+      isFinished = true;
+      await cluster.settle();
+      expect(await cluster.get('eu-1', 'k')).toEqual(['written meanwhile']);
+      expect(await health()).not.toContain('0.4.0 is not finished');
+    }));
 });
 
 describe('an upgrade with a store that is lost', () => {
@@ -223,14 +221,10 @@ describe('an upgrade with a store that is lost', () => {
         await cluster.settle();
         expect(await service.upgrade.finish(optionsOf({ timeoutMs: 5_000 }))).toMatchObject({ isFinished: true });
         await cluster.settle();
-        expect(
-          await codeOf(
-            cluster.node('eu-1').service.keyValues.edit('default', 'n', { kind: 'increment', by: 1 }, optionsOf()),
-          ),
-        ).toBe('no error');
+        expect(isOn(cluster)('eu-1')).toBe(true);
       },
       (cluster) => {
-        for (const member of cluster.simulated.members) member.protocol = EDITS_SINCE;
+        for (const member of cluster.simulated.members) member.protocol = PROTOCOL_VERSION_MIN;
       },
     ));
 });

@@ -1,4 +1,4 @@
-import type { NodeName, StoreName } from '@meridian/core/ids';
+import { NO_SEQUENCE, type NodeName, type StoreName } from '@meridian/core/ids';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { AnnouncedVersions } from '@meridian/core/wire/extra-fields';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
@@ -15,6 +15,8 @@ import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 
 const NOTE = 'protocol';
+/** The protocol version of release 0.1.0, whose stores have no such note. */
+const FIRST_RELEASE = 9;
 
 /** How long a request waits for a new cluster to enable its features. Its nodes need a few pings to learn each other's versions. */
 const NEW_CLUSTER_MS_MAX = 3_000;
@@ -49,6 +51,9 @@ export interface UpgradeParts {
  * see that in its pings, and do the same. Once all stores require the new version, no rollback is possible, and the new features are
  * enabled. A cluster whose stores were all created by this version does this without an operator.
  *
+ * The features of `PROTOCOL_VERSION_MIN` are always on. So a store of an older release is made to require that version before the node
+ * serves, and `VersionGate` keeps out the nodes whose stores do not.
+ *
  * A new disk learns from any other node that the features are enabled, so it does not depend on stores that are down. Retired stores are
  * not waited for: the others refuse them if they come back with the previous release.
  */
@@ -76,12 +81,33 @@ export class Upgrade implements UpgradeService {
   }
 
   /**
-   * Tells the transport which protocol version peers must speak, and records the version of a new store. Call it before the transport
-   * starts.
+   * Locks the releases before 0.4.0 out of the store, and tells the transport which protocol version peers must speak. Call it before the
+   * node writes anything, and before the transport starts.
+   * @throws if the store is of such a release, and other nodes still run one or may go back to one. The store is then left as it was
    */
-  start(): void {
-    this.#parts.transport.requireVersion(this.#noted.needed);
-    if (this.#parts.store.isNew && this.#newest > PROTOCOL_VERSION_MIN) this.#change(() => this.#keep({}));
+  async start(): Promise<void> {
+    const { store, transport, log } = this.#parts;
+    const isOld = Math.max(this.#noted.madeBy, this.#noted.needed) < PROTOCOL_VERSION_MIN;
+    if (isOld) await this.#refuseOldCluster();
+    while (!this.isOn(PROTOCOL_VERSION_MIN)) {
+      await store.requireVersion(PROTOCOL_VERSION_MIN);
+      // Another node of a shared store may be doing the same, or be further on. Its note must not be set back.
+      const needed = Math.max(this.#noted.needed, PROTOCOL_VERSION_MIN);
+      const noted: Noted = { ...this.#noted, needed, neededByAll: PROTOCOL_VERSION_MIN };
+      if (!(await store.replaceNote(NOTE, this.#note.text, JSON.stringify(noted)))) await store.shared?.refresh();
+    }
+    if (isOld) log.warn({}, 'from now on, releases before 0.4.0 cannot open this store');
+    transport.requireVersion(this.#noted.needed);
+  }
+
+  /** This node could not talk to such nodes, and could not go back to their release once it has begun to serve. */
+  async #refuseOldCluster(): Promise<void> {
+    const told = await this.#parts.transport.askVersions();
+    const old = this.#others().filter(({ node }) => (told.get(node)?.oldest ?? Infinity) < PROTOCOL_VERSION_MIN);
+    if (old.length === 0) return;
+    throw new Error(
+      `the upgrade to 0.4.0 is not finished at ${old.map(({ node }) => node).join(', ')}. Start the former release on this node again, upgrade all nodes to 0.4.0, and run "meridian upgrade finish". Or stop all nodes, and then start them with this version`,
+    );
   }
 
   /** The protocol version that all stores require, as far as this node knows. Sent with each ping. */
@@ -134,7 +160,7 @@ export class Upgrade implements UpgradeService {
     );
   }
 
-  /** The peers whose versions are known. One that runs this program tells them with its first ping, a moment after it has connected. */
+  /** The peers whose versions are known. They tell them with their first ping, a moment after they have connected. */
   #met(): readonly Peer[] {
     return [...this.#parts.peers.all()].filter(
       ({ protocol, versions }) => protocol !== undefined && (versions !== undefined || protocol < this.#newest),
@@ -152,19 +178,16 @@ export class Upgrade implements UpgradeService {
     if (!this.isOn(version)) this.#change(() => this.#enable(version));
   }
 
-  /**
-   * Called every `PING_MS`. It follows the other stores to any version, not only to the newest: a new disk in a cluster whose upgrade is
-   * not finished needs the features of the previous release, whose nodes do not say which are enabled.
-   */
+  /** Called every `PING_MS`. It follows the other stores to the version that they require. */
   onTick(): void {
-    if (this.isOn(this.#newest) || this.#newest === PROTOCOL_VERSION_MIN) return;
+    if (this.isOn(this.#newest)) return;
     const others = this.#others();
     const { madeBy, needed } = this.#noted;
-    const oldest = Math.min(madeBy, ...others.map((peer) => this.#surelyMadeBy(peer) ?? madeBy));
+    const oldest = Math.min(madeBy, ...others.map(({ versions }) => versions?.madeBy ?? madeBy));
     const wanted = Math.min(Math.max(this.#madeBy(others), ...others.map(neededBy)), this.#newest);
     const neededByAll = Math.min(needed, ...others.map(neededBy), this.#newest);
     if (!this.isOn(neededByAll)) this.#change(() => this.#enable(neededByAll));
-    else if (wanted > Math.max(needed, PROTOCOL_VERSION_MIN)) this.#change(() => this.#require(wanted));
+    else if (wanted > needed) this.#change(() => this.#require(wanted));
     // Otherwise an upgrade that replaces all disks, one after the other, would look like a new cluster and finish by itself.
     else if (oldest < madeBy) this.#change(() => this.#keep({ madeBy: oldest }));
   }
@@ -175,14 +198,6 @@ export class Upgrade implements UpgradeService {
    */
   #madeBy(others: readonly Peer[]): number {
     return Math.min(this.#noted.madeBy, ...others.map(({ versions }) => versions?.madeBy ?? 0));
-  }
-
-  /**
-   * Which version made a peer's store, unless it may be mistaken. A node that opens a new shared store just after another takes it for one
-   * of the first release, until that other node has noted its version.
-   */
-  #surelyMadeBy({ protocol = 0, versions }: Peer): number | undefined {
-    return versions && (versions.needed > 0 || protocol < this.#newest) ? versions.madeBy : undefined;
   }
 
   status(): UpgradeStatus {
@@ -266,7 +281,8 @@ function neededBy({ versions }: Peer): number {
 }
 
 function notedIn(store: Store, newest: number): Noted {
-  const madeBy = store.isNew ? newest : PROTOCOL_VERSION_MIN;
+  // A store without writes is as good as new. Another node of a shared store may have made it a moment ago.
+  const madeBy = store.isNew || store.sequence === NO_SEQUENCE ? newest : FIRST_RELEASE;
   return { madeBy, needed: 0, neededByAll: 0, ...(JSON.parse(store.note(NOTE) ?? '{}') as Partial<Noted>) };
 }
 

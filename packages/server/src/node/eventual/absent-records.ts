@@ -2,7 +2,6 @@ import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/versi
 import { namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/ids';
 import { withoutRemoved } from '@meridian/core/replication/removal';
 import { ABSENT, type AbsentCall, absentResult } from '@meridian/core/wire/calls';
-import { REMOVAL_SINCE } from '@meridian/core/wire/protocol';
 import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { deadFromMs } from '@meridian/core/wire/stored-record';
@@ -59,8 +58,7 @@ export class AbsentRecords {
     keys: readonly RecordKey[],
     { requestId, timeoutMs }: RequestOptions,
   ): Promise<readonly RecordKey[]> {
-    const { calls, upgrade } = this.#context;
-    if (!upgrade.isOn(REMOVAL_SINCE)) return keys;
+    const { calls } = this.#context;
     const left: RecordKey[] = [];
     for (let from = 0; from < keys.length; from += KEYS_MAX) {
       const asked = keys.slice(from, from + KEYS_MAX);

@@ -2,7 +2,7 @@ import { hasNotes } from '@meridian/core/causality/record';
 import { namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
 import { recordKey } from '@meridian/core/ids';
 import { CONTEXT_TALLIES_MAX } from '@meridian/core/shown/contexts';
-import { LIVES_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
+import { LIVES_SINCE, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
@@ -143,6 +143,6 @@ it('writes, imports and backs up notes only once the upgrade is finished', () =>
       expect(await observed()).toEqual([true, 3, 'no error']);
     },
     (cluster) => {
-      cluster.member('us-1').protocol = MERGING_SINCE;
+      cluster.member('us-1').protocol = PROTOCOL_VERSION_MIN;
     },
   ));

@@ -1,6 +1,5 @@
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
-import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
 
@@ -71,28 +70,5 @@ describe('the agreed layout', () => {
       for (const node of NODES)
         expect(await layoutAt(cluster, node)).toMatchObject({ version: 2, differingNodes: ['ap-1'] });
     });
-  });
-
-  it('does not exist before the upgrade is finished', async () => {
-    const released = (cluster: TestCluster) => {
-      for (const member of cluster.simulated.members) member.protocol = PROTOCOL_VERSION_MIN;
-    };
-    const play = async (cluster: TestCluster) => {
-      for (const node of NODES) {
-        cluster.crash(node);
-        cluster.member(node).protocol = PROTOCOL_VERSION;
-        await cluster.start(node);
-      }
-      await cluster.settle();
-      expect(await codeOf(layoutAt(cluster, 'us-1'))).toBe('UPGRADE_NOT_READY');
-      expect(await codeOf(cluster.node('us-1').service.layout.retire('eu-1', optionsOf()))).toBe('UPGRADE_NOT_READY');
-      expect(await cluster.node('us-1').service.status.health()).toMatchObject({
-        layout: { version: null, differingNodes: [] },
-      });
-      await cluster.node('us-1').service.upgrade.finish(optionsOf());
-      await cluster.settle();
-      expect(await layoutAt(cluster, 'eu-1')).toMatchObject({ version: 1 });
-    };
-    await onCluster(THREE_REGIONS, play, released);
   });
 });

@@ -8,9 +8,9 @@ import type { NodeName } from '@meridian/core/ids';
 import { quorumOf } from '@meridian/core/placement/by-distance';
 import { layoutFingerprint, type PlacedRegion } from '@meridian/core/placement/layout';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { LAYOUT_DEFINITION_SINCE } from '@meridian/core/wire/protocol';
 import type { Hashes } from '../../ports/hash.ts';
 import type { NodeContext } from '../context.ts';
+import { begin } from '../deadline.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { isDoneWithin } from '../timing.ts';
@@ -57,11 +57,11 @@ export class LayoutAgreement {
 
   /** Called every `PING_MS`. */
   onTick(): void {
-    const { upgrade, clock, self, log, catalog, hashes, layoutFingerprint: ofFile } = this.#context;
+    const { clock, self, log, catalog, hashes, layoutFingerprint: ofFile } = this.#context;
     const { latest, epoch } = catalog.layout;
     const isAgreed = latest !== undefined && fingerprintOf(latest.regions, hashes) === ofFile;
     // There is nothing to propose once the layout has been changed online (epoch > 0), because the cluster files no longer define it.
-    if (!upgrade.isOn(LAYOUT_DEFINITION_SINCE) || epoch > 0 || isAgreed) {
+    if (epoch > 0 || isAgreed) {
       this.#differsSinceMs = undefined;
       return;
     }
@@ -138,11 +138,11 @@ export class LayoutAgreement {
 
   /**
    * Returns the layout that the nodes have agreed on. If there is none yet, it first proposes the layout of this node's cluster file.
-   * @throws UPGRADE_NOT_READY, LAYOUT_CONFLICT, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
+   * @throws LAYOUT_CONFLICT, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   async agreed(options: RequestOptions): Promise<LayoutDefinition> {
-    const { catalog, upgrade, clock } = this.#context;
-    const request = await upgrade.ensureOn(LAYOUT_DEFINITION_SINCE, 'The nodes agree on a layout', options);
+    const { catalog, clock } = this.#context;
+    const request = begin(clock, options);
     if (catalog.layout.latest) return catalog.layout.latest;
     // Wait briefly before giving up, because the nodes of a new cluster may not have told each other yet which layout their cluster files
     // have.

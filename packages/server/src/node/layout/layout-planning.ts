@@ -27,7 +27,7 @@ const SAMPLE = { rowsMax: 512, bytesMax: 512 * 1024 };
  * Computes which data a change of the layout would move, without changing anything. `regions` is the new layout. If it is omitted, the plan
  * balances the data among the existing stores of each region.
  * @throws INVALID_BODY for an invalid layout; LAYOUT_CONFLICT if the change would lose data, if its new stores fail `problemsOfNewStores`,
- * if another change is under way, or if the nodes have different layouts; UPGRADE_NOT_READY
+ * if another change is under way, or if the nodes have different layouts
  */
 export async function planChange(
   context: NodeContext,

@@ -12,7 +12,7 @@ import { namespacesLostWith } from './only-replicas.ts';
  * come back (`ReturnedStore`). The other stores' claims about it are not raised, because it may have had writes that none of them merged.
  *
  * When this resolves, all connected nodes know of the retirement.
- * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if the store is up, or has the only replica of some keys; UPGRADE_NOT_READY,
+ * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if the store is up, or has the only replica of some keys,
  * QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
  */
 export async function retireStore(

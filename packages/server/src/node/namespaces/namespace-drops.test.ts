@@ -1,5 +1,4 @@
 import { CHANGES, CHOSEN, PING } from '@meridian/core/wire/messages';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -13,24 +12,17 @@ const HOUR_MS = 3_600_000;
  * A cluster on which dropped namespaces can be restored for a minute. Where a node is `former`, the previous release made the
  * cluster, and that node still runs it.
  */
-function onDroppingCluster(
-  play: (cluster: TestCluster) => Promise<void>,
-  retentionMs = RETENTION_MS,
-  former?: string,
-): Promise<void> {
+function onDroppingCluster(play: (cluster: TestCluster) => Promise<void>, retentionMs = RETENTION_MS): Promise<void> {
   const restartAll = async (cluster: TestCluster) => {
     cluster.simulated.dropRetentionMs = retentionMs;
     for (const node of NODES) {
       cluster.crash(node);
-      if (node !== former) cluster.member(node).protocol = PROTOCOL_VERSION;
       await cluster.start(node);
     }
     await cluster.settle();
     await play(cluster);
   };
-  return onCluster(THREE_REGIONS, restartAll, ({ simulated }) => {
-    if (former !== undefined) for (const member of simulated.members) member.protocol = PROTOCOL_VERSION_MIN;
-  });
+  return onCluster(THREE_REGIONS, restartAll);
 }
 
 /** Makes a namespace of each mode, with values and settings that all nodes have. */
@@ -227,19 +219,6 @@ describe('a dropped namespace', () => {
       await cluster.settle();
       expect(stored()).toEqual(NODES.map(() => [0, 1, 0]));
     }));
-
-  it('is removed at once by all while a node runs the previous release', () =>
-    onDroppingCluster(
-      async (cluster) => {
-        await createFilled(cluster);
-        for (const mode of MODES)
-          expect(await cluster.node('us-1').service.drops.drop(mode, optionsOf())).toBeUndefined();
-        await cluster.settle();
-        for (const mode of MODES) for (const node of NODES) expect(storedKeys(cluster, node, `${mode}.1`)).toBe(0);
-      },
-      RETENTION_MS,
-      'ap-1',
-    ));
 
   it('is removed at once if the retention is 0', () =>
     onDroppingCluster(async (cluster) => {

@@ -7,7 +7,6 @@ import {
   namespaceOf,
 } from '@meridian/core/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/placement/namespace';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../context.ts';
 import type { DropService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -56,27 +55,10 @@ export class NamespaceDrops implements DropService {
    * a client that retries after a lost answer gets the same answer.
    */
   async drop(name: string, options: RequestOptions): Promise<DroppedNamespace | undefined> {
-    const keepMs = this.#keepMsNow(name);
     const definition = await this.#change(name, options, (found) =>
-      found.isDropped ? found : dropped(found, this.#context.clusterClock.wallMs(), keepMs),
+      found.isDropped ? found : dropped(found, this.#context.clusterClock.wallMs(), this.#keepMs),
     );
     return droppedIn(name, definition).find(({ id }) => id === namespaceIdFor(name, definition.generation));
-  }
-
-  /**
-   * How long the data of a namespace that is dropped now will be kept. It is 0 while some nodes run the previous release, because they
-   * delete the data at once and would lack it after a restore.
-   */
-  #keepMsNow(name: string): number {
-    const { peers, log } = this.#context;
-    const former = [...peers.all()].filter(({ protocol }) => protocol === PROTOCOL_VERSION_MIN);
-    if (this.#keepMs === 0 || former.length === 0) return this.#keepMs;
-    const nodes = former.map(({ node }) => node).join(', ');
-    log.warn(
-      { namespace: name, nodes },
-      'the namespace cannot be restored, because some nodes run the previous release',
-    );
-    return 0;
   }
 
   /**
@@ -133,7 +115,7 @@ export class NamespaceDrops implements DropService {
       // Check the placement, because the namespace's regions may have left the cluster since it was dropped.
       ensureLasting(this.#context.catalog.placed(namespaceOf(name, drop)).placement, this.#context);
       const nowMs = this.#context.clusterClock.wallMs();
-      return restored(found.isDropped ? found : dropped(found, nowMs, this.#keepMsNow(name)), drop, nowMs);
+      return restored(found.isDropped ? found : dropped(found, nowMs, this.#keepMs), drop, nowMs);
     });
     return this.#context.catalog.placed(namespaceOf(name, definition));
   }

@@ -11,13 +11,7 @@ import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
 import { isSamePlacement, type Placement } from '@meridian/core/placement/layout';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
-import {
-  ACCESS_DEFINITION_SINCE,
-  LAYOUT_DEFINITION_SINCE,
-  LEASES_SINCE,
-  QUOTAS_SINCE,
-  WATCH_SINCE,
-} from '@meridian/core/wire/protocol';
+
 import type { NodeContext } from '../context.ts';
 import type { NamespaceChange, NamespaceService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -65,12 +59,7 @@ export class Namespaces implements NamespaceService {
 
   /** Rereads from a quorum the definitions of all known namespaces, the tokens and roles, and the layout. @throws QUORUM_UNAVAILABLE */
   async refreshAll(options: RequestOptions): Promise<void> {
-    const { catalog, upgrade } = this.#context;
-    const names = catalog.all().map(({ name }) => name);
-    // Skip the definitions of tokens, roles and the layout until the rolling upgrade that introduces them is finished. They cannot exist
-    // before that, and nodes of the older release could not read them.
-    if (upgrade.isOn(ACCESS_DEFINITION_SINCE)) names.push(ACCESS_NAME);
-    if (upgrade.isOn(LAYOUT_DEFINITION_SINCE)) names.push(LAYOUT_NAME);
+    const names = [...this.#context.catalog.all().map(({ name }) => name), ACCESS_NAME, LAYOUT_NAME];
     await Promise.all(names.map((name) => this.#definitions.refresh(name, options)));
   }
 
@@ -104,19 +93,11 @@ export class Namespaces implements NamespaceService {
     checkSeconds('ledger.keepSeconds', change.ledgerKeepSeconds);
     checkSeconds('keepDeletedSeconds', change.keepDeletedSeconds, 0);
     checkQuota(change.quotaBytes);
-    // Quotas need a finished upgrade. Nodes of the previous release would ignore a quota, and lose it when they drop the namespace.
-    let request = change.quotaBytes
-      ? await this.#context.upgrade.ensureOn(QUOTAS_SINCE, 'Namespaces can have a quota', options)
-      : options;
-    if (change.localReads !== undefined && change.localReads !== 'none') {
+    if (change.localReads !== undefined && change.localReads !== 'none')
       ensureRegions(change.localReads, this.#context);
-      request = await this.#context.upgrade.ensureOn(LEASES_SINCE, 'Namespaces can be read locally', request);
-    }
-    if (change.keepDeletedSeconds !== undefined)
-      request = await this.#context.upgrade.ensureOn(WATCH_SINCE, 'Namespaces can keep deleted keys', request);
-    if (change.placement !== undefined) await this.#movePlacement(name, change, request);
+    if (change.placement !== undefined) await this.#movePlacement(name, change, options);
     let isNew = false;
-    const definition = await this.#definitions.change(name, request, (found) => {
+    const definition = await this.#definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       isNew = !former || former.isDropped;
       if (former && !former.isDropped) refuseMove(this.#context.catalog.placed(namespaceOf(name, former)), change);

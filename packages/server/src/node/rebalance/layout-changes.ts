@@ -50,7 +50,7 @@ export class LayoutChanges {
   /**
    * Begins a change to the layout `after`. `version` is the version of the agreed layout on which the change was planned, and `planned` is
    * the amount of data that it is expected to move.
-   * @throws LAYOUT_CONFLICT if the layout has changed since or is changing, or a namespace would have no replicas; UPGRADE_NOT_READY,
+   * @throws LAYOUT_CONFLICT if the layout has changed since or is changing, or a namespace would have no replicas,
    * QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   async apply(
@@ -82,7 +82,7 @@ export class LayoutChanges {
 
   /**
    * Begins to move the keys of a namespace to the replicas of another placement. Nothing happens if it has that placement.
-   * @throws LAYOUT_CONFLICT if the layout is changing; UPGRADE_NOT_READY, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
+   * @throws LAYOUT_CONFLICT if the layout is changing, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   async move({ id, placement: defined }: Namespace, placement: Placement, options: RequestOptions): Promise<void> {
     const agreed = await this.#agreement.agreed(options);

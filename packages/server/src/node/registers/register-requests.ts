@@ -22,7 +22,7 @@ import { vectorEntries, vectorOf } from '@meridian/core/wire/vector-entries';
 import type { NodeContext } from '../context.ts';
 import type { Deadline, RunningRequest } from '../deadline.ts';
 import { noReplicaHere } from '../errors.ts';
-import { forwardRead, forwardWrite, whatPeersKnow } from '../replicas/forward.ts';
+import { forwardRead, forwardWrite } from '../replicas/forward.ts';
 import type { Served } from '../replicas/outcomes.ts';
 import type { Hop } from '../service/key-values.ts';
 import { versionsIn } from './conditions.ts';
@@ -77,12 +77,7 @@ export class RegisterRequests {
       return { verdict: answer.verdict, served: this.#servedHere(answer) };
     }
     const { idempotencyId, otherIds, change, session, condition, past } = proposed;
-    const {
-      body,
-      contentType,
-      ttlMs,
-      extras: ofChange,
-    } = changeEntries(change, undefined, whatPeersKnow(this.#context));
+    const { body, contentType, ttlMs, extras: ofChange } = changeEntries(change, undefined);
     const entries = vectorEntries(session);
     const versions = versionsToWire(condition);
     const call: ChangeCall = [CHANGE, key, idempotencyId, body, contentType, ttlMs, entries, condition.kind, versions];
@@ -173,8 +168,7 @@ function servedBy(hop: Hop, store: StoreId, rounds: number, asked: number, answe
 }
 
 /**
- * Encodes the versions of a condition for a forwarded write. The flag `orRemoved` is encoded by appending a 0 to the list, because
- * nodes of the previous release ignore that extra element.
+ * Encodes the versions of a condition for a forwarded write. The flag `orRemoved` is encoded by appending a 0 to the list.
  */
 export function versionsToWire(condition: Condition): readonly number[] {
   const versions = versionsIn(condition);

@@ -132,7 +132,7 @@ describe('the promise not to prolong expired values', () => {
       expect(holding(cluster, 'new')).toEqual(['ap-1']);
     }));
 
-  it('is not assumed of a node that gives none, like those of 0.3.0', () =>
+  it('is not assumed of a node that gives none', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await stopRemovingAt(cluster, 'ap-1');
       cluster.passes = (from, _to, message) => {

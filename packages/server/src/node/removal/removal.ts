@@ -1,6 +1,5 @@
 import { descends, sameVector } from '@meridian/core/causality/version-vector';
 import type { Sequence, StoreName } from '@meridian/core/ids';
-import { REMOVAL_SINCE } from '@meridian/core/wire/protocol';
 import { decodeVector, encodeRecord } from '@meridian/core/wire/record-codec';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { deadFromMs } from '@meridian/core/wire/stored-record';
@@ -127,10 +126,10 @@ export class Removal {
   }
 
   #mayRemove(): boolean {
-    const { filling, upgrade, catalog } = this.#context;
+    const { filling, catalog } = this.#context;
     // Remove nothing while the layout changes: a store that is copying its new keys may not have read their tombstones yet.
     if (this.#isStopped || catalog.layout.isChanging) return false;
-    return upgrade.isOn(REMOVAL_SINCE) && filling.isFilled() && this.#parts.isUpToDate();
+    return filling.isFilled() && this.#parts.isUpToDate();
   }
 
   async #pass(): Promise<void> {

@@ -12,7 +12,6 @@ import { isEnough } from '@meridian/core/placement/quorum';
 import { sameBytes } from '@meridian/core/wire/bytes';
 import { ABSENT, absentResult, REMOVED, type RemovedCall, removedResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { REMOVAL_SINCE } from '@meridian/core/wire/protocol';
 import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { vectorEntries, vectorOf } from '@meridian/core/wire/vector-entries';
 import type { StoredRow } from '../../ports/store.ts';
@@ -91,12 +90,9 @@ export async function takeOverFloors(
       `This store must learn from the others what was deleted, and does not reach ${away.join(', ')}.`,
       { stores: away },
     );
-  // Ask only peers that can have removed something: those that have writes, and run a release that supports removal. So a new cluster sends
-  // no messages here. Look at each peer's own protocol version, because a store with a new disk may not know yet that the whole cluster has
-  // been upgraded.
-  const mayRemove = ({ sequence, protocol = 0 }: Peer) => sequence > 0 && protocol >= REMOVAL_SINCE;
+  // Ask only peers that have writes, because no others can have removed something. So a new cluster sends no messages here.
   const serving = others.filter((name) => !away.includes(name)).map((name) => peers.ofStore(name) as Peer);
-  const asked = serving.filter(mayRemove).map(({ node }) => node);
+  const asked = serving.filter(({ sequence }) => sequence > 0).map(({ node }) => node);
   if (asked.length === 0) return;
   const call: RemovedCall = [REMOVED, ids];
   const answers = await Promise.all(asked.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, removedResult)));

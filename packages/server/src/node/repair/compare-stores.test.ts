@@ -1,6 +1,5 @@
 import { MERGE } from '@meridian/core/wire/calls';
 import { ANSWER, REQUEST } from '@meridian/core/wire/messages';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { GONE, portableRecord as record } from '../requests/portable-record.testing.ts';
@@ -120,22 +119,4 @@ describe('a comparison of stores', () => {
       expect(seen).toContain('lost');
       expect(seen.size).toBeLessThan(40);
     }));
-
-  it('works with a node of the previous release', () =>
-    onCluster(
-      THREE_REGIONS,
-      async (cluster) => {
-        await leaveWith(cluster, 'us-1', ['mine']);
-        await leaveWith(cluster, 'eu-1', ['theirs', 'too']);
-        expect(
-          await cluster.node('us-1').service.storeComparison.compareRegions('eu', undefined, optionsOf()),
-        ).toMatchObject({
-          recordsSent: 1,
-          recordsReceived: 2,
-        });
-      },
-      (cluster) => {
-        cluster.member('eu-1').protocol = PROTOCOL_VERSION_MIN;
-      },
-    ));
 });

@@ -14,7 +14,6 @@ import type { KeyRange } from '@meridian/core/repair/range-digests';
 import { sameBytes } from '@meridian/core/wire/bytes';
 import { FETCH, fetchResult, SCAN, scanResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { REMOVAL_SINCE } from '@meridian/core/wire/protocol';
 import { isReadable } from '@meridian/core/wire/stored-record';
 import type { Hashes } from '../../ports/hash.ts';
 import type { StoredRow } from '../../ports/store.ts';
@@ -27,7 +26,7 @@ import type { RequestOptions } from '../service/request.ts';
 import { above } from '../store/pages.ts';
 import { sendRows } from '../store/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
-import { countAgain, differingForLonger, differingIn, knowsDigests } from './digest-comparison.ts';
+import { countAgain, differingForLonger, differingIn } from './digest-comparison.ts';
 
 /** Limits of one page of a comparison. */
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
@@ -154,7 +153,6 @@ export class StoreComparison implements ComparisonService {
     // Skip the namespace if no partition of it has both stores as replicas, because a store that is no replica must not see its keys.
     if (this.#countShared(run, id) === 0) return;
     const whole = { after: recordKey(id, ''), upTo: endOfNamespace(id) };
-    if (!knowsDigests(peer)) return this.#compareKeys(run, whole);
     const differing = isPatient
       ? differingForLonger(this.#context, peer, whole, options)
       : differingIn(this.#context, peer, whole, options);
@@ -249,8 +247,7 @@ const BEFORE_FILLED_MS = 10_000;
  * only the eventual namespaces.
  */
 export async function compareBeforeFilled(context: NodeContext, comparison: StoreComparison): Promise<void> {
-  const { peers, upgrade } = context;
-  if (!upgrade.isOn(REMOVAL_SINCE)) return;
+  const { peers } = context;
   const options = { requestId: 'fill', level: 'eventual', timeoutMs: BEFORE_FILLED_MS } as const;
   for (const [store] of peers.otherStores()) {
     const peer = peers.ofStore(store);

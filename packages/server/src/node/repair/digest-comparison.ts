@@ -9,7 +9,6 @@ import {
   rangesOf,
 } from '@meridian/core/repair/range-digests';
 import { DIGESTS, type DigestsCall, digestsResult } from '@meridian/core/wire/calls';
-import { DIGESTS_SINCE } from '@meridian/core/wire/protocol';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -29,11 +28,6 @@ const COUNT_MS = 500;
 const REPLICATED_MS = 2_000;
 /** After computing digests for this long, the node pauses for the same time, so that client requests are served. */
 const WORK_MS = 10;
-
-/** Whether the peer's release can answer requests for digests. */
-export function knowsDigests({ protocol = 0 }: Peer): boolean {
-  return protocol >= DIGESTS_SINCE;
-}
 
 /**
  * Yields the ranges of keys in which this store and the peer's differ, by comparing digests of their records. Every differing key lies in

@@ -1,9 +1,7 @@
 import type { RecordKey, StoreName } from '@meridian/core/ids';
 import { preferenceList, type Replica } from '@meridian/core/placement/by-distance';
 import type { Call } from '@meridian/core/wire/calls';
-import type { PeersKnow } from '@meridian/core/wire/change-entries';
 import { type ErrorCode, MeridianError } from '@meridian/core/wire/errors';
-import { EXTRA_FIELDS_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
 import type { Shape } from '@meridian/core/wire/shape';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -62,12 +60,6 @@ export async function forwardRead<Result>(
   return firstSuccess(context.clock, attempts).catch(() => {
     throw failure();
   });
-}
-
-/** Which form of a forwarded write every node of the cluster can read. */
-export function whatPeersKnow({ upgrade }: Pick<NodeContext, 'upgrade'>): PeersKnow {
-  if (upgrade.isOn(MERGING_SINCE)) return 'details';
-  return upgrade.isOn(EXTRA_FIELDS_SINCE) ? 'extras' : 'no-extras';
 }
 
 /**

@@ -1,7 +1,6 @@
 import type { StoreId } from '@meridian/core/ids';
 import { MERGE, STATUS } from '@meridian/core/wire/calls';
 import { ANSWER, REQUEST } from '@meridian/core/wire/messages';
-import { EDITS_SINCE } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import type { PortableRecord } from '../service/replication.ts';
@@ -42,23 +41,6 @@ describe('an import of records', () => {
         ignored: keys.length,
       });
     }));
-
-  it('takes counters only once all nodes can read them', () =>
-    onCluster(
-      THREE_REGIONS,
-      async (cluster) => {
-        const lifetime = { store: GONE, sequence: 1, timeMs: 1, body: 'AA==', contentType: '', expiresAtMs: null };
-        const counter = record('n', GONE, 1, { siblings: [{ ...lifetime, kind: 'lifetime' }] });
-        const imported = (records: readonly PortableRecord[]) =>
-          codeOf(cluster.node('us-1').service.recordImport.importRecords(records, optionsOf()));
-        expect(await imported([record('key', GONE, 2), counter])).toBe('UPGRADE_NOT_READY');
-        expect(await cluster.get('us-1', 'key')).toEqual([]);
-        expect(await imported([record('key', GONE, 2)])).toBe('no error');
-      },
-      (cluster) => {
-        cluster.member('eu-1').protocol = EDITS_SINCE - 1;
-      },
-    ));
 
   it('fails if no replica has the records on disk', () =>
     onCluster({ us: 2, eu: 1 }, async (cluster) => {

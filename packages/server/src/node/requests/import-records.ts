@@ -15,7 +15,7 @@ import type { Namespace } from '@meridian/core/placement/namespace';
 import { holdsValue } from '@meridian/core/shown/key-parts';
 import { STATUS, statusResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { EDITS_SINCE, LIVES_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
+import { LIVES_SINCE } from '@meridian/core/wire/protocol';
 import { decodeVector, encodeRecord } from '@meridian/core/wire/record-codec';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
@@ -45,11 +45,6 @@ interface ImportCounts extends SentRows {
   readonly behind: readonly StoreName[];
 }
 
-/** Whether the record has entries that earlier releases cannot read: a counter's subtotal, an overwrite or a lifetime. */
-function hasKinds({ siblings, ledger = [] }: PortableRecord): boolean {
-  return [...siblings, ...ledger].some(({ kind }) => kind !== undefined);
-}
-
 /** Imports versioned records (POST /replicate): from an export, a backup or another cluster. */
 export class RecordImport implements ImportService {
   readonly #context: NodeContext;
@@ -67,15 +62,12 @@ export class RecordImport implements ImportService {
    * Merges the records at every replica that can be reached. When it resolves, each record is on at least one disk. Replication streams
    * do not carry writes of other clusters, so replicas that missed some get them by anti-entropy repair with this store.
    * @throws REPLICA_UNAVAILABLE if nothing was written; OUTCOME_UNKNOWN if no replica confirmed some of the records; QUOTA_EXCEEDED;
-   * INVALID_BODY for a record with a write that its store has not made, or has made for another key; UPGRADE_NOT_READY for counters that
+   * INVALID_BODY for a record with a write that its store has not made, or has made for another key; UPGRADE_NOT_READY for notes that
    * some nodes cannot read yet
    */
   async importRecords(records: readonly PortableRecord[], given: RequestOptions): Promise<ReplicateAnswer> {
     const { upgrade } = this.#context;
     let options = given;
-    if (records.some(({ stored }) => stored !== undefined))
-      options = await upgrade.ensureOn(MERGING_SINCE, 'Records with changes in place can be imported', given);
-    else if (records.some(hasKinds)) options = await upgrade.ensureOn(EDITS_SINCE, 'Counters can be imported', given);
     const rows: RowToMerge[] = [];
     const taken: { readonly key: RecordKey; readonly record: VersionedRecord }[] = [];
     const named = new Map<StoreId, Sequence>();

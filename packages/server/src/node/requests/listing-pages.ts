@@ -6,7 +6,6 @@ import type { Namespace } from '@meridian/core/placement/namespace';
 import { type Call, listedResult, SCAN, SCAN_BACK } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { EXTRA, type Extras } from '@meridian/core/wire/extra-fields';
-import { PROTOCOL_VERSION, SCAN_BACK_SINCE } from '@meridian/core/wire/protocol';
 import { addSeen } from '@meridian/core/wire/record-codec';
 import { addRegisterSession, isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { deadFromMs } from '@meridian/core/wire/stored-record';
@@ -137,8 +136,7 @@ export class ListingPages {
         request.failed.add(store);
         const left = stores.filter((one) => !failed.includes(one));
         const problem = isQuorum ? quorumProblem(this.#context, namespace, new Set(left)) : reason;
-        // If the store failed because its node is not upgraded yet, report that instead of the missing quorum: it is the cause.
-        if (problem !== undefined) reject((isUpgradeMissing(reason) ? reason : problem) as Error);
+        if (problem !== undefined) reject(problem as Error);
       };
       for (const store of stores)
         this.#scanOne(store, request)
@@ -198,7 +196,6 @@ export class ListingPages {
     const { requestId, deadline } = options;
     const askedAtMs = clock.monotonicMs();
     const cover = options.level === 'session' ? vectorEntries(token) : null;
-    if (isReverse && (peer.protocol ?? PROTOCOL_VERSION) < SCAN_BACK_SINCE) throw upgradeMissing(peer);
     const call: Call = isReverse
       ? [SCAN_BACK, from, to, rowsMax, bytesMax, cover, isWithoutDeleted]
       : [SCAN, from, to, rowsMax, bytesMax, cover, false];
@@ -219,18 +216,6 @@ export class ListingPages {
       throw new MeridianError('REPLICA_UNAVAILABLE', `The store ${store} did not answer. Try again later.`, { store });
     }
   }
-}
-
-function upgradeMissing({ node }: Peer): MeridianError {
-  return new MeridianError(
-    'UPGRADE_NOT_READY',
-    `These keys can be listed in reverse once ${node} runs this version too. Until then, list them in order.`,
-    { waitingFor: [node] },
-  );
-}
-
-function isUpgradeMissing(reason: unknown): boolean {
-  return reason instanceof MeridianError && reason.code === 'UPGRADE_NOT_READY';
 }
 
 function isDead(shown: ReadonlyMap<StoreName, Uint8Array>, wallMs: number): boolean {

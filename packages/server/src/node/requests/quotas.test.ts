@@ -1,5 +1,4 @@
 import type { Edit } from '@meridian/core/edits/edit';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { UNFLAGGED_MS } from '../limits.ts';
@@ -137,24 +136,6 @@ describe('the quota of a namespace', () => {
       expect(await codeOf(cluster.put('us-1', 'other', '', { in: 'small' }))).toBe('no error');
       expect(await codeOf(create(cluster, { quotaBytes: 0 }))).toBe('INVALID_NAMESPACE');
     }));
-
-  it('can be set only once the upgrade is finished', () => {
-    const isReleased = (cluster: TestCluster) => {
-      for (const member of cluster.simulated.members) member.protocol = PROTOCOL_VERSION_MIN;
-    };
-    return onCluster(
-      THREE_REGIONS,
-      async (cluster) => {
-        cluster.crash('us-1');
-        cluster.member('us-1').protocol = PROTOCOL_VERSION;
-        await cluster.start('us-1');
-        await cluster.settle();
-        expect(await codeOf(create(cluster, {}))).toBe('UPGRADE_NOT_READY');
-        expect(await codeOf(create(cluster, { quotaBytes: null }))).toBe('no error');
-      },
-      isReleased,
-    );
-  });
 
   it('survives a drop and a restore', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

@@ -1,4 +1,3 @@
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import type { RestoreWay } from '../service/backups.ts';
@@ -76,21 +75,3 @@ it('a restore refuses a key that is named twice', () =>
   onCluster({ us: 1 }, async (cluster) => {
     expect(await codeOf(restore(cluster, [recordOf('key', 'x'), recordOf('key', 'y')]))).toBe('INVALID_BODY');
   }));
-
-it('a restore turns no local reads on before the upgrade is finished', () =>
-  onCluster(
-    { us: 1 },
-    async (cluster) => {
-      cluster.crash('us-1');
-      cluster.member('us-1').protocol = PROTOCOL_VERSION;
-      await cluster.start('us-1');
-      const settings = { mode: 'strong', localReads: 'all' } as const;
-      const { backupRestore } = cluster.node('us-1').service;
-      expect(await codeOf(backupRestore.prepare('flags', settings, { generation: 0 }, optionsOf()))).toBe(
-        'UPGRADE_NOT_READY',
-      );
-    },
-    (cluster) => {
-      cluster.member('us-1').protocol = PROTOCOL_VERSION_MIN;
-    },
-  ));

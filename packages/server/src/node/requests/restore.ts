@@ -9,7 +9,6 @@ import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/placement/name
 import { sameBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { TypedBytes } from '@meridian/core/wire/packed-value';
-import { LEASES_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../context.ts';
 import { begin } from '../deadline.ts';
 import type { RecordWrites } from '../eventual/record-writes.ts';
@@ -69,8 +68,6 @@ export class Restore implements RestoreService {
   ): Promise<NamespaceId> {
     if (!isNamespaceName(name)) throw invalidName(name);
     if (settings.placement !== undefined) ensurePlacement(settings.placement, this.#context);
-    if (settings.localReads)
-      await this.#context.upgrade.ensureOn(LEASES_SINCE, 'Namespaces can be read locally', options);
     const nowMs = this.#context.clusterClock.wallMs();
     const definition = await this.#parts.definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);

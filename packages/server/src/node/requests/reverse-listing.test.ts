@@ -1,7 +1,6 @@
-import { PROTOCOL_VERSION_MIN, SCAN_BACK_SINCE } from '@meridian/core/wire/protocol';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { codeOf, onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
 import type { KeyRange } from '../service/key-values.ts';
 import type { Level } from '../service/request.ts';
 
@@ -96,45 +95,4 @@ describe('a listing in reverse', () => {
       expect(await codeOf(page({ cursor }))).toBe('INVALID_CURSOR');
       expect(await codeOf(page({ isReverse: true, cursor: (await page({})).cursor }))).toBe('INVALID_CURSOR');
     }));
-
-  it.each([PROTOCOL_VERSION_MIN, SCAN_BACK_SINCE - 1])(
-    'waits for the upgrade of nodes with version %i whose rows it needs',
-    (protocol) =>
-      onCluster(
-        { us: 2, eu: 1, ap: 1 },
-        async (cluster) => {
-          for (let at = 0; at < 9; at++) await cluster.put('us-1', `k${at}`, 'x', { level: 'quorum' });
-          const last = ['k8=x', 'k7=x', 'k6=x'];
-          const back = async (node: string, level: Level) =>
-            (await listed(cluster, node, { isReverse: true, limit: 3 }, { level })).slice(0, 3);
-          // The other region has no node that it has to wait for.
-          expect(await back('eu-1', 'eventual')).toEqual(last);
-          expect(await back('us-1', 'eventual')).toEqual(last);
-          cluster.crash('eu-1');
-          cluster.crash('ap-1');
-          await cluster.time.sleep(3_000);
-          expect(await codeOf(back('us-1', 'eventual'))).toBe('UPGRADE_NOT_READY');
-          expect(await listed(cluster, 'us-1', { limit: 3 })).toHaveLength(9);
-        },
-        (cluster) => {
-          cluster.member('us-2').protocol = protocol;
-        },
-      ),
-  );
-
-  it('at level quorum waits for an upgrade only if there is no majority without it', () =>
-    onCluster(
-      THREE_REGIONS,
-      async (cluster) => {
-        await cluster.put('us-1', 'key', 'x', { level: 'quorum' });
-        const back = () => listed(cluster, 'us-1', { isReverse: true }, { level: 'quorum' });
-        expect(await back()).toEqual(['key=x']);
-        cluster.crash('ap-1');
-        await cluster.time.sleep(3_000);
-        expect(await codeOf(back())).toBe('UPGRADE_NOT_READY');
-      },
-      (cluster) => {
-        cluster.member('eu-1').protocol = SCAN_BACK_SINCE - 1;
-      },
-    ));
 });

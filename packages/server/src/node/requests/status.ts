@@ -82,7 +82,7 @@ export class Status implements StatusService {
     return [...peers.all()].map((peer) => ({
       node: peer.node,
       region: peer.region,
-      version: versionOf(peer),
+      version: peer.versions?.program ?? null,
       reachable: peers.isLive(peer),
       rttMs: peer.rttMs === undefined ? null : roundMs(peer.rttMs),
       lagMs: this.#lagMs(peer),
@@ -269,7 +269,7 @@ export class Status implements StatusService {
       name: node.name,
       http: node.http,
       store: node.store,
-      version: isSelf ? this.#version : peer === undefined ? null : versionOf(peer),
+      version: isSelf ? this.#version : (peer?.versions?.program ?? null),
       reachable,
       rttMs: isSelf ? 0 : peer?.rttMs === undefined ? null : roundMs(peer.rttMs),
       lagMs: isSelf ? 0 : peer === undefined ? null : this.#lagMs(peer),
@@ -310,13 +310,6 @@ export class Status implements StatusService {
     const options = { requestId: 'ring', level: 'eventual', timeoutMs: RING_TIMEOUT_MS } as const;
     return ringOf(this.#context, await this.#parts.namespaces.find(namespaceName, options), key);
   }
-}
-
-/** The release to report for a peer with protocol version 9, which does not announce its own. */
-const RELEASE_WITH_PROTOCOL_9 = '0.1.0';
-
-function versionOf({ versions, protocol }: Peer): string | null {
-  return versions?.program ?? (protocol === 9 ? RELEASE_WITH_PROTOCOL_9 : null);
 }
 
 function bytesOfData({ bytesUsed, bytesPreallocated = 0 }: StoreFigures): number {

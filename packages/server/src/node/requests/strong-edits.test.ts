@@ -1,5 +1,4 @@
 import type { Edit } from '@meridian/core/edits/edit';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { inTurn, matching, onStrongCluster } from '../registers/strong-cluster.testing.ts';
@@ -85,16 +84,3 @@ it('increments of a busy key travel together, and each makes a version of its ow
     expect(told).toEqual(Array.from({ length: 100 }, (_none, at) => [at + 2, at + 3]));
     expect(await clients.get('ap-1', 'likes')).toBe('101');
   }));
-
-it('no key is changed in place until all nodes can do it', () =>
-  onStrongCluster(
-    THREE_REGIONS,
-    {},
-    async (clients) => {
-      expect(await codeOf(clients.add('us-1', 'n', 1))).toBe('UPGRADE_NOT_READY');
-      expect(await clients.get('us-1', 'n')).toBeUndefined();
-    },
-    (cluster) => {
-      for (const name of ['us-1', 'eu-1']) cluster.member(name).protocol = PROTOCOL_VERSION_MIN;
-    },
-  ));

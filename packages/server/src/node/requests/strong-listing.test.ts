@@ -1,6 +1,5 @@
 import { type Call, REGISTER, SCAN } from '@meridian/core/wire/calls';
 import { type Message, REQUEST } from '@meridian/core/wire/messages';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -264,25 +263,6 @@ describe('a listing of a strong namespace', () => {
         expect(await listed(clients, lister, {}, { prefix: key })).toEqual([`${key}=two`]);
       }
     }));
-
-  it('shows no deleted key, though one node sends all of its rows', () =>
-    onStrongCluster(
-      THREE_REGIONS,
-      {},
-      async (clients, cluster) => {
-        await forEach(40, (at) => clients.put('us-1', nameOf(at), `${at}`));
-        await forEach(40, async (at) => at % 10 === 3 || (await clients.delete('eu-1', nameOf(at))));
-        const expected = [3, 13, 23, 33].map((at) => `${nameOf(at)}=${at}`);
-        for (const isSettled of [false, true]) {
-          if (isSettled) await cluster.settle();
-          for (const node of NODES)
-            for (const limit of [1, 3, 100]) expect(await listed(clients, node, {}, { limit })).toEqual(expected);
-        }
-      },
-      (cluster) => {
-        cluster.member('eu-1').protocol = PROTOCOL_VERSION_MIN;
-      },
-    ));
 
   it('reads all rows where many keys were left out by one replica, and are still open in another', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {

@@ -13,7 +13,7 @@ export interface AccessService {
   tokens(caller: Caller): readonly TokenInfo[];
   /**
    * Creates an API token. `secret` is the text that clients send, and cannot be retrieved again.
-   * @throws INVALID_BODY, ACCESS_CONFLICT, UPGRADE_NOT_READY
+   * @throws INVALID_BODY, ACCESS_CONFLICT
    */
   createToken(
     name: string,
@@ -23,20 +23,20 @@ export interface AccessService {
   ): Promise<{ readonly token: TokenInfo; readonly secret: string }>;
   /**
    * Revokes an API token. Once this resolves, no connected node accepts it.
-   * @throws TOKEN_NOT_FOUND, ACCESS_CONFLICT, UPGRADE_NOT_READY
+   * @throws TOKEN_NOT_FOUND, ACCESS_CONFLICT
    */
   revokeToken(id: string, options: RequestOptions): Promise<void>;
   roles(caller: Caller): readonly RoleInfo[];
-  /** Creates or replaces a role. @throws ACCESS_CONFLICT, UPGRADE_NOT_READY */
+  /** Creates or replaces a role. @throws ACCESS_CONFLICT */
   putRole(name: string, grants: readonly Grant[], options: RequestOptions): Promise<{ readonly isNew: boolean }>;
   /**
    * Deletes a role that was created at run time.
-   * @throws ROLE_NOT_FOUND, ACCESS_CONFLICT, UPGRADE_NOT_READY
+   * @throws ROLE_NOT_FOUND, ACCESS_CONFLICT
    */
   deleteRole(name: string, options: RequestOptions): Promise<void>;
   /**
    * Adds the roles and tokens of a backup in one step, and returns how many were new. A role that exists keeps its rights.
-   * @throws INVALID_BODY if a token has an unknown role, ACCESS_CONFLICT, UPGRADE_NOT_READY
+   * @throws INVALID_BODY if a token has an unknown role, ACCESS_CONFLICT
    */
   restore(
     access: AccessDefinition,

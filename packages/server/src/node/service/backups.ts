@@ -29,7 +29,7 @@ export interface RestoreService {
    * namespace of the same name.
    *
    * Its generation and the versions of its keys are above those of the namespace in the backup.
-   * @throws INVALID_NAMESPACE, UPGRADE_NOT_READY
+   * @throws INVALID_NAMESPACE
    */
   prepare(name: string, settings: NamespaceChange, inBackup: Former, options: RequestOptions): Promise<NamespaceId>;
   /**
@@ -93,7 +93,7 @@ export const BACKUP_RIGHTS: Rights<BackupService> = {
 export interface BackupStatus {
   /** The latest backup of each store to each target. */
   readonly stores: readonly StoreBackup[];
-  /** Stores that cannot be reached, or whose nodes run the previous release. */
+  /** Stores that cannot be reached. */
   readonly missing: readonly StoreName[];
   /** The namespaces that no backup target in the cluster file covers. */
   readonly uncovered: readonly string[];

@@ -10,7 +10,7 @@ export interface ChannelService {
   /**
    * Publishes a message, and returns how many subscriptions at this node get it. The result is a promise only if the node does not yet know
    * the namespace, or the cluster has just started. Until that promise resolves, a later message can overtake this one.
-   * @throws INVALID_KEY, NAMESPACE_NOT_FOUND, UPGRADE_NOT_READY, REPLICA_UNAVAILABLE
+   * @throws INVALID_KEY, NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
   publish(namespace: string, channel: Channel, body: Uint8Array, options: RequestOptions): number | Promise<number>;
   /**

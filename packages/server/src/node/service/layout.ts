@@ -9,18 +9,18 @@ import { onCluster, type Rights } from './rights.ts';
 export interface LayoutService {
   /**
    * Returns the layout (the regions and stores of the cluster) that the nodes have agreed on.
-   * @throws UPGRADE_NOT_READY, LAYOUT_CONFLICT if the nodes have not agreed yet
+   * @throws LAYOUT_CONFLICT if the nodes have not agreed yet
    */
   agreed(options: RequestOptions): Promise<LayoutAnswer>;
   /**
    * Retires a store that is lost, so that the other stores stop waiting for it.
-   * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if it is up, or has the only replica of some keys; UPGRADE_NOT_READY
+   * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if it is up, or has the only replica of some keys
    */
   retire(store: string, options: RequestOptions): Promise<LayoutAnswer>;
   /**
    * Computes what a change to the layout `regions` would move, without changing anything. Without `regions`, it plans a layout that
    * balances the stores of each region.
-   * @throws INVALID_BODY, LAYOUT_CONFLICT with the reason if the change is impossible, UPGRADE_NOT_READY
+   * @throws INVALID_BODY, LAYOUT_CONFLICT with the reason if the change is impossible
    */
   plan(regions: readonly PlacedRegion[] | undefined, options: RequestOptions): Promise<LayoutPlanAnswer>;
   /**

@@ -222,7 +222,7 @@ export interface RegionStatus {
     readonly bytes: number | null;
     /** The node's problems, one phrase each, for operators. */
     readonly problems: readonly string[];
-    /** The stores that the node cannot reach, by its last report. `null` if it has sent no report. Nodes of release 0.1.0 send none. */
+    /** The stores that the node cannot reach, by its last report. `null` if it has sent no report. */
     readonly unreachable: readonly StoreName[] | null;
   }[];
   readonly reachable: boolean;

@@ -7,7 +7,7 @@ import { onKey, type Rights, type Wanted } from './rights.ts';
 export interface WatchService {
   /**
    * Sends the state of some keys to `sink`, and then their changes, until the watch is closed or fails. Events may come before this resolves.
-   * @throws INVALID_CURSOR, NAMESPACE_NOT_FOUND, UPGRADE_NOT_READY, REPLICA_UNAVAILABLE, and RATE_LIMITED if the node has too many watchers
+   * @throws INVALID_CURSOR, NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE, and RATE_LIMITED if the node has too many watchers
    */
   open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch>;
   /** Reads a key again and again, until the answer is news to the client or its time is over. Returns the newest answer. */

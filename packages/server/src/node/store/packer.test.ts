@@ -3,7 +3,6 @@ import { plainKeyOf, type RecordKey } from '@meridian/core/ids';
 import { WRITE, type WriteCall } from '@meridian/core/wire/calls';
 import { CHANGES, REQUEST } from '@meridian/core/wire/messages';
 import { packedValue } from '@meridian/core/wire/packed-value';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
 import { type BackupNamespace, MergedRows } from '../../backup/merged-rows.ts';
@@ -77,30 +76,6 @@ describe('a large value', () => {
         expect(Buffer.from(rowOf(cluster, 'us-1', 'key').bytes).includes(Buffer.from(value.body))).toBe(true);
       }
     }));
-
-  it('stays plain until the upgrade is finished', () =>
-    onCluster(
-      THREE_REGIONS,
-      async (cluster) => {
-        for (const node of NODES) {
-          cluster.crash(node);
-          cluster.member(node).protocol = PROTOCOL_VERSION;
-          await cluster.start(node);
-        }
-        await cluster.settle();
-        await cluster.put('us-1', 'before', SMALL);
-        await cluster.node('us-1').service.upgrade.finish(optionsOf());
-        await cluster.settle();
-        await cluster.put('us-1', 'after', SMALL);
-        await cluster.settle();
-        expect(rowOf(cluster, 'eu-1', 'before').bytes.length).toBeGreaterThan(SMALL.length);
-        expectPacked(cluster, 'after', SMALL);
-        expect(await cluster.get('eu-1', 'before')).toEqual([SMALL]);
-      },
-      ({ simulated }) => {
-        for (const member of simulated.members) member.protocol = PROTOCOL_VERSION_MIN;
-      },
-    ));
 
   it.each(['default', EXACT])('can be merged into and given a lifetime in the namespace %s', (namespace) =>
     onStrongCluster(THREE_REGIONS, {}, async (_clients, cluster) => {

@@ -1,4 +1,3 @@
-import { TRANSACTIONS_SINCE } from '@meridian/core/wire/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, optionsOf } from '../cluster.testing.ts';
 import { add, inBank, msOf, numbersIn, put, transact } from './transactions.testing.ts';
@@ -99,17 +98,6 @@ describe('a transaction', () => {
         expect(await msOf(cluster, snapshot)).toBeLessThan(nextMs / 5);
       },
       { localReads: 'all' },
-    ));
-
-  it('is refused until all nodes can read its traces', () =>
-    inBank(
-      async (cluster) => {
-        expect(await codeOf(transact(cluster, 'us-1', [put('a', 1), put('b', 2)]))).toBe('UPGRADE_NOT_READY');
-      },
-      {},
-      (cluster) => {
-        cluster.member('eu-1').protocol = TRANSACTIONS_SINCE - 1;
-      },
     ));
 
   it('is finished by the others if its coordinator dies', () =>

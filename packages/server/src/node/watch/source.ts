@@ -4,7 +4,6 @@ import type { Namespace } from '@meridian/core/placement/namespace';
 import { type Place, placeBefore } from '@meridian/core/watch/place';
 import type { ResetReason } from '@meridian/core/watch/position';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { WATCH_SINCE } from '@meridian/core/wire/protocol';
 import { isReadable, plainLengthOf } from '@meridian/core/wire/stored-record';
 import type { Commit } from '../../ports/store.ts';
 import type { NodeContext } from '../context.ts';
@@ -105,10 +104,10 @@ export class WatchSource {
   }
 
   #ensureServing(request: PageRequest): Namespace {
-    const { catalog, store, localStore, lostKeys, upgrade } = this.#context;
+    const { catalog, store, localStore, lostKeys } = this.#context;
     const namespace = catalog.byId(request.namespace);
     if (store.id !== request.store || !localStore.isSurelyFilled()) throw notReady();
-    if (!namespace || namespace === 'dropped' || !upgrade.isRequired(WATCH_SINCE))
+    if (!namespace || namespace === 'dropped')
       throw new MeridianError('REPLICA_UNAVAILABLE', 'This store does not hold the namespace. Try again later.');
     for (const scope of request.keys.scopes) lostKeys.refuse(...rangeOf(request, scope));
     return namespace;

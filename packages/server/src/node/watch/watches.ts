@@ -1,6 +1,5 @@
 import type { WatchCall, WatchResult } from '@meridian/core/wire/calls';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { WATCH_SINCE } from '@meridian/core/wire/protocol';
 import type { Commit } from '../../ports/store.ts';
 import type { NodeContext } from '../context.ts';
 import type { WatchLimits } from '../limits.ts';
@@ -97,7 +96,6 @@ export class Watches implements WatchService {
   async open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
     const { cursors } = this.#watcherParts;
     const { cursor } = asked;
-    await this.#context.upgrade.ensureOn(WATCH_SINCE, 'Keys can be watched', options);
     await this.#parts.namespaces.find(namespace, options);
     const position =
       cursor && cursor !== 'now' ? cursors.open(cursor, cursors.tagOf(namespace, asked.scope)) : undefined;

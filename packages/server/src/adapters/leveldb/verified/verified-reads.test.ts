@@ -2,7 +2,7 @@ import { cp, mkdtemp, open as openFile, readdir, readFile, rm, writeFile } from 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RecordKey, Sequence, StoreName } from '@meridian/core/ids';
-import { LIVES_SINCE, MERGING_SINCE } from '@meridian/core/wire/protocol';
+import { LIVES_SINCE, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { SALVAGE_NOTE, type Store, type StoredRow, StoreFailedError, salvageIn } from '../../../ports/store.ts';
@@ -107,7 +107,7 @@ const WAYS: Readonly<Record<string, (store: Store) => Promise<void>>> = {
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'meridian-verified-'));
-  for (const version of [MERGING_SINCE, LIVES_SINCE]) {
+  for (const version of [PROTOCOL_VERSION_MIN, LIVES_SINCE]) {
     for (const text of [() => 'an old value', latest]) {
       const store = await open(join(folder, String(version)));
       await store.requireVersion(version);
@@ -123,7 +123,7 @@ afterEach(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-describe.each([MERGING_SINCE, LIVES_SINCE])('a store that requires protocol %i', (version) => {
+describe.each([PROTOCOL_VERSION_MIN, LIVES_SINCE])('a store that requires protocol %i', (version) => {
   it('gives the same rows in every way while it is intact', async () => {
     const store = await open(await copyOf(version));
     for (const read of Object.values(WAYS)) await read(store);
@@ -175,7 +175,9 @@ it('finds a wrong row in a table with right checksums, as a compaction just befo
 });
 
 it('writes rows as release 0.4.0 reads them until the upgrade is finished', async () => {
-  const level = new ClassicLevel<string, Buffer>(rowsIn(await copyOf(MERGING_SINCE)), { valueEncoding: 'buffer' });
+  const level = new ClassicLevel<string, Buffer>(rowsIn(await copyOf(PROTOCOL_VERSION_MIN)), {
+    valueEncoding: 'buffer',
+  });
   const value = (await level.get(`r${KEYS[1]}`)) as Buffer;
   await level.close();
   expect([value.readBigUInt64BE(), value.toString('utf8', 8)]).toEqual([401n, latest(KEYS[1] as RecordKey)]);

@@ -1,5 +1,4 @@
 import type { NodeName } from '@meridian/core/ids';
-import { LEASES_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../../context.ts';
 import { notedEpoch } from '../../store/layout-notes.ts';
 import type { KnownStores } from '../known-stores.ts';
@@ -29,13 +28,10 @@ export class LeaseView {
    * same hash. Returns `undefined` while this store may neither grant nor hold leases.
    */
   fingerprint(): string | undefined {
-    const { store, catalog, localStore, peers, upgrade, hashes } = this.#context;
+    const { store, catalog, localStore, peers, hashes } = this.#context;
     if (this.#suspensions > 0 || catalog.layout.isChanging || !localStore.isSurelyFilled()) return undefined;
     // Another process of this shared store may already have recorded a later layout or a newer store id than this one knows.
     if (store.shared && (notedEpoch(store) > catalog.layout.epoch || !this.#stores.areAsNoted)) return undefined;
-    // Allow no leases until the cluster's upgrade is finished, because proposers of earlier releases would not wait for lease holders.
-    // The check is needed because a namespace restored from a backup can have `localReads` set before then.
-    if (!upgrade.isOn(LEASES_SINCE)) return undefined;
     const others = [...peers.otherStores()].map(([name]) => this.#stores.idOf(name) ?? name);
     const ids = [store.id, ...others].sort((one, other) => (one < other ? -1 : 1));
     return hashes.text(`${catalog.layout.epoch} ${ids.join(' ')}`).toString(36);

@@ -1,10 +1,8 @@
-import { OWN_REQUEST_VERSIONS_OF_RELEASE } from '@meridian/core/coordination/paxos/applied-requests';
 import type { Member, Members } from '@meridian/core/coordination/paxos/messages';
 import type { Attempt, Proposer } from '@meridian/core/coordination/paxos/operation';
 import type { StoreId, StoreName } from '@meridian/core/ids';
 import type { Replica } from '@meridian/core/placement/by-distance';
 import { isEnough, type Quorum } from '@meridian/core/placement/quorum';
-import { EDITS_SINCE } from '@meridian/core/wire/protocol';
 import type { NodeContext } from '../../context.ts';
 import { quorumUnavailable, whyMissing } from '../../errors.ts';
 import type { Hop } from '../../service/key-values.ts';
@@ -66,13 +64,11 @@ export class ReplicaSet {
 
   get proposer(): Proposer {
     const { id } = this.#identity;
-    const keptVersions = this.#context.upgrade.isOn(EDITS_SINCE) ? undefined : OWN_REQUEST_VERSIONS_OF_RELEASE;
-    if (this.#proposer?.id !== id || this.#proposer.keptVersions !== keptVersions)
+    if (this.#proposer?.id !== id)
       this.#proposer = {
         id,
         quorum: this.quorum,
         packing: this.#context.packer.atOnce,
-        keptVersions,
         fateOf: this.#identity.fates.of,
       };
     return this.#proposer;

@@ -1,0 +1,49 @@
+import { connect } from 'node:net';
+import type { SpokenVersions } from '../../ports/transport.ts';
+import type { PeerTls } from '../tls/peer-tls.ts';
+import type { TcpPeer } from './dialer.ts';
+import { askingHandshake, type HandshakeSelf } from './handshake.ts';
+import { noFigures } from './metrics.ts';
+import { type ConnectionParts, PeerConnection } from './peer-connection.ts';
+
+/** The start of a node waits this long for a peer that does not answer. It leaves time for TLS with the farthest region. */
+const ANSWER_MS_MAX = 2_000;
+
+/**
+ * Asks the node at an address which protocol versions it speaks, over a connection that ends with the answer. Pass `tls` if it is required.
+ * Resolves with `undefined` if no node of this cluster answers in time.
+ */
+export function askVersions(
+  address: TcpPeer,
+  self: HandshakeSelf,
+  { clock, limits }: Pick<ConnectionParts, 'clock' | 'limits'>,
+  tls: PeerTls | undefined,
+): Promise<SpokenVersions | undefined> {
+  return new Promise((resolve) => {
+    const { node, host, port } = address;
+    const handshake = askingHandshake(self, node, resolve);
+    const socket = tls
+      ? tls.connect(address, {
+          onSecure: () => connection.sendFrame(handshake.opening),
+          onFailure: (reason) => connection.close(reason),
+        })
+      : connect({ host, port });
+    const never = (): void => {};
+    const connection = new PeerConnection(socket, `${host}:${port}`, handshake, {
+      clock,
+      limits: { ...limits, handshakeMs: ANSWER_MS_MAX },
+      figures: noFigures(),
+      isFar: () => false,
+      owner: {
+        onClosed: () => resolve(undefined),
+        onClaimed: never,
+        onProved: never,
+        onTlsNeeded: never,
+        onPartialMessage: never,
+        onMessage: never,
+        onTooLarge: never,
+      },
+    });
+    if (!tls) connection.sendFrame(handshake.opening);
+  });
+}

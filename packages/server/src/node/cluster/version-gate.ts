@@ -1,0 +1,110 @@
+import type { NodeName } from '@meridian/core/ids';
+import { announcedVersions, EXTRA, extraOf } from '@meridian/core/wire/extra-fields';
+import { GREETING, type Message, PING } from '@meridian/core/wire/messages';
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import type { Log } from '../../ports/log.ts';
+import type { Refusal, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
+
+const UNFINISHED: Refusal = {
+  reason:
+    'its upgrade to 0.4.0 is not finished. Run 0.4.0 on all nodes, this one last, and then "meridian upgrade finish"',
+  isStranger: false,
+  isOfSettings: true,
+};
+
+/** A node of 0.4.0 that is connected, but not admitted. */
+interface Waiting {
+  greeting?: Message;
+  isRefused?: true;
+}
+
+/**
+ * A transport that keeps out nodes of release 0.4.0 whose own upgrade is not finished. Such a node can still go back to 0.3.0, or pass
+ * records on to a node of that release, which cannot read what this one writes. And one ping of this node would make it finish that upgrade,
+ * although no operator has decided so.
+ *
+ * The handshake does not tell such a node from one of a new cluster. Its pings do, and it sends one at once. So a node of 0.4.0 counts as
+ * connected only after a ping that shows it to be ready. Until then, nothing is sent to it, and only its greeting is kept.
+ */
+export class VersionGate implements Transport {
+  readonly #inner: Transport;
+  readonly #log: Log;
+  readonly #waiting = new Map<NodeName, Waiting>();
+
+  constructor(inner: Transport, log: Log) {
+    this.#inner = inner;
+    this.#log = log;
+  }
+
+  start(handler: TransportHandler): Promise<void> {
+    return this.#inner.start({
+      onUp: (node, version) => {
+        if (version === PROTOCOL_VERSION_MIN && version < this.newestVersion) this.#waiting.set(node, {});
+        else handler.onUp(node, version);
+      },
+      onDown: (node, reason) => {
+        const waiting = this.#waiting.get(node);
+        this.#waiting.delete(node);
+        if (!waiting) handler.onDown(node, reason);
+        else if (waiting.isRefused) handler.onRefused?.(node, undefined);
+      },
+      onRefused: (node, refusal) => handler.onRefused?.(node, refusal),
+      onPartialMessage: (from) => {
+        if (!this.#waiting.has(from)) handler.onPartialMessage?.(from);
+      },
+      onMessage: (from, message) => {
+        const waiting = this.#waiting.get(from);
+        if (!waiting) handler.onMessage(from, message);
+        else if (message[0] === GREETING) waiting.greeting = message;
+        else if (message[0] === PING) this.#judge(from, waiting, message, handler);
+      },
+    });
+  }
+
+  #judge(node: NodeName, waiting: Waiting, ping: Message, handler: TransportHandler): void {
+    const [, madeBy = 0, needed = 0] = extraOf(ping, EXTRA.versions, announcedVersions) ?? [];
+    if (Math.max(madeBy, needed) >= PROTOCOL_VERSION_MIN) {
+      this.#waiting.delete(node);
+      if (waiting.isRefused) handler.onRefused?.(node, undefined);
+      handler.onUp(node, PROTOCOL_VERSION_MIN);
+      if (waiting.greeting) handler.onMessage(node, waiting.greeting);
+      handler.onMessage(node, ping);
+    } else if (!waiting.isRefused) {
+      waiting.isRefused = true;
+      this.#log.warn({ peer: node }, `refused a peer: ${UNFINISHED.reason}`);
+      handler.onRefused?.(node, UNFINISHED);
+    }
+  }
+
+  send(to: NodeName, message: Message): boolean {
+    return !this.#waiting.has(to) && this.#inner.send(to, message);
+  }
+
+  isUp(node: NodeName): boolean {
+    return !this.#waiting.has(node) && this.#inner.isUp(node);
+  }
+
+  get newestVersion(): number {
+    return this.#inner.newestVersion;
+  }
+
+  stop(): Promise<void> {
+    return this.#inner.stop();
+  }
+
+  follow(nodes: readonly TransportNode[]): void {
+    this.#inner.follow(nodes);
+  }
+
+  requireVersion(version: number): void {
+    this.#inner.requireVersion(version);
+  }
+
+  askVersions(): ReturnType<Transport['askVersions']> {
+    return this.#inner.askVersions();
+  }
+
+  bufferedBytes(node: NodeName): number {
+    return this.#inner.bufferedBytes(node);
+  }
+}
