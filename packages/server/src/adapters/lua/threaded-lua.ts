@@ -12,6 +12,9 @@ import { ShortRuns } from './short-runs.ts';
  * the script's commands up to the first wrong guess, and the script is replayed from its start with the real replies. A replay takes some
  * microseconds, and one message carries a batch of runs from many clients. A script that turns out to be long moves to a dedicated thread,
  * which does block for each reply.
+ *
+ * Both pay. For a script of two writes (`make duel ONLY=redis-script`), the node takes 1.27 times the processor time if it replays without
+ * guesses, and 2.4 times if it has only dedicated threads.
  */
 export class ThreadedLua implements ScriptEngine {
   readonly #short = new ShortRuns();
