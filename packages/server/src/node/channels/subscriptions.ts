@@ -48,17 +48,19 @@ export class Subscriptions {
     const subscriber =
       this.#subscribers.get(sink) ?? new Subscriber(sink, options, { figures: this.figures, onEnd: this.#onEnd });
     const { subscriptionsMax, ownSubscriptionsMax } = CHANNEL_LIMITS;
-    if (this.figures.subscriptions >= subscriptionsMax || subscriber.groups.size >= ownSubscriptionsMax)
+    if (subscriber.groups.size >= ownSubscriptionsMax)
       throw new MeridianError(
         'RATE_LIMITED',
-        `A connection may have ${ownSubscriptionsMax} subscriptions, and a node ${subscriptionsMax}. End some, or use another node.`,
+        `A connection may have ${ownSubscriptionsMax} subscriptions. End some, or use another connection.`,
       );
+    if (this.figures.subscriptions >= subscriptionsMax) this.#makeRoomFor(id, subscriber);
     const topics = this.#topics.get(id) ?? new Topics(id, name);
     const group = topics.groupOf(topic);
     this.#topics.set(id, topics);
     this.#topicsOf.set(group, topics);
     this.#subscribers.set(sink, subscriber);
     subscriber.join(group);
+    topics.note(subscriber, 1);
     this.figures.subscriptions += 1;
     return {
       close: () => {
@@ -66,6 +68,26 @@ export class Subscriptions {
         this.#leave(subscriber, group);
       },
     };
+  }
+
+  /**
+   * One namespace may take all subscriptions of the node, but has to give them up to others that have fewer. Redis's protocol cannot tell a
+   * client that one of its subscriptions has ended, so a whole connection goes.
+   * @throws RATE_LIMITED
+   */
+  #makeRoomFor(namespace: NamespaceId, asking: Subscriber): void {
+    const full = new MeridianError(
+      'RATE_LIMITED',
+      `This node has ${CHANNEL_LIMITS.subscriptionsMax} subscriptions, which is its limit, and this namespace has its share of them. End some, or use another node.`,
+    );
+    const largest = [...this.#topics.values()].reduce((one, other) =>
+      other.subscriptions > one.subscriptions ? other : one,
+    );
+    // With a lead of one, two namespaces would take the last place from each other for ever.
+    if (largest.subscriptions <= (this.#topics.get(namespace)?.subscriptions ?? 0) + 1) throw full;
+    const loser = largest.largestSubscriber;
+    if (loser === asking) throw full;
+    loser.fail(full);
   }
 
   readonly #onEnd = (subscriber: Subscriber): void => {
@@ -76,10 +98,10 @@ export class Subscriptions {
     if (!subscriber.leave(group)) return;
     this.figures.subscriptions -= 1;
     if (subscriber.groups.size === 0) this.#subscribers.delete(subscriber.sink);
-    if (group.members.size > 0) return;
     const topics = this.#topicsOf.get(group) as Topics;
-    topics.remove(group);
-    if (topics.isEmpty) this.#topics.delete(topics.id);
+    topics.note(subscriber, -1);
+    if (group.members.size === 0) topics.remove(group);
+    if (topics.subscriptions === 0) this.#topics.delete(topics.id);
   }
 
   /** How many subscriptions get the messages of a channel. */

@@ -2,7 +2,7 @@ import type { NamespaceId } from '@meridian/core/ids';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { CHANNEL_LIMITS } from '../limits.ts';
 import type { Channel, CountRequest, Pattern, Topic } from '../service/channels.ts';
-import type { Group } from './subscriber.ts';
+import type { Group, Subscriber } from './subscriber.ts';
 
 /** Each pattern counts as at least this many bytes towards the limit, because a shorter pattern is no cheaper to match. */
 const PATTERN_BYTES_MIN = 32;
@@ -17,14 +17,30 @@ export class Topics {
     pattern: new Map(),
   };
   #patternBytes = 0;
+  #subscriptions = 0;
+  /** How many of the subscriptions each subscriber has. */
+  readonly #held = new Map<Subscriber, number>();
 
   constructor(id: NamespaceId, name: string) {
     this.id = id;
     this.name = name;
   }
 
-  get isEmpty(): boolean {
-    return Object.values(this.#groups).every(({ size }) => size === 0);
+  get subscriptions(): number {
+    return this.#subscriptions;
+  }
+
+  /** The subscriber with most subscriptions here. Of several, it is the latest. */
+  get largestSubscriber(): Subscriber {
+    return [...this.#held].reduce((one, other) => (other[1] >= one[1] ? other : one))[0];
+  }
+
+  /** Notes that a subscriber has joined or left a group. */
+  note(subscriber: Subscriber, change: 1 | -1): void {
+    const held = (this.#held.get(subscriber) ?? 0) + change;
+    if (held > 0) this.#held.set(subscriber, held);
+    else this.#held.delete(subscriber);
+    this.#subscriptions += change;
   }
 
   all(): readonly Group[] {
