@@ -93,8 +93,8 @@ describe('commands on large values', () => {
   const LARGE = 100 * KIB;
 
   it.each([
-    ['SETRANGE', (key: string) => ['SETRANGE', key, String(LARGE - 1), 'x']],
-    ['APPEND', (key: string) => ['APPEND', key, '']],
+    ['SETRANGE', (key: string) => ['SETRANGE', `new-${key}`, String(LARGE / 4 - 1), 'x']],
+    ['a change that only reads', (key: string) => ['SETRANGE', key, '0', '']],
     ['RENAME', (key: string) => ['RENAME', key, `new-${key}`]],
     ['SET', (key: string) => ['SET', key, 'x'.repeat(LARGE)]],
   ])('wait for memory, of all connections together, while others go on: %s', async (_name, commandOn) => {
@@ -109,7 +109,7 @@ describe('commands on large values', () => {
     const releasing = setInterval(release, 1);
     const replies = [...(await firsts), ...(await seconds)];
     clearInterval(releasing);
-    expect(replies.filter((reply) => reply !== '+OK' && reply !== LARGE)).toEqual([]);
+    expect(replies.filter((reply) => reply !== '+OK' && typeof reply !== 'number')).toEqual([]);
     expect(server.door.memory.has(limits.workingBytesMax)).toBe(true);
   });
 
@@ -120,6 +120,19 @@ describe('commands on large values', () => {
     holdWrites(service);
     const replies = await client.pipeline('MULTI', ...times(6, () => 'GET a'), 'SET never 1', 'EXEC');
     expect(replies.at(-1)).toBe('closed');
+  });
+
+  it('count all copies of what they make, in a transaction that goes key by key', async () => {
+    const { connect, service, server } = await openResp({ limits });
+    const [client, { begun, release }] = [connect(), holdWrites(service)];
+    const making = times(3, (at) => `SETRANGE map${at} ${LARGE / 2 - 1} x`);
+    const replies = client.pipeline('MULTI', ...making, 'DBSIZE', 'EXEC');
+    for (let count = 1; count <= making.length; count++) {
+      await expect.poll(() => begun.length).toBe(count);
+      expect(server.door.memory.has(limits.workingBytesMax - 2 * LARGE + 1)).toBe(false);
+      release();
+    }
+    expect((await replies).at(-1)).toEqual([...times(3, () => LARGE / 2), 3]);
   });
 
   it('end a step as soon as it has made more than it may write', async () => {
