@@ -281,6 +281,11 @@ export class JudgedRequest implements Listener {
         choices = choices.flatMap((choice) => moments.map((one) => new Map(choice).set(key, one)));
     }
     const plays = choices.map((choice) => this.#play(choice, reply));
+    if (
+      reply === '-CONDITION_FAILED' &&
+      [...this.#contacts].some(([key, one]) => mayMissVersion(one, plays[0]?.drafts.get(key)))
+    )
+      return;
     const fitting = plays.filter((play) => matches(play.reply, reply));
     const { history } = this.#contact(this.operation.keys[0] as string);
     const answers = `answers ${describeReply(reply)} to "${this.operation.text}" at ${this.route.member.name}`;
@@ -316,6 +321,16 @@ function namesAnotherSpelling(step: Step, { siblings }: VersionedRecord): boolea
       body &&
       Buffer.from(body).toString() !== seen?.spelling &&
       describe(fromBody({ body, contentType })) === describe(named),
+  );
+}
+
+/** A delete of one version of an object is refused if the store cannot find it. That needs other writes than the client has read. */
+function mayMissVersion(contact: Contact, draft: Draft | undefined): boolean {
+  const [step] = draft?.steps ?? [];
+  const seen = step?.kind === 'delete' && typeof step.context === 'object' ? step.context : undefined;
+  if (seen?.version === undefined || committed(contact).length > 0) return false;
+  return contact.glimpses.some(
+    ({ vector }) => seenIn(contact.history, vector).facts.symmetricDifference(seen.past!).size > 0,
   );
 }
 

@@ -141,8 +141,8 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'one-version-replaces-all': bug(
     'a write with the context of one version keeps the others',
     `${CORE}/changes/record-writer.ts`,
-    'this.#replace(context, first, notes, folded);',
-    'this.#replace(context, first, notes, []);',
+    'ofOthers, folded);',
+    'ofOthers, []);',
     7,
   ),
   'winner-written-out-first': bug(

@@ -100,14 +100,18 @@ export function keepContextsOf(
 ): void {
   const where = describeVector(vector);
   for (const [at, whole] of history.shownIn(vector, nowMs).entries()) {
-    const { value, base, changes } = whole;
+    const { value, base, changes, version } = whole;
     const own = values[at]?.context;
     if (!own) continue;
     const { shownAs } = contextIn(history.key, own);
     const isNamed = shownAs !== undefined && shownAs !== BY_DOT;
     const seen = isNamed
       ? { facts: new Set<never>(), named: value, spelling: Buffer.from(values[at]!.body).toString() }
-      : { facts: shownAs ? seenIn(history, vector).facts : new Set([...(base ? [base] : []), ...changes]), own: base };
+      : {
+          facts: shownAs ? seenIn(history, vector).facts : new Set([...(base ? [base] : []), ...changes]),
+          own: base,
+          version,
+        };
     keepContext(history, {
       token: own,
       seen,

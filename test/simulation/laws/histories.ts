@@ -28,6 +28,8 @@ export const WORKLOADS = {
   meanwhile: { actions: 'add add reset merge merge remove read save heal', first: 'add' },
   entries: { actions: 'create create create add read save send heal', first: 'create', type: 'hash' },
   nested: { actions: 'merge merge add remove clear read save update send heal', first: 'put', isNested: true },
+  versions: { actions: 'clash clash merge remove add read read save save send send heal', first: 'put' },
+  inner: { actions: 'clash clash merge clear add read read save save send send heal', first: 'put', isNested: true },
   wide: { actions: 'add add read save drain send heal', first: 'widen' },
   rounds: { actions: 'add round round merge heal', first: 'put' },
   lives: { actions: 'put put create merge add touch delete delete wait wait send send heal', hasTtls: true },
@@ -63,6 +65,8 @@ export interface Step {
   /** Chooses between two forms of an action. */
   readonly isUsual: boolean;
   readonly asksRefusal: boolean;
+  /** Which of several values a client takes. The first is the winner. */
+  readonly rank: number;
 }
 
 export interface History {
@@ -91,6 +95,7 @@ export function historyOf(seed: number): History {
     waitMs: random.pick([600, 1_500]),
     isUsual: random.below(3) > 0,
     asksRefusal: random.below(5) === 0,
+    rank: random.pick([0, 0, 0, 1, 1, 2]),
   });
   const add = (...step: Parameters<typeof stepOf>) => steps.push(stepOf(...step));
 
@@ -102,6 +107,11 @@ export function historyOf(seed: number): History {
     else if (action === 'round') {
       for (const each of [0, 1]) steps.push({ ...stepOf('update', each), isUsual: true });
       add('heal');
+    } else if (action === 'clash') {
+      // Two replicas write one field, and a client reads the conflict at one of them.
+      const { to, field } = stepOf(action, at);
+      for (const each of [at, to]) steps.push({ ...stepOf(random.pick(['merge', 'merge', 'update']), each), field });
+      steps.push({ ...stepOf('send', at), to }, stepOf('read', to));
     } else add(action, at);
     if (setting === 'removal' && ['delete', 'drain', 'wait'].includes(action) && random.chance(0.6))
       for (const one of ['heal', 'collect', 'collect']) add(one);

@@ -21,6 +21,7 @@ interface Held extends Value {
   readonly context: Context;
   readonly saw: ReadonlySet<Write>;
   readonly isPart: boolean;
+  readonly isOfLoser: boolean;
   readonly own?: Write;
 }
 
@@ -148,12 +149,13 @@ export class HistoryRun {
     });
   }
 
-  #read({ at, client, isUsual }: Step): void {
-    const [winner, second] = this.#view(at).values;
-    const isPart = isUsual && second !== undefined;
-    const context = this.#replicas[at]!.context(isPart);
-    this.#clients[client] = winner && { ...winner, isPart, saw: this.#known(at), context };
-    this.#tell(`at ${at}: client ${client} reads ${brief(winner?.body)}${isPart ? ' with its valueContext' : ''}`);
+  #read({ at, client, isUsual, rank }: Step): void {
+    const { values } = this.#view(at);
+    const isPart = isUsual && values.length > 1;
+    const taken = isPart ? Math.min(rank, values.length - 1) : 0;
+    const [value, context] = [values[taken], this.#replicas[at]!.context(isPart ? taken : undefined)];
+    this.#clients[client] = value && { ...value, isPart, isOfLoser: taken > 0, saw: this.#known(at), context };
+    this.#tell(`at ${at}: client ${client} reads ${brief(value?.body)}${isPart ? ' with its valueContext' : ''}`);
   }
 
   /** Writes back what the client has read or last saved, with one field changed. */
@@ -161,11 +163,11 @@ export class HistoryRun {
     const [held, replica] = [this.#clients[client], this.#replicas[at]!];
     // A node first fetches the client's last write.
     if (!held || held.endMs <= replica.nowMs() || (held.own && !this.#has[at]!.has(held.own))) return;
-    const { saw, endMs, isPart, context } = held;
+    const { saw, endMs, isPart, isOfLoser, context } = held;
     const body = { ...held.body, [field]: value };
     const name = `client ${client} saves ${brief(body)}${asksRefusal ? ' unless that is a conflict' : ''}`;
     const own = this.#write(at, name, this.#overwrite(body, endMs, context, asksRefusal), {
-      ...{ isWhole: true, creates: true, isPart, body, saw, endMs },
+      ...{ isWhole: true, creates: true, isPart, isOfLoser, body, saw, endMs },
       facts: held.body[field] === value ? [] : [{ field, value }],
       replaces: (fact) => !holds(body, fact) && (!isPart || holds(held.body, fact)),
     });
@@ -201,6 +203,7 @@ export class HistoryRun {
     const write: Write = {
       ...{ name: `"${name}"`, timeMs: replica.nowMs(), saw: this.#known(at), met, before, facts: [], endMs },
       ...about,
+      remakesInner: makesInner && [...met].some(({ sets = [] }) => sets.length > 1),
       replaces: (fact) => makesInner || (about.replaces?.(fact) ?? false),
     };
     this.#has[at] = new Set([...met, write]);

@@ -59,8 +59,12 @@ export interface Write {
   readonly isWhole?: boolean;
   /** It has the context of one of several values. */
   readonly isPart?: boolean;
+  /** That value was not the winner. */
+  readonly isOfLoser?: boolean;
   /** It increments more often than an object with many counters remembers. */
   readonly isBurst?: boolean;
+  /** It has to make the inner object anew, which somebody had removed. */
+  readonly remakesInner?: boolean | undefined;
   readonly deletes?: boolean;
   readonly setsEnd?: boolean;
   /** It would create a key that is absent. */
@@ -112,17 +116,30 @@ export class Judge {
     const { values } = this.#view;
     for (const { body, endMs } of values) {
       const held = this.#facts.filter((fact) => holds(body, fact));
+      if (typeof body !== 'object') yield ['once', 'nobody wrote this instead of an object'];
       if (Number(body.n ?? 0) !== held.reduce((sum, { by = 0 }) => sum + by, 0))
         yield ['once', 'the sum is not one of increments'];
       for (const field of FIELDS)
-        if (field in body && !held.some((fact) => fact.field === field)) yield ['once', `nobody wrote this ${field}`];
+        if (body[field] !== undefined && !held.some((fact) => fact.field === field))
+          yield ['once', `nobody wrote this ${field}`];
       if (this.#former.size > 0 && !this.#present.some((write) => write.endMs === endMs))
         yield ['gone', 'no writer of this key was told that end'];
     }
     // A conflict in a field lists an object once for each party, so values are counted only while there is none.
-    if (values.every(({ conflicts }) => conflicts.length === 0) && values.length > this.#writes.length)
+    if (values.every(({ conflicts }) => conflicts.length === 0) && values.length > this.#valuesMax())
       yield ['few', `${this.#writes.length} writes have left ${values.length} values`];
     for (const fact of this.#facts) yield* this.#complaintsAbout(fact);
+  }
+
+  /** Two replicas that each turn the versions of one conflict into values, without knowing of the other, leave those versions twice. */
+  #valuesMax(): number {
+    const splitting = this.#wholes.filter(
+      ({ isPart, before }) => isPart && before.values.some(({ conflicts }) => conflicts.length > 0),
+    );
+    const repeating = splitting.filter((one, at) =>
+      splitting.slice(0, at).some((other) => !one.met.has(other) && !other.met.has(one)),
+    );
+    return repeating.reduce((sum, { before }) => sum + before.values.length - 1, this.#writes.length);
   }
 
   *#complaintsAbout(fact: WrittenFact): Generator<readonly [Law, string]> {
@@ -182,6 +199,8 @@ export class Judge {
   /** Whether there is one line of whole values, so that it is clear which fields the winner must have. */
   #isOrderly(): boolean {
     if (this.#workload.repeats || this.#workload.hasTtls || this.#deletes.length > 0) return false;
+    // Who writes a loser back makes it the winner, which lacks what the former one had won.
+    if (this.#wholes.some(({ isOfLoser }) => isOfLoser)) return false;
     // If a replica lacks the value that a client replaces, timestamps may decide between the two.
     if (this.#clocks.skewMs > 0 && this.#wholes.some(({ saw, met }) => !saw.isSubsetOf(met))) return false;
     const ofAllFields = this.#writes.filter(({ isWhole, sets = [] }) => isWhole || sets.length > 1);
@@ -189,8 +208,11 @@ export class Judge {
   }
 
   #hasRival(of: Write, field: string): boolean {
-    const competes = ({ sets, isWhole, body, facts }: Write) =>
-      sets?.includes(field) || (isWhole && !body) || (facts[0]?.field === field && !of.facts[0]?.by);
+    const competes = ({ sets, isWhole, body, facts, remakesInner }: Write) =>
+      sets?.includes(field) ||
+      (remakesInner && of.isWhole) ||
+      (isWhole && !body) ||
+      (facts[0]?.field === field && !of.facts[0]?.by);
     return this.#writes.some((one) => areConcurrent(one, of) && competes(one));
   }
 

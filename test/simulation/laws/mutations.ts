@@ -24,7 +24,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'changes/write-notes.ts',
     'former.lastMs + 1',
     '0',
-    6,
+    2,
   ),
   'notes-wait-for-own-upgrade': bug(
     'a record with notes gets notes, also at a node that has not heard of the upgrade',
@@ -37,19 +37,27 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'objects/shown-object.ts',
     'firstUnseen(change, seen)?.was',
     'change.was',
+    11,
   ),
   'field-set-back-is-left-alone': bug(
     'a put that sets its own earlier change back has not left the field alone',
     'changes/write-notes.ts',
     'unseen.filter(isDisputed)',
     '[]',
-    12,
   ),
   'other-values-get-new-dots': bug(
     'the values that a write keeps also keep their dots',
     'changes/other-values.ts',
     'isSaved && value.sources.length > 0',
     'false',
+    2,
+  ),
+  'any-version-is-replaced': bug(
+    'a store that cannot find the version that a client has read keeps all',
+    'changes/other-values.ts',
+    'vector) ? [] : undefined',
+    'vector) ? [] : []',
+    6,
   ),
   'early-marks-ignored': bug(
     'a write replaces the increments that its client has read in another region',
@@ -62,6 +70,6 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'changes/record-writer.ts',
     'const isUnknown = ',
     'const isUnknown = value.body && ',
-    2,
+    3,
   ),
 };

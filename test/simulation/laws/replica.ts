@@ -46,10 +46,11 @@ export class Replica {
     return [...hiddenValues(new ShownKey(record, this.#showing)), ...record.ledger.map(({ sibling }) => sibling)];
   }
 
-  context(isOfWinner: boolean): Context {
-    return isOfWinner
-      ? contextOfValue(this.record!, this.values()[0]!, NO_PACKING.unpack, this.isUpgraded)
-      : contextOfAll(this.record);
+  /** The context of the value with this rank, or of the whole key. */
+  context(rank: number | undefined): Context {
+    return rank === undefined
+      ? contextOfAll(this.record)
+      : contextOfValue(this.record!, this.values()[rank]!, NO_PACKING.unpack, this.isUpgraded);
   }
 
   /** The context in the answer to this store's last write. */

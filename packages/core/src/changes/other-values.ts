@@ -2,9 +2,10 @@
 // save what those changes did to the others.
 
 import { BY_DOT, type Context } from '../causality/context.ts';
-import { sameDot } from '../causality/dot.ts';
+import { type Dot, sameDot } from '../causality/dot.ts';
 import { type Sibling, withChanges } from '../causality/record.ts';
-import { covers } from '../causality/version-vector.ts';
+import { covers, descends, type VersionVector } from '../causality/version-vector.ts';
+import { isObject } from '../edits/json-members.ts';
 import { releasedCollectionOf } from '../objects/object-types.ts';
 import { KEY_PATH, type Path } from '../objects/paths.ts';
 import { isPlain } from '../released/sibling-kinds.ts';
@@ -13,7 +14,8 @@ import { ShownKey, type ShownValue } from '../shown/shown-key.ts';
 import { ownVersionOf, versionsOf, type WholeValue } from '../shown/whole-values.ts';
 import { typeOfValue } from '../wire/packed-value.ts';
 import { changesIn } from './change-table.ts';
-import { byPath, type RecordChange } from './record-change.ts';
+import { standingCounts } from './counts.ts';
+import { byPath, type FieldChange, type RecordChange } from './record-change.ts';
 import { seenTotalOf } from './seen-counts.ts';
 
 /** A stored value that keeps its dot, and what it holds from now on. */
@@ -28,6 +30,8 @@ export interface OtherValues {
   readonly context: Context | undefined;
   /** Whether the key still shows the value that the client means to replace. */
   readonly isFound: boolean;
+  /** Whether the store cannot tell which version of that value the client means, so that all stay. */
+  readonly isInDoubt?: boolean;
   readonly folded: readonly Folded[];
   /** The values that get new dots, the winner first. */
   readonly rewritten: readonly WholeValue[];
@@ -59,24 +63,19 @@ export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFo
 /** For a write whose context is `BY_DOT`. It replaces the changes that the client has seen, and the others stay on top of all values. */
 export function othersByDot(present: ShownKey, context: Context, isPut: boolean): OtherValues {
   const key = withoutUnseenRivals(present, context);
-  const { record, showing } = key;
-  const seenChanges = record.changes?.filter(({ dot, kind }) => kind !== 'field' || covers(context.vector, dot));
-  const asRead = new ShownKey(withChanges(record, seenChanges), showing);
-
   const matching = key.values.filter(({ dot, object, sources }) =>
     context.own ? sameDot(dot, context.own) : object && sources.length === 0,
   );
-  const named = matching.length === 1 ? matching[0] : undefined;
-  // The conflicts in fields that the client has seen end with their changes, so their losers become values.
-  const seenLosers = asRead.values.flatMap((one) => (named && sameDot(one.dot, named.dot) ? losersOf(one) : []));
-  const losers = named ? losersOf(named).filter(({ writer }) => seenLosers.some((one) => one.writer === writer)) : [];
+  const found = matching.length === 1 ? matching[0] : undefined;
+  const versions = found && otherVersions(present, key, found, context);
+  const named = versions && found;
 
-  const replaced = changesIn(record.changes?.pages ?? []).filter(
+  const replaced = changesIn(key.record.changes?.pages ?? []).filter(
     ({ dot, kind }) => (kind === 'field' || kind === 'count') && covers(context.vector, dot),
   );
   const isUntouched = (value: ShownValue): boolean =>
     !replaced.some(({ path }) => path.slice(0, 1) === rootOfChanges(key, value));
-  const saved = [...key.values.filter(isUntouched), ...(named && (isPut || losers.length > 0) ? [named] : [])];
+  const saved = [...key.values.filter(isUntouched), ...(named && (isPut || versions.length > 0) ? [named] : [])];
   // A value that only unseen changes make stays by itself.
   const others = key.values.filter(
     (one) => one !== named && (one.sources.length > 0 || !isUntouched(one) || covers(context.vector, one.dot)),
@@ -85,8 +84,9 @@ export function othersByDot(present: ShownKey, context: Context, isPut: boolean)
   return {
     context,
     isFound: named !== undefined,
+    isInDoubt: found !== named,
     folded: kept.map(foldedOf),
-    rewritten: [...losers, ...others.filter((value) => !kept.includes(value)).flatMap(versionsOf)],
+    rewritten: [...(versions ?? []), ...others.filter((value) => !kept.includes(value)).flatMap(versionsOf)],
   };
 }
 
@@ -117,19 +117,74 @@ function foldedOf(value: ShownValue): Folded {
   return { sibling, shown: ownVersionOf(value), hasChanges: value.object !== undefined || value.body !== sibling.body };
 }
 
-function losersOf(value: ShownValue): readonly WholeValue[] {
-  return versionsOf(value).slice(1);
+/**
+ * The versions of `value` that the client has read beside its own. Their conflicts end with the changes that the write replaces, so they
+ * become values. It is `undefined` if the store cannot find the client's version: what wins here may be what had lost where the client read.
+ */
+function otherVersions(
+  present: ShownKey,
+  key: ShownKey,
+  value: ShownValue,
+  { vector, version }: Context,
+): readonly WholeValue[] | undefined {
+  if (version === undefined) return [];
+  const { record, showing } = key;
+  const seenChanges = record.changes?.filter(({ dot, kind }) => kind !== 'field' || covers(vector, dot));
+  const read = versionsIn(new ShownKey(withChanges(record, seenChanges), showing), value).flatMap(
+    (one) => one.version ?? [],
+  );
+  const own = read.find(({ digest }) => digest === version);
+  const all = versionsOf(value);
+  if (own?.loser !== undefined) return all.filter((one) => one.version?.loser !== own.loser);
+  if (own) return all.slice(1).filter((one) => read.some(({ loser }) => loser === one.version?.loser));
+  return isSettled(present, key, value, vector) ? [] : undefined;
+}
+
+/**
+ * Whether edits that knew all versions of `value` have made one of them. A conflict also ends if a put, a delete or a removal takes
+ * only one of the rivals. What shows then may be a version that the client has not chosen.
+ */
+function isSettled(present: ShownKey, key: ShownKey, value: ShownValue, read: VersionVector): boolean {
+  const { vector, siblings } = key.record;
+  if (!descends(vector, read) || siblings.some(({ dot }) => !covers(read, dot)) || value.sources[0]?.notes?.foldedMs)
+    return false;
+  const isSeen = ({ dot }: RecordChange): boolean => covers(read, dot);
+  const isSeenValue = (one: RecordChange): boolean =>
+    one.kind === 'field' && isSeen(one) && !!one.value && !isObject(one.value);
+  const seen = [...byPath(changesIn(key.parts.table.pagesOfFields()))].flatMap((group) => [
+    ...group.filter(isSeenValue),
+    ...standingCounts(group),
+  ]);
+  const edits = changesIn(present.parts.table.pagesOfFields()).filter((one) => one.kind === 'field' && !isSeen(one));
+  return versionsIn(present, value).length === 1 && !hasWithin(seen, edits) && !hasWithin(edits, seen);
+}
+
+/** Whether one of `inner` is at or below the path of one of `outer`. Both are sorted by path. */
+function hasWithin(inner: readonly RecordChange[], outer: readonly RecordChange[]): boolean {
+  let at = 0;
+  return outer.some(({ path }) => {
+    while (at < inner.length && (inner[at] as RecordChange).path < path) at++;
+    return inner[at]?.path.startsWith(path);
+  });
+}
+
+function versionsIn(key: ShownKey, value: ShownValue): readonly WholeValue[] {
+  return key.values.filter(({ dot }) => sameDot(dot, value.dot)).flatMap(versionsOf);
 }
 
 /**
  * The key without the increments that the client has not seen, and without new rivals of the changes that it has seen. Other unseen changes
- * stay, because what they have replaced is no longer known.
+ * stay, because what they have replaced is no longer known. So does a rival that alone hides the field of a stored value, which may be blanked.
  */
 function withoutUnseenRivals({ record, parts, showing }: ShownKey, context: Context): ShownKey {
   const isSeen = ({ dot }: RecordChange): boolean => covers(context.vector, dot);
   const unseen = [...byPath(changesIn(parts.table.pages))].flatMap((group) => {
-    const hasSeenField = group.some((one) => one.kind === 'field' && isSeen(one));
-    return group.filter((one) => !isSeen(one) && (one.kind === 'count' || (one.kind === 'field' && hasSeenField)));
+    const seen = group.filter((one): one is FieldChange => one.kind === 'field' && isSeen(one));
+    const isHidden = (value: Dot): boolean =>
+      seen.some(({ over }) => over.some((dot) => sameDot(dot, value))) ||
+      !record.siblings.some(({ dot }) => sameDot(dot, value));
+    const isRival = (one: RecordChange): boolean => one.kind === 'field' && seen.length > 0 && one.over.every(isHidden);
+    return group.filter((one) => !isSeen(one) && (one.kind === 'count' || isRival(one)));
   });
   const seenParts = unseen.flatMap((count) => {
     const seen = count.kind === 'count' && seenTotalOf(count, context);

@@ -7,7 +7,8 @@ import type { ShownObject } from './shown-object.ts';
 export function sizeOf(collection: ShownObject): number {
   const { path, base } = collection.root;
   const { members } = base as MembersBase;
-  if (members.size === 0) return totalOf(collection.changes.pagesOfFields(path), 'names');
+  if (members.size === 0 && !collection.mayHaveSeenChanges)
+    return totalOf(collection.changes.pagesOfFields(path), 'names');
   let { size } = members;
   for (const [name, value] of collection.changedMembers(collection.root))
     size += Number(!!value) - Number(members.has(name));
@@ -16,6 +17,7 @@ export function sizeOf(collection: ShownObject): number {
 
 /** Whether `sizeOf` is above `count`. The summaries give bounds on the size, and changes are decoded only if `count` lies between them. */
 export function hasMoreThan(collection: ShownObject, count: number): boolean {
+  if (collection.mayHaveSeenChanges) return sizeOf(collection) > count;
   const { path, base } = collection.root;
   const held = (base as MembersBase).members.size;
   const pages = collection.changes.pagesOfFields(path);

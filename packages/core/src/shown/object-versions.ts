@@ -1,5 +1,6 @@
 import { type Dot, dotText } from '../causality/dot.ts';
 import type { StoreId } from '../ids.ts';
+import { digestOfJson, digestOfText, NO_DIGEST } from '../objects/digests.ts';
 import { Memo } from '../objects/memo.ts';
 import { namesIn, type Path } from '../objects/paths.ts';
 import { type Choose, PUT_PARTY, type Rival, type ShownObject } from '../objects/shown-object.ts';
@@ -12,12 +13,16 @@ export interface ObjectVersions {
   readonly winner: Uint8Array;
   /** The paths of the fields in which concurrent writes disagree. */
   readonly conflicts: readonly (readonly string[])[];
+  /** `Version.digest` of the winner. */
+  readonly digest: number;
   /** The object once more for each party that has lost, with the fields that it has lost. The latest comes first. */
   readonly losers: readonly {
     readonly body: Uint8Array;
     readonly dot: Dot;
     readonly timeMs: number;
     readonly writer: StoreId;
+    readonly party: string;
+    readonly digest: number;
   }[];
 }
 
@@ -34,7 +39,9 @@ const remembered = new Memo<ObjectVersions>(
 /** Writes out the object of a value. Without `withLosers`, only the winner is set. */
 export function writtenOut({ sources }: ShownValue, object: ShownObject, withLosers: boolean): ObjectVersions {
   const compute = (): ObjectVersions =>
-    withLosers ? versionsOf(object, sources[0]?.dot) : { winner: object.json(), conflicts: [], losers: [] };
+    withLosers
+      ? versionsOf(object, sources[0]?.dot)
+      : { winner: object.json(), conflicts: [], digest: NO_DIGEST, losers: [] };
   const pages = object.changes.pagesOfFields(object.root.path).map(({ bytes }) => bytes);
   const bytes = pages.reduce(
     (sum, { length }) => sum + length,
@@ -54,7 +61,7 @@ export function writtenOut({ sources }: ShownValue, object: ShownObject, withLos
 function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
   const paths = new Set<Path>();
   const parties = new Map<string, Rival>();
-  const winner = object.json((path, [first, ...others]) => {
+  const { body: winner, digest } = versionOf(object, (path, [first, ...others]) => {
     if (paths.size < CONFLICTS_NAMED_MAX) paths.add(path);
     for (const loser of others)
       if (loser.timeMs >= (parties.get(loser.party)?.timeMs ?? 0)) parties.set(loser.party, loser);
@@ -67,7 +74,17 @@ function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
         rivals.findLast((rival) => rival.party === party) ?? (rivals[0] as Rival);
       // A put and a merge can each lose a field to the other. The ledger keeps one value for each dot.
       const isTaken = party === PUT_PARTY && dot.sequence === parties.get(dot.store)?.dot.sequence;
-      return { body: object.json(choose), dot: isTaken && put ? put : dot, timeMs, writer };
+      return { ...versionOf(object, choose), dot: isTaken && put ? put : dot, timeMs, writer, party };
     });
-  return { winner, conflicts: [...paths].sort().map(namesIn), losers };
+  return { winner, conflicts: [...paths].sort().map(namesIn), digest, losers };
+}
+
+function versionOf(object: ShownObject, choose: Choose): { readonly body: Uint8Array; readonly digest: number } {
+  const chosen: string[] = [];
+  const body = object.json((path, rivals) => {
+    const rival = choose(path, rivals);
+    chosen.push(`${path} ${digestOfJson(object.jsonOf(rival.value))}`);
+    return rival;
+  });
+  return { body, digest: digestOfText(chosen.sort().join()) };
 }

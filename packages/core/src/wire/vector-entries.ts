@@ -1,4 +1,4 @@
-import type { Context } from '../causality/context.ts';
+import { BY_DOT, type Context } from '../causality/context.ts';
 import type { Totals } from '../causality/totals.ts';
 import { EMPTY_VECTOR, sequenceIn, type VersionVector } from '../causality/version-vector.ts';
 import { amountOf, amountText } from '../edits/amount.ts';
@@ -50,16 +50,23 @@ export function totalsOf(entries: SentTotals): Totals {
   return new Map(counted);
 }
 
+/** `Context.version` is sent in the place of `shownAs`, above all digests. */
+const VERSIONS_FROM = 2 ** 43;
+
 /** `undefined` if the context says nothing about changes of fields. */
-export function fieldContextEntries({ fieldTotals, shownAs }: Context): SentFieldContext | undefined {
+export function fieldContextEntries({ fieldTotals, shownAs, version }: Context): SentFieldContext | undefined {
   if (!fieldTotals && shownAs === undefined) return undefined;
   return [
     fieldTotals ? [...fieldTotals].map(([path, totals]) => [path, totalsEntries(totals)]) : null,
-    shownAs ?? null,
+    version === undefined ? (shownAs ?? null) : VERSIONS_FROM + version,
   ];
 }
 
-export function fieldContextOf([fields, shownAs]: SentFieldContext): Pick<Context, 'fieldTotals' | 'shownAs'> {
+export function fieldContextOf([fields, shownAs]: SentFieldContext): Pick<
+  Context,
+  'fieldTotals' | 'shownAs' | 'version'
+> {
   const fieldTotals = fields ? new Map(fields.map(([path, totals]) => [path, totalsOf(totals)])) : undefined;
+  if (shownAs && shownAs >= VERSIONS_FROM) return { fieldTotals, shownAs: BY_DOT, version: shownAs - VERSIONS_FROM };
   return { fieldTotals, shownAs: shownAs ?? undefined };
 }

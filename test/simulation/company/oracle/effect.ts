@@ -187,11 +187,11 @@ class Write {
   }
 
   #writeBeside(step: Overwrite, seen: Seen, notes: Notes): void {
-    const { nowMs, past } = this.#writer;
+    const { nowMs, past, isBehindClient } = this.#writer;
     const [facts, isPut] = [this.#standing, step.kind === 'put'];
     const { folded, rewritten } = seen.named
       ? othersBesideContent(seen.named, facts, nowMs)
-      : othersBesideOne(seen, isPut, facts, nowMs);
+      : othersBesideOne(seen, isPut, facts, nowMs, isBehindClient);
     this.#dropUnshown();
     this.replaces.push(...ofKind([...seen.facts], 'count'));
     this.#replace((fact) =>
@@ -205,7 +205,8 @@ class Write {
       if (changes.length > 0 || endMs !== form.endMs)
         this.#state({ kind: 'fold', of: base!, value: asPut!(), endMs, past: form.past.union(replaced) });
     }
-    for (const { value, endMs } of rewritten.toReversed()) this.#state({ kind: 'value', value, endMs, ...notes });
+    for (const { value, endMs } of rewritten.toReversed())
+      this.#state({ kind: 'value', value, endMs, ...notes, past: notes.past.intersection(past) });
     if (step.kind === 'put') this.#state({ kind: 'value', value: step.value, endMs: step.endMs, ...notes });
     else if (rewritten.length === 0) this.#state({ kind: 'tombstone', endMs: endOfKey(facts, nowMs, false) });
   }

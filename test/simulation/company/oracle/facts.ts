@@ -115,6 +115,8 @@ export interface Seen {
   readonly own?: Fact | undefined;
   /** Whether it replaces no other value than `own`, or than the object that only changes make. */
   readonly isOfOne?: boolean;
+  /** `Whole.version` of the version that it replaces, if fields of that value were in conflict. */
+  readonly version?: string | undefined;
   /** Whether it carries the totals of a counter. A write with it then leaves marks, and is one of a record with changes. */
   readonly hasTotals?: boolean | undefined;
   readonly named?: Value | undefined;

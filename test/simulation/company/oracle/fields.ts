@@ -10,7 +10,17 @@ import {
   sumOf,
   type Written,
 } from './facts.ts';
-import { counted, type Fields, isObject, isSame, type Json, type Path, withField } from './values.ts';
+import {
+  canonical,
+  counted,
+  type Fields,
+  fieldAt,
+  isObject,
+  isSame,
+  type Json,
+  type Path,
+  withField,
+} from './values.ts';
 
 type Change = FieldChange | Count;
 
@@ -27,9 +37,11 @@ type Pick = (rivals: readonly [Rival, ...Rival[]], path: Path) => Rival;
 export interface DecidedObject {
   /** The object that wins, and then one more for each party that has lost a field. */
   readonly versions: readonly Fields[];
-  /** The store of each party that has lost. */
-  readonly losers: readonly (string | undefined)[];
+  /** The parties that have lost. */
+  readonly losers: readonly string[];
   readonly conflicts: readonly string[];
+  /** For each version, what it has in the fields that are in conflict. */
+  readonly names: readonly string[];
   /** The object if the PUT wins wherever it competes. */
   readonly asPut: () => Fields;
 }
@@ -59,10 +71,14 @@ export function decideObject(
   const lost = [...parties].map((party) =>
     version((rivals) => rivals.findLast((one) => one.party === party) ?? rivals[0]),
   );
+  const paths = [...conflicts].sort();
   return {
     versions: [winner, ...lost],
-    losers: [...parties].map((party) => (party === PUT ? put?.store : party)),
-    conflicts: [...conflicts].sort(),
+    names: [winner, ...lost].map((fields) =>
+      paths.map((path) => `${path} ${canonical(fieldAt(fields, path.split('.')))}`).join(),
+    ),
+    losers: [...parties],
+    conflicts: paths,
     asPut: () => version(AS_PUT),
   };
 }
@@ -91,7 +107,21 @@ class ChangedObject {
     const here = within.filter((change) => change.path.length === path.length);
     const below = within.filter((change) => change.path.length > path.length);
     const whole = (to: Json | undefined, how: Pick) => (isObject(to) ? this.members(path, to, below, how) : to);
-    const all = this.#rivals(path, held, ofKind(here, 'field'), below);
+    const isRead = (change: Change) => change.kind === 'field' && this.#past.has(change);
+    const sets = ofKind(here, 'field');
+    const unread = this.#rivals(
+      path,
+      held,
+      sets.filter((set) => !isRead(set)),
+      below.filter((one) => !isRead(one)),
+    );
+    // What the client of the PUT had read can only lose.
+    const makesObject = unread.some(({ to }) => isObject(to)) ? undefined : below.find(givesValue);
+    const all = [
+      ...unread,
+      ...sets.filter((set) => isRead(set) && !isObject(set.to)).map((set) => rivalOf(set, set.to)),
+      ...(makesObject ? [rivalOf(makesObject, {})] : []),
+    ];
     const written = ({ to, party }: Rival) => whole(to, party === PUT ? AS_PUT : WINNER);
     const rivals = all.filter(
       (rival) => rival === all.find((one) => one === rival || isSame(written(one), written(rival))),
@@ -117,7 +147,6 @@ class ChangedObject {
     sets: readonly FieldChange[],
     below: readonly Change[],
   ): readonly Rival[] {
-    const rivalOf = ({ store, order }: Change, to: Json | undefined): Rival => ({ party: store, order, to });
     const ofPut = { party: PUT, order: this.#put?.order ?? 0, to: held };
     const makesObject = sets.find(({ to }) => isObject(to)) ?? below.find(givesValue);
     const latest = sets[0] ?? makesObject;
@@ -161,6 +190,10 @@ class ChangedObject {
   #sawPut({ saw }: FieldChange): boolean {
     return saw.has(this.#put as Written);
   }
+}
+
+function rivalOf({ store, order }: Change, to: Json | undefined): Rival {
+  return { party: store, order, to };
 }
 
 export function givesValue(change: Change): boolean {

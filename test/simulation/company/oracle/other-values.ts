@@ -1,8 +1,8 @@
 // Rule 8: what becomes of the values that a write does not replace, if it replaces changes that they share.
 
-import { type Fact, ofKind, type Seen } from './facts.ts';
+import { type Fact, type FieldChange, ofKind, type Seen } from './facts.ts';
 import { type Whole, wholeValues } from './shown.ts';
-import { describe, type Value } from './values.ts';
+import { describe, isObject, isWithin, type Value } from './values.ts';
 
 export interface OtherValues {
   readonly folded: readonly Whole[];
@@ -39,23 +39,38 @@ export function othersBesideContent(content: Value, facts: readonly Fact[], nowM
   };
 }
 
-export function othersBesideOne(seen: Seen, isPut: boolean, all: readonly Fact[], nowMs: number): OtherValues {
+/** `isBehind` says that the store lacks some of what the client has read. */
+export function othersBesideOne(
+  seen: Seen,
+  isPut: boolean,
+  all: readonly Fact[],
+  nowMs: number,
+  isBehind: boolean,
+): OtherValues {
   const isSeen = (fact: Fact) => seen.facts.has(fact);
-  const fieldOf = (fact: Fact) => fact.kind === 'field' && [fact.type, ...fact.path].join();
-  const seenFields = new Set(ofKind(all, 'field').filter(isSeen).map(fieldOf));
-  const facts = all.filter((fact) => isSeen(fact) || (fact.kind !== 'count' && !seenFields.has(fieldOf(fact))));
+  const facts = all.filter((fact) => isSeen(fact) || (fact.kind !== 'count' && !isNewRival(fact, seen, all)));
   const isNamed = ([{ base, value }]: Versions) => base === seen.own && (base !== undefined || value.type !== 'text');
   const values = versionsIn(facts, nowMs);
-  const [named] = values.filter(isNamed).length === 1 ? values.filter(isNamed) : [];
+  const [found] = values.filter(isNamed).length === 1 ? values.filter(isNamed) : [];
 
   const asRead = versionsIn(
     facts.filter((fact) => isSeen(fact) || fact.kind !== 'field'),
     nowMs,
   ).find(isNamed);
-  const losers = named?.slice(1).filter(({ loser }) => asRead?.some((one) => one.loser === loser)) ?? [];
+  const own = seen.version === undefined ? undefined : asRead?.find(({ version }) => version === seen.version);
+  const isSettled =
+    !isBehind &&
+    ofKind(all, 'value', 'tombstone').every(isSeen) &&
+    !ofKind(all, 'field').some((edit) => !isSeen(edit) && meetsSeenValue(edit, seen, all)) &&
+    versionsIn(all, nowMs).find(isNamed)?.length === 1 &&
+    !ofKind(all, 'fold').some(({ of }) => of === seen.own);
+  const named = seen.version === undefined || own || isSettled ? found : undefined;
+  const stays = ({ loser }: Whole) =>
+    own && loser !== own.loser && (own.loser !== undefined || asRead?.some((one) => one.loser === loser));
+  const versions = named?.filter(stays) ?? [];
   const isUntouched = ([{ changes }]: Versions) =>
     changes.length > 0 && !ofKind(changes, 'field', 'count').some(isSeen);
-  const saved = [...values.filter(isUntouched), ...(named && (isPut || losers.length > 0) ? [named] : [])];
+  const saved = [...values.filter(isUntouched), ...(named && (isPut || versions.length > 0) ? [named] : [])];
   const others = values.filter(
     (one) => one !== named && (one[0].base || !isUntouched(one) || isSeen(one[0].changes[0]!)),
   );
@@ -65,6 +80,26 @@ export function othersBesideOne(seen: Seen, isPut: boolean, all: readonly Fact[]
   );
   return {
     folded: kept.map(([winner]) => winner),
-    rewritten: [...losers, ...others.filter((one) => !kept.includes(one)).flat()],
+    rewritten: [...versions, ...others.filter((one) => !kept.includes(one)).flat()],
   };
+}
+
+function meetsSeenValue({ type, path }: FieldChange, seen: Seen, all: readonly Fact[]): boolean {
+  return ofKind(all, 'field', 'count').some(
+    (one) =>
+      seen.facts.has(one) &&
+      (one.kind === 'count' || (one.to !== undefined && !isObject(one.to))) &&
+      one.type === type &&
+      (isWithin(one.path, path) || isWithin(path, one.path)),
+  );
+}
+
+/** Whether an unseen change competes with seen ones, and hides no stored value that they do not hide. */
+function isNewRival(fact: Fact, seen: Seen, all: readonly Fact[]): boolean {
+  if (fact.kind !== 'field') return false;
+  const rivals = ofKind(all, 'field').filter(
+    (one) => seen.facts.has(one) && one.type === fact.type && one.path.join() === fact.path.join(),
+  );
+  const isHidden = (value: Fact) => !all.includes(value) || rivals.some(({ saw }) => saw.has(value));
+  return rivals.length > 0 && [...fact.saw].every(isHidden);
 }

@@ -16,8 +16,10 @@ import { isAbsent, NEVER, numberIn, type Shown, text, type Value } from './value
 export interface Whole extends Shown {
   readonly base: Written | undefined;
   readonly changes: readonly Fact[];
-  /** The store that has lost fields, if this is its version. */
+  /** The party that has lost fields, if this is its version. */
   readonly loser?: string | undefined;
+  /** What it has in the fields that are in conflict, if there are any. */
+  readonly version?: string | undefined;
   /** The value if its PUT wins wherever it competes. Only the winning version of a value has it. */
   readonly asPut?: () => Value;
 }
@@ -124,14 +126,21 @@ function withChanges(base: Written | undefined, value: Value, facts: readonly Fa
   }
   const { type } = value;
   const changes = ofKind(facts, 'field', 'count', 'stamp').filter((change) => change.type === type);
-  const { versions, losers, conflicts, asPut } = decideObject(
+  const { versions, losers, names, conflicts, asPut } = decideObject(
     type,
     base,
     base && formOf(base, facts),
     ofKind(changes, 'field', 'count'),
   );
   const [first, ...others] = versions.map(
-    (fields, at): Whole => ({ value: { type, fields }, endMs, base, changes, loser: losers[at - 1] }),
+    (fields, at): Whole => ({
+      value: { type, fields },
+      endMs,
+      base,
+      changes,
+      loser: losers[at - 1],
+      version: names[at] || undefined,
+    }),
   );
   return {
     order: orderOf(changes),

@@ -63,6 +63,19 @@ describe('a write that refuses overlaps', () => {
     }));
 });
 
+it.each([0, 1])('replaces version %i of an object through any node of a region', async (rank) => {
+  for (const node of ['us-1', 'us-2'])
+    await onCluster({ us: 2, eu: 1 }, async (cluster) => {
+      await cluster.put('us-1', 'k', '{}');
+      await cluster.settle();
+      await Promise.all([merge(cluster, 'us-1', { size: 'S' }), merge(cluster, 'eu-1', { size: 'L' })]);
+      await cluster.settle();
+      const read = await keysAt(cluster, node).get('default', 'k', optionsOf());
+      await cluster.put(node, 'k', '{"size":"XL"}', { context: read.values[rank]?.context });
+      expect(await cluster.get(node, 'k')).toEqual(['{"size":"XL"}', valuesOf(read)[1 - rank]]);
+    });
+});
+
 it('refuses a delete that would take unseen increments of many counters', () =>
   onCluster({ us: 1 }, async (cluster) => {
     const names = Array.from({ length: CONTEXT_TALLIES_MAX + 1 }, (_none, at) => `page${at}`);

@@ -1,0 +1,142 @@
+// Writes with the context of one version of an object, at stores that have more or less than the client has read.
+
+import { describe, expect, it } from 'vitest';
+import type { Context } from '../causality/context.ts';
+import type { VersionedRecord } from '../causality/record.ts';
+import { EMPTY_VECTOR } from '../causality/version-vector.ts';
+import type { Sequence } from '../ids.ts';
+import { mediaOf } from '../objects/object-types.ts';
+import { contextOfValue } from '../shown/contexts.ts';
+import type { WholeValue } from '../shown/whole-values.ts';
+import { NO_PACKING } from '../wire/packed-value.testing.ts';
+import { type Act, add, hset, jsonOf, merge, put, Replicas, remove } from './replicas.testing.ts';
+
+function contextOf(replicas: Replicas, at: number, rank: number): Context {
+  const value = replicas.shown(at)[rank] as WholeValue;
+  return contextOfValue(replicas.record(at) as VersionedRecord, value, NO_PACKING.unpack);
+}
+
+/** Replica 0 has only `losing`, and replica 1 has both. */
+function afterClash(losing: Act, winning: Act): Replicas {
+  const replicas = new Replicas();
+  replicas.write(0, put({ size: 'M' }));
+  replicas.heal();
+  replicas.write(0, losing);
+  replicas.write(1, winning);
+  replicas.send(0, 1);
+  return replicas;
+}
+
+const [SMALL, LARGE] = [{ size: 'S' }, { size: 'L' }];
+
+describe('a write of the winner, at a store that has only what lost', () => {
+  it.each([
+    ['put', put(SMALL)],
+    ['merge', merge(SMALL)],
+  ])('keeps the %s', (_name, losing) => {
+    const replicas = afterClash(losing, merge(LARGE));
+    replicas.write(0, put({ ...LARGE, paid: true }, undefined, contextOf(replicas, 1, 0)));
+    replicas.heal();
+    expect(replicas.values()[0]).toEqual({ ...LARGE, paid: true });
+    expect(replicas.values()).toContainEqual(SMALL);
+  });
+
+  it('is refused if it is a delete, or if its client wants no conflict', () => {
+    const replicas = afterClash(merge(SMALL), merge(LARGE));
+    const context = contextOf(replicas, 1, 0);
+    const value = { body: jsonOf({}), contentType: 'application/json', expiresAtMs: null, session: EMPTY_VECTOR };
+    expect(replicas.write(0, remove(context))).toBe('overtaken');
+    expect(replicas.write(0, (writer) => writer.overwrite(context, value, true))).toBe('overtaken');
+    expect(replicas.values()).toEqual([SMALL]);
+  });
+});
+
+describe('a write of a loser', () => {
+  it('counts nothing twice at a store that lacks the increments', () => {
+    const replicas = afterClash(merge(SMALL), merge(LARGE));
+    replicas.write(1, add({ tea: 1 }));
+    replicas.write(0, put({ ...SMALL, tea: 1, paid: true }, undefined, contextOf(replicas, 1, 1)));
+    replicas.heal();
+    expect(replicas.values()[0]).toEqual({ ...SMALL, tea: 1, paid: true });
+  });
+
+  it('replaces it, and keeps what others have changed since in all versions', () => {
+    const replicas = afterClash(merge(SMALL), merge(LARGE));
+    const context = contextOf(replicas, 1, 1);
+    replicas.write(1, merge({ note: 'gift' }), add({ tea: 1 }), put({ size: 'XS' }, undefined, context));
+    expect(replicas.values(1)).toEqual([
+      { size: 'XS', note: 'gift', tea: 1 },
+      { ...LARGE, note: 'gift', tea: 1 },
+    ]);
+  });
+});
+
+describe('a write of the winner, after its field was written again', () => {
+  it('adds no value if that has ended the conflict', () => {
+    const replicas = afterClash(merge(SMALL), merge(LARGE));
+    const context = contextOf(replicas, 1, 0);
+    replicas.write(1, merge({ size: 'XL' }), put({ ...LARGE, paid: true }, undefined, context));
+    expect(replicas.values(1)).toEqual([{ size: 'XL', paid: true }]);
+  });
+
+  it('keeps a put that has lost, if another put has replaced only the winner', () => {
+    const replicas = afterClash(put(SMALL), merge(LARGE));
+    const context = contextOf(replicas, 1, 0);
+    const ofMerge = { vector: new Map([...context.vector].map(([store]) => [store, 1 as Sequence])) };
+    replicas.write(1, put({ size: 'XL' }, undefined, ofMerge), put({ ...LARGE, paid: true }, undefined, context));
+    expect(replicas.values(1)).toContainEqual(SMALL);
+  });
+
+  it.each(['XL', null])('keeps the loser if the writer of %s had not seen it', (size) => {
+    const replicas = new Replicas();
+    replicas.write(0, put({}));
+    replicas.heal();
+    replicas.write(0, merge(SMALL));
+    replicas.write(1, merge(LARGE));
+    replicas.send(1, 0);
+    const context = contextOf(replicas, 0, 0);
+    replicas.write(1, merge({ size }));
+    replicas.send(1, 0);
+    replicas.write(0, put({ ...LARGE, paid: true }, undefined, context));
+    expect(replicas.values()).toContainEqual(SMALL);
+  });
+});
+
+it('never writes out the blank of a removed field, if the client has seen only another removal', () => {
+  const replicas = new Replicas();
+  replicas.write(0, put({ card: 'first' }));
+  replicas.heal();
+  replicas.write(1, merge({ card: null }));
+  replicas.write(0, put({ card: 'second' }), merge({ card: null }));
+  replicas.write(2, put({ card: 'third' }));
+  replicas.send(1, 2);
+  replicas.send(1, 0);
+  replicas.write(0, put({ card: 'fourth' }, undefined, contextOf(replicas, 2, 0)));
+  expect(replicas.values()).not.toContainEqual({ card: 0 });
+});
+
+describe('a field that a store has only from the put of a client, where the last writer wins', () => {
+  function afterPut(first: Act, written: unknown, type?: string): Replicas {
+    const replicas = new Replicas(true);
+    replicas.write(1, first);
+    replicas.write(0, put(written, undefined, replicas.context(1), type));
+    return replicas;
+  }
+
+  it.each([
+    ['a merge', { a: 1, b: { c: 1 } }, [merge({ b: null })]],
+    ['that put', { a: 1 }, []],
+  ])('does not return after %s has removed it', (_name, written, acts) => {
+    const replicas = afterPut(merge({ a: 1, b: { c: 1 } }, { create: true }), written);
+    replicas.write(0, ...acts);
+    replicas.heal();
+    expect(replicas.values()).toEqual([{ a: 1 }]);
+  });
+
+  it('does not keep an emptied hash alive', () => {
+    const replicas = afterPut(hset({ a: '1' }), { a: '1' }, mediaOf('hash'));
+    replicas.write(0, merge({ a: null }));
+    replicas.heal();
+    expect(replicas.values()).toEqual([]);
+  });
+});
