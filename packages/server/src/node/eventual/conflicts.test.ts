@@ -71,7 +71,7 @@ it.each([0, 1])('replaces version %i of an object through any node of a region',
       await Promise.all([merge(cluster, 'us-1', { size: 'S' }), merge(cluster, 'eu-1', { size: 'L' })]);
       await cluster.settle();
       const read = await keysAt(cluster, node).get('default', 'k', optionsOf());
-      await cluster.put(node, 'k', '{"size":"XL"}', { context: read.values[rank]?.context });
+      await cluster.put(node, 'k', '{"size":"XL"}', { context: read.values[rank]?.context as string });
       expect(await cluster.get(node, 'k')).toEqual(['{"size":"XL"}', valuesOf(read)[1 - rank]]);
     });
 });
