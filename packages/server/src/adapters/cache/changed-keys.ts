@@ -1,6 +1,6 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import { hashOfKey } from '@meridian/core/key-map';
 import type { CacheEntry } from '../../ports/cache.ts';
-import { placeOfKey } from '../key-hash.ts';
 
 /**
  * 2^18 slots, 2 MiB. A change of one key also makes entries of the other keys in its slot count as outdated, which
@@ -38,7 +38,7 @@ export class ChangedKeys {
   }
 
   #noteAt(key: RecordKey, at: number): void {
-    const place = placeOfKey(key, BITS);
+    const place = slotOf(key);
     if (at > (this.#changedAt[place] as number)) this.#changedAt[place] = at;
   }
 
@@ -46,6 +46,10 @@ export class ChangedKeys {
   isCurrent(store: StoreId, key: RecordKey, { record, sequence, claims }: CacheEntry): boolean {
     const readAt = Math.max(sequence, claims.get(store) ?? 0);
     if (readAt < this.#knownFrom) return false;
-    return (record ? readAt : readAt + HALF) >= (this.#changedAt[placeOfKey(key, BITS)] as number);
+    return (record ? readAt : readAt + HALF) >= (this.#changedAt[slotOf(key)] as number);
   }
+}
+
+function slotOf(key: RecordKey): number {
+  return hashOfKey(key, 0) & (2 ** BITS - 1);
 }

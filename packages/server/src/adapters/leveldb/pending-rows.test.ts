@@ -42,4 +42,22 @@ describe('the rows of a log segment', () => {
     // What the trees hold, not the rows that they never got.
     expect([...rows.all()].map(({ replaces }) => replaces)).toEqual([1, 2, 0]);
   });
+
+  it('gives back rows of any length under any key, and tells a removed key from an unknown one', () => {
+    const rows = new PendingRows(START);
+    const lengths = [0, 1, 100, 8_000, 8_200, 32_768, 300_000];
+    const written = Array.from({ length: 3_000 }, (_none, at) => ({
+      key: `${at % 2 ? 'город😀' : 'x'.repeat(at % 900)}${at}` as RecordKey,
+      sequence: (2 ** 40 + at) as Sequence,
+      record: new Uint8Array(at < 70 ? (lengths[at % lengths.length] as number) : at % 50).fill(at),
+      replaced: undefined,
+    }));
+    rows.take({ rows: written, removed: [{ key: 'gone' as RecordKey, replaced: rowAt(1) }], after: START });
+    const differing = written.filter(({ key, sequence, record }) => {
+      const found = rows.get(key);
+      return found?.sequence !== sequence || Buffer.compare(found.record, record) !== 0;
+    });
+    expect(differing.map(({ key }) => key)).toEqual([]);
+    expect([rows.get('gone' as RecordKey), rows.get('never' as RecordKey)]).toEqual([null, undefined]);
+  });
 });

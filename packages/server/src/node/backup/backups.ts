@@ -258,7 +258,7 @@ export class Backups implements BackupService {
       }),
     );
     const told = new Set(stores.map(({ store }) => store));
-    const missing = [...peers.otherStores()].flatMap(([store]) => (told.has(store) ? [] : [store]));
+    const missing = peers.otherStores().flatMap(([store]) => (told.has(store) ? [] : [store]));
     const uncovered = this.#unscheduled();
     return { stores: stores.sort((a, b) => (a.store < b.store ? -1 : 1)), missing, uncovered };
   }

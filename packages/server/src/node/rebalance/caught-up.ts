@@ -36,7 +36,8 @@ export class CaughtUp {
   /** The live nodes of each other store, except for retired ones. */
   #others(): readonly (readonly Peer[])[] {
     const { peers, catalog } = this.#context;
-    return [...peers.otherStores()]
+    return peers
+      .otherStores()
       .filter(([name]) => !catalog.layout.isWithout(name))
       .map(([, nodes]) => nodes.filter((peer) => peers.isLive(peer)));
   }

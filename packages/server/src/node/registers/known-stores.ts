@@ -80,7 +80,7 @@ export class KnownStores {
    * peer reports having merged writes made under that id.
    */
   get areAsNoted(): boolean {
-    return [...this.#peers.otherStores()].every(([name]) => {
+    return this.#peers.otherStores().every(([name]) => {
       const noted = this.#store.note(NOTE_PREFIX + name) as StoreId | undefined;
       return noted === undefined || noted === this.idOf(name) || this.#peers.ofStore(name)?.applied.has(noted) === true;
     });

@@ -82,7 +82,7 @@ export async function takeOverFloors(
 ): Promise<void> {
   if (ids.length === 0) return;
   const { peers, store, calls, localStore } = context;
-  const others = [...peers.otherStores()].map(([name]) => name);
+  const others = peers.otherStores().map(([name]) => name);
   const away = others.filter((name) => !peers.isStoreServing(name));
   if (!mayLack(away))
     throw new MeridianError(

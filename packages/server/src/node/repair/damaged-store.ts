@@ -46,7 +46,7 @@ export class DamagedStore {
     metrics.filesDamaged = countOf(files);
     if (this.#isReported) return;
     this.#isReported = true;
-    if ([...peers.otherStores()].length === 0) {
+    if (peers.otherStores().length === 0) {
       log.error({ files }, 'files of this store are damaged, and no other store has its data: it answers nothing');
       return;
     }

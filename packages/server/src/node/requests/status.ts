@@ -114,7 +114,7 @@ export class Status implements StatusService {
 
   isClusterWell(): boolean {
     const { peers } = this.#context;
-    const others = [...peers.otherStores()].map(([store]) => peers.isStoreServing(store));
+    const others = peers.otherStores().map(([store]) => peers.isStoreServing(store));
     const working = others.filter((isServing) => isServing).length + 1;
     return this.isReady() && this.#parts.writeProbe.isWritable && 2 * working > others.length + 1;
   }

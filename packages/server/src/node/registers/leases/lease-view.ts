@@ -32,7 +32,7 @@ export class LeaseView {
     if (this.#suspensions > 0 || catalog.layout.isChanging || !localStore.isSurelyFilled()) return undefined;
     // Another process of this shared store may already have recorded a later layout or a newer store id than this one knows.
     if (store.shared && (notedEpoch(store) > catalog.layout.epoch || !this.#stores.areAsNoted)) return undefined;
-    const others = [...peers.otherStores()].map(([name]) => this.#stores.idOf(name) ?? name);
+    const others = peers.otherStores().map(([name]) => this.#stores.idOf(name) ?? name);
     const ids = [store.id, ...others].sort((one, other) => (one < other ? -1 : 1));
     return hashes.text(`${catalog.layout.epoch} ${ids.join(' ')}`).toString(36);
   }
