@@ -25,9 +25,9 @@ export const COUNTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'an update writes only if the key is still as it has read it',
     edits: [
       {
-        file: 'packages/server/src/node/requests/key-update.ts',
-        find: 'key, one, head.context,',
-        replacement: 'key, one, undefined,',
+        file: 'packages/server/src/node/requests/preparer.ts',
+        find: 'found ? found.head.unsignedContext :',
+        replacement: "found ? (namespace.mode === 'strong' ? undefined : found.head.unsignedContext) :",
       },
     ],
     firstSeed: 6,

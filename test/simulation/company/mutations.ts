@@ -175,8 +175,8 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'edit-without-majority': bug(
     'an edit at level quorum first merges what a majority has',
     `${NODE}/eventual/read-before-write.ts`,
-    "change.kind !== 'put')",
-    "change.kind !== 'put' && change.kind !== 'edit')",
+    "change?.kind !== 'put')",
+    "change?.kind !== 'put' && change?.kind !== 'edit')",
     2,
   ),
   'forwarded-put-ends-later': bug(

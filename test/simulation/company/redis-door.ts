@@ -8,11 +8,11 @@ import type { Log } from '@meridian/server/ports/log';
 import type { Random } from '@meridian/server/ports/random';
 import { Allowance } from '@meridian/server/resp/allowance';
 import { Client } from '@meridian/server/resp/client';
-import { CommandOrder } from '@meridian/server/resp/command-order';
 import { dispatch } from '@meridian/server/resp/dispatch';
 import { KeyOrder } from '@meridian/server/resp/key-order';
 import { RESP_LIMITS } from '@meridian/server/resp/limits';
 import { Output } from '@meridian/server/resp/output';
+import { Pipeline } from '@meridian/server/resp/pipeline';
 import { Remembered } from '@meridian/server/resp/remembered';
 import { encodeReply, type Single } from '@meridian/server/resp/replies';
 import { Statistics } from '@meridian/server/resp/statistics';
@@ -80,12 +80,13 @@ export function connectToRedis(
   return async (...commands) => {
     await client.identify();
     if (isPipeline) {
-      const order = new CommandOrder(client);
-      const replies: Promise<Single>[] = [];
-      for (const command of commands)
-        replies.push(Promise.resolve(order.add(await dispatch(client, command, false), true)));
-      order.begin();
-      return (await Promise.all(replies)).map((reply) => parse(linesOf(reply)));
+      const { promise: failed, reject } = Promise.withResolvers<never>();
+      const pipeline = new Pipeline(client, () => undefined, reject);
+      for (const command of commands) pipeline.add(await dispatch(client, command, false), 0, true);
+      pipeline.begin();
+      if (!pipeline.isIdle) await Promise.race([pipeline.untilIdle(), failed]);
+      const lines = linesOf(pipeline.ready);
+      return commands.map(() => parse(lines));
     }
     let reply: Single = null;
     for (const command of commands) reply = await attempt(client, await dispatch(client, command, false));

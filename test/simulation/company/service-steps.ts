@@ -1,9 +1,10 @@
 // The calls of the service on several keys.
 
 import { DELETE } from '@meridian/core/change';
-import type { ReadAnswer, UpdateChange } from '@meridian/server/node/service/key-values';
+import type { KeyOperation, ReadAnswer, UpdateChange } from '@meridian/server/node/service/key-values';
+import { resultOf } from '@meridian/server/node/service/outcome';
 import type { KeysUpdater } from '@meridian/server/node/service/several-keys';
-import { TransactionFailed, type TransactionOperation } from '@meridian/server/node/service/transactions';
+import { TransactionFailed } from '@meridian/server/node/service/transactions';
 import {
   type Choice,
   type Doors,
@@ -19,7 +20,7 @@ import { shownOf } from './reads.ts';
 import { endFor, putValueOf, someFields, someTtl, VALUES } from './service-operations.ts';
 
 /** What a call does to one of its keys. */
-interface Part<Action = TransactionOperation['action']> extends Omit<TransactionOperation, 'action'> {
+interface Part<Action = KeyOperation['action']> extends Omit<KeyOperation, 'action'> {
   readonly action: Action;
   readonly text: string;
   /** @throws Refusal */
@@ -47,11 +48,15 @@ function someOverwrite(choice: Choice, key: string): Part<UpdateChange> {
   };
 }
 
+function reading(key: string): Part<'get'> {
+  return { key, action: 'get', text: 'get', play: () => undefined };
+}
+
 const PARTS: readonly ((choice: Choice, key: string) => Part)[] = [
   someOverwrite,
   someOverwrite,
   someOverwrite,
-  (_choice, key) => ({ key, action: 'get', text: 'get', play: () => undefined }),
+  (_choice, key) => reading(key),
   ({ random }, key) => {
     const isWanted = random.chance(0.6);
     return {
@@ -154,15 +159,40 @@ function getSeveral({ namespace, key, other }: Choice): Operation {
   };
 }
 
+/** Writes one key, and writes or reads another. */
 function writeSeveral(choice: Choice): Operation {
-  const keys = [choice.key, choice.other];
-  const parts = keys.map((key) => someOverwrite(choice, key));
-  const changes = parts.map(({ key, action }) => ({ key, change: action }));
+  const { random, namespace, key, other } = choice;
+  const parts = [someOverwrite(choice, key), random.chance(0.6) ? someOverwrite(choice, other) : reading(other)];
+  const operations = parts.map(({ key, action }) => ({ key, action }));
   return {
     text: `in one step ${describeParts(parts)}`,
-    keys,
+    keys: [key, other],
     isOneStep: true,
-    send: ({ service, options }) => service.severalKeys.write(choice.namespace.name, changes, options),
+    send: async ({ service, options }) =>
+      (await service.severalKeys.commit(namespace.name, operations, options))
+        .map(resultOf)
+        .map((answer, at) => (parts[at]?.action === 'get' ? told(winnerOf(answer)) : answer.existed)),
+    play: (draftOf) =>
+      parts.map(({ key, action, play }) => {
+        const { winner } = draftOf(key);
+        play(draftOf(key));
+        return action === 'get' ? told(winner) : winner !== undefined;
+      }),
+  };
+}
+
+/** The writes of a batch. If one of them fails, the other may still take effect. */
+function writeEach(choice: Choice): Operation {
+  const keys = [choice.key, choice.other];
+  const parts = keys.map((key) => someOverwrite(choice, key));
+  const mutations = parts.map(({ key, action }) => ({ key, action }));
+  return {
+    text: `each by itself ${describeParts(parts)}`,
+    keys,
+    send: async ({ service, options }) =>
+      (await service.keyValues.writeEach(choice.namespace.name, mutations, options)).map(
+        (outcome) => resultOf(outcome).existed,
+      ),
     play: (draftOf) =>
       parts.map(({ key, play }) => {
         const existed = draftOf(key).winner !== undefined;
@@ -209,5 +239,6 @@ export const SERVICE_STEPS: Operations = {
   transaction,
   'get-several': getSeveral,
   'write-several': writeSeveral,
+  'write-each': writeEach,
   'update-several': swap,
 };

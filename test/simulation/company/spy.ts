@@ -1,5 +1,6 @@
 import type { MeridianNode } from '@meridian/server/node/node';
 import type { ListAnswer, ReadAnswer, WriteAnswer } from '@meridian/server/node/service/key-values';
+import { resultOf } from '@meridian/server/node/service/outcome';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { SeveralKeysService } from '@meridian/server/node/service/several-keys';
 
@@ -49,8 +50,10 @@ export class Spy {
       return answer;
     };
     keyValues.update = (namespace, key, updater, options) => {
-      const decide: typeof updater.decide = async (...found) => {
-        const updated = await updater.decide(...found);
+      const startedAtMs = node.clusterClock.wallMs();
+      const decide: typeof updater.decide = async (found, settings) => {
+        listener(options)?.onRead(key, found, 'winner', startedAtMs);
+        const updated = await updater.decide(found, settings);
         listener(options)?.onUpdateDecided(updated.result);
         return updated;
       };
@@ -70,27 +73,33 @@ export class Spy {
   }
 }
 
-/** A step of a single key is a call of `keyValues`, and is heard there. */
 function listenToSteps(
   steps: SeveralKeysService,
   listener: (options: RequestOptions) => Listener | undefined,
   nowMs: () => number,
 ): void {
-  const [get, update] = [steps.get.bind(steps), steps.update.bind(steps)];
+  const [get, commit, update] = [steps.get.bind(steps), steps.commit.bind(steps), steps.update.bind(steps)];
   steps.get = async (namespace, keys, options) => {
     const startedAtMs = nowMs();
     const answers = await get(namespace, keys, options);
-    for (const [at, answer] of keys.length > 1 ? answers.entries() : [])
+    for (const [at, answer] of answers.entries())
       listener(options)?.onRead(keys[at] as string, answer, options.takesFields ? 'winner' : 'all', startedAtMs);
     return answers;
   };
+  steps.commit = async (namespace, operations, options) => {
+    const startedAtMs = nowMs();
+    const outcomes = await commit(namespace, operations, options);
+    for (const [at, { key, action }] of operations.entries())
+      if (action === 'get')
+        listener(options)?.onRead(key, resultOf(outcomes[at]), options.takesFields ? 'winner' : 'all', startedAtMs);
+    return outcomes;
+  };
   steps.update = (namespace, keys, updater, options) => {
-    if (keys.read.length === 1 && !keys.replaced?.length) return update(namespace, keys, updater, options);
     const startedAtMs = nowMs();
     const decide: typeof updater.decide = async (found, settings) => {
       for (const [at, answer] of found.entries())
         listener(options)?.onRead(keys.read[at] as string, answer, 'winner', startedAtMs);
-      listener(options)?.onOneStep();
+      if (keys.read.length !== 1 || keys.replaced?.length) listener(options)?.onOneStep();
       const updated = await updater.decide(found, settings);
       listener(options)?.onUpdateDecided(updated.result);
       return updated;

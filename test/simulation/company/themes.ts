@@ -19,7 +19,15 @@ function theme(weights: Readonly<Record<string, number>>): Theme {
 export const EVERYTHING: Theme = [...Object.keys(OPERATIONS), ...ERRANDS];
 
 const ENDINGS = { touch: 2, EXPIRE: 2, PERSIST: 1, delete: 1, 'delete-with-context': 1, ledger: 1 };
-const STRING_STEPS = { 'step-strings': 2, MSET: 1, MSETNX: 1, RENAMENX: 1, 'write-several': 1, EVAL_RO: 1 };
+const STRING_STEPS = {
+  'step-strings': 2,
+  MSET: 1,
+  MSETNX: 1,
+  RENAMENX: 1,
+  'write-several': 1,
+  'write-each': 1,
+  EVAL_RO: 1,
+};
 const OBJECT_EDITS = { merge: 8, 'merge-or-create': 5, 'increment-fields': 6 };
 
 /**

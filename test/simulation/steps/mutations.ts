@@ -21,17 +21,17 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'step-skips-read-keys': bug(
     EVENTUAL_STEP_SEEDS,
     'a step also checks the keys that it has only read',
-    `${NODE}/requests/several-keys/eventual-steps.ts`,
-    '[...prepared, ...checks]',
-    'prepared',
+    `${NODE}/requests/preparer.ts`,
+    'if (!checks) return operations;',
+    'return operations;',
     2,
   ),
   'step-stored-key-by-key': bug(
     EVENTUAL_STEP_SEEDS,
     'the writes of a step are one transaction of the store',
     `${NODE}/eventual/record-writes.ts`,
-    'request.deadline, localStore.writeAll(writes), ',
-    'request.deadline, Promise.all(writes.map((one) => localStore.writeAll([one]))).then((all) => all.flat()), ',
+    'localStore.writeTogether(all, countRead)',
+    'Promise.all(all.map((one) => localStore.writeTogether([one]))).then((each) => each.flat())',
     13,
   ),
   'step-read-key-by-key': bug(
@@ -44,9 +44,9 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'strong-step-skips-read-keys': bug(
     STRONG_STEP_SEEDS,
     'a step in a strong namespace also checks the keys that it has only read',
-    `${NODE}/requests/several-keys/strong-steps.ts`,
-    'return [...checks, ...changes];',
-    'return [...checks.filter((check) => writes.some(({ key }) => key === check.key)), ...changes];',
+    `${NODE}/requests/preparer.ts`,
+    'if (!checks) return operations;',
+    'return operations;',
     2,
   ),
   'pipeline-out-of-order': bug(

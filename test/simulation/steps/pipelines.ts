@@ -54,8 +54,12 @@ export class Pipelines {
 
   async read(send: Send): Promise<void> {
     const number = this.#pages;
-    const replies = await send(({ pipeline }) => pipeline(...this.#keysOf(number).map((key) => ['GET', key])));
-    if (Array.isArray(replies) && replies[0] === '1' && replies[1] === null) this.#missed.add(number);
+    // Behind a write, the reads are part of its commit.
+    const before = this.#random.chance(0.5) ? [['SET', `${this.#prefix}/reader`, '1']] : [];
+    const replies = await send(({ pipeline }) =>
+      pipeline(...before, ...this.#keysOf(number).map((key) => ['GET', key])),
+    );
+    if (Array.isArray(replies) && replies.at(-2) === '1' && replies.at(-1) === null) this.#missed.add(number);
   }
 
   /** For the time after the faults. */

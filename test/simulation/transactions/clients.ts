@@ -1,9 +1,8 @@
 import { DELETE } from '@meridian/core/change';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { ReadAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyOperation, ReadAnswer } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
-import type { TransactionOperation } from '@meridian/server/node/service/transactions';
 import { connectToRedis } from '../company/redis-door.ts';
 import { InvariantBroken } from '../invariant-broken.ts';
 import type { Member } from '../member.ts';
@@ -250,7 +249,7 @@ function numberIn(read: Pick<ReadAnswer, 'values'> | undefined): number | null {
   return body ? Number(Buffer.from(body).toString()) : null;
 }
 
-function operationOf(step: Step): TransactionOperation {
+function operationOf(step: Step): KeyOperation {
   const { key, op } = step;
   if (op === 'check')
     return { key, action: op, conditions: step.value === null ? { ifNoneMatch: '*' } : { ifMatch: `"${step.etag}"` } };

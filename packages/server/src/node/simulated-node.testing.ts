@@ -3,6 +3,7 @@ import type { AccessRules } from '@meridian/core/access/access-rules';
 import { EPOCH_MS } from '../../../../test/simulation/virtual-time.ts';
 import { optionsOf, type Regions, TestCluster } from './cluster.testing.ts';
 import type { MeridianNode } from './node.ts';
+import type { Mutation } from './service/key-values.ts';
 import type { RequestOptions } from './service/request.ts';
 import type { Service } from './service/service.ts';
 
@@ -22,7 +23,7 @@ export const TWO_REGIONS: Regions = { 'us-east': 1, 'eu-central': 1 };
 /** Rules with which a cluster can create tokens and roles, and has none at first. */
 export const NO_TOKENS: AccessRules = { mode: 'enforce', tokens: [], roles: new Map(), anonymous: [] };
 
-/** A call that reads, writes or lists keys. The `key` of a listing is its prefix. */
+/** A call that reads, writes or lists keys. The `key` of a listing is its prefix. Each key of a run counts as a call. */
 export interface KeyCall {
   readonly call: string;
   readonly namespace: string;
@@ -131,9 +132,11 @@ export class SimulatedNode {
     this.#arguments.push(args);
     const running = this.#running;
     if (part !== 'keyValues' && part !== 'listing') return running.call(part, call, args);
-    const [namespace, target] = args as [string, string | { readonly prefix: string }];
-    const key = typeof target === 'string' ? target : target.prefix;
-    this.calls.push({ call, namespace, key, options: args.at(-1) as RequestOptions });
+    const [namespace, target] = args as [string, string | { readonly prefix: string } | Mutation[]];
+    const options = args.at(-1) as RequestOptions;
+    if (Array.isArray(target))
+      for (const { key, action } of target) this.calls.push({ call: action.kind, namespace, key, options });
+    else this.calls.push({ call, namespace, key: typeof target === 'string' ? target : target.prefix, options });
     const proceed = (): unknown => {
       const { failure } = this;
       this.failure = undefined;

@@ -48,13 +48,13 @@ export class OperationTimes implements Meter {
     for (const kind of OPERATIONS) for (const level of LEVELS) this.#timesOf(kind, level);
   }
 
-  operation(kind: string, level: string, outcome: string, tookMs: number): void {
+  operation(kind: string, level: string, outcome: string, tookMs: number, count = 1): void {
     const times = this.#timesOf(kind, level);
     let bucket = 0;
     while (bucket < BUCKETS_MS.length && tookMs > (BUCKETS_MS[bucket] as number)) bucket++;
-    times.counts[bucket] = (times.counts[bucket] as number) + 1;
-    times.sumMs += tookMs;
-    times.outcomes.set(outcome, (times.outcomes.get(outcome) ?? 0) + 1);
+    times.counts[bucket] = (times.counts[bucket] as number) + count;
+    times.sumMs += count * tookMs;
+    times.outcomes.set(outcome, (times.outcomes.get(outcome) ?? 0) + count);
   }
 
   #timesOf(kind: string, level: string): Times {

@@ -170,6 +170,9 @@ function countReads({ keyValues, severalKeys }: Service): () => number {
   const getAll = severalKeys.get.bind(severalKeys);
   severalKeys.get = (namespace, keys, options) =>
     getAll(namespace, keys, { ...options, inTurn: (work) => options.inTurn?.(() => counted(work)) as never });
+  const commit = severalKeys.commit.bind(severalKeys);
+  severalKeys.commit = (namespace, operations, options) =>
+    commit(namespace, operations, { ...options, inTurn: (work) => options.inTurn?.(() => counted(work)) as never });
   const updateAll = severalKeys.update.bind(severalKeys);
   severalKeys.update = (namespace, keys, updater, options) =>
     updateAll(namespace, keys, updater, {
@@ -193,6 +196,7 @@ describe('costly commands', () => {
     const { connect, service } = await openResp();
     const client = connect();
     await client.pipeline(...times(30, () => 'SET small 1'));
+    await client.pipeline(...keys.map((key) => `SADD ${key} member`));
     const most = countReads(service);
     await client.pipeline(...commands);
     expect(most()).toBeGreaterThan(0);

@@ -58,6 +58,35 @@ describe.each(['eventual', 'strong'] as const)('a pipeline in a namespace of mod
     ]);
   });
 
+  it('reads and writes different keys in one commit, which needs no second try', async () => {
+    const { client, node } = await open();
+    await client.pipeline('SET old text', 'SADD set x', 'SET gone 1');
+    node.namesOfCalls.length = 0;
+    const replies = await client.pipeline(
+      'SET a 1',
+      'GET old',
+      'GET set',
+      'DEL gone',
+      'GET none',
+      'SET a 2',
+      'GET old',
+    );
+    expect(replies).toEqual(['+OK', 'text', beginning('-WRONGTYPE'), 1, null, '+OK', 'text']);
+    expect(node.namesOfCalls.filter((name) => /^(?:severalKeys|keyValues)/.test(name))).toEqual(['severalKeys.commit']);
+    expect(await client.send('MGET a gone')).toEqual(['2', null]);
+  });
+
+  it('lets no two connections both miss the write of the other', async () => {
+    const { client, other } = await open();
+    for (let round = 0; round < 20; round++) {
+      const [one, two] = await Promise.all([
+        client.pipeline(`SET a${round} 1`, `GET b${round}`),
+        other.pipeline(`SET b${round} 1`, `GET a${round}`),
+      ]);
+      expect([one[1], two[1]]).toContain('1');
+    }
+  });
+
   it('repeats nothing that may have been written', async () => {
     const { client, service } = await open();
     service.severalKeys.update = () => Promise.reject(new MeridianError('OUTCOME_UNKNOWN', 'No answer.'));

@@ -1,15 +1,25 @@
 import type { Client } from './client.ts';
 import { type RunOutcome, runLengthOf, runTogether } from './command-run.ts';
 import { KeyOrder } from './key-order.ts';
+import type { Single } from './replies.ts';
 import { attempt, type Done, type Work } from './work.ts';
 
-/** A command that has not begun. */
-interface Waiting {
+/** A command that waits for earlier ones, or for later ones to share a run with. */
+export interface Waiting {
   readonly work: Work;
-  readonly resolve: (reply: Done) => void;
   /** Set once a run with the commands before it has been refused. */
-  beginsRun?: boolean;
+  beginsRun: boolean;
 }
+
+export interface Answering<Command> {
+  /** Gives a command that has waited its reply. */
+  answer(command: Command, reply: Single): void;
+  /** Called after one or more calls of `answer`, unless `CommandOrder.begin` has made them. */
+  onAnswered(): void;
+}
+
+/** A run of local reads holds up the event loop. So it has at most so many keys, whose values will probably fit into so many bytes. */
+const READ_RUN = { keysMax: 16, bytesMax: 4 * 1024 * 1024 };
 
 /**
  * Makes the commands of one connection take effect in their order. One command or one run of commands is under way at a time. Those that
@@ -18,82 +28,132 @@ interface Waiting {
  * Where keys cannot be used in one step, only the commands of each key keep their order. Otherwise a connection in a region without the
  * namespace could send only one command for each round trip.
  */
-export class CommandOrder {
+export class CommandOrder<Command extends Waiting> {
   readonly #client: Client;
-  readonly #waiting: Waiting[] = [];
+  readonly #answering: Answering<Command>;
+  readonly #waiting: Command[] = [];
   /** How many commands or runs are under way. It exceeds 1 only with `#byKey`. */
   #running = 0;
   #byKey: KeyOrder | undefined;
+  /** Whether the last reads at the front were not answered at once. Those behind them then share a step with whatever follows. */
+  #hasWaitedForRead = false;
 
-  constructor(client: Client) {
+  constructor(client: Client, answering: Answering<Command>) {
     this.#client = client;
+    this.#answering = answering;
   }
 
-  /** If more commands may follow at once, this one may wait for them until `begin` is called. Never throws or rejects. */
-  add(work: Work, mayFollow: boolean): Done {
-    if ((work.keys as readonly string[]).length === 0) return this.#start(work);
-    if (this.#byKey) return this.#sideBySide(work, this.#byKey);
-    const isFirst = this.#running === 0 && this.#waiting.length === 0;
-    if (isFirst && (!mayFollow || isLocalRead(work))) return this.#tracked(this.#start(work));
-    return new Promise((resolve) => this.#waiting.push({ work, resolve }));
+  /** Whether a command must go to `enqueue`, not to `start`. If more commands may follow at once, it waits for them until `begin`. */
+  mustWait(work: Work, mayFollow: boolean): boolean {
+    if ((work.keys as readonly string[]).length === 0 || this.#byKey) return false;
+    return (
+      this.#running > 0 || this.#waiting.length > 0 || (mayFollow && (work.plain !== undefined || !isLocalRead(work)))
+    );
   }
 
-  begin(): void {
-    if (this.#running === 0 && this.#waiting.length > 0) void this.#tracked(this.#runNext());
+  enqueue(command: Command): void {
+    this.#waiting.push(command);
   }
 
-  async #runNext(): Promise<null> {
-    const waiting = this.#waiting;
-    const { queue } = this.#client.budget;
-    // Most such reads are answered at once. After one that is not, the others share a step.
-    for (let isAtOnce = true; isAtOnce && waiting[0] && isLocalRead(waiting[0].work); ) {
-      const { work, resolve } = waiting.shift() as Waiting;
-      const answer = queue.call(() => this.#start(work));
-      isAtOnce = !(answer instanceof Promise);
-      resolve(answer instanceof Promise ? await answer : answer);
+  /** Never throws or rejects. */
+  start(work: Work): Done {
+    const keys = work.keys as readonly string[];
+    if (keys.length === 0) return this.#attempt(work);
+    const started = this.#byKey
+      ? this.#byKey.run(keys, this.#client.budget.queue, () => this.#attempt(work))
+      : this.#attempt(work);
+    if (started instanceof Promise) {
+      this.#running += 1;
+      void started.then(this.#onDone);
     }
-    const cutAt = waiting.findIndex(({ beginsRun }, at) => at > 0 && beginsRun);
-    const works = waiting.slice(0, cutAt < 0 ? undefined : cutAt).map(({ work }) => work);
-    works.length = runLengthOf(works);
-    const [first] = works;
-    if (works.length > 1 && !this.#client.budget.isGone)
-      this.#settle(await queue.call(() => runTogether(this.#client, works)));
-    else if (first) this.#settle({ kind: 'answered', replies: [await queue.call(() => this.#start(first))] });
-    return null;
+    return started;
+  }
+
+  /** Runs the waiting commands, until some of them take time. */
+  begin(): void {
+    const { queue } = this.#client.budget;
+    while (this.#running === 0 && this.#waiting.length > 0) {
+      const outcome = queue.call(this.#runNext);
+      if (!(outcome instanceof Promise)) {
+        this.#settle(outcome);
+        continue;
+      }
+      this.#running += 1;
+      void outcome.then((later) => {
+        this.#settle(later);
+        this.#onDone();
+        this.#answering.onAnswered();
+      });
+    }
+  }
+
+  readonly #runNext = (): RunOutcome | Promise<RunOutcome> => {
+    const works = this.#nextWorks();
+    const first = works[0] as Work;
+    const outcome =
+      works.length > 1 && !this.#client.budget.isGone
+        ? runTogether(this.#client, works)
+        : answered(this.#attempt(first));
+    this.#hasWaitedForRead = outcome instanceof Promise && !this.#hasWaitedForRead && isLocalRead(first);
+    return outcome;
+  };
+
+  /** Reads at the front do not join later writes, because most of them are answered at once. */
+  #nextWorks(): readonly Work[] {
+    const works: Work[] = [];
+    for (const { work, beginsRun } of this.#waiting) {
+      if (beginsRun && works.length > 0) break;
+      works.push(work);
+    }
+    const first = works[0] as Work;
+    if (!isLocalRead(first) || this.#hasWaitedForRead) return works.slice(0, runLengthOf(works));
+    const others = first.plain ? works.findIndex((work) => !work.plain || !work.reads) : 1;
+    const fitting = Math.max(1, Math.floor(READ_RUN.bytesMax / (this.#client.expectedBytes + 1)));
+    return works.slice(0, Math.min(others < 0 ? works.length : others, fitting, READ_RUN.keysMax));
   }
 
   #settle(outcome: RunOutcome): void {
     const waiting = this.#waiting;
-    if (outcome.kind === 'answered') for (const reply of outcome.replies) waiting.shift()?.resolve(reply);
-    else if (outcome.kind === 'cut')
+    if (outcome.kind === 'answered') {
+      const { replies } = outcome;
+      waiting.splice(0, replies.length).forEach((command, at) => {
+        this.#answering.answer(command, replies[at] as Single);
+      });
+    } else if (outcome.kind === 'cut') {
       for (const command of outcome.before.flatMap((at) => waiting[at] ?? [])) command.beginsRun = true;
-    else {
+    } else {
       this.#byKey = new KeyOrder();
-      for (const { work, resolve } of waiting.splice(0)) resolve(this.#sideBySide(work, this.#byKey));
+      for (const command of waiting.splice(0)) this.#startByKey(command);
+      if (this.#running === 0) this.#byKey = undefined;
     }
   }
 
-  #sideBySide(work: Work, order: KeyOrder): Done {
-    return this.#tracked(order.run(work.keys as readonly string[], this.#client.budget.queue, () => this.#start(work)));
+  #startByKey(command: Command): void {
+    const answer = this.start(command.work);
+    if (answer instanceof Promise)
+      void answer.then((reply) => {
+        this.#answering.answer(command, reply);
+        this.#answering.onAnswered();
+      });
+    else this.#answering.answer(command, answer);
   }
 
   /** A client that has gone may have sent the same to another node. */
-  #start(work: Work): Done {
+  #attempt(work: Work): Done {
     return this.#client.budget.isGone ? null : attempt(this.#client, work);
-  }
-
-  #tracked(answer: Done): Done {
-    if (!(answer instanceof Promise)) return answer;
-    this.#running += 1;
-    void answer.then(this.#onDone);
-    return answer;
   }
 
   readonly #onDone = (): void => {
     if (--this.#running > 0) return;
     this.#byKey = undefined;
+    if (this.#waiting.length === 0) return;
     this.begin();
+    this.#answering.onAnswered();
   };
+}
+
+function answered(reply: Done): RunOutcome | Promise<RunOutcome> {
+  return reply instanceof Promise ? reply.then(answered) : { kind: 'answered', replies: [reply] };
 }
 
 function isLocalRead({ reads }: Work): boolean {

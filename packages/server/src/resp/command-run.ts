@@ -1,16 +1,16 @@
 // A run is some consecutive commands of one connection, done in one atomic step. Unlike a transaction, it must look as if each had run by
 // itself. So if the step is refused, it is cut into parts, until each command has the outcome that it would have had alone.
 
+import { KeyMap } from '@meridian/core/key-map';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { UpdateChange } from '../node/service/key-values.ts';
-import { NotOneStep, STEP_KEYS_MAX } from '../node/service/several-keys.ts';
+import { resultOf } from '../node/service/outcome.ts';
+import { NotOneStep, STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
 import type { Client } from './client.ts';
 import { Gathering } from './gathering.ts';
-import { writtenBytesOf } from './keyspace.ts';
 import { inOneStep } from './one-step.ts';
-import { hasCode, OK, RedisError, Refusal, type Reply, type Single } from './replies.ts';
+import { hasCode, RedisError, Refusal, type Reply, type Single } from './replies.ts';
 import type { Slots } from './slots.ts';
-import { runEach, type Work } from './work.ts';
+import { type PlainCommand, runEach, type Work } from './work.ts';
 
 export type RunOutcome =
   | { readonly kind: 'answered'; readonly replies: readonly Single[] }
@@ -44,58 +44,90 @@ export function runLengthOf(works: readonly Work[]): number {
   return works.length;
 }
 
-/** Never rejects. */
-export async function runTogether(client: Client, works: readonly Work[]): Promise<RunOutcome> {
+/** Never throws or rejects. */
+export function runTogether(client: Client, works: readonly Work[]): RunOutcome | Promise<RunOutcome> {
   const beganAtMs = client.door.clock.wallMs();
   const replies: Single[] = [];
+  const answered = (): RunOutcome => ({ kind: 'answered', replies });
+  const failed = (thrown: unknown): RunOutcome => afterFailure(client, works, thrown, replies.length, beganAtMs);
   try {
-    const changes = blindChangesOf(works);
-    if (changes) return { kind: 'answered', replies: await writeBlindly(client, works, changes) };
-    await readAndWrite(client, works, replies);
-    return { kind: 'answered', replies };
+    const plain = plainRunOf(works);
+    const running = plain ? runPlain(client, works, plain, replies) : readAndWrite(client, works, replies);
+    return running instanceof Promise ? running.then(answered, failed) : answered();
   } catch (thrown) {
-    if (thrown instanceof MustCut) return { kind: 'cut', before: thrown.before };
-    if (thrown instanceof NotOneStep && thrown.obstacle !== 'size') return { kind: 'no-steps' };
-    if (thrown === CONTENDED || hasCode(thrown, 'RATE_LIMITED')) return { kind: 'cut', before: [...works.keys()] };
-    if (thrown instanceof Refusal && replies.length < works.length)
-      return { kind: 'cut', before: [replies.length, replies.length + 1] };
-    const isUntouched =
-      thrown instanceof RedisError ||
-      (thrown instanceof MeridianError && !hasCode(thrown, 'OUTCOME_UNKNOWN', 'INTERNAL'));
-    // Each part would wait as long again for the replicas that are missing.
-    const hasWaited =
-      hasCode(thrown, 'QUORUM_UNAVAILABLE', 'REPLICA_UNAVAILABLE', 'STORE_UNAVAILABLE') &&
-      client.door.clock.wallMs() - beganAtMs > client.options.timeoutMs / works.length;
-    if (isUntouched && !hasWaited) return { kind: 'cut', before: [works.length >> 1] };
-    return { kind: 'answered', replies: Array<Single>(works.length).fill(client.failed(thrown)) };
+    return failed(thrown);
   }
 }
 
-/** The changes of a run that needs no read, by key. Of several puts of a key, the last counts. */
-function blindChangesOf(works: readonly Work[]): ReadonlyMap<string, UpdateChange> | undefined {
-  if (!works.every(({ blind }) => blind)) return undefined;
-  const changes = new Map<string, UpdateChange>();
-  for (const work of works) {
-    const [key, change] = [keysOf(work)[0] as string, work.blind?.() as UpdateChange];
-    const earlier = changes.get(key);
-    if (earlier && (earlier.kind === 'delete' || change.kind === 'delete')) return undefined;
-    changes.set(key, change);
-  }
-  return changes;
-}
-
-async function writeBlindly(
+/** `failedAt` is how many commands had their reply when the run ended. */
+function afterFailure(
   client: Client,
   works: readonly Work[],
-  changes: ReadonlyMap<string, UpdateChange>,
-): Promise<readonly Single[]> {
-  const writes = Array.from(changes, ([key, change]) => ({ key, change }));
-  const existed = await client.budget.withMemory((reserve) => {
-    reserve(writes.reduce((sum, write) => sum + writtenBytesOf(write), 0));
-    return client.keyspace().writeAll(writes);
-  });
-  const ofDeletes = existed.filter((_existed, at) => writes[at]?.change.kind === 'delete');
-  return works.map(({ deletes }) => (deletes ? Number(ofDeletes.shift()) : OK));
+  thrown: unknown,
+  failedAt: number,
+  beganAtMs: number,
+): RunOutcome {
+  if (thrown instanceof MustCut) return { kind: 'cut', before: thrown.before };
+  if (thrown instanceof NotOneStep && thrown.obstacle !== 'size') return { kind: 'no-steps' };
+  if (thrown === CONTENDED || hasCode(thrown, 'RATE_LIMITED')) return { kind: 'cut', before: [...works.keys()] };
+  if (thrown instanceof Refusal && failedAt < works.length) return { kind: 'cut', before: [failedAt, failedAt + 1] };
+  const isUntouched =
+    thrown instanceof RedisError ||
+    (thrown instanceof MeridianError && !hasCode(thrown, 'OUTCOME_UNKNOWN', 'INTERNAL'));
+  // Each part would wait as long again for the replicas that are missing.
+  const hasWaited =
+    hasCode(thrown, 'QUORUM_UNAVAILABLE', 'REPLICA_UNAVAILABLE', 'STORE_UNAVAILABLE') &&
+    client.door.clock.wallMs() - beganAtMs > client.options.timeoutMs / works.length;
+  if (isUntouched && !hasWaited) return { kind: 'cut', before: [works.length >> 1] };
+  return { kind: 'answered', replies: Array<Single>(works.length).fill(client.failed(thrown)) };
+}
+
+/** A run in which no command depends on another: one operation for each key, and for each command the place of its operation. */
+interface PlainRun {
+  readonly operations: readonly StepOperation[];
+  readonly places: readonly number[];
+}
+
+/** A key may come again only if it is read each time, or set each time. Of several puts, the last counts. */
+function plainRunOf(works: readonly Work[]): PlainRun | undefined {
+  if (!works.every(({ plain }) => plain)) return undefined;
+  const operations: StepOperation[] = [];
+  const places: number[] = [];
+  const placeOfKey = new KeyMap<number>();
+  for (const work of works) {
+    const key = keysOf(work)[0] as string;
+    const action = (work.plain as PlainCommand).action();
+    const earlier = placeOfKey.set(key, operations.length);
+    if (earlier !== undefined) {
+      const kind = kindOf((operations[earlier] as StepOperation).action);
+      if (kind !== kindOf(action) || kind === 'delete') return undefined;
+      placeOfKey.set(key, earlier);
+    }
+    places.push(earlier ?? operations.length);
+    operations[earlier ?? operations.length] = { key, action };
+  }
+  return { operations, places };
+}
+
+function kindOf(action: StepOperation['action']): string {
+  return action === 'get' ? action : action.kind;
+}
+
+function runPlain(
+  client: Client,
+  works: readonly Work[],
+  { operations, places }: PlainRun,
+  replies: Single[],
+): void | Promise<void> {
+  return client.keyspace().runAll(operations, (outcomes) =>
+    works.forEach(({ plain }, at) => {
+      try {
+        replies.push((plain as PlainCommand).replyTo(resultOf(outcomes[places[at] as number])));
+      } catch (thrown) {
+        replies.push(client.failed(thrown));
+      }
+    }),
+  );
 }
 
 /** Fills `replies`. If a command is refused, they end before it. */
@@ -139,7 +171,7 @@ async function readAndWrite(client: Client, works: readonly Work[], replies: Sin
 
 /** The keys that need not be read, because nothing but a plain `SET` uses them. */
 function onlySetIn(works: readonly Work[]): ReadonlySet<string> {
-  const isSet = ({ blind, deletes }: Work): boolean => blind !== undefined && !deletes;
+  const isSet = ({ plain, reads, deletes }: Work): boolean => plain !== undefined && !reads && !deletes;
   const keys = new Set(works.some(({ hasScript }) => hasScript) ? [] : works.filter(isSet).flatMap(keysOf));
   for (const work of works) if (!isSet(work)) for (const key of keysOf(work)) keys.delete(key);
   return keys;

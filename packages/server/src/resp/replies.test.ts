@@ -37,7 +37,7 @@ describe("Meridian's own errors", () => {
   it('do not ask to try again when a command has written some of its keys', async () => {
     const { connect, service } = await openResp();
     const { keyValues } = service;
-    service.severalKeys.write = () => Promise.reject(new NotOneStep('placement', 'Why.'));
+    service.severalKeys.commit = () => Promise.reject(new NotOneStep('placement', 'Why.'));
     const remove = keyValues.delete.bind(keyValues);
     keyValues.delete = (...args) =>
       args[1].startsWith('far') ? Promise.reject(new MeridianError('REPLICA_UNAVAILABLE', 'Why.')) : remove(...args);

@@ -82,8 +82,7 @@ export function holdWrites({ keyValues, severalKeys }: Service) {
   severalKeys.update = (namespace, keys, updater, options) => {
     const decide: typeof updater.decide = async (...found) => {
       const updated = await updater.decide(...found);
-      // An update of a single key is held above.
-      if (keys.read.length > 1 || keys.replaced) await held(keys.read.join());
+      await held(keys.read.join());
       return updated;
     };
     return updateAll(namespace, keys, { decide }, options);

@@ -10,14 +10,14 @@ const MIB = 1024 * 1024;
 describe('a pipeline', () => {
   it('begins few reads of values that are being unpacked, however small earlier answers were', async () => {
     const { connect, service } = await openResp();
-    const get = service.keyValues.get.bind(service.keyValues);
+    const get = service.severalKeys.get.bind(service.severalKeys);
     let [running, most] = [0, 0];
-    service.keyValues.get = async (namespace, key, options) => {
+    service.severalKeys.get = async (namespace, keys, options) => {
       options.onUnpacking?.(8 * MIB);
       most = Math.max(most, ++running);
       await new Promise(setImmediate);
       running -= 1;
-      return get(namespace, key, options);
+      return get(namespace, keys, options);
     };
     const client = connect();
     await client.pipeline(...Array.from({ length: 30 }, () => 'SET a 1'));

@@ -14,6 +14,7 @@ import { CHANNEL_RIGHTS } from '../service/channels.ts';
 import { KEY_VALUE_RIGHTS, LISTING_RIGHTS, SESSION_RIGHTS } from '../service/key-values.ts';
 import { LAYOUT_RIGHTS } from '../service/layout.ts';
 import { DROP_RIGHTS, LEDGER_RIGHTS, NAMESPACE_RIGHTS } from '../service/namespaces.ts';
+import { asFailure } from '../service/outcome.ts';
 import { CHANGE_RIGHTS, COMPARISON_RIGHTS, IMPORT_RIGHTS } from '../service/replication.ts';
 import type { Caller } from '../service/request.ts';
 import type { Guard, Right, Rights, Wanted, WantedSomewhere } from '../service/rights.ts';
@@ -102,11 +103,13 @@ class ClientGuard implements Guard {
   }
 
   /** Wraps one method of the service in the check of its right. The method's last argument must be the `Caller`, who sent the request. */
-  guarded(service: Service, part: Part, call: string, { check, guardArguments, show, act, target }: Right): Call {
+  guarded(service: Service, part: Part, call: string, right: Right): Call {
+    const { check, checkEach, guardArguments, show, act, target } = right;
     return (...args) => {
       const caller = args.at(-1) as Caller;
       check?.(this, caller, ...(args as never[]));
       const answering = service[part] as unknown as Readonly<Record<string, Call>>;
+      if (checkEach) return this.#permittedOnly(checkEach, (answering[call] as Call).bind(answering), args);
       const passed = guardArguments?.(this, caller, ...(args as never[])) ?? args;
       const answer: unknown = Reflect.apply(answering[call] as Call, answering, passed);
       if (show) return show(this, answer as never);
@@ -115,6 +118,26 @@ class ClientGuard implements Guard {
       const of = target === undefined ? undefined : (args[target] as string | undefined);
       return this.#logged(what, of, caller, answer as Promise<unknown>);
     };
+  }
+
+  async #permittedOnly(
+    checkEach: NonNullable<Right['checkEach']>,
+    call: Call,
+    args: readonly unknown[],
+  ): Promise<readonly unknown[]> {
+    const [namespace, items, caller] = args as [never, readonly never[], Caller];
+    const refusals = items.map((item) => {
+      try {
+        checkEach(this, caller, namespace, item);
+        return undefined;
+      } catch (thrown) {
+        return asFailure(thrown);
+      }
+    });
+    const permitted = items.filter((_item, at) => !refusals[at]);
+    const outcomes = permitted.length > 0 ? ((await call(namespace, permitted, caller)) as readonly unknown[]) : [];
+    let next = 0;
+    return refusals.map((refusal) => refusal ?? outcomes[next++]);
   }
 
   get mayMonitor(): boolean {

@@ -19,19 +19,20 @@ import { KeyValues } from '../requests/key-values.ts';
 import { Ledger } from '../requests/ledger.ts';
 import { Listing } from '../requests/listing.ts';
 import { OperationRecords } from '../requests/operation-records.ts';
+import { Preparer } from '../requests/preparer.ts';
 import { QuotaCheck } from '../requests/quota-check.ts';
 import { Restore } from '../requests/restore.ts';
-import { EventualSteps } from '../requests/several-keys/eventual-steps.ts';
-import { SeveralKeys } from '../requests/several-keys/several-keys.ts';
-import { StrongSteps } from '../requests/several-keys/strong-steps.ts';
+import { SeveralKeys } from '../requests/several-keys.ts';
 import { SlowRequests } from '../requests/slow-requests.ts';
 import { Status } from '../requests/status.ts';
 import { StrongKeyValues } from '../requests/strong-key-values.ts';
+import { StrongTransactions } from '../requests/strong-transactions.ts';
 import { Tokens } from '../requests/tokens.ts';
 import { Transactions } from '../requests/transactions.ts';
 import type { Service, ServiceAccess } from '../service/service.ts';
 import type { WriteGate } from '../store/write-gate.ts';
 import { WriteProbe } from '../store/write-probe.ts';
+import { Updates } from '../update.ts';
 import { Watches } from '../watch/watches.ts';
 import { Writes } from '../write.ts';
 import type { LayoutParts } from './layout.ts';
@@ -72,29 +73,23 @@ export function connectService(
     new ReadBeforeWrite(context, recordReads, absentRecords),
     awaitedClaims,
   );
-  const writes = new Writes(context, { catalogWatch, namespaces, quotaCheck, recordWrites, strong, tokens });
-  const reads = new Reads(context, { namespaces, recordReads, strong, tokens });
   const slowRequests = new SlowRequests(context.clock);
   const operations = new OperationRecords(context, options.meter, slowRequests);
-  const locks = new KeyLocks(context.clock);
-  const keyValues = new KeyValues(context, { namespaces, reads, writes, locks, operations });
-  const transactions = new Transactions(context, {
+  const reads = new Reads(context, { namespaces, recordReads, strong, tokens, operations });
+  const writes = new Writes(context, {
     catalogWatch,
     namespaces,
-    quotaCheck,
-    writes,
+    preparer: new Preparer(context, tokens, quotaCheck),
+    reads,
+    recordWrites,
     strong,
+    strongTransactions: new StrongTransactions(context, strong, transactionRouting),
     tokens,
-    transactionRouting,
     operations,
   });
-  const severalKeys = new SeveralKeys(context, {
-    namespaces,
-    keyValues,
-    locks,
-    strong: new StrongSteps(context, transactions, options.random),
-    eventual: new EventualSteps(context, { catalogWatch, quotaCheck, reads, writes, recordWrites, tokens, operations }),
-  });
+  const locks = new KeyLocks(context.clock);
+  const updates = new Updates(context, { namespaces, reads, writes, locks, random: options.random });
+  const keyValues = new KeyValues({ reads, writes, updates, locks });
   const watchLimits = { ...WATCH_LIMITS, ...options.watchLimits };
   const watches = new Watches(
     context,
@@ -111,8 +106,8 @@ export function connectService(
     permit: () => {},
     checkAhead: () => {},
     keyValues,
-    severalKeys,
-    transactions,
+    severalKeys: new SeveralKeys(context, { namespaces, reads, writes, updates, locks }),
+    transactions: new Transactions(writes),
     listing: new Listing(context, { namespaces, keyValues, view, tokens, operations }),
     watches,
     channels,

@@ -7,7 +7,7 @@ import type { NodeContext } from '../context.ts';
 import type { RunningRequest } from '../deadline.ts';
 import type { ReadOutcome } from '../replicas/outcomes.ts';
 import { readFilled } from '../replicas/replica-reads.ts';
-import type { KeyWrite } from '../store/next-record.ts';
+import type { KeyAccess } from '../store/next-record.ts';
 import { storeWithin } from '../store/readiness.ts';
 import type { AbsentRecords } from './absent-records.ts';
 import { readQuorum } from './quorum-reads.ts';
@@ -52,16 +52,16 @@ export class ReadBeforeWrite {
     this.#absentRecords = absentRecords;
   }
 
-  isNeeded(write: KeyWrite, request: RunningRequest): boolean {
+  isNeeded(write: KeyAccess, request: RunningRequest): boolean {
     if (!this.#context.filling.isFilled()) return true;
     if (mustReadMajority(write, request) || this.#lacksSession(write, request)) return true;
     const { key, change, context } = write;
-    if (!context || change.kind === 'edit') return false;
+    if (!context || !change || change.kind === 'edit') return false;
     return context.own !== undefined || needsAllChanges(context) || this.#isLastWriterWins(key);
   }
 
-  async read(write: KeyWrite, request: RunningRequest): Promise<ReadBefore> {
-    const { key, change } = write;
+  async read(write: KeyAccess, request: RunningRequest): Promise<ReadBefore> {
+    const { key } = write;
     const current = await this.#readCurrent(write, request);
     if (current) await this.#merge(key, current, request);
     if (current?.mergedBefore && !this.#context.filling.isFilled())
@@ -71,20 +71,19 @@ export class ReadBeforeWrite {
         this.#absentRecords.remove([key], current.mergedBefore),
       );
     const seen = await this.#readContext(write, request);
-    const isDecidedByMajority = request.level === 'strong' && dependsOnPresence(change);
     return {
       rounds: (current?.rounds ?? 0) + (seen?.rounds ?? 0),
       hops: [...(current?.hops ?? []), ...(seen?.hops ?? [])],
-      majority: isDecidedByMajority ? (current?.record?.vector ?? EMPTY_VECTOR) : undefined,
+      majority: isDecidedByMajority(write, request) ? (current?.record?.vector ?? EMPTY_VECTOR) : undefined,
     };
   }
 
-  async #readCurrent(write: KeyWrite, request: RunningRequest): Promise<ReadOutcome | undefined> {
-    const { key, change, session } = write;
+  async #readCurrent(write: KeyAccess, request: RunningRequest): Promise<ReadOutcome | undefined> {
+    const { key, session } = write;
     if (mustReadMajority(write, request)) {
       // A create or delete may be refused because of what this read finds, and so reveal it to the client. At level strong, later reads
       // must not find anything older. So this must be a strong read, which first writes its result back to a majority.
-      const level = request.level === 'strong' && dependsOnPresence(change) ? 'strong' : 'quorum';
+      const level = isDecidedByMajority(write, request) ? 'strong' : 'quorum';
       return readQuorum(this.#context, key, { ...request, level });
     }
     if (this.#lacksSession(write, request)) return this.#reads.read(key, session, request);
@@ -92,9 +91,9 @@ export class ReadBeforeWrite {
   }
 
   /** Fetches and merges the versions that the client's context names and this store lacks, if the write needs them. */
-  async #readContext({ key, change, context }: KeyWrite, request: RunningRequest): Promise<ReadOutcome | undefined> {
+  async #readContext({ key, change, context }: KeyAccess, request: RunningRequest): Promise<ReadOutcome | undefined> {
     const isLastWriterWins = this.#isLastWriterWins(key);
-    if (!context || change.kind === 'edit' || !(context.own || needsAllChanges(context) || isLastWriterWins))
+    if (!context || change?.kind === 'edit' || !(context.own || needsAllChanges(context) || isLastWriterWins))
       return undefined;
     const held = await storeWithin(this.#context, request.deadline.leftMs, this.#context.localStore.read(key));
     const known = held?.vector ?? EMPTY_VECTOR;
@@ -102,7 +101,7 @@ export class ReadBeforeWrite {
     const lacksValues = isLastWriterWins ? !descends(known, needed) : !!context.own && !covers(known, context.own);
     if (!lacksValues && (!needsAllChanges(context) || descends(known, needed))) return undefined;
     // Without the missing versions a delete must fail, because it cannot remove them. A put goes ahead, and becomes their sibling.
-    return change.kind === 'delete' && lacksValues
+    return change?.kind === 'delete' && lacksValues
       ? this.#fetch(key, context, request)
       : this.catchUp(key, context, request);
   }
@@ -125,7 +124,7 @@ export class ReadBeforeWrite {
     await storeWithin(this.#context, deadline.leftMs, merged);
   }
 
-  #lacksSession({ key, session }: KeyWrite, { level }: RunningRequest): boolean {
+  #lacksSession({ key, session }: KeyAccess, { level }: RunningRequest): boolean {
     return level === 'session' && !this.#context.coverage.isCovered(key, session);
   }
 
@@ -139,6 +138,10 @@ function needsAllChanges({ fieldTotals, shownAs }: Context): boolean {
   return fieldTotals !== undefined || shownAs === BY_DOT;
 }
 
-function mustReadMajority({ change }: KeyWrite, { level }: RunningRequest): boolean {
-  return level === 'strong' || (level === 'quorum' && change.kind !== 'put');
+function mustReadMajority({ change }: KeyAccess, { level }: RunningRequest): boolean {
+  return level === 'strong' || (level === 'quorum' && change?.kind !== 'put');
+}
+
+function isDecidedByMajority({ change }: KeyAccess, { level }: RunningRequest): boolean {
+  return level === 'strong' && change !== undefined && dependsOnPresence(change);
 }

@@ -32,6 +32,8 @@ export interface ReadOutcome extends Served {
 
 export interface WriteOutcome {
   readonly served: Served;
+  /** The key's record afterwards, if this store has taken the write. */
+  readonly record?: VersionedRecord | undefined;
   /** The sequence of the write at the store that took it. 0 if nothing was written. */
   readonly sequence: Sequence;
   /** The context to return to the client: the versions of the key that it has seen, including this write. */

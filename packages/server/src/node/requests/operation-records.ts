@@ -2,9 +2,10 @@ import { MeridianError } from '@meridian/core/wire/errors';
 import type { Meter } from '../../ports/meter.ts';
 import type { NodeContext } from '../context.ts';
 import type { RunningRequest } from '../deadline.ts';
+import { type KeyOperation, type Receipt, RefusedError } from '../service/key-values.ts';
 import type { Level } from '../service/request.ts';
-import type { SlowRequest } from '../service/status.ts';
 import { roundMs } from '../timing.ts';
+import type { Commit, Committed } from './commit.ts';
 import { SLOW_FROM_MS, type SlowRequests } from './slow-requests.ts';
 
 export interface EndedOperation {
@@ -14,7 +15,10 @@ export interface EndedOperation {
   readonly level: Level;
   /** `ok`, or the `codeOf` its error. */
   readonly outcome: string;
-  readonly hops?: SlowRequest['hops'] | undefined;
+  /** Says which other nodes were waited for. It is read only if the operation was slow. */
+  readonly head?: { readonly receipt: Pick<Receipt, 'hops'> } | undefined;
+  /** How many keys have ended like this. The default is 1. */
+  readonly count?: number | undefined;
 }
 
 /** Records each operation on keys as it ends: in the metrics, and among the slow requests if it was slow. */
@@ -29,13 +33,14 @@ export class OperationRecords {
     this.#slowRequests = slowRequests;
   }
 
-  add({ requestId, deadline }: RunningRequest, { operation, namespace, level, outcome, hops }: EndedOperation): void {
+  add({ requestId, deadline }: RunningRequest, ended: EndedOperation): void {
+    const { operation, namespace, level, outcome, head, count = 1 } = ended;
     const { catalog, clusterClock, metrics } = this.#context;
     const tookMs = deadline.spentMs;
-    if (outcome === 'OUTCOME_UNKNOWN') metrics.outcomesUnknown += 1;
-    this.#meter?.operation(operation, level, outcome, tookMs);
+    if (outcome === 'OUTCOME_UNKNOWN') metrics.outcomesUnknown += count;
+    this.#meter?.operation(operation, level, outcome, tookMs, count);
     if (tookMs < SLOW_FROM_MS) return;
-    this.#slowRequests.add({
+    const slow = {
       requestId,
       atMs: Math.floor(clusterClock.wallMs()),
       operation,
@@ -43,9 +48,42 @@ export class OperationRecords {
       level,
       outcome,
       tookMs: roundMs(tookMs),
-      hops: hops ?? [],
-    });
+      hops: head?.receipt.hops ?? [],
+    };
+    this.#slowRequests.add(slow, count);
   }
+
+  /** A transaction, or an update of several keys, counts as one operation. In any other commit, each key counts. */
+  addCommit(request: RunningRequest, namespace: string, commit: Commit, { outcomes, failure }: Committed): void {
+    const { catalog, metrics } = this.#context;
+    const { kind, checks, operations } = commit;
+    // Look the namespace up only now, because this node may have learned of it during the request.
+    const level = catalog.get(namespace)?.mode === 'strong' ? 'strong' : request.level;
+    if (kind === 'transaction' || (kind === 'step' && checks)) {
+      if (!failure && operations.some(({ action }) => typeof action !== 'string')) metrics.writesAcknowledged += 1;
+      this.add(request, { operation: 'transaction', namespace, level, outcome: failure ? codeOf(failure) : 'ok' });
+      return;
+    }
+    const groups: (EndedOperation & { count: number })[] = [];
+    operations.forEach(({ action }, at) => {
+      const answer = outcomes[at];
+      const operation = nameOf(action);
+      const outcome = answer instanceof Error ? codeOf(answer) : 'ok';
+      if (operation !== 'get' && outcome === 'ok') metrics.writesAcknowledged += 1;
+      const like = groups.find((group) => group.operation === operation && group.outcome === outcome);
+      const head = answer instanceof Error ? (answer instanceof RefusedError ? answer.head : undefined) : answer?.head;
+      if (like) like.count += 1;
+      else groups.push({ operation, namespace, level, outcome, head, count: 1 });
+    });
+    for (const group of groups) this.add(request, group);
+  }
+}
+
+/** The name of an operation in metrics and logs. */
+function nameOf(action: KeyOperation['action']): string {
+  if (typeof action === 'string') return 'get';
+  if (action.kind !== 'edit') return action.kind;
+  return action.edit.kind === 'increment-fields' ? 'increment' : action.edit.kind;
 }
 
 export function codeOf(error: unknown): string {

@@ -1,7 +1,8 @@
 import { type Context, hasSeen } from '@meridian/core/causality/context';
 import { isLive, type Sibling } from '@meridian/core/causality/record';
+import { editsOf, valueIn } from '@meridian/core/change';
 import type { Edit } from '@meridian/core/edits/edit';
-import { editValueInTurn, type PlainValue } from '@meridian/core/edits/edit-value';
+import { addedBytesMax, editValueInTurn, type PlainValue } from '@meridian/core/edits/edit-value';
 import { plainKeyOf, type RecordKey } from '@meridian/core/ids';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { ShownKey } from '@meridian/core/shown/shown-key';
@@ -13,6 +14,7 @@ import { begin, type RunningRequest } from '../deadline.ts';
 import { NO_TOKEN, type RecordReads } from '../eventual/record-reads.ts';
 import type { RelaxedReads } from '../registers/relaxed-reads.ts';
 import type { RequestOptions } from '../service/request.ts';
+import type { PreparedOperation } from './commit.ts';
 import { showingOf } from './seen-values.ts';
 
 /** A value that a client wants to write. */
@@ -67,6 +69,20 @@ export class QuotaCheck {
       : quotaExceeded(namespace.name, { quotaBytes, usedBytes, neededBytes });
   }
 
+  /** The same for operations that take effect together. */
+  async refusalOfOperations(
+    namespace: Namespace,
+    operations: readonly PreparedOperation[],
+    options: RequestOptions,
+  ): Promise<MeridianError | undefined> {
+    const planned = operations.flatMap(plannedWritesOf);
+    const growing = planned.filter(({ isDelete }) => !isDelete);
+    // A transaction can name a key several times. Its room is freed only once, and only if it is not written too.
+    const deleted = new Map(planned.map((write) => [write.key, write]));
+    for (const { key } of growing) deleted.delete(key);
+    return growing.length === 0 ? undefined : this.refusalOf(namespace, [...growing, ...deleted.values()], options);
+  }
+
   async #growthOf(write: PlannedWrite, namespace: Namespace, request: RunningRequest): Promise<number> {
     const replaced =
       namespace.mode === 'strong'
@@ -102,6 +118,14 @@ export class QuotaCheck {
     const values = new ShownKey(record, { ...showing, isLww: false }).values;
     return values.filter(({ dot }) => !context || hasSeen(context, dot)).map((value) => winnerOf(value));
   }
+}
+
+function plannedWritesOf({ key, asked: { action }, context, update }: PreparedOperation): readonly PlannedWrite[] {
+  if (typeof action === 'string') return [];
+  const edits = editsOf(action, update);
+  const valueBytes = edits.reduce((sum, edit) => sum + addedBytesMax(edit), valueIn(action)?.body.length ?? 0);
+  const isDelete = action.kind === 'delete' && edits.length === 0;
+  return [{ key, valueBytes, edits: action.kind === 'edit' ? edits : undefined, context, isDelete }];
 }
 
 /** The size of a write for the quota. It includes the key, or else a full namespace would take any number of empty values. */

@@ -178,11 +178,11 @@ describe('the quota of a namespace', () => {
     }));
 });
 
-it('a write with two faults is refused for the quota before its session, and for its expiry before its context', () =>
+it('a write with two faults is refused for its session before the quota, and for its expiry before its context', () =>
   onCluster({ us: 1 }, async (cluster) => {
     await create(cluster, {});
     expect(await codeOf(cluster.put('us-1', 'key', text(200 * KIB), { in: 'small', session: 'forged' }))).toBe(
-      'QUOTA_EXCEEDED',
+      'INVALID_SESSION',
     );
     const { keyValues } = cluster.node('us-1').service;
     const expired = { body: new Uint8Array(1), contentType: 'text/plain', expiresAtMs: 1 };

@@ -4,13 +4,13 @@ import { DELETE } from '@meridian/core/change';
 import type { RegisterPast } from '@meridian/core/coordination/paxos/restored-requests';
 import { type Former, withFilling } from '@meridian/core/definitions/namespace-changes';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
-import { type NamespaceId, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/ids';
+import { type NamespaceId, NO_SEQUENCE, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/ids';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/placement/namespace';
 import { sameBytes } from '@meridian/core/wire/bytes';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { TypedBytes } from '@meridian/core/wire/packed-value';
 import type { NodeContext } from '../context.ts';
-import { begin } from '../deadline.ts';
+import { begin, type RunningRequest } from '../deadline.ts';
 import type { RecordWrites } from '../eventual/record-writes.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from '../namespaces/namespace-errors.ts';
@@ -18,6 +18,7 @@ import { ensureLasting, ensurePlacement } from '../namespaces/placement-checks.t
 import type { RestoreCounts, RestoredRecord, RestoredValue, RestoreService, RestoreWay } from '../service/backups.ts';
 import type { KeyValueService } from '../service/key-values.ts';
 import type { NamespaceChange } from '../service/namespaces.ts';
+import { resultOf } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { KeyWrite } from '../store/next-record.ts';
 import { withLifetime } from './lifetime.ts';
@@ -121,7 +122,6 @@ export class Restore implements RestoreService {
     { replace, repeated }: RestoreWay,
     options: RequestOptions,
   ): Promise<readonly Outcome[]> {
-    const { recordWrites } = this.#parts;
     const { clock } = this.#context;
     const firsts: KeyWrite[] = [];
     for (const { key, first } of records) {
@@ -137,12 +137,18 @@ export class Restore implements RestoreService {
       for (const value of isWritten ? record.others : await this.#leftOver(namespace, record, options)) {
         const stored = await this.#context.packer.pack(value);
         const write = this.#writeOf(recordKey(namespace.id, record.key), value, stored, NOTHING_SEEN, 'put');
-        await recordWrites.writeAll([write], begin(clock, options));
+        await this.#write([write], begin(clock, options));
         outcomes[at] = 'written';
       }
     };
     await Promise.all(records.flatMap((record, at) => (record.others.length > 0 ? addOthers(record, at) : [])));
     return outcomes;
+  }
+
+  /** Says of each write whether it wrote anything. */
+  async #write(writes: readonly KeyWrite[], request: RunningRequest): Promise<readonly boolean[]> {
+    const outcomes = await this.#parts.recordWrites.writeEach(writes, request);
+    return outcomes.map((outcome) => resultOf(outcome).sequence !== NO_SEQUENCE);
   }
 
   #isLive({ id, name }: Namespace): boolean {
@@ -159,7 +165,7 @@ export class Restore implements RestoreService {
     const isLive = this.#isLive(namespace);
     const awaited = records.map(({ includes }) => (isLive ? includes : undefined));
     const atOnce = firsts.filter((_write, at) => !awaited[at]);
-    const written = await this.#parts.recordWrites.writeAll(atOnce, begin(this.#context.clock, options));
+    const written = await this.#write(atOnce, begin(this.#context.clock, options));
     let next = 0;
     return Promise.all(
       firsts.map(async (write, at) => {
@@ -194,7 +200,7 @@ export class Restore implements RestoreService {
       if (error instanceof MeridianError && NOT_ARRIVED.includes(error.code)) return 'postponed';
       throw error;
     }
-    const [isWritten] = await this.#parts.recordWrites.writeAll([{ ...write, session: includes }], request);
+    const [isWritten] = await this.#write([{ ...write, session: includes }], request);
     return isWritten ? 'written' : 'kept';
   }
 

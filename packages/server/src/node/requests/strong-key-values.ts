@@ -32,14 +32,14 @@ import type { RegisterRequests } from '../registers/register-requests.ts';
 import type { RelaxedAnswer, RelaxedReads } from '../registers/relaxed-reads.ts';
 import {
   type AnswerHead,
+  NO_VALUES,
+  type OperationAnswer,
   type PutValue,
   type ReadAnswer,
   RefusedError,
   type SeenValue,
-  type WriteAnswer,
 } from '../service/key-values.ts';
 import type { Level, RequestOptions } from '../service/request.ts';
-import type { OperationAnswer } from '../service/transactions.ts';
 import type { KeyWrite } from '../store/next-record.ts';
 import { headOf } from './answer-heads.ts';
 import { seenValue, seenValues, seenWithFields } from './seen-values.ts';
@@ -158,7 +158,7 @@ export class StrongKeyValues {
     { key, change, context, session }: KeyWrite,
     { asked, sawNoValue, refusal, past }: AsAsked,
     request: RunningRequest,
-  ): Promise<WriteAnswer> {
+  ): Promise<OperationAnswer> {
     const { conditions, deadline } = request;
     const isCreate = change.kind === 'create';
     const condition = conditionOf(namespace, conditions, sawNoValue ? NO_VALUE : context?.vector, isCreate);
@@ -210,6 +210,7 @@ export class StrongKeyValues {
     }
     return {
       head,
+      values: NO_VALUES,
       existed: verdict.existed,
       timeMs: verdict.timeMs,
       // Report the region of the original writer: a retried request may first have been applied in another region.

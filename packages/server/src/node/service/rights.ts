@@ -14,6 +14,11 @@ export interface Right {
    * callbacks.
    */
   readonly guardArguments?: (guard: Guard, caller: Caller, ...named: never[]) => readonly unknown[];
+  /**
+   * For a call that takes a namespace and a list, and returns an outcome for each item. Checks one item. The call gets only the items that
+   * pass, and the outcome of each other one is its refusal.
+   */
+  readonly checkEach?: (guard: Guard, caller: Caller, namespace: never, item: never) => void;
   /** Filters the call's answer, so that it holds only what the client may see. */
   readonly show?: (guard: Guard, answer: never) => unknown;
   /** The name of the administrative action, if the call is one. It is logged with its outcome. */

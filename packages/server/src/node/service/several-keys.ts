@@ -1,6 +1,7 @@
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { ReadAnswer, UpdateChange, Updated } from './key-values.ts';
+import { type OperationAnswer, type ReadAnswer, type UpdateChange, type Updated, verbsFor } from './key-values.ts';
+import type { Outcome } from './outcome.ts';
 import type { RequestOptions } from './request.ts';
 import type { Rights } from './rights.ts';
 
@@ -14,14 +15,25 @@ import type { Rights } from './rights.ts';
  * If a call cannot give these guarantees, it throws `NotOneStep` and changes nothing.
  */
 export interface SeveralKeysService {
-  /** Reads the keys as they were at one moment. */
-  get(namespace: string, keys: readonly string[], options: RequestOptions): Promise<readonly ReadAnswer[]>;
-  /** Writes the keys without reading them, and returns for each whether it had a value. */
-  write(namespace: string, changes: readonly KeyChange[], options: RequestOptions): Promise<readonly boolean[]>;
+  /** Reads the keys as they were at one moment. Like `KeyValueService.get`, it returns or throws synchronously if it need not wait. */
+  get(
+    namespace: string,
+    keys: readonly string[],
+    options: RequestOptions,
+  ): readonly ReadAnswer[] | Promise<readonly ReadAnswer[]>;
+  /**
+   * Writes some keys and reads others, all at one moment. No write depends on a read, so there is no conflict to retry. The writes succeed
+   * or fail together. Only a read can fail by itself, if its value cannot be decoded.
+   */
+  commit(
+    namespace: string,
+    operations: readonly StepOperation[],
+    options: RequestOptions,
+  ): Promise<readonly Outcome<OperationAnswer>[]>;
   /**
    * A read-modify-write with optimistic concurrency, like `KeyValueService.update`. It reads the keys, lets `updater` decide what to write,
    * and commits. If one of the keys has changed in between, it retries from the start.
-   * @throws RATE_LIMITED if conflicts continue until the deadline; also what `updater` throws
+   * @throws Conflict if conflicts continue until the deadline; also what `updater` throws
    */
   update<Result>(
     namespace: string,
@@ -38,9 +50,9 @@ export const LARGE_STEP_KEYS_MAX = 5_000;
 /** Limits the bytes that one step reads, and those that it writes, in an eventual namespace, because they are all in memory at once. */
 export const STEP_BYTES_MAX = 16 * 1024 * 1024;
 
-export interface KeyChange {
+export interface StepOperation {
   readonly key: string;
-  readonly change: UpdateChange;
+  readonly action: 'get' | UpdateChange;
 }
 
 export interface UpdatedKeys {
@@ -88,11 +100,11 @@ export const SEVERAL_KEYS_RIGHTS: Rights<SeveralKeysService> = {
       for (const key of keys) guard.check({ verb: 'read', namespace, key }, caller);
     },
   },
-  write: {
-    check: (guard, caller, namespace: string, changes: readonly KeyChange[]) => {
+  commit: {
+    check: (guard, caller, namespace: string, operations: readonly StepOperation[]) => {
       guard.checkAnythingIn(namespace, caller);
-      for (const { key, change } of changes)
-        guard.check({ verb: change.kind === 'put' ? 'write' : 'delete', namespace, key }, caller);
+      for (const operation of operations)
+        for (const verb of verbsFor(operation)) guard.check({ verb, namespace, key: operation.key }, caller);
     },
   },
   // Which keys an update writes is known only once `decide` has returned, so those rights are checked then.

@@ -1,8 +1,6 @@
-import type { Verb } from '@meridian/core/access/grants';
-import type { Change } from '@meridian/core/change';
 import { type Figures, MeridianError } from '@meridian/core/wire/errors';
-import type { PutValue, ReadAnswer, WriteAnswer } from './key-values.ts';
-import type { RequestOptions, WriteConditions } from './request.ts';
+import { type KeyOperation, type OperationAnswer, verbsFor } from './key-values.ts';
+import type { RequestOptions } from './request.ts';
 import type { Rights } from './rights.ts';
 
 export interface TransactionService {
@@ -15,20 +13,10 @@ export interface TransactionService {
 }
 
 export interface AskedTransaction {
-  readonly operations: readonly TransactionOperation[];
+  readonly operations: readonly KeyOperation[];
   /** A hint that this read is followed by a commit of the same keys under the same idempotency key. It only makes that commit faster. */
   readonly forUpdate?: boolean | undefined;
 }
-
-export interface TransactionOperation {
-  readonly key: string;
-  readonly action: 'get' | 'check' | Change<PutValue>;
-  readonly conditions?: Omit<WriteConditions, 'idempotencyKey'> | undefined;
-  readonly context?: string | undefined;
-}
-
-/** Only a `get` has `values`. Even a `get` has none if it is answered from a receipt that was too small to keep the values. */
-export type OperationAnswer = ReadAnswer & WriteAnswer;
 
 export interface TransactionAnswer {
   readonly results: readonly OperationAnswer[];
@@ -69,9 +57,3 @@ export const TRANSACTION_RIGHTS: Rights<TransactionService> = {
     ],
   },
 };
-
-function verbsFor({ action }: TransactionOperation): readonly Verb[] {
-  if (typeof action === 'string') return ['read'];
-  if (action.kind === 'edit') return ['read', 'write'];
-  return [action.kind === 'delete' ? 'delete' : 'write'];
-}

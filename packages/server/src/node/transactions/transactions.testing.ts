@@ -1,7 +1,8 @@
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
+import type { KeyOperation } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { Service } from '../service/service.ts';
-import type { TransactionAnswer, TransactionOperation } from '../service/transactions.ts';
+import type { TransactionAnswer } from '../service/transactions.ts';
 
 /** Plays on a cluster that has the strong namespace `bank`. */
 export function inBank(
@@ -23,7 +24,7 @@ export function inBank(
 export function transact(
   cluster: TestCluster,
   node: string,
-  operations: readonly TransactionOperation[],
+  operations: readonly KeyOperation[],
   options: Partial<RequestOptions> = {},
 ): Promise<TransactionAnswer> {
   return cluster
@@ -31,12 +32,12 @@ export function transact(
     .service.transactions.run('bank', { operations }, optionsOf({ timeoutMs: 5_000, ...options }));
 }
 
-export function put(key: string, value: number | string): TransactionOperation {
+export function put(key: string, value: number | string): KeyOperation {
   const body = new TextEncoder().encode(JSON.stringify(value));
   return { key, action: { kind: 'put', value: { body, contentType: 'application/json' } } };
 }
 
-export function add(key: string, by: number, min?: number): TransactionOperation {
+export function add(key: string, by: number, min?: number): KeyOperation {
   return { key, action: { kind: 'edit', edit: { kind: 'increment', by: String(by), min } } };
 }
 

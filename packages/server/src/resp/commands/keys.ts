@@ -1,9 +1,11 @@
 import { DELETE } from '@meridian/core/change';
 import type { Keyspace } from '../keyspace.ts';
 import { type Reply, Status } from '../replies.ts';
-import { changing, reading, together, type Work } from '../work.ts';
+import { changing, type PlainCommand, reading, together, type Work } from '../work.ts';
 import { type Command, type Commands, onKey, onKeys } from './command.ts';
 import { MOVES } from './moves.ts';
+
+const PLAIN_DELETE: PlainCommand = { action: () => DELETE, replyTo: ({ existed }) => Number(existed) };
 
 const deleting = counting('delete', (space, key) => ({
   ...changing(
@@ -11,7 +13,7 @@ const deleting = counting('delete', (space, key) => ({
     key,
     (slot) => Number(slot.delete()),
     () => space.delete(key).then(Number),
-    () => DELETE,
+    PLAIN_DELETE,
   ),
   deletes: true,
 }));
@@ -33,7 +35,7 @@ function counting(verb: 'read' | 'delete', workOf: (space: Keyspace, key: string
     const space = client.keyspace();
     if (keys.length === 1) return workOf(space, keys[0] as string);
     const deleteAll = (): Promise<Reply> =>
-      space.writeAll([...new Set(keys)].map((key) => ({ key, change: DELETE }))).then(combine);
+      space.writeAll([...new Set(keys)].map((key) => ({ key, action: DELETE }))).then(combine);
     const atOnce = verb === 'delete' ? deleteAll : undefined;
     return together(client, { verb, keys, workOf: (key) => workOf(space, key), combine, atOnce });
   });

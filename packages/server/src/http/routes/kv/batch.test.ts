@@ -27,11 +27,11 @@ async function sessionOfRead(...keys: readonly string[]): Promise<unknown> {
 function sessionsOfPuts(): readonly string[] {
   const sessions: string[] = [];
   const { keyValues } = opened.service;
-  const put = keyValues.put.bind(keyValues);
-  keyValues.put = async (...sent) => {
-    const answer = await put(...sent);
-    sessions.push(answer.head.session);
-    return answer;
+  const writeEach = keyValues.writeEach.bind(keyValues);
+  keyValues.writeEach = async (...sent) => {
+    const outcomes = await writeEach(...sent);
+    sessions.push(...outcomes.flatMap((outcome) => (outcome instanceof Error ? [] : outcome.head.session)));
+    return outcomes;
   };
   return sessions;
 }
@@ -129,7 +129,7 @@ describe('POST /kv/batch', () => {
       ],
     });
     await expect.poll(() => opened.node.calls.length).toBe(2);
-    expect(opened.node.calls.map((entry) => `${entry.call} ${entry.key}`)).toEqual(['put a', 'get b']);
+    expect(opened.node.calls.map((entry) => `${entry.call} ${entry.key}`).sort()).toEqual(['get b', 'put a']);
     open();
     expect(statuses((await answering).json())).toEqual([201, 404, 200]);
     expect(opened.node.calls[2]?.options.session).toBe(sessions[0]);

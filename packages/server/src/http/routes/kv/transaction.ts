@@ -8,7 +8,7 @@ import { MeridianError } from '@meridian/core/wire/errors';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import { checkKey } from '../../../front/check-key.ts';
-import type { OperationAnswer, TransactionOperation } from '../../../node/service/transactions.ts';
+import type { KeyOperation, OperationAnswer } from '../../../node/service/key-values.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { JsonWriter } from '../../json/writer.ts';
 import { contextOf, countOperations, namespaceOf, serviceOf, writeOptionsOf } from '../../request/call.ts';
@@ -104,7 +104,7 @@ async function transaction(http: HttpContext, request: FastifyRequest, reply: Fa
     );
   const service = serviceOf(http, request);
   countOperations(http, service, options, sent.length);
-  const operations: TransactionOperation[] = [];
+  const operations: KeyOperation[] = [];
   for (const one of sent) operations.push(await operationOf(one, http.limits.valueBytesMax));
   // Check before the commit that there is memory for the answer, because a committed transaction must not be refused afterwards.
   http.unsent.admit(reply.raw, sent.some(({ op }) => op === 'get') ? TRANSACTION_BYTES_MAX : 0);
@@ -133,7 +133,7 @@ async function transaction(http: HttpContext, request: FastifyRequest, reply: Fa
 }
 
 /** @throws INVALID_KEY, INVALID_BODY, VALUE_TOO_LARGE */
-async function operationOf(sent: Sent, valueBytesMax: number): Promise<TransactionOperation> {
+async function operationOf(sent: Sent, valueBytesMax: number): Promise<KeyOperation> {
   const key = checkKey(sent.key);
   const { ifMatch, ifNoneMatch } = sent;
   const isBare = ifMatch !== undefined && ifMatch !== '*' && !ifMatch.includes('"');

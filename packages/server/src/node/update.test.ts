@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
-import type { Updater } from '../service/key-values.ts';
+import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from './cluster.testing.ts';
+import type { Updater } from './service/key-values.ts';
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
 const textValue = (text: string) => ({ body: new TextEncoder().encode(text), contentType: 'text/plain' });

@@ -1,0 +1,219 @@
+import { DELETE } from '@meridian/core/change';
+import type { Edit } from '@meridian/core/edits/edit';
+import { PAUSE_BYTES } from '@meridian/core/json/scanner';
+import { KeyMap } from '@meridian/core/key-map';
+import { MeridianError } from '@meridian/core/wire/errors';
+import { checkKey } from '../../../front/check-key.ts';
+import { inTurns } from '../../../front/turns.ts';
+import type { Mutation, PutValue, WithSession, WriteAnswer } from '../../../node/service/key-values.ts';
+import type { Outcome } from '../../../node/service/outcome.ts';
+import type { RequestOptions } from '../../../node/service/request.ts';
+import type { Service } from '../../../node/service/service.ts';
+import type { HttpContext } from '../../http-context.ts';
+import { contextOfEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
+import { writeEnvelope } from '../../response/envelope.ts';
+import { finishInTurns } from '../../response/send.ts';
+import type { BatchReads } from './batch-reads.ts';
+import { failed, noRoom, notFound, type Result, resultOfWrite } from './batch-results.ts';
+import { editOfOperation, type SentOperation, statusText } from './operations.ts';
+
+/** What the operations of one batch share. */
+export interface Batch {
+  readonly http: HttpContext;
+  readonly service: Service;
+  readonly namespace: string;
+  readonly reads: BatchReads;
+  /** No operation begins later, in terms of `performance.now()`. */
+  readonly beginsUntilMs: number;
+}
+
+/**
+ * Operations on the same key run in order, and each continues the session of the last successful one before it. The writes of keys that
+ * come only once go to the node together, as runs.
+ */
+export async function performAll(
+  batch: Batch,
+  operations: readonly SentOperation[],
+  options: RequestOptions,
+): Promise<readonly Result[]> {
+  const results = new Array<Result>(operations.length);
+  await Promise.all(await inTurns(beginAll(batch, operations, options, results)));
+  return results;
+}
+
+/** Begins all operations, and pauses after large values with `yield`. `results` is complete once the returned promises have resolved. */
+function* beginAll(
+  batch: Batch,
+  operations: readonly SentOperation[],
+  options: RequestOptions,
+  results: Result[],
+): Generator<void, readonly Promise<unknown>[]> {
+  const repeated = repeatedKeysOf(operations);
+  const running: Promise<unknown>[] = [];
+  let run: Planned[] = [];
+  let bytes = 0;
+  const beginRun = (): void => {
+    if (run.length > 0) running.push(performRun(batch, run, options, results));
+    run = [];
+    bytes = 0;
+  };
+  for (let at = 0; at < operations.length; at++) {
+    if (bytes >= PAUSE_BYTES) {
+      beginRun();
+      yield;
+    }
+    const operation = operations[at] as SentOperation;
+    const chain = repeated.get(operation.key);
+    if (chain) running.push(performInOrder(batch, chain, operation, at, options, results));
+    else {
+      const planned = plan(batch, operation, at, options);
+      if (planned instanceof Promise)
+        running.push(planned.then((later) => performAlone(batch, later, options, results)));
+      else if ('action' in planned) run.push(planned);
+      else results[at] = planned.result;
+    }
+    if (operation.op === 'put') bytes += operation.value.length;
+    else if (operation.op === 'merge') bytes += operation.merge?.length ?? 0;
+    else if (operation.op === 'increment') bytes += operation.increment?.length ?? 0;
+  }
+  beginRun();
+  return running;
+}
+
+/** The operations of a key that comes several times. */
+interface Chain {
+  last: Promise<unknown> | undefined;
+  seen: WithSession | undefined;
+}
+
+function repeatedKeysOf(operations: readonly SentOperation[]): KeyMap<Chain> {
+  const [named, repeated] = [new KeyMap<true>(), new KeyMap<Chain>()];
+  for (const { key } of operations) if (named.set(key, true)) repeated.set(key, { last: undefined, seen: undefined });
+  return repeated;
+}
+
+function performInOrder(
+  batch: Batch,
+  chain: Chain,
+  operation: SentOperation,
+  at: number,
+  shared: RequestOptions,
+  results: Result[],
+): Promise<unknown> {
+  const perform = async (): Promise<void> => {
+    const options = chain.seen ? { ...shared, session: chain.seen.session } : shared;
+    await performAlone(batch, await plan(batch, operation, at, options), options, results);
+    chain.seen = results[at]?.seen ?? chain.seen;
+  };
+  chain.last = chain.last?.then(perform) ?? perform();
+  return chain.last;
+}
+
+/** A write that is ready for the node. `at` is its place in the batch. */
+interface Planned extends Mutation {
+  readonly at: number;
+}
+
+/** A read, or a write that was refused before it reached the node. */
+interface Ended {
+  readonly at: number;
+  readonly result: Result;
+}
+
+/** Never throws or rejects. */
+function plan(
+  batch: Batch,
+  operation: SentOperation,
+  at: number,
+  options: RequestOptions,
+): Planned | Ended | Promise<Planned | Ended> {
+  try {
+    const key = checkKey(operation.key);
+    const planned =
+      operation.op === 'get'
+        ? performGet(batch, key, options).then((result) => ({ at, result }))
+        : plannedWrite(batch, key, operation, at);
+    if (!(planned instanceof Promise)) return planned;
+    return planned.catch((thrown: unknown) => ({ at, result: failed(batch.http, thrown, options) }));
+  } catch (thrown) {
+    return { at, result: failed(batch.http, thrown, options) };
+  }
+}
+
+function plannedWrite(
+  { http }: Batch,
+  key: string,
+  operation: Exclude<SentOperation, { readonly op: 'get' }>,
+  at: number,
+): Planned | Promise<Planned> {
+  if (operation.op === 'delete') return { key, action: DELETE, context: operation.context, at };
+  if (operation.op === 'put') {
+    const sent = valueOfEnvelope(operation, http.limits.valueBytesMax);
+    const context = contextOfEnvelope(operation);
+    const putting = (value: PutValue): Planned => ({ key, action: { kind: 'put', value }, context, at });
+    return sent instanceof Promise ? sent.then(putting) : putting(sent);
+  }
+  const checked = editOfOperation(operation, http.limits.valueBytesMax);
+  const editing = (edit: Edit): Planned => ({ key, action: { kind: 'edit', edit }, context: undefined, at });
+  return checked instanceof Promise ? checked.then(editing) : editing(checked);
+}
+
+async function performAlone(
+  batch: Batch,
+  planned: Planned | Ended,
+  options: RequestOptions,
+  results: Result[],
+): Promise<void> {
+  if ('action' in planned) await performRun(batch, [planned], options, results);
+  else results[planned.at] = planned.result;
+}
+
+/** Never rejects. */
+async function performRun(
+  batch: Batch,
+  run: readonly Planned[],
+  options: RequestOptions,
+  results: Result[],
+): Promise<void> {
+  const { http, service, namespace } = batch;
+  try {
+    checkTime(batch);
+    const outcomes = await service.keyValues.writeEach(namespace, run, options);
+    run.forEach((planned, place) => {
+      const outcome = outcomes[place] as Outcome<WriteAnswer>;
+      results[planned.at] =
+        outcome instanceof Error ? failed(http, outcome, options) : resultOfWrite(planned, outcome, options);
+    });
+  } catch (thrown) {
+    for (const { at } of run) results[at] ??= failed(http, thrown, options);
+  }
+}
+
+/**
+ * Refuses to begin an operation too late. The client may have given up on the batch and written the key again, and a delayed
+ * write would replace the newer value. @throws SHUTTING_DOWN, RATE_LIMITED
+ */
+function checkTime({ http, beginsUntilMs }: Batch): void {
+  if (http.isStopping) throw new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was done.');
+  if (performance.now() <= beginsUntilMs) return;
+  const { batchTimeoutMs } = http.limits;
+  throw new MeridianError(
+    'RATE_LIMITED',
+    `This operation could not begin within ${batchTimeoutMs} ms, because earlier operations of the batch took too long. Nothing was done. Send it again.`,
+    { batchTimeoutMs },
+  );
+}
+
+async function performGet(batch: Batch, key: string, options: RequestOptions): Promise<Result> {
+  const { http, service, namespace, reads } = batch;
+  const answer = await reads.get((onUnpacking) => {
+    checkTime(batch);
+    return service.keyValues.get(namespace, key, { ...options, onUnpacking });
+  });
+  if (!answer) return noRoom(http, key, options);
+  if (answer.values.length === 0) return notFound(key, answer.head, options);
+  const body = statusText(200);
+  const { context, version } = answer.head;
+  writeEnvelope(body, { key, context, version, values: answer.values });
+  return { body: await finishInTurns(body), seen: answer.head };
+}

@@ -1,0 +1,75 @@
+import { MeridianError } from '@meridian/core/wire/errors';
+import type { AnswerHead, Mutation, WithSession, WriteAnswer } from '../../../node/service/key-values.ts';
+import type { RequestOptions } from '../../../node/service/request.ts';
+import type { HttpContext } from '../../http-context.ts';
+import { binaryText, JsonWriter } from '../../json/writer.ts';
+import { batchAnswerBytesMax } from '../../limits.ts';
+import { versionText, writtenText } from '../../response/envelope.ts';
+import { publicError, renderProblem } from '../../response/problem.ts';
+import { statusText } from './operations.ts';
+
+/** The answer to one operation: its JSON, and the session after it, if it has shown the client anything. */
+export interface Result {
+  readonly body: JsonWriter;
+  readonly seen?: WithSession | undefined;
+}
+
+export function resultOfWrite({ key, action }: Mutation, answer: WriteAnswer, options: RequestOptions): Result {
+  if (action.kind !== 'delete') return written(key, answer);
+  if (!answer.existed) return notFound(key, answer.head, options);
+  const body = statusText(204);
+  body.ascii(`"key":`);
+  body.string(key);
+  body.ascii(`,"context":"${answer.head.context}"${versionText(answer.head.version)}}`);
+  return { body, seen: answer.head };
+}
+
+function written(key: string, answer: WriteAnswer): Result {
+  const body = statusText(answer.existed ? 200 : 201);
+  body.ascii(writtenText(key, answer));
+  return { body, seen: answer.head };
+}
+
+/** Has the context of the deletion, which the next write needs to replace it. */
+export function notFound(key: string, head: AnswerHead, options: RequestOptions): Result {
+  const error = new MeridianError('KEY_NOT_FOUND', 'The key has no value here.', { key, context: head.context });
+  return { body: problemText(error, options.requestId), seen: head };
+}
+
+/** Returns the old session token: the client has not seen this value. */
+export function noRoom(http: HttpContext, key: string, options: RequestOptions): Result {
+  const bytesMax = batchAnswerBytesMax(http.limits.valueBytesMax);
+  const error = new MeridianError(
+    'VALUE_TOO_LARGE',
+    `The values in the answer to a batch may take ${bytesMax} bytes together. Read this one in another batch, or on its own.`,
+    { key, bytesMax },
+  );
+  return {
+    body: problemText(error, options.requestId),
+    seen: options.session ? { session: options.session } : undefined,
+  };
+}
+
+export function failed(http: HttpContext, thrown: unknown, options: RequestOptions): Result {
+  const error = publicError(thrown);
+  if (error.code === 'INTERNAL')
+    http.log.error({ requestId: options.requestId, err: thrown }, 'operation of a batch failed');
+  return { body: problemText(error, options.requestId) };
+}
+
+function problemText(error: MeridianError, requestId: string): JsonWriter {
+  const body = new JsonWriter();
+  body.ascii(binaryText(renderProblem(error, requestId)));
+  return body;
+}
+
+export function bodyOf(results: readonly Result[]): JsonWriter {
+  const whole = new JsonWriter();
+  whole.ascii('{"results":[');
+  results.forEach((result, index) => {
+    if (index > 0) whole.ascii(',');
+    whole.append(result.body);
+  });
+  whole.ascii(']}');
+  return whole;
+}

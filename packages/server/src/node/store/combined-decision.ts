@@ -1,0 +1,24 @@
+import type { Sequence } from '@meridian/core/ids';
+import type { RecordWrite, UpdateDecision, UpdateView } from '../../ports/store.ts';
+
+/** Puts the decisions about several keys together, as that of one update. */
+export class CombinedDecision<Result> implements UpdateDecision<readonly Result[]> {
+  readonly writes: RecordWrite[] = [];
+  readonly result: Result[] = [];
+  workBytes = 0;
+  /** The sequence that the next key's first write gets. */
+  nextSequence: Sequence;
+
+  constructor(view: UpdateView) {
+    this.nextSequence = view.nextSequence;
+  }
+
+  add({ writes, result, workBytes = 0 }: UpdateDecision<Result>): void {
+    for (const write of writes) {
+      this.writes.push(write);
+      this.nextSequence = (this.nextSequence + (write.sequences ?? 1)) as Sequence;
+    }
+    this.result.push(result);
+    this.workBytes += workBytes;
+  }
+}
