@@ -210,25 +210,12 @@ describe.each(['eventual', 'strong'] as const)('one %s namespace', (mode) => {
       .map((number) => `page${number}`)
       .join()}`;
 
-    it('invalidates a tag of 150 values with TagAwareAdapter', async () => {
+    it.each(['RedisTagAwareAdapter', 'TagAwareAdapter'])('invalidates a tag of 150 values with %s', async (adapter) => {
       const [one, other] = sites();
-      expect(await one.get(`put?adapter=TagAwareAdapter&${largeTag}`)).toBe(true);
-      expect(await other.get(`present?adapter=TagAwareAdapter&${largeTag}`)).toHaveLength(150);
-      expect(await other.get(`invalidate?adapter=TagAwareAdapter&${largeTag}`)).toBe(true);
-      expect(await one.get(`present?adapter=TagAwareAdapter&${largeTag}`)).toEqual([]);
-    });
-
-    it('does that with RedisTagAwareAdapter too, or logs that a strong namespace allows fewer keys', async () => {
-      const [one] = sites();
-      expect(await one.get(`put?adapter=RedisTagAwareAdapter&${largeTag}`)).toBe(true);
-      const invalidated = one.get('invalidate?adapter=RedisTagAwareAdapter&tag=pages');
-      if (mode === 'strong')
-        await expect(invalidated).rejects.toThrow(/returned false, and logged: .*VALUE_TOO_LARGE .*at most 100 keys/);
-      else
-        expect([await invalidated, await one.get(`present?adapter=RedisTagAwareAdapter&${largeTag}`)]).toEqual([
-          true,
-          [],
-        ]);
+      expect(await one.get(`put?adapter=${adapter}&${largeTag}`)).toBe(true);
+      expect(await other.get(`present?adapter=${adapter}&${largeTag}`)).toHaveLength(150);
+      expect(await other.get(`invalidate?adapter=${adapter}&${largeTag}`)).toBe(true);
+      expect(await one.get(`present?adapter=${adapter}&${largeTag}`)).toEqual([]);
     });
 
     it('raises an error for its lock, which needs a sorted set', async () => {

@@ -129,7 +129,7 @@ export async function allKeys(
         keys.push(key);
       }
       if (keys.length > listedKeysMax)
-        throw refusal('VALUE_TOO_LARGE', `More than ${listedKeysMax} keys match. Use SCAN.`);
+        throw refusal('VALUE_TOO_LARGE', `More than ${listedKeysMax} keys match. Use SCAN, outside of scripts.`);
     }
     return keys;
   } finally {

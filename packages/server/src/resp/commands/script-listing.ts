@@ -14,6 +14,7 @@ export async function listInScript(
   name: 'keys' | 'scan',
   [first = '', ...words]: readonly string[],
   { byKey, listings }: Slots,
+  deleted: ReadonlySet<string> = new Set(),
 ): Promise<Reply> {
   const { pattern, type } =
     name === 'scan' ? scanOptionsOf(first, words, 'type') : { pattern: checkPattern(first), type: undefined };
@@ -21,7 +22,7 @@ export async function listInScript(
   const isWanted = (found: string | undefined): boolean => found !== undefined && (type ?? found) === found;
   const list = (): Promise<readonly string[]> => allKeys(client, glob, isWanted);
   const listed = await (listings ? listings.of(`${type} ${pattern}`, list) : list());
-  const known = new Set([...byKey.keys()].map(binaryOfKey));
+  const known = new Set([...byKey.keys(), ...deleted].map(binaryOfKey));
   const stored = listed.filter((key) => !known.has(key));
   const own = [...byKey].flatMap(([key, slot]) => (isWanted(slot.type) ? binaryOfKey(key) : []));
   // Each attempt must go through them in the same order, whichever it has read by then.

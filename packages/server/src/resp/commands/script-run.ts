@@ -1,6 +1,7 @@
 import { type Steps, stepsOf } from '@meridian/core/steps';
 import type { Script, ScriptEnd, ScriptHost, ScriptLimit } from '../../ports/scripts.ts';
 import type { Client } from '../client.ts';
+import type { OnSlots } from '../one-step.ts';
 import { binaryOfBytes, Output } from '../output.ts';
 import { bytesOfCommand, tooLarge } from '../parser.ts';
 import {
@@ -16,8 +17,9 @@ import {
   unsupported,
 } from '../replies.ts';
 import { EndOfAttempt, type Slots } from '../slots.ts';
-import { runOn } from '../work.ts';
+import { runOn, type Work } from '../work.ts';
 import { type Command, quoted } from './command.ts';
+import type { ScriptDeletes } from './script-deletes.ts';
 import { listInScript } from './script-listing.ts';
 
 /** A loaded script. */
@@ -57,7 +59,7 @@ export async function compile(client: Client, program: Program): Promise<Reply> 
 
 /**
  * Runs a script against the in-memory keys in `slots`. If the script raises an error, that error becomes its reply, and the writes that it
- * made before the error are kept.
+ * made before the error are kept. Without `deletes`, it reads each key that it deletes.
  * @throws EndOfAttempt, or a refusal. In both cases, the caller must discard the script's writes.
  */
 export function runScript(
@@ -65,12 +67,18 @@ export function runScript(
   find: FindCommand,
   script: Program & Pick<Script, 'keys' | 'args'>,
   slots: Slots,
+  deletes?: ScriptDeletes,
 ): Promise<Reply> {
   const { commandBytesMax, argumentsMax, answerBytesMax } = client.door.limits;
   let [count, bytes] = [0, 0];
   const failed = (thrown: unknown): RedisError => {
     if (thrown instanceof EndOfAttempt) throw thrown;
     return client.failed(thrown);
+  };
+  const madeBy = (work: Work): ReturnType<OnSlots> => {
+    const keys = work.keys as readonly string[];
+    const deletesUnread = deletes && work.deletes && !keys.every((key) => slots.byKey.has(key));
+    return deletesUnread ? deletes.delete(keys, slots) : runOn(work, slots);
   };
   function* answered(words: readonly string[], protocol: Protocol): Steps<string | Promise<string>> {
     if (++count > argumentsMax)
@@ -84,8 +92,8 @@ export function runScript(
       if (name === 'select') return yield* respOf(OK, protocol, answerBytesMax);
       const made =
         name === 'keys' || name === 'scan'
-          ? listInScript(client, name, args, slots)
-          : runOn(yield* stepsOf(command.work(args, client)), slots);
+          ? listInScript(client, name, args, slots, deletes?.unread)
+          : madeBy(yield* stepsOf(command.work(args, client)));
       if (made instanceof Promise)
         return made.catch(failed).then((later) => client.budget.queue.run(respOf(later, protocol, answerBytesMax)));
       reply = yield* stepsOf(made);

@@ -9,6 +9,7 @@ import { copyOf, keyOf } from '../values.ts';
 import { ALONE, answering, type Work } from '../work.ts';
 import { type Command, type Commands, quoted, withoutKey, wrongArity } from './command.ts';
 import { integerOf } from './numbers.ts';
+import { ScriptDeletes } from './script-deletes.ts';
 import { compile, type FindCommand, type Program, runScript } from './script-run.ts';
 import { withSubcommands } from './unsupported.ts';
 
@@ -35,7 +36,11 @@ export function scripts(find: FindCommand): Commands {
         const call = { ...program, isReadOnly: program.isReadOnly || effect === 'readonly', keys, args: words };
         const named = (yield* mapInSteps(keys, validKey)).flat();
         const onSlots: OnSlots = (slots) => runScript(client, find, call, slots);
-        const run = (): Promise<Reply> => inOneStep(client, named, onSlots, { isReadOnly: call.isReadOnly });
+        const run = (): Promise<Reply> => {
+          if (call.isReadOnly) return inOneStep(client, named, onSlots, { isReadOnly: true });
+          const deletes = new ScriptDeletes(client);
+          return deletes.run(named, (slots) => runScript(client, find, call, slots, deletes));
+        };
         // A script that names no keys may use any, so it must not overtake the commands before it.
         return {
           keys: named.length === 0 ? ALONE : named,
