@@ -15,7 +15,7 @@ import { describeShown, describeVector, type KeyHistory, type KnownWrite, SHOWN 
 import { defaultTtlMsOf } from './namespaces.ts';
 import { describeReply, type Expected, isFailure, matches, type Operation, type Reply, replyOf } from './operation.ts';
 import { Draft, type Step } from './oracle/draft.ts';
-import { effectOf } from './oracle/effect.ts';
+import { effectOf, isDeletedWithoutEnd } from './oracle/effect.ts';
 import type { Seen } from './oracle/facts.ts';
 import { describe, fromBody, NEVER, withoutEmptyObjects } from './oracle/values.ts';
 import { checkRead, keepContext, keepContextsOf, type Moment, seenIn } from './reads.ts';
@@ -155,6 +155,8 @@ export class JudgedRequest implements Listener {
     const { drafts, reply } = this.#play(new Map([[key, decidedOn]]));
     const draft = drafts.get(key) as Draft;
     let steps = this.operation.isStepwise ? draft.steps.slice(earlier.length, earlier.length + 1) : draft.steps;
+    if (steps.length === 0 && draft.missedTouch && isDeletedWithoutEnd(history.factsIn(moment.vector)))
+      steps = [draft.missedTouch];
     const isLoose = (step: Step) =>
       this.operation.hasLooseEnd || (this.operation.isRedis && namesShortLifetime(step, [...drafts.values()], draft));
     steps = steps.map((step) => (isLoose(step) ? withEndOf(after, step) : step));

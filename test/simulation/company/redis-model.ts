@@ -62,6 +62,7 @@ function remove(draft: Draft): number {
 
 function expire(draft: Draft, endMs: number, condition?: string): number {
   const heldMs = draft.winner?.endMs;
+  if (heldMs === undefined && !condition) draft.missedTouch = { kind: 'touch', endMs };
   if (heldMs === undefined) return 0;
   const holds = { NX: heldMs === NEVER, XX: heldMs !== NEVER, GT: endMs > heldMs, LT: endMs < heldMs };
   if (condition && !holds[condition as keyof typeof holds]) return 0;

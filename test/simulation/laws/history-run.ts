@@ -85,17 +85,22 @@ export class HistoryRun {
       const about = { sets: [...FIELDS, 'n'], replaces: () => true };
       this.#write(at, 'remove the inner object', edit({ kind: 'merge', patch: this.#bytesOf(null) }), about);
     },
-    touch: ({ at, ttlMs = null }) => this.#write(at, 'touch', edit({ kind: 'touch', ttlMs }), { setsEnd: true }),
+    touch: ({ at, ttlMs = null }) => {
+      const made: Edit = { kind: 'touch', ttlMs };
+      const act: Act = (writer) => (writer.hasValue ? writer.edit(made) : writer.touchDeleted(made));
+      this.#write(at, 'touch', act, { setsEnd: true });
+    },
     widen: ({ at }) => {
       const fields = Array.from({ length: CONTEXT_TALLIES_MAX + 1 }, (_, index) => [`x${index}`, 1]);
       const steps = this.#bytesOf(Object.fromEntries(fields));
       this.#write(at, 'count in many fields', edit({ kind: 'increment-fields', steps }), { creates: true });
     },
     add: (step) => this.#add(step),
-    // A rate limiter: INCR, and EXPIRE if that has created the key.
+    // A rate limiter: INCR, and EXPIRE if that has created the key. A delete may come between the two.
     hit: (step) => {
       if (!begins(this.#add(step)!)) return;
       if (step.isUsual) this.#actions.send!(step);
+      if (step.rank > 0) this.#actions.delete!(step);
       this.#actions.touch!({ ...step, ttlMs: 1_000 });
     },
     put: ({ at, field, value, ttlMs = NEVER }) => {

@@ -228,8 +228,10 @@ export class Judge {
     const endsKey = (one: Write) => one.deletes || (begins(one) && one.met.size > 0);
     if (!write.creates && writes.some((one) => endsKey(one) && !write.saw.has(one))) return true;
     // A key has one lifetime, so one that was given concurrently counts too.
-    const isProlonged = (one: Write) =>
-      this.#deletes.length === 0 && writes.some((other) => other.setsEnd && other.saw.has(one));
+    // A value in the ledger keeps the end that it had.
+    const prolongs = (one: Write, { setsEnd, saw, before }: Write) =>
+      setsEnd && saw.has(one) && (one !== write || shows(before.values, fact));
+    const isProlonged = (one: Write) => this.#deletes.length === 0 && writes.some((other) => prolongs(one, other));
     if (this.#present.some((one) => one.endMs <= this.#clocks.latestMs && !isProlonged(one))) return true;
     return this.#isSameContentReplaced(fact);
   }

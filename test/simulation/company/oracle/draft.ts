@@ -48,6 +48,8 @@ export class Draft {
   /** When a value ends that is created now without a lifetime. */
   readonly defaultEndMs: number;
   steps: readonly Step[] = [];
+  /** A touch that has found no value. A deleted key may still keep its lifetime. */
+  missedTouch: Step | undefined;
   /** What the key showed at first. */
   readonly before: readonly Shown[];
   #values: readonly Shown[];
@@ -92,7 +94,10 @@ export class Draft {
     if (step.kind === 'put') return { value: step.value, endMs: step.endMs };
     if (step.kind === 'delete') return undefined;
     if (step.kind === 'touch') {
-      if (!winner) throw new Refusal('KEY_NOT_FOUND');
+      if (!winner) {
+        this.missedTouch = step;
+        throw new Refusal('KEY_NOT_FOUND');
+      }
       return step.endMs > this.nowMs ? { ...winner, endMs: step.endMs } : undefined;
     }
     if (step.kind === 'increment') {

@@ -79,6 +79,16 @@ export function losersAmong([winner, ...others]: readonly Whole[]): readonly (Wh
   });
 }
 
+/** Rule 6: only such a key keeps the lifetime of a touch that finds no value. */
+export function isDeletedWithoutEnd(facts: readonly Fact[]): boolean {
+  const [tombstones, [sinceMs]] = [ofKind(facts, 'tombstone'), presentLife(facts)];
+  return (
+    tombstones.length > 0 &&
+    tombstones.every(({ endMs }) => endMs === NEVER) &&
+    ofKind(facts, 'value', 'lifetime').every(({ life }) => life[1] < sinceMs)
+  );
+}
+
 class Write {
   readonly facts: Fact[] = [];
   readonly replaces: Fact[] = [];
@@ -95,7 +105,7 @@ class Write {
   take(step: Step): void {
     this.#life = presentLife(this.#standing);
     const birthMs = Math.max(Math.floor(this.#writer.nowMs), this.#life[1] + 1);
-    if (step.kind !== 'delete' && this.#values().length === 0) this.#life = [birthMs, birthMs];
+    if (step.kind !== 'delete' && step.kind !== 'touch' && this.#values().length === 0) this.#life = [birthMs, birthMs];
     if (step.kind === 'put' && step.context && this.#writer.isBehindClient) this.#life = [0, this.#life[1]];
     if (step.kind === 'put' || step.kind === 'delete') {
       this.#overwrite(step);
@@ -103,7 +113,7 @@ class Write {
     }
     this.#dropUnshown();
     const values = this.#values();
-    if (step.kind === 'touch') this.#setLifetime(step.endMs);
+    if (step.kind === 'touch') this.#setLifetime(step.endMs, values.length === 0);
     else if (step.kind === 'increment') {
       const endMs = counterAmong(values, step.needsWhole)?.endMs ?? this.#setLifetime(step.endMs);
       this.#state({ kind: 'count', type: undefined, path: [], by: step.by, endMs });
@@ -212,13 +222,13 @@ class Write {
   }
 
   /** Without a named end, the lifetime is an implied one. Returns its end. */
-  #setLifetime(namedMs: number | undefined): number {
+  #setLifetime(namedMs: number | undefined, isImplied = namedMs === undefined): number {
     const endMs = namedMs ?? this.#writer.nowMs + this.#writer.defaultTtlMs;
     this.#replace(({ kind }) => kind === 'lifetime');
     this.#state({
       kind: 'lifetime',
       endMs,
-      isImplied: namedMs === undefined,
+      isImplied,
       saw: new Set(ofKind(this.#standing, 'value')),
     });
     return endMs;

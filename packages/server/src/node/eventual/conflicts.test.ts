@@ -1,5 +1,6 @@
 import { hasNotes } from '@meridian/core/causality/record';
 import { namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
+import type { Edit } from '@meridian/core/edits/edit';
 import { recordKey } from '@meridian/core/ids';
 import { CONTEXT_TALLIES_MAX } from '@meridian/core/shown/contexts';
 import { LIVES_SINCE, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
@@ -75,6 +76,22 @@ it.each([0, 1])('replaces version %i of an object through any node of a region',
       expect(await cluster.get(node, 'k')).toEqual(['{"size":"XL"}', valuesOf(read)[1 - rank]]);
     });
 });
+
+it('ends a counter that is deleted between its first increment and its lifetime, while another region counts on', () =>
+  onCluster(THREE_REGIONS, async (cluster) => {
+    const edit = (node: string, made: Edit) => keysAt(cluster, node).edit('default', 'k', made, optionsOf());
+    await edit('us-1', { kind: 'increment', by: 1 });
+    await cluster.settle();
+    await Promise.all([
+      edit('eu-1', { kind: 'increment', by: 2 }),
+      keysAt(cluster, 'us-1').delete('default', 'k', undefined, optionsOf()),
+    ]);
+    expect(await codeOf(edit('us-1', { kind: 'touch', ttlMs: 60_000 }))).toBe('KEY_NOT_FOUND');
+    await cluster.settle();
+    expect(await cluster.get('ap-1', 'k')).toEqual(['2']);
+    await cluster.time.sleep(60_000);
+    expect(await cluster.get('ap-1', 'k')).toEqual([]);
+  }));
 
 it('refuses a delete that would take unseen increments of many counters', () =>
   onCluster({ us: 1 }, async (cluster) => {
