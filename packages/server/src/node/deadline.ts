@@ -60,5 +60,25 @@ export interface RunningRequest extends RequestOptions {
 
 /** Starts the deadline of a request. A request that already has one, because another part of the node passed it on, keeps it. */
 export function begin(clock: Clock, options: RequestOptions | RunningRequest): RunningRequest {
-  return 'deadline' in options ? options : { ...options, deadline: new Deadline(clock, options.timeoutMs) };
+  if ('deadline' in options) return options;
+  // A spread would be several times slower, and give requests many shapes. The type makes sure that no field is left out.
+  return {
+    requestId: options.requestId,
+    address: options.address,
+    level: options.level,
+    timeoutMs: options.timeoutMs,
+    isDefaultLevel: options.isDefaultLevel,
+    maxStalenessMs: options.maxStalenessMs,
+    takesFields: options.takesFields,
+    isOrderedWithUpdates: options.isOrderedWithUpdates,
+    takesPacked: options.takesPacked,
+    onUnpacking: options.onUnpacking,
+    inTurn: options.inTurn,
+    refusesOverlap: options.refusesOverlap,
+    lastWrites: options.lastWrites,
+    isLargeStep: options.isLargeStep,
+    session: options.session,
+    conditions: options.conditions,
+    deadline: new Deadline(clock, options.timeoutMs),
+  } satisfies Record<keyof RunningRequest, unknown>;
 }

@@ -3,7 +3,8 @@
 
 import { KeyMap } from '@meridian/core/key-map';
 import { MeridianError } from '@meridian/core/wire/errors';
-import { resultOf } from '../node/service/outcome.ts';
+import type { ReadAnswer } from '../node/service/key-values.ts';
+import { type Outcome, resultOf } from '../node/service/outcome.ts';
 import { NotOneStep, STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
 import type { Client } from './client.ts';
 import { Gathering } from './gathering.ts';
@@ -34,6 +35,8 @@ class MustCut extends RedisError {
 
 const keysOf = ({ keys }: Work): readonly string[] => keys as readonly string[];
 
+const onlyKeyOf = (work: Work): string => keysOf(work)[0] as string;
+
 /** How many of these commands, from the first, can form a run. */
 export function runLengthOf(works: readonly Work[]): number {
   let keys = 0;
@@ -51,12 +54,30 @@ export function runTogether(client: Client, works: readonly Work[]): RunOutcome 
   const answered = (): RunOutcome => ({ kind: 'answered', replies });
   const failed = (thrown: unknown): RunOutcome => afterFailure(client, works, thrown, replies.length, beganAtMs);
   try {
-    const plain = plainRunOf(works);
-    const running = plain ? runPlain(client, works, plain, replies) : readAndWrite(client, works, replies);
+    const running = run(client, works, replies);
     return running instanceof Promise ? running.then(answered, failed) : answered();
   } catch (thrown) {
     return failed(thrown);
   }
+}
+
+/** Fills `replies`. If a command is refused, they end before it. */
+function run(client: Client, works: readonly Work[], replies: Single[]): void | Promise<void> {
+  if (!works.every(({ plain }) => plain)) return readAndWrite(client, works, replies);
+  const space = client.keyspace();
+  const answer = (outcomes: readonly Outcome<ReadAnswer>[], places?: readonly number[]): void =>
+    works.forEach(({ plain }, at) => {
+      try {
+        replies.push((plain as PlainCommand).replyTo(resultOf(outcomes[places?.[at] ?? at])));
+      } catch (thrown) {
+        replies.push(client.failed(thrown));
+      }
+    });
+  // In a strong namespace, it pays to look for keys that are read several times.
+  if (!space.seemsStrong && works.every(({ reads }) => reads)) return space.getAll(works.map(onlyKeyOf), answer);
+  const plain = plainRunOf(works);
+  if (!plain) return readAndWrite(client, works, replies);
+  return space.commit(plain.operations, (outcomes) => answer(outcomes, plain.places));
 }
 
 /** `failedAt` is how many commands had their reply when the run ended. */
@@ -90,12 +111,11 @@ interface PlainRun {
 
 /** A key may come again only if it is read each time, or set each time. Of several puts, the last counts. */
 function plainRunOf(works: readonly Work[]): PlainRun | undefined {
-  if (!works.every(({ plain }) => plain)) return undefined;
   const operations: StepOperation[] = [];
   const places: number[] = [];
   const placeOfKey = new KeyMap<number>();
   for (const work of works) {
-    const key = keysOf(work)[0] as string;
+    const key = onlyKeyOf(work);
     const action = (work.plain as PlainCommand).action();
     const earlier = placeOfKey.set(key, operations.length);
     if (earlier !== undefined) {
@@ -113,24 +133,6 @@ function kindOf(action: StepOperation['action']): string {
   return action === 'get' ? action : action.kind;
 }
 
-function runPlain(
-  client: Client,
-  works: readonly Work[],
-  { operations, places }: PlainRun,
-  replies: Single[],
-): void | Promise<void> {
-  return client.keyspace().runAll(operations, (outcomes) =>
-    works.forEach(({ plain }, at) => {
-      try {
-        replies.push((plain as PlainCommand).replyTo(resultOf(outcomes[places[at] as number])));
-      } catch (thrown) {
-        replies.push(client.failed(thrown));
-      }
-    }),
-  );
-}
-
-/** Fills `replies`. If a command is refused, they end before it. */
 async function readAndWrite(client: Client, works: readonly Work[], replies: Single[]): Promise<void> {
   const space = client.keyspace();
   const written = new Set<string>();

@@ -2,7 +2,8 @@ import { MeridianError } from '@meridian/core/wire/errors';
 import type { Meter } from '../../ports/meter.ts';
 import type { NodeContext } from '../context.ts';
 import type { RunningRequest } from '../deadline.ts';
-import { type KeyOperation, type Receipt, RefusedError } from '../service/key-values.ts';
+import { type KeyOperation, type OperationAnswer, type Receipt, RefusedError } from '../service/key-values.ts';
+import type { Outcome } from '../service/outcome.ts';
 import type { Level } from '../service/request.ts';
 import { roundMs } from '../timing.ts';
 import type { Commit, Committed } from './commit.ts';
@@ -64,23 +65,27 @@ export class OperationRecords {
       this.add(request, { operation: 'transaction', namespace, level, outcome: failure ? codeOf(failure) : 'ok' });
       return;
     }
-    const groups: (EndedOperation & { count: number })[] = [];
-    operations.forEach(({ action }, at) => {
-      const answer = outcomes[at];
-      const operation = nameOf(action);
-      const outcome = answer instanceof Error ? codeOf(answer) : 'ok';
+    // Neighbours that have ended alike are recorded together.
+    for (let at = 0, count = 1; at < operations.length; at++, count++) {
+      const operation = nameOf(operations[at] as KeyOperation);
+      const answer = outcomes[at] as Outcome<OperationAnswer>;
+      const outcome = outcomeOf(answer);
       if (operation !== 'get' && outcome === 'ok') metrics.writesAcknowledged += 1;
-      const like = groups.find((group) => group.operation === operation && group.outcome === outcome);
-      const head = answer instanceof Error ? (answer instanceof RefusedError ? answer.head : undefined) : answer?.head;
-      if (like) like.count += 1;
-      else groups.push({ operation, namespace, level, outcome, head, count: 1 });
-    });
-    for (const group of groups) this.add(request, group);
+      const next = operations[at + 1];
+      if (next && nameOf(next) === operation && outcomeOf(outcomes[at + 1]) === outcome) continue;
+      const head = answer instanceof Error ? (answer instanceof RefusedError ? answer.head : undefined) : answer.head;
+      this.add(request, { operation, namespace, level, outcome, head, count });
+      count = 0;
+    }
   }
 }
 
+function outcomeOf(answer: Outcome<unknown>): string {
+  return answer instanceof Error ? codeOf(answer) : 'ok';
+}
+
 /** The name of an operation in metrics and logs. */
-function nameOf(action: KeyOperation['action']): string {
+function nameOf({ action }: KeyOperation): string {
   if (typeof action === 'string') return 'get';
   if (action.kind !== 'edit') return action.kind;
   return action.edit.kind === 'increment-fields' ? 'increment' : action.edit.kind;

@@ -150,10 +150,15 @@ function withChecks({ operations, checks }: Commit): readonly CommitOperation[] 
 /** Turns refusals into failures, unless they have to be held back. @throws the first failure of an atomic commit */
 function admitted(prepared: Prepared, { kind }: Commit, { conditions }: RunningRequest): Prepared {
   const mayBeRetry = conditions?.idempotencyKey !== undefined;
+  if (prepared.every(isUnrefused)) return prepared;
   return prepared.map((operation) => {
     const outcome = operation instanceof Error || mayBeRetry ? operation : (operation.refusal ?? operation);
     return kind === 'each' ? outcome : resultOf(outcome);
   });
+}
+
+function isUnrefused(operation: Outcome<PreparedOperation>): boolean {
+  return !(operation instanceof Error) && operation.refusal === undefined;
 }
 
 /**

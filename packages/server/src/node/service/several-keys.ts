@@ -15,7 +15,7 @@ import type { Rights } from './rights.ts';
  * If a call cannot give these guarantees, it throws `NotOneStep` and changes nothing.
  */
 export interface SeveralKeysService {
-  /** Reads the keys as they were at one moment. Like `KeyValueService.get`, it returns or throws synchronously if it need not wait. */
+  /** Reads the keys as they were at one moment, and may name one twice. Like `KeyValueService.get`, it returns or throws synchronously if it need not wait. */
   get(
     namespace: string,
     keys: readonly string[],
