@@ -26,12 +26,13 @@ const accept = (round: number): Accept => ({
 /** Flags of an acceptor whose rows tell them what they say themselves. */
 function flagsOf({ acceptor, clock, store, node }: AcceptorAlone) {
   const known: string[] = [];
+  const missed: number[] = [];
   const flags = new ChosenFlags(
     acceptor,
     clock,
     silent,
     (key, { round }) => known.push(`${key.split('\0')[1]}@${round}`),
-    () => undefined,
+    (_key, { round }) => missed.push(round),
     () => undefined,
   );
   store.onCommit(({ rows }) => {
@@ -42,10 +43,24 @@ function flagsOf({ acceptor, clock, store, node }: AcceptorAlone) {
   });
   node.withChosen = (key, register) => flags.withChosen(key, register);
   flags.start();
-  return { flags, known };
+  return { flags, known, missed };
 }
 
 describe('a flag for a chosen ballot', () => {
+  it.each([
+    [false, [3]],
+    [true, []],
+  ])('that finds no row counts as a missed value, unless all replicas had accepted it: %s', (isHeldByAll, expected) =>
+    onAcceptor(async (acceptor) => {
+      const { flags, missed } = flagsOf(acceptor);
+      flags.add(KEY, ballot(3));
+      if (isHeldByAll) flags.onHeldByAll(KEY, ballot(3));
+      await acceptor.time.sleep(10_000);
+      expect(missed).toEqual(expected);
+      flags.stop();
+    }),
+  );
+
   it('counts at once, and is written later, so that it survives a restart', () =>
     onAcceptor(async (acceptor) => {
       const { flags, known } = flagsOf(acceptor);

@@ -270,8 +270,10 @@ export class ChosenFlags {
   /** Writes these flags to their rows. If the write fails, they are queued again and retried when they are next due. */
   #write(taken: ReadonlyMap<RecordKey, Ballot>): void {
     this.#isWriting = true;
+    const acceptedHere = new Set<RecordKey>();
     for (const [key, ballot] of taken) {
       const flag = this.#flags.get(key);
+      if (flag?.isHeldByAll) acceptedHere.add(key);
       if (flag?.isHeldByAll && flag.missedNotices === this.#missedNotices) this.#heldByAll.set(key, ballot);
     }
     this.#acceptor
@@ -279,7 +281,9 @@ export class ChosenFlags {
       .then(
         (missed) => {
           for (const [key, ballot] of taken) if (this.#isLatest(key, ballot)) this.#flags.take(key);
-          for (const key of missed) this.#onMissed(key, taken.get(key) as Ballot);
+          // If this store had accepted the value, another of its nodes has removed the row since. Proposing the tombstone again would
+          // restart its removal at the other replicas, and so for ever.
+          for (const key of missed) if (!acceptedHere.has(key)) this.#onMissed(key, taken.get(key) as Ballot);
         },
         (error: unknown) => {
           this.#hasFailed = true;
