@@ -3,6 +3,7 @@ import type { MeridianError } from '@meridian/core/wire/errors';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster } from './cluster.testing.ts';
 import type { Mutation } from './service/key-values.ts';
+import type { StepOperation } from './service/several-keys.ts';
 
 const putting = (key: string, text: string | Uint8Array, context?: string): Mutation => ({
   key,
@@ -30,6 +31,17 @@ function countUpdates(cluster: TestCluster): readonly number[] {
     });
   return sizes;
 }
+
+it('a step whose read cannot be shown still reports its writes', () =>
+  onCluster({ us: 1 }, async (cluster) => {
+    const { severalKeys } = cluster.node('us-1').service;
+    await cluster.put('us-1', 'large', 'x'.repeat(5_000));
+    const inTurn = () => Promise.reject(new Error('This read has failed.'));
+    const operations = [{ key: 'large', action: 'get' }, putting('new', 'one') as StepOperation] as const;
+    const outcomes = await severalKeys.commit('default', operations, optionsOf({ inTurn }));
+    expect(outcomes).toEqual([new Error('This read has failed.'), expect.objectContaining({ existed: false })]);
+    expect(await cluster.get('us-1', 'new')).toEqual(['one']);
+  }));
 
 describe('a run of writes', () => {
   it.each(['eventual', 'strong'] as const)('gives each key its own outcome in a namespace of mode %s', (mode) =>
