@@ -111,8 +111,9 @@ class Write {
       this.#overwrite(step);
       return;
     }
-    this.#dropUnshown();
+    // Until this step has noted both lives, dropping an expired value would end the earlier one, with changes that still show.
     const values = this.#values();
+    this.#dropUnshown();
     if (step.kind === 'touch') this.#setLifetime(step.endMs, values.length === 0);
     else if (step.kind === 'increment') {
       const endMs = counterAmong(values, step.needsWhole)?.endMs ?? this.#setLifetime(step.endMs);
