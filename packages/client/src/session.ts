@@ -63,5 +63,9 @@ function seenBy(token: string): ReadonlyMap<string, number> | undefined {
 /** The bytes of a session token or a context, without the signature. */
 export function payloadOf(token: string): Uint8Array {
   const base64 = token.slice(0, -SIGNATURE_LENGTH).replaceAll('-', '+').replaceAll('_', '/');
-  return Uint8Array.from(atob(base64), (unit) => unit.charCodeAt(0));
+  const binary = atob(base64);
+  // `Uint8Array.from` would go through an iterator, which is many times slower.
+  const bytes = new Uint8Array(binary.length);
+  for (let at = 0; at < bytes.length; at++) bytes[at] = binary.charCodeAt(at);
+  return bytes;
 }
