@@ -97,6 +97,9 @@ export class Upgrade implements UpgradeService {
       if (!(await store.replaceNote(NOTE, this.#note.text, JSON.stringify(noted)))) await store.shared?.refresh();
     }
     if (isOld) log.warn({}, 'from now on, releases before 0.4.0 cannot open this store');
+    // A new cluster of one node has nobody to wait for, so even its first write gets the newest rules.
+    if (this.#others().length === 0 && this.#noted.madeBy >= this.#newest && !this.isOn(this.#newest))
+      await this.#enable(this.#newest);
     transport.requireVersion(this.#noted.needed);
   }
 
@@ -176,6 +179,8 @@ export class Upgrade implements UpgradeService {
   onPing({ versions }: Peer): void {
     const version = Math.min(versions?.neededByAll ?? 0, this.#newest);
     if (!this.isOn(version)) this.#change(() => this.#enable(version));
+    // Not waiting for the tick shortens the time in which a new cluster writes by the rules of the previous release.
+    else this.onTick();
   }
 
   /** Called every `PING_MS`. It follows the other stores to the version that they require. */
