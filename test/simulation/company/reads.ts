@@ -6,8 +6,8 @@ import type { SeenValue } from '@meridian/server/node/service/key-values';
 import { contextIn } from '../requests.ts';
 import { describeShown, describeVector, type KeyHistory, SHOWN } from './key-history.ts';
 import type { KeptContext } from './operation.ts';
-import type { Fact, Seen } from './oracle/facts.ts';
-import { fromBody, NEVER, type Shown, text } from './oracle/values.ts';
+import { type Fact, ofKind, type Seen } from './oracle/facts.ts';
+import { fromBody, NEVER, numberIn, type Shown, text } from './oracle/values.ts';
 import type { Extent } from './spy.ts';
 
 /** Older ones are forgotten. */
@@ -105,12 +105,16 @@ export function keepContextsOf(
     if (!own) continue;
     const { shownAs } = contextIn(history.key, own);
     const isNamed = shownAs !== undefined && shownAs !== BY_DOT;
+    const type = value.type === 'text' ? undefined : value.type;
+    const mayCount = type !== undefined || numberIn(value) !== undefined;
+    const counts = ofKind([...seenIn(history, vector).facts], 'count').filter((one) => mayCount && one.type === type);
     const seen = isNamed
-      ? { facts: new Set<never>(), named: value, spelling: Buffer.from(values[at]!.body).toString() }
+      ? { facts: new Set(counts), named: value, spelling: Buffer.from(values[at]!.body).toString() }
       : {
           facts: shownAs ? seenIn(history, vector).facts : new Set([...(base ? [base] : []), ...changes]),
           own: base,
           version,
+          type,
         };
     keepContext(history, {
       token: own,

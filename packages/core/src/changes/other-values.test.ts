@@ -102,6 +102,33 @@ describe('a write of the winner, after its field was written again', () => {
   });
 });
 
+describe.each([
+  ['a counter', add(5), 5, 'application/json'],
+  ['a hash', add({ n: 5 }, { type: 'hash' }), { n: '5' }, mediaOf('hash')],
+])('an object beside %s, at a store that lacks the increments', (_name, count, counted, type) => {
+  function withBoth(): Replicas {
+    const replicas = new Replicas();
+    replicas.write(1, count);
+    replicas.write(0, put({}), merge({ a: 1 }));
+    replicas.send(0, 1);
+    return replicas;
+  }
+
+  it('leaves them alone if the object is written', () => {
+    const replicas = withBoth();
+    replicas.write(0, put({ a: 2 }, undefined, contextOf(replicas, 1, 0)));
+    replicas.heal();
+    expect(replicas.values()).toEqual([{ a: 2 }, counted]);
+  });
+
+  it('counts them once if their value is written back', () => {
+    const replicas = withBoth();
+    replicas.write(0, put(counted, undefined, contextOf(replicas, 1, 1), type));
+    replicas.heal();
+    expect(replicas.values()).toEqual([counted, { a: 1 }]);
+  });
+});
+
 it('never writes out the blank of a removed field, if the client has seen only another removal', () => {
   const replicas = new Replicas();
   replicas.write(0, put({ card: 'first' }));

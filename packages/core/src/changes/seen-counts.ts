@@ -1,6 +1,6 @@
 // How much of each count a client has seen, by its context.
 
-import type { Context } from '../causality/context.ts';
+import { type Context, OF_OTHER_VALUE } from '../causality/context.ts';
 import type { Total } from '../causality/totals.ts';
 import { covers, descends, type VersionVector } from '../causality/version-vector.ts';
 import type { StoreId } from '../ids.ts';
@@ -12,7 +12,8 @@ import { ALL_FIELDS } from './early-marks.ts';
 import type { Count } from './record-change.ts';
 
 export function totalsAt(path: Path, { totals, fieldTotals }: Context): Context['totals'] {
-  return path === KEY_PATH ? totals : fieldTotals?.get(digestOfText(path));
+  const ofField = (digest: number) => fieldTotals?.get(digest) ?? fieldTotals?.get(digest + OF_OTHER_VALUE);
+  return path === KEY_PATH ? totals : ofField(digestOfText(path));
 }
 
 /** How much of a count the client has seen, if its context says so, or the count remembers it. */
@@ -47,7 +48,7 @@ export function* countsBeyond(
   // A client that may not read the key gets 0 for every total.
   for (const [digest, totals] of fieldTotals ?? [])
     for (const [store, seen] of totals)
-      if (!covers(held, { store, sequence: seen.sequence }))
+      if (digest < OF_OTHER_VALUE && !covers(held, { store, sequence: seen.sequence }))
         yield [seen.total === 0n ? ALL_FIELDS : digest, store, seen];
 }
 

@@ -1,6 +1,7 @@
 import type { ObjectType } from '@meridian/core/objects/object-types';
 import { counterAmong, type FieldStep, type Step } from './draft.ts';
 import {
+  type Count,
   type Earlier,
   type Effect,
   type Fact,
@@ -204,7 +205,8 @@ class Write {
       ? othersBesideContent(seen.named, facts, nowMs)
       : othersBesideOne(seen, isPut, facts, nowMs, isBehindClient);
     this.#dropUnshown();
-    this.replaces.push(...ofKind([...seen.facts], 'count'));
+    const isIncluded = (count: Count) => !seen.isOfOne || !seen.type || count.type === seen.type || past.has(count);
+    this.replaces.push(...ofKind([...seen.facts], 'count').filter(isIncluded));
     this.#replace((fact) =>
       fact.kind === 'value'
         ? !folded.some(({ base }) => base === fact)

@@ -117,6 +117,8 @@ export interface Seen {
   readonly isOfOne?: boolean;
   /** `Whole.version` of the version that it replaces, if fields of that value were in conflict. */
   readonly version?: string | undefined;
+  /** The type of that object. It does not include the counts of other types. */
+  readonly type?: ObjectType | undefined;
   /** Whether it carries the totals of a counter. A write with it then leaves marks, and is one of a record with changes. */
   readonly hasTotals?: boolean | undefined;
   readonly named?: Value | undefined;
