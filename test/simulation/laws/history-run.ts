@@ -172,7 +172,7 @@ export class HistoryRun {
     const body = { ...held.body, [field]: value };
     const name = `client ${client} saves ${brief(body)}${asksRefusal ? ' unless that is a conflict' : ''}`;
     const own = this.#write(at, name, this.#overwrite(body, endMs, context, asksRefusal), {
-      ...{ isWhole: true, creates: true, isPart, isOfLoser, body, saw, endMs },
+      ...{ isWhole: true, creates: true, isPart, isOfLoser, body, saw, endMs, previous: held.own },
       facts: held.body[field] === value ? [] : [{ field, value }],
       replaces: (fact) => !holds(body, fact) && (!isPart || holds(held.body, fact)),
     });
@@ -201,7 +201,10 @@ export class HistoryRun {
     const { answer, isStored } = replica.write(act);
     if (!isStored) {
       this.#tell(`at ${at}: ${name} is refused`);
-      if (about.saw?.symmetricDifference(met).size === 0) this.#complain('taken', `${name} is refused`);
+      // The context in the answer to a write leaves out what that replica lacked, so the client has to read it again.
+      const hasLessContext = about.previous && !about.previous.saw.isSubsetOf(about.previous.met);
+      if (about.saw?.symmetricDifference(met).size === 0 && !hasLessContext)
+        this.#complain('taken', `${name} is refused`);
       return undefined;
     }
     const endMs = (typeof answer === 'object' ? answer.expiresAtMs : null) ?? NEVER;

@@ -55,6 +55,8 @@ export interface Write {
   readonly sets?: readonly string[];
   /** What was written back after a read. */
   readonly body?: Body;
+  /** The write that has given it its context, if no read has. */
+  readonly previous?: Write | undefined;
   /** It is a put or a delete. */
   readonly isWhole?: boolean;
   /** It has the context of one of several values. */
