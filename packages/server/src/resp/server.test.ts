@@ -76,7 +76,7 @@ describe('a pipeline', () => {
     vi.spyOn(server.door.pauses, 'wasPaused').mockReturnValue(true);
     const socket = connect(port, '127.0.0.1');
     await once(socket, 'connect');
-    expect(await text(socket.end('set a 1\r\n'))).toBe('');
+    expect(await text(socket.end('set a 1\r\nset a 2\r\n'))).toMatch(/^-TRYAGAIN The node was held up.*\r\n$/);
     expect(await client().send('GET a')).toBeNull();
   });
 });
