@@ -135,6 +135,14 @@ describe('POST /kv/batch', () => {
     expect(opened.node.calls[2]?.options.session).toBe(sessions[0]);
   });
 
+  it('refuses a context in a header, which would protect none of its writes', async () => {
+    const headers = { 'content-type': 'application/json', 'meridian-context': '' };
+    const payload = JSON.stringify({ operations: [{ op: 'put', key: 'a', value: 1 }] });
+    const answer = await opened.call('POST', '/kv/batch', { headers, payload });
+    expect(answer.json()).toMatchObject({ code: 'INVALID_PARAMETER', parameter: 'Meridian-Context' });
+    expect(opened.node.calls).toEqual([]);
+  });
+
   it('hides the message of unexpected errors', async () => {
     opened.node.failure = new Error('secret');
     const answer = await post({ operations: [{ op: 'get', key: 'a' }] });
