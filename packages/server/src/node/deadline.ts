@@ -77,6 +77,7 @@ export function begin(clock: Clock, options: RequestOptions | RunningRequest): R
     refusesOverlap: options.refusesOverlap,
     lastWrites: options.lastWrites,
     isLargeStep: options.isLargeStep,
+    isTentative: options.isTentative,
     session: options.session,
     conditions: options.conditions,
     deadline: new Deadline(clock, options.timeoutMs),

@@ -112,7 +112,7 @@ export class Updates {
       const readOne = () => reads.read(namespace.name, read[0] as string, options);
       return { answers: [await (updater.schedule ? updater.schedule(readOne) : readOne())] };
     }
-    if (namespace.mode !== 'strong') return { answers: await reads.readTogether(namespace, read, options) };
+    if (namespace.mode !== 'strong') return { answers: await reads.readTogether(namespace, read, options, 1) };
     const operations = read.map((key) => ({ key, action: 'get' as const }));
     const { outcomes, hasTurn } = await writes.commit(namespace.name, { kind, operations, forUpdate: true }, options);
     return { answers: outcomes as readonly ReadAnswer[], hasTurn };

@@ -76,6 +76,22 @@ describe.each(['eventual', 'strong'] as const)('a pipeline in a namespace of mod
     expect(await client.send('MGET a gone')).toEqual(['2', null]);
   });
 
+  it('counts in the metrics only the refusal that its client gets', async () => {
+    const { client, service, node } = await open();
+    const counted: string[] = [];
+    await node.onCluster(async (cluster) => {
+      cluster.simulated.meter = {
+        operation: (kind, _level, outcome, _ms, count) => counted.push(...Array(count).fill(`${kind} ${outcome}`)),
+      };
+      cluster.crash('us-east-1');
+      await cluster.start('us-east-1');
+    });
+    await service.namespaces.put('shop', { mode, quotaBytes: 20_000 }, ADMIN);
+    const sets = Array.from({ length: 10 }, (_none, at) => ['SET', `key${at}`, at === 7 ? 'x'.repeat(30_000) : '1']);
+    expect((await client.pipeline(...sets)).filter((reply) => reply !== '+OK')).toEqual([beginning('-OOM')]);
+    expect(counted.toSorted()).toEqual(['put QUOTA_EXCEEDED', ...Array(9).fill('put ok')]);
+  });
+
   it('lets no two connections both miss the write of the other', async () => {
     const { client, other } = await open();
     for (let round = 0; round < 20; round++) {

@@ -162,6 +162,7 @@ async function readAndWrite(client: Client, works: readonly Work[], replies: Sin
       replaced: [...replaced],
       isReadOnly: written.size === 0,
       unlocked,
+      isTentative: true,
     }).finally(() => gathering.end());
   };
   // With a lock on a key that all connections read, their runs would wait for each other's syncs.

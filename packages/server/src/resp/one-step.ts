@@ -28,6 +28,8 @@ export interface StepOptions {
   readonly replaced?: readonly string[] | undefined;
   /** See `UpdatedKeys.unlocked`. */
   readonly unlocked?: readonly string[] | undefined;
+  /** See `RequestOptions.isTentative`. */
+  readonly isTentative?: boolean | undefined;
 }
 
 /** How often a step is repeated to find keys that it has not named. */
@@ -138,6 +140,7 @@ async function attempt(step: OneStep, reserve: Reserve): Promise<Outcome> {
     onUnpacking: reserve,
     inTurn,
     isLargeStep: read.length > step.named,
+    isTentative: step.options.isTentative,
   };
   if (isReadOnly) return run(step, await severalKeys.get(space.name, read, options), reserve);
   const decide = async (found: readonly ReadAnswer[], namespace: Namespace): Promise<KeysUpdated<Outcome>> => {

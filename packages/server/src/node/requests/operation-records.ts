@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/wire/errors';
+import { type ErrorCode, MeridianError } from '@meridian/core/wire/errors';
 import type { Meter } from '../../ports/meter.ts';
 import type { NodeContext } from '../context.ts';
 import type { RunningRequest } from '../deadline.ts';
@@ -22,6 +22,14 @@ export interface EndedOperation {
   readonly count?: number | undefined;
 }
 
+/** With these errors, one key of a step can make all of it fail. */
+const REFUSALS_OF_ONE_KEY: ReadonlySet<string> = new Set<ErrorCode>([
+  'QUOTA_EXCEEDED',
+  'RATE_LIMITED',
+  'VALUE_TOO_LARGE',
+  'WRONG_TYPE',
+]);
+
 /** Records each operation on keys as it ends: in the metrics, and among the slow requests if it was slow. */
 export class OperationRecords {
   readonly #context: NodeContext;
@@ -34,8 +42,9 @@ export class OperationRecords {
     this.#slowRequests = slowRequests;
   }
 
-  add({ requestId, deadline }: RunningRequest, ended: EndedOperation): void {
+  add({ requestId, deadline, isTentative }: RunningRequest, ended: EndedOperation): void {
     const { operation, namespace, level, outcome, head, count = 1 } = ended;
+    if (isTentative && REFUSALS_OF_ONE_KEY.has(outcome)) return;
     const { catalog, clusterClock, metrics } = this.#context;
     const tookMs = deadline.spentMs;
     if (outcome === 'OUTCOME_UNKNOWN') metrics.outcomesUnknown += count;
@@ -54,13 +63,13 @@ export class OperationRecords {
     this.#slowRequests.add(slow, count);
   }
 
-  /** A transaction, or an update of several keys, counts as one operation. In any other commit, each key counts. */
+  /** A transaction, an update of several keys, or a step that has failed counts as one operation. In any other commit, each key counts. */
   addCommit(request: RunningRequest, namespace: string, commit: Commit, { outcomes, failure }: Committed): void {
     const { catalog, metrics } = this.#context;
     const { kind, checks, operations } = commit;
     // Look the namespace up only now, because this node may have learned of it during the request.
     const level = catalog.get(namespace)?.mode === 'strong' ? 'strong' : request.level;
-    if (kind === 'transaction' || (kind === 'step' && checks)) {
+    if (kind === 'transaction' || (kind === 'step' && (checks || commit.forUpdate || failure))) {
       if (!failure && operations.some(({ action }) => typeof action !== 'string')) metrics.writesAcknowledged += 1;
       this.add(request, { operation: 'transaction', namespace, level, outcome: failure ? codeOf(failure) : 'ok' });
       return;

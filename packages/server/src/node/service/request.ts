@@ -50,6 +50,8 @@ export interface RequestOptions extends Caller {
   readonly lastWrites?: Map<StoreId, Sequence> | undefined;
   /** Lets a step in an eventual namespace use `LARGE_STEP_KEYS_MAX` keys, for a caller that cannot divide its work. */
   readonly isLargeStep?: boolean | undefined;
+  /** Set by a caller that tries a refused step again in parts. No client gets that refusal, so the metrics leave it out. */
+  readonly isTentative?: boolean | undefined;
   /** The session token as the client sent it. */
   readonly session?: string | undefined;
   readonly conditions?: WriteConditions | undefined;
