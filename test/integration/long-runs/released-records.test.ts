@@ -90,6 +90,17 @@ const CHANGES_IN_SPLIT = [US, EU, AP].flatMap((node, at): readonly Step[] => [
 
 const USER = { name: 'ada', city: 'london', visits: '8', f0: 'v0', f1: 'v1', f2: 'v2' };
 
+/** The release wrote fractions and very large sums as text. Today they are counted, so HTTP shows them as numbers. */
+function withSumsAsNumbers(shown: ShownInAll): unknown {
+  const asNumber = (key?: { readonly value: unknown }) => ({ ...key, values: [Number(key?.value)] });
+  return Object.fromEntries(
+    KINDS.map((kind) => [
+      kind,
+      { ...shown[kind], large: asNumber(shown[kind].large), price: asNumber(shown[kind].price) },
+    ]),
+  );
+}
+
 /**
  * The release writes the same keys four times. Those with the prefix `kept:` never change. `released:` and `upgraded:` get the same changes,
  * from the release and before the upgrade is finished. `later:` changes after the upgrade. Each test goes on from the one before.
@@ -173,13 +184,14 @@ describe(`counters, lifetimes, hashes and sets that ${RELEASE} wrote`, () => {
     await doors.restartAll();
     expect(await doors.shownInAll('kept:')).toEqual(kept);
     expect(await change('upgraded:')).toEqual(replies);
-    expect(await doors.shownInAll('upgraded:')).toEqual(changed);
+    expect(await doors.shownInAll('upgraded:')).toEqual(withSumsAsNumbers(changed));
   });
 
   it('show the same once the upgrade is finished', async () => {
     await succeed(['upgrade', 'finish'], doors.cluster.url(US));
     expect(await doors.shownInAll('kept:')).toEqual(kept);
-    for (const prefix of ['released:', 'upgraded:']) expect(await doors.shownInAll(prefix)).toEqual(changed);
+    expect(await doors.shownInAll('released:')).toEqual(changed);
+    expect(await doors.shownInAll('upgraded:')).toEqual(withSumsAsNumbers(changed));
   });
 
   it.each(KINDS)('are plain objects over HTTP, in the namespace of kind %s', async (kind) => {
