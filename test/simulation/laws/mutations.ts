@@ -24,7 +24,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'changes/write-notes.ts',
     'former.lastMs + 1',
     '0',
-    2,
+    3,
   ),
   'notes-wait-for-own-upgrade': bug(
     'a record with notes gets notes, also at a node that has not heard of the upgrade',
