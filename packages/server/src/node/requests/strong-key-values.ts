@@ -95,7 +95,7 @@ export class StrongKeyValues {
     const seen = { key, context, token: afterRead(token, value), stalenessMs, etag, version };
     return {
       head: headOf(this.#tokens, seen, served, relaxed ? 'eventual' : 'strong', request.deadline),
-      values: isShown ? this.#valuesOf(namespace, key, value, request) : [],
+      values: isShown ? this.#valuesOf(key, value, request) : [],
     };
   }
 
@@ -122,7 +122,7 @@ export class StrongKeyValues {
     const served = { ...self.whoAmI(), asked: 1, answered: 1, hops: [], rounds: 0 };
     return {
       head: headOf(this.#tokens, seen, served, 'strong', request.deadline),
-      values: isAbsent(value) ? [] : this.#valuesOf(namespace, key, value, request),
+      values: isAbsent(value) ? [] : this.#valuesOf(key, value, request),
       existed,
       timeMs: value?.timeMs ?? 0,
       region: (value && placement.regionOfWriter(storeNameOf(value.writer))) ?? self.region,
@@ -131,7 +131,7 @@ export class StrongKeyValues {
     };
   }
 
-  #valuesOf(namespace: Namespace, key: RecordKey, value: RegisterValue, request: RunningRequest): readonly SeenValue[] {
+  #valuesOf(key: RecordKey, value: RegisterValue, request: RunningRequest): readonly SeenValue[] {
     if (!collectionOf(typeOfValue(value))) return [seenValue(this.#context, value, value.writer)];
     const { writer: store, version, timeMs, body, contentType, expiresAtMs, session } = value;
     const dot = { store, sequence: version as Sequence };
@@ -139,7 +139,7 @@ export class StrongKeyValues {
     // The value is known to be live, so the clock must not be asked again.
     const showing = { nowMs: 0, isLww: false, unpack: this.#context.packer.atOnce.unpack };
     return request.takesFields
-      ? seenWithFields(this.#context, namespace, record, showing, request.onUnpacking)
+      ? seenWithFields(this.#context, record, showing, request.onUnpacking)
       : seenValues(this.#context, this.#tokens, key, record, showing);
   }
 
