@@ -115,6 +115,8 @@ describe('a delete of an expired value', () => {
       ] as const) {
         cluster.split('us-1', 'eu-1');
         await put(cluster, 'us-1', 'key', 1, namespace);
+        // Where the last writer wins, this one must be later.
+        await cluster.time.sleep(5);
         await put(cluster, 'eu-1', 'key', 60, namespace);
         cluster.heal();
         await cluster.settle();
