@@ -72,7 +72,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'if (await writePack(target, run).catch(() => true))',
       },
     ],
-    ...seeds(4),
+    ...seeds(6),
   },
   'restore-stops-at-damage': {
     rule: 'a restore goes on past a damaged object',
@@ -83,7 +83,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'if (!found) break;',
       },
     ],
-    ...seeds(23),
+    ...seeds(9),
     // It shows only if the damaged object belongs to the store that is read first.
     seedsMax: 80,
   },

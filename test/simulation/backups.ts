@@ -451,10 +451,12 @@ class BackupRun {
     return rows;
   }
 
-  /** How often a store was copied afresh. */
+  /** How often a store was copied afresh, although the target had all of it. A copy that was cut short may have to begin again. */
   #countCopies(): number {
-    const copies = new Set(this.#segments().map(({ store, copy }) => `${store} ${copy}`));
-    return copies.size - new Set(this.#segments().map(({ store }) => store)).size;
+    const ends = this.#segments().filter(({ isEnd }) => isEnd);
+    return (
+      new Set(ends.map(({ store, copy }) => `${store} ${copy}`)).size - new Set(ends.map(({ store }) => store)).size
+    );
   }
 
   async #checkMoments(): Promise<void> {
