@@ -75,10 +75,10 @@ export class Updates {
     if (kind === 'step') ensureOneStep(catalog, namespace, keys, options);
     const { timeoutMs } = options;
     const update = { namespace, kind, read, replaced, updater, deadline: new Deadline(clock, timeoutMs) } as const;
-    const free = new Set(kind === 'step' ? unlocked : []);
-    const locked = keys.filter((key) => !free.has(key));
-    return this.#parts.locks.hold({ namespace: name, isExclusive: true, timeoutMs }, locked, () =>
-      this.#untilCommitted(update, { ...options, takesFields: true }),
+    const free = kind === 'step' && unlocked.length > 0 ? new Set(unlocked) : undefined;
+    const locked = free ? keys.filter((key) => !free.has(key)) : keys;
+    return await this.#parts.locks.hold({ namespace: name, isExclusive: true, timeoutMs }, locked, () =>
+      this.#untilCommitted(update, options.takesFields ? options : { ...options, takesFields: true }),
     );
   }
 

@@ -107,7 +107,9 @@ export class Slot {
   setText(text: string): void {
     this.ensureRoomFor(text.length);
     if (!this.type) this.#begin('string');
-    [this.#type, this.#changed, this.#fields] = ['string', { text, written: text }, undefined];
+    this.#type = 'string';
+    this.#changed = { text, written: text };
+    this.#fields = undefined;
   }
 
   /** Adds to the number in a string, which the command has checked. `sum` is the result. */
@@ -163,8 +165,9 @@ export class Slot {
   /** Returns whether there was a value. */
   delete(): boolean {
     const existed = this.type !== undefined;
-    [this.#type, this.#isNew, this.#changed, this.#fields] = [undefined, true, undefined, undefined];
-    [this.#read, this.#isCopied] = [undefined, false];
+    this.#type = this.#changed = this.#fields = this.#read = undefined;
+    this.#isNew = true;
+    this.#isCopied = false;
     return existed;
   }
 

@@ -142,6 +142,7 @@ export class Preparer {
 
 function withChecks({ operations, checks }: Commit): readonly CommitOperation[] {
   if (!checks) return operations;
+  if (checks.size === operations.length && operations.every(({ key }) => checks.has(key))) return operations;
   const unwritten = new Set(checks.keys());
   for (const { key } of operations) unwritten.delete(key);
   return [...operations, ...Array.from(unwritten, (key) => ({ key, action: 'check' as const }))];

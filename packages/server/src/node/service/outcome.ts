@@ -28,5 +28,11 @@ export function mapAll<Item, Result>(
     }
     isWaiting ||= results[at] instanceof Promise;
   }
-  return isWaiting ? Promise.all(results) : (results as Result[]);
+  if (!isWaiting) return results as Result[];
+  // Most runs have one key, and `Promise.all` costs several times as much.
+  return results.length === 1 ? (results[0] as Promise<Result>).then(listOf) : Promise.all(results);
+}
+
+function listOf<Item>(item: Item): readonly Item[] {
+  return [item];
 }
