@@ -201,7 +201,9 @@ export class SimulatedCluster {
     );
   }
 
+  /** A restart can fall due after its node has left the cluster. That node stays down, because its disk may join again as another member. */
   async start(member: Member): Promise<void> {
+    if (!this.members.includes(member)) return;
     if (this.installsNeededProgram) member.protocol = Math.max(member.protocol, member.disk.versionNeeded);
     const clock = new ProcessClock(this.time, member.clockOffsetMs);
     clock.rate = member.clockRate ?? 1;
