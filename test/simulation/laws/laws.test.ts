@@ -1,10 +1,43 @@
 import { expect, it } from 'vitest';
 import { runs } from '../../support/runs.ts';
-import { HISTORIES_PER_SEED, runSeed } from './run.ts';
+import { type History, type Step, WORKLOADS } from './histories.ts';
+import { HistoryRun } from './history-run.ts';
+import { HISTORIES_PER_SEED, lawsBrokenBy, runSeed } from './run.ts';
 
 const SEEDS = runs(20);
 
 it(`keeps the laws of merging in ${SEEDS * HISTORIES_PER_SEED} random histories`, () => {
   for (let seed = 1; seed <= SEEDS; seed++)
     expect(runSeed(seed).failure, `again: make sim KIND=laws SEED=${seed}`).toBeUndefined();
+});
+
+it('does not blame the new format for writing back a field that the old one has brought back', () => {
+  const usual = {
+    to: 2,
+    client: 0,
+    field: 'a',
+    ttlMs: undefined,
+    waitMs: 0,
+    isUsual: true,
+    asksRefusal: false,
+    rank: 0,
+  };
+  const step = (action: string, at: number, field = 'a') => ({ ...usual, action, at, field });
+  const steps = [
+    ...[step('put', 0, 'b'), step('heal', 0), step('merge', 0), step('merge', 2), step('send', 0)],
+    ...[step('read', 2), step('save', 0), step('remove', 0), step('heal', 0)],
+    ...[0, 1, 2].map((at) => step('upgrade', at)),
+    step('update', 0, 'b'),
+  ].map((one, at): Step => ({ ...one, value: `text${at}` }));
+  const history: History = {
+    name: 'versions',
+    workload: WORKLOADS.versions,
+    setting: 'old-record',
+    isLww: false,
+    aheadMs: [0, 0, 0],
+    steps,
+  };
+  expect([...new HistoryRun(history).broken.keys()]).toEqual(['alone']);
+  expect(lawsBrokenBy(history)).toEqual([]);
+  expect(new HistoryRun({ ...history, setting: 'plain' }).broken.size).toBe(0);
 });

@@ -1,5 +1,5 @@
 import type { Outcome } from '../kinds.ts';
-import { type History, historyOf } from './histories.ts';
+import { FIELDS, type History, historyOf, type Step } from './histories.ts';
 import { HistoryRun } from './history-run.ts';
 import { LAWS, type Law } from './laws.ts';
 
@@ -27,7 +27,20 @@ function isFaultOfOldFormat(history: History): boolean {
   // Once all replicas have met and are upgraded, only the writes before that can be at fault.
   const upgradeAt = setting === 'old-record' ? steps.findIndex(({ action }) => action === 'upgrade') : undefined;
   const old = steps.slice(0, upgradeAt).map((step) => (step.action === 'upgrade' ? { ...step, ...PAUSE } : step));
-  return new HistoryRun({ ...history, steps: old }).broken.size > 0;
+  if (new HistoryRun({ ...history, steps: old }).broken.size > 0) return true;
+  // The laws notice a replaced field that is back only once a client writes it back. So one does that, still in the old format.
+  const writeBack = (field: string): Step => ({
+    ...steps[0]!,
+    action: 'update',
+    field,
+    value: 'last',
+    rank: 0,
+    asksRefusal: false,
+  });
+  const complaintOf = (played: readonly Step[]) =>
+    new HistoryRun({ ...history, steps: played }).broken.get('alone')?.split(': at ')[0];
+  const complaint = upgradeAt !== undefined && complaintOf(steps);
+  return Boolean(complaint) && FIELDS.some((field) => complaintOf([...old, writeBack(field)]) === complaint);
 }
 
 const PAUSE = { action: 'wait', waitMs: 0 };
