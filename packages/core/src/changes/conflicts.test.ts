@@ -71,6 +71,34 @@ describe('a conflict in a field', () => {
   });
 });
 
+describe('a merge that makes an object', () => {
+  it('writes all its members, also those that a losing object has', () => {
+    const replicas = after([put({})], [0, merge({ a: { x: {} } })], [1, put({ a: 0 })]);
+    expect(replicas.values()).toEqual([{ a: 0 }, { a: { x: {} } }]);
+    replicas.write(0, merge({ a: { x: {} } }));
+    expect(replicas.values()).toEqual([{ a: { x: {} } }]);
+  });
+
+  it('shares it with a concurrent put, also if it has lost its last member before', () => {
+    const replicas = after([put({ a: { x: 0 } })], [0, merge({ a: { x: 1 } })], [1, merge({ a: null })]);
+    replicas.write(0, merge({ a: { x: null } }), merge({ a: { y: 2 } }));
+    replicas.write(1, put({ a: { x: 1, z: 3 } }, undefined, replicas.context(1)));
+    replicas.heal();
+    expect(replicas.values()).toEqual([{ a: { y: 2, z: 3 } }]);
+  });
+});
+
+describe('a write on an expired record that another store has removed', () => {
+  it('leaves the same bytes at both stores, though its client has not seen the value', () => {
+    const replicas = after([put(1, 200)]);
+    const expired = replicas.record(2) as VersionedRecord;
+    replicas.nowMs += 200;
+    replicas.write(2, put(2, undefined, NOTHING_SEEN));
+    const written = replicas.record(2) as VersionedRecord;
+    expect(encodeRecord(mergeRecords(undefined, written, expired.vector).record)).toEqual(encodeRecord(written));
+  });
+});
+
 describe('a write on a deleted record that another store has removed', () => {
   it.each([
     ['a put, which keeps marks', put(1)],

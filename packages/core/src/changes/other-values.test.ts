@@ -2,11 +2,11 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Context } from '../causality/context.ts';
-import type { VersionedRecord } from '../causality/record.ts';
+import type { Sibling, VersionedRecord } from '../causality/record.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import type { Sequence } from '../ids.ts';
 import { mediaOf } from '../objects/object-types.ts';
-import { contextOfValue } from '../shown/contexts.ts';
+import { contextAfter, contextOfValue } from '../shown/contexts.ts';
 import type { WholeValue } from '../shown/whole-values.ts';
 import { NO_PACKING } from '../wire/packed-value.testing.ts';
 import { type Act, add, hset, jsonOf, merge, put, Replicas, remove } from './replicas.testing.ts';
@@ -48,6 +48,42 @@ describe('a write of the winner, at a store that has only what lost', () => {
     expect(replicas.write(0, remove(context))).toBe('overtaken');
     expect(replicas.write(0, (writer) => writer.overwrite(context, value, true))).toBe('overtaken');
     expect(replicas.values()).toEqual([SMALL]);
+  });
+});
+
+describe('a write of one value, whose client wants no conflict', () => {
+  const refusing =
+    (context: Context): Act =>
+    (writer) =>
+      writer.overwrite(
+        context,
+        { body: jsonOf({ paid: 3 }), contentType: 'application/json', expiresAtMs: null, session: EMPTY_VECTOR },
+        true,
+      );
+
+  function save(replicas: Replicas, at: number, json: object, context: Context): Context {
+    replicas.write(at, put(json, undefined, context));
+    const record = replicas.record(at) as VersionedRecord;
+    return contextAfter(record, context, (record.siblings[0] as Sibling).dot);
+  }
+
+  it('is not refused for a value that its own earlier write has left', () => {
+    const replicas = afterClash(merge(SMALL), merge(LARGE));
+    const first = save(replicas, 0, { paid: 1 }, contextOf(replicas, 1, 0));
+    replicas.heal();
+    const second = save(replicas, 1, { paid: 2 }, first);
+    replicas.heal();
+    const before = replicas.values();
+    expect(replicas.write(0, refusing(second))).toBeUndefined();
+    expect(replicas.values()[0]).toEqual({ paid: 3 });
+    expect(replicas.values()).toHaveLength(before.length);
+  });
+
+  it('is refused if another client has replaced that value', () => {
+    const replicas = afterClash(merge(SMALL), merge(LARGE));
+    const context = contextOf(replicas, 1, 0);
+    save(replicas, 1, { paid: 1 }, context);
+    expect(replicas.write(1, refusing(context))).toBe('overtaken');
   });
 });
 

@@ -1,6 +1,5 @@
 import { hasMoreThan } from '../objects/collection-size.ts';
 import { amountInField } from '../objects/field-amounts.ts';
-import { MembersBase } from '../objects/object-base.ts';
 import type { Path } from '../objects/paths.ts';
 import type { FieldValue, ObjectNode, ShownObject } from '../objects/shown-object.ts';
 import { textOfUtf8 } from '../wire/texts.ts';
@@ -77,8 +76,9 @@ class Planner {
     this.#isCounting = isCounting;
   }
 
-  add(parent: ObjectNode, patch: FieldPatch): EditRefusal | undefined {
-    const found = this.#object.members(parent, [...patch.keys()]);
+  /** A `parent` that the edit itself makes has no members, though an object that has lost the field may have changes below its path. */
+  add(parent: ObjectNode | Pick<ObjectNode, 'path'>, patch: FieldPatch): EditRefusal | undefined {
+    const found = 'base' in parent ? this.#object.members(parent, [...patch.keys()]) : [];
     let at = 0;
     for (const [name, member] of patch) {
       const [path, before] = [parent.path + name, found[at++]];
@@ -104,7 +104,7 @@ class Planner {
     if (this.#isCounting && before !== undefined) return 'no-number';
     this.mayGrow = true;
     this.#push({ kind: 'set', path, value: EMPTY_OBJECT, before });
-    return this.add({ path, base: MembersBase.EMPTY, below: [] }, patch);
+    return this.add({ path }, patch);
   }
 
   #addLeaf(path: Path, value: Uint8Array | null, before: FieldValue): EditRefusal | undefined {

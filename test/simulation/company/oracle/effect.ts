@@ -34,7 +34,7 @@ export interface Writer {
   readonly nowMs: number;
   readonly isLww: boolean;
   readonly defaultTtlMs: number;
-  /** Whether the record has changes. Without them, a PUT or DELETE keeps the expired and hidden values that it has not seen. */
+  /** Whether the record has changes. Without them, a PUT or DELETE keeps the values that it has not seen, unless all have expired. */
   readonly hasChanges: boolean;
   readonly nextOrder: () => number;
   /** The context of the read that the request has made. */
@@ -163,7 +163,8 @@ class Write {
     const [values, endMs] = [this.#values(), hasChanges ? endOfKey(this.#standing, nowMs, isLww) : NEVER];
     const isReplaced = (fact: Fact) =>
       !seen || fact.kind === 'tombstone' || seen.facts.has(fact) || this.facts.includes(fact);
-    if (hasChanges) this.#dropUnshown();
+    const hasEnded = (value: Written) => formOf(value, this.#standing).endMs <= nowMs;
+    if (hasChanges || ofKind(this.#standing, 'value').every(hasEnded)) this.#dropUnshown();
     if (isLww && this.#standing.every(isReplaced)) this.ledger.push(...losersAmong(values));
     // A context replaces the increments that it has seen even at a store that has yet to get them.
     this.replaces.push(...[...(seen?.facts ?? [])].filter((fact) => fact.kind === 'count' || knows(fact)));
@@ -286,8 +287,10 @@ class Write {
     const saw = ofKind(this.#standing, 'value').filter(
       (value) => wasSeen(value) || !keeping.some(({ base }) => base === value),
     );
+    const staysBelow = (fact: Fact) =>
+      keeping.length > 0 || (isObject(to) && shown === undefined && fact.kind === 'field' && fact.to === undefined);
     const replaced = this.#standing.filter(
-      (fact) => isInside(fact) && (keeping.length === 0 || ('path' in fact && fact.path.length === path.length)),
+      (fact) => isInside(fact) && (!staysBelow(fact) || ('path' in fact && fact.path.length === path.length)),
     );
     this.#replace((fact) => replaced.includes(fact));
     const line = earlier ? [...earlier.earlier, { change: earlier }] : [];
