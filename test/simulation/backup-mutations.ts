@@ -163,6 +163,6 @@ export const RESTORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'clusterClock ?',
       },
     ],
-    ...months(1),
+    ...months(2),
   },
 };

@@ -44,7 +44,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'nothing-copied': {
     rule: 'a store copies what it gains before anybody asks it',
     edits: [{ file: `${NODE}/connect/layout.ts`, find: '(await arrivals.copy(running))', replacement: 'true' }],
-    ...seeds(10),
+    ...seeds(11),
   },
   'arrivals-dropped-as-known': {
     rule: 'the claims of a store say nothing of keys that it has yet to copy',
@@ -55,7 +55,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'view.applied',
       },
     ],
-    ...seeds(2),
+    ...seeds(14),
   },
   'phase-of-one': {
     rule: 'a phase begins when all stores have done their part of the one before',
@@ -71,7 +71,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'register-not-rewritten': {
     rule: 'a register is proposed to its new replicas before they decide alone',
     edits: [{ file: `${NODE}/connect/layout.ts`, find: 'await rewriteMoved(context, registers);', replacement: '' }],
-    ...seeds(35),
+    ...seeds(7),
     seedsMax: LAYOUT_SEEDS + 50,
   },
   'removed-in-change': {

@@ -187,7 +187,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 20,
-    knownSeed: 4,
+    knownSeed: 1,
   },
   'quorum-of-one': {
     rule: 'a quorum is a majority of all replicas',
@@ -228,7 +228,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 60,
-    knownSeed: 1,
+    knownSeed: 3,
   },
   'unbounded-window': {
     rule: 'what is sent ahead to a slow follower is bounded',
@@ -288,7 +288,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 100,
-    knownSeed: 18,
+    knownSeed: 5,
   },
   'skip-write-back': {
     rule: 'a strong read writes its result back unless all replicas that answered have it',
@@ -300,7 +300,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 400,
-    knownSeed: 79,
+    knownSeed: 47,
   },
   'dropped-not-replicated': {
     rule: 'a dropped namespace is replicated until it is removed',
@@ -367,7 +367,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 200,
-    knownSeed: 1,
+    knownSeed: 16,
   },
   'write-has-not-seen-removed': {
     rule: 'a write to a key without a record has seen what was removed there',
@@ -391,7 +391,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 400,
-    knownSeed: 209,
+    knownSeed: 19,
     // Stores are retired in these.
     step: 19,
   },

@@ -62,7 +62,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 60,
-    knownSeed: 17,
+    knownSeed: 9,
   },
   'ballot-reused': {
     rule: 'a proposer uses other ballots after a restart',
@@ -121,7 +121,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 1_300,
-    knownSeed: 416,
+    knownSeed: 312,
     // Replicas often miss writes of registers in these.
     step: 13,
   },
@@ -174,7 +174,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 60,
-    knownSeed: 2,
+    knownSeed: 1,
   },
   'recovered-by-ballot-check': {
     rule: 'a store that was replaced takes over all that the lost one may have accepted',
@@ -193,7 +193,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 200,
-    knownSeed: 44,
+    knownSeed: 71,
   },
   'register-removed-by-majority': {
     rule: 'a deleted register is removed only once all replicas agree, not only a majority',
@@ -231,7 +231,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     seedsMax: 390,
-    knownSeed: 13,
+    knownSeed: 26,
     // Replicas often miss writes of registers in these.
     step: 13,
   },

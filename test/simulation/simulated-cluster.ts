@@ -27,7 +27,7 @@ import type { Clock } from '@meridian/server/ports/clock';
 import type { Log } from '@meridian/server/ports/log';
 import type { Meter } from '@meridian/server/ports/meter';
 import type { Random } from '@meridian/server/ports/random';
-import { type Store, StoreFailedError, StoreOpenError } from '@meridian/server/ports/store';
+import { type Store, StoreFailedError, StoreFullError, StoreOpenError } from '@meridian/server/ports/store';
 import type { Caches } from './caches.ts';
 import type { Member } from './member.ts';
 import type { SeededRandom } from './seeded-random.ts';
@@ -257,12 +257,14 @@ export class SimulatedCluster {
         return { node: node.figures(), ...more };
       });
     } catch (error) {
-      if (!(error instanceof StoreFailedError)) throw error;
+      // A node starts on a full disk, unless it is its first start there, at which it must note the protocol version in the store.
+      const lacksRoomToBegin = error instanceof StoreFullError && store.note('protocol') === undefined;
+      if (!(error instanceof StoreFailedError) && !lacksRoomToBegin) throw error;
       if (member.process === process) await this.#startAgain(member);
     }
   }
 
-  /** The database failed while the node started. The process exits, and a supervisor restarts it. */
+  /** The store failed while the node started. The process exits, and a supervisor restarts it. */
   async #startAgain(member: Member): Promise<void> {
     this.crash(member);
     await this.time.sleep(RESTART_MS);

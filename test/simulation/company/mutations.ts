@@ -41,12 +41,14 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/draft.ts`,
     'if (key.showing.isLww) this.hide(hiddenSiblings(key));',
     '',
+    2,
   ),
   'field-loser-not-in-ledger': bug(
     'the losers of a field go to the ledger when it is written again',
     `${CORE}/changes/field-writes.ts`,
     'hideLosersAt(draft, object.type, sets);',
     'void 0;',
+    9,
   ),
   'members-outlive-their-object': bug(
     'setting a field replaces the changes below it',
@@ -65,7 +67,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/changes/draft.ts`,
     "change.kind === 'count' && store !== this.writing.dot.store",
     'false',
-    2,
+    1,
   ),
   'totals-of-context-ignored': bug(
     'a write replaces just the part of a count that its context has seen',
@@ -97,6 +99,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/shown/key-parts.ts`,
     'lastEnd(named.length > 0 ? named : lifetimes)',
     'lastEnd(named.length > 0 ? named.slice(0, 1) : lifetimes)',
+    2,
   ),
   'implied-lifetime-competes': bug(
     'an implied lifetime gives way to any other',
@@ -123,7 +126,7 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${CORE}/objects/shown-object.ts`,
     'if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));',
     'if (rivals.length === 0 || fields[0]?.value === null) rivals.unshift(rivalOf(latest, undefined));',
-    2,
+    4,
   ),
   'untouched-field-competes': bug(
     'a put competes only for the fields that it has changed',

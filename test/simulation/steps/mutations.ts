@@ -24,7 +24,7 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${NODE}/requests/preparer.ts`,
     'if (!checks) return operations;',
     'return operations;',
-    2,
+    1,
   ),
   'step-stored-key-by-key': bug(
     EVENTUAL_STEP_SEEDS,
@@ -32,7 +32,7 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     `${NODE}/eventual/record-writes.ts`,
     'localStore.writeTogether(all, countRead)',
     'Promise.all(all.map((one) => localStore.writeTogether([one]))).then((each) => each.flat())',
-    13,
+    4,
   ),
   'step-read-key-by-key': bug(
     EVENTUAL_STEP_SEEDS,
@@ -62,6 +62,6 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'packages/server/src/resp/commands/exec.ts',
     'hasChanged ? NO_LIST :',
     'hasChanged && !mayWrite ? NO_LIST :',
-    2,
+    1,
   ),
 };

@@ -40,12 +40,12 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     '!areChosen.includes(false) ||',
     'areChosen[0] ||',
   ]),
-  'write-passes-intent': bug('3: no change passes an intent', 38, [
+  'write-passes-intent': bug('3: no change passes an intent', 10, [
     `${PAXOS}/proposal-rounds.ts`,
     'if (intent && changes.length > 0)',
     'if (false)',
   ]),
-  'no-fence': bug('4: a key without a trace is fenced before its attempt is dropped', 8, [
+  'no-fence': bug('4: a key without a trace is fenced before its attempt is dropped', 18, [
     ERRANDS,
     'if (read.ballot && compareBallots(read.ballot, ballot) >= 0) return',
     'return',
@@ -80,8 +80,8 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     '? first : await this.stored(call)',
     '? first : first',
   ]),
-  'one-collect': bug('7: a snapshot collects twice', 5, [SNAPSHOTS, 'if (values.every(isUnchanged))', 'if (values)']),
-  'refusal-unconfirmed': bug('7: a refusal needs a snapshot', 38, [
+  'one-collect': bug('7: a snapshot collects twice', 7, [SNAPSHOTS, 'if (values.every(isUnchanged))', 'if (values)']),
+  'refusal-unconfirmed': bug('7: a refusal needs a snapshot', 7, [
     COORDINATOR,
     'const snapshot = await this.#parts.snapshots.take(keys, group);',
     'const snapshot = before;',

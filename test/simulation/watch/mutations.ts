@@ -120,7 +120,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'cut-of-any-page': {
     rule: 'only a complete page vouches for a cut',
     edits: [{ file: `${WATCH}/reading.ts`, find: 'if (!page.isComplete) return reading;', replacement: '' }],
-    ...alike(10),
+    ...alike(20),
   },
   'cut-of-one-source': {
     rule: 'the lowest entries of all sources count',
@@ -132,7 +132,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       { file: `${WATCH}/cuts.ts`, find: 'records || (isStrong && registers)', replacement: 'isStrong && registers' },
     ],
-    ...alike(213),
+    ...alike(503),
   },
   'cut-without-margin': {
     rule: 'the cut of registers waits until their flags are written',
@@ -276,7 +276,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       { file: `${WATCH}/watcher.ts`, find: 'client !== this.#checked', replacement: 'this.#checked === undefined' },
     ],
-    ...seeds(1),
+    ...seeds(2),
   },
   'waiting-read-sleeps-on': {
     rule: 'a read that waits reads again once its watch is ready',

@@ -62,7 +62,7 @@ describe('changing the layout of a running cluster', () => {
       await cluster.settle();
       expect(['af-1', 'af-2'].map((node) => cluster.node(node).service.status.isReady())).toEqual([false, false]);
       await expect(cluster.get('af-1', 'key-1')).rejects.toThrow('is not in the layout of the cluster yet');
-      expect(() => cluster.put('af-1', 'key-1', 'lost')).toThrow('is not in the layout of the cluster yet');
+      await expect(cluster.put('af-1', 'key-1', 'lost')).rejects.toThrow('is not in the layout of the cluster yet');
       await beginChange(cluster, regions);
       while (!cluster.node('af-1').service.status.isReady()) await cluster.time.sleep(10);
       await expectAll(cluster, ['af-1'], ' one');
