@@ -85,11 +85,12 @@ const SCENES: readonly ((cluster: LeaseCluster, letNewsPass: () => void) => Prom
     await reading;
   },
   // Its lease begins, and it reads, while the grantor writes an acceptance to its disk.
-  (cluster) => duringSlowWrite(cluster, GRANTOR),
+  (cluster) => duringSlowWrite(cluster, GRANTOR, 300),
   // The grantor has accepted a value before the lease, and the writer's own disk decides it later.
   (cluster) => {
     cluster.trouble({ ...fromReader(GRANTOR, 'questions'), fate: cluster.late(100) });
-    return duringSlowWrite(cluster, WRITER);
+    // Even the fastest write of that disk outlasts the read.
+    return duringSlowWrite(cluster, WRITER, 2_500);
   },
   // The grantor starts anew.
   (cluster) => {
@@ -127,10 +128,10 @@ function unnoticedLoss(cluster: LeaseCluster): Promise<void> {
   return writeAfterStart(cluster);
 }
 
-async function duringSlowWrite(cluster: LeaseCluster, slow: string): Promise<void> {
+async function duringSlowWrite(cluster: LeaseCluster, slow: string, slowness: number): Promise<void> {
   const renew = await withoutLease(cluster);
   cluster.trouble(...NO_VALUES);
-  cluster.member(slow).disk.slowness = 300;
+  cluster.member(slow).disk.slowness = slowness;
   const writing = cluster.write(WRITER);
   await cluster.time.sleep(10);
   renew();

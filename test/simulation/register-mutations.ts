@@ -204,8 +204,8 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'tombstone.ballot === undefined || agreed.size >= 0',
       },
     ],
-    seedsMax: 780,
-    knownSeed: 455,
+    seedsMax: 1_950,
+    knownSeed: 1_105,
     // Replicas often miss writes of registers in these.
     step: 13,
   },

@@ -148,13 +148,6 @@ export const COMPANY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     'ofOthers, []);',
     7,
   ),
-  'winner-written-out-first': bug(
-    'values that are written out keep their order',
-    `${CORE}/changes/record-writer.ts`,
-    '.toReversed()',
-    '',
-    55,
-  ),
   'creations-pile-up': bug(
     'the fields bound the changes of a record',
     `${CORE}/changes/edit-record.ts`,

@@ -88,6 +88,18 @@ describe('a write of one value, whose client wants no conflict', () => {
 });
 
 describe('a write of a loser', () => {
+  it('leaves the other versions in their order if it is a delete', () => {
+    const replicas = new Replicas();
+    replicas.write(0, put({ size: 'M' }));
+    replicas.heal();
+    for (const [at, size] of ['XS', 'S', 'L'].entries()) replicas.write(at, merge({ size }));
+    replicas.heal();
+    expect(replicas.values()).toEqual([LARGE, SMALL, { size: 'XS' }]);
+    replicas.write(0, remove(contextOf(replicas, 0, 2)));
+    replicas.heal();
+    expect(replicas.values()).toEqual([LARGE, SMALL]);
+  });
+
   it('counts nothing twice at a store that lacks the increments', () => {
     const replicas = afterClash(merge(SMALL), merge(LARGE));
     replicas.write(1, add({ tea: 1 }));
