@@ -145,6 +145,7 @@ export const LOCK = writing(
 
 export const RESTORE = writing(LEDGER.names);
 export const WRITE = writing(namesOf<Options.WriteOptions>(write));
+export const DELETE = writing(namesOf<Options.DeleteOptions>({ ...write, valueContext: true }));
 export const CREATE = writing(namesOf<Options.CreateValueOptions & Options.WriteOptions>({ ...write, ...form }));
 export const PUT = writing(namesOf<Options.PutOptions>({ ...write, ...form, valueContext: true, siblings: true }));
 export const UPDATE = writing(

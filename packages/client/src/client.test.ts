@@ -588,6 +588,27 @@ describe('a value', () => {
     }
   });
 
+  it('of siblings are not lost to a merge that is async or returns nothing', async () => {
+    const siblings = [[1], [2]].map((value, at) => ({ value, valueContext: `one${at}` }));
+    answer = (_request, response) => response.end(JSON.stringify({ value: [1], context: 'all', siblings }));
+    const append = (value: number[] = []) => [...value, 3];
+    await client().update<number[]>('k', append, { merge: async (values) => values.flat() });
+    expect(JSON.parse(seen.at(-1)?.body ?? '')).toEqual({ value: [1, 2, 3] });
+    await expect(client().update<number[]>('k', append, { merge: () => undefined as never })).rejects.toThrow(
+      '`merge` returned undefined',
+    );
+    expect(seen.at(-1)?.method).toBe('GET');
+  });
+
+  it('of the other siblings stay when one is deleted', async () => {
+    const sibling = { value: 2, valueContext: 'one1' };
+    await client().delete('k', sibling);
+    expect(seen.at(-1)?.headers['meridian-context']).toBe('one1');
+    const entry = { value: 1, context: 'all', siblings: [{ value: 1, valueContext: 'one0' }, sibling] };
+    await client().delete('k', entry);
+    expect(seen.at(-1)?.headers['meridian-context']).toBe('all');
+  });
+
   it('takes the names of the HTTP API for lifetimes and pages', async () => {
     expect(await sent(1, { ttl: 60 })).toBe('{"value":1,"ttl":60}');
     answer = (_request, response) => response.end('{"items":[]}');

@@ -26,6 +26,7 @@ import type {
   ClusterOptions,
   CreateOptions,
   CreateValueOptions,
+  DeleteOptions,
   DeletePrefixOptions,
   EditOptions,
   FieldIncrementOptions,
@@ -277,10 +278,10 @@ export class MeridianClient extends ClusterClient {
   }
 
   /** Deletes a key. `existed` is false if the key had no live value, which is no error. */
-  async delete(key: string, given?: WriteOptions): Promise<Api.Deleted> {
-    const options = optionsOf('delete', given, Accepted.WRITE);
+  async delete(key: string, given?: DeleteOptions): Promise<Api.Deleted> {
+    const options = optionsOf('delete', given, Accepted.DELETE);
     const path = this.#keyPath(key, options);
-    const headers = writeHeaders(options);
+    const headers = writeHeaders({ ...options, context: options.valueContext ?? options.context });
     const answer = await this.#requests.answer({ method: 'DELETE', path, headers }, options);
     const [existed, head] = [this.#requests.fromMeridian(unlessNotFound(answer)) !== undefined, headOf(answer)];
     return { existed, head, ...(existed && (await this.#mirrored(key, head, options))) };

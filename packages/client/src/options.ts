@@ -105,6 +105,11 @@ export interface PutOptions extends WriteOptions {
   readonly siblings?: readonly { readonly valueContext?: string | undefined }[] | undefined;
 }
 
+export interface DeleteOptions extends WriteOptions {
+  /** That of one of the `siblings`: only this value is deleted. */
+  readonly valueContext?: string | undefined;
+}
+
 /** A change in place needs no `context`: it never replaces what others have written. */
 export type EditOptions = RequestOptions & Omit<WriteConditions, 'ifNoneMatch'>;
 
@@ -138,7 +143,7 @@ export interface UpdateOptions<Value> extends RequestOptions, Pick<WriteOptions,
    * Makes one value of several concurrent ones, the winner first. Without it, only the winner is changed, and the others
    * stay beside it.
    */
-  readonly merge?: ((values: readonly Value[]) => Value) | undefined;
+  readonly merge?: ((values: readonly Value[]) => Value | Promise<Value>) | undefined;
 }
 
 /** A key that is created has no version to match yet. */

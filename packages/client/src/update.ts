@@ -32,7 +32,7 @@ export async function update<Value>(
     const { entry, context } = await client.read<Value>(key, { namespace, consistency, timeoutMs, signal });
     const values = entry?.siblings?.map((sibling) => sibling.value);
     const isMerged = merge !== undefined && values !== undefined;
-    const value = await change(isMerged ? merge(values) : entry?.value);
+    const value = await change(isMerged ? merged(await merge(values), key) : entry?.value);
     const seen = isMerged ? context : (contextOfWinner(entry) ?? context);
     const overlap = seen === undefined ? undefined : 'refuse';
     try {
@@ -57,6 +57,13 @@ export async function update<Value>(
       await pause(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** tries), signal);
     }
   });
+}
+
+/** `change` would take `undefined` for a missing key, and its result would replace all siblings. */
+function merged<Value>(value: Value, key: string): Value {
+  if (value !== undefined) return value;
+  const detail = 'The function `merge` returned undefined. It must return the merged value. Nothing was written.';
+  throw new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { key });
 }
 
 function alwaysOvertaken(key: string): MeridianRequestError {
