@@ -141,7 +141,7 @@ function otherVersions(
 }
 
 /**
- * Whether edits that knew all versions of `value` have made one of them. A conflict also ends if a put, a delete or a removal takes
+ * Whether later edits have seen all versions of `value` and resolved their conflict. A conflict also ends if a put, a delete or a removal takes
  * only one of the rivals. What shows then may be a version that the client has not chosen.
  */
 function isSettled(present: ShownKey, key: ShownKey, value: ShownValue, read: VersionVector): boolean {

@@ -76,7 +76,7 @@ class Planner {
     this.#isCounting = isCounting;
   }
 
-  /** A `parent` that the edit itself makes has no members, though an object that has lost the field may have changes below its path. */
+  /** A `parent` that this edit creates starts empty. Changes below its path belong to an object that has lost a conflict for the field. */
   add(parent: ObjectNode | Pick<ObjectNode, 'path'>, patch: FieldPatch): EditRefusal | undefined {
     const found = 'base' in parent ? this.#object.members(parent, [...patch.keys()]) : [];
     let at = 0;

@@ -41,7 +41,7 @@ interface Found {
   readonly hasTurn?: boolean | undefined;
 }
 
-/** From the third attempt on, an update of an eventual key waits so long before it reads again. The replica that it reads may be behind. */
+/** From the third attempt on, an update of an eventual key waits this long before it reads again. The replica that it reads may be behind. */
 const RETRY_MS = 2;
 const IDEMPOTENCY_KEY_LENGTH = 26;
 

@@ -18,7 +18,7 @@ export interface Answering<Command> {
   onAnswered(): void;
 }
 
-/** A run of local reads holds up the event loop. So it has at most so many keys, whose values will probably fit into so many bytes. */
+/** A run of local reads blocks the event loop, so both its number of keys and the expected size of its values are limited. */
 const READ_RUN = { keysMax: 16, bytesMax: 4 * 1024 * 1024 };
 
 /**

@@ -13,8 +13,8 @@ import { ShortRuns } from './short-runs.ts';
  * microseconds, and one message carries a batch of runs from many clients. A script that turns out to be long moves to a dedicated thread,
  * which does block for each reply.
  *
- * Both pay. For a script of two writes (`make duel ONLY=redis-script`), the node takes 1.27 times the processor time if it replays without
- * guesses, and 2.4 times if it has only dedicated threads.
+ * Both save time. For a script of two writes (`make duel ONLY=redis-script`), the node takes 1.27 times the processor time if it replays
+ * without guesses, and 2.4 times if it has only dedicated threads.
  */
 export class ThreadedLua implements ScriptEngine {
   readonly #short = new ShortRuns();

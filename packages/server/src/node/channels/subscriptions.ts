@@ -83,7 +83,7 @@ export class Subscriptions {
     const largest = [...this.#topics.values()].reduce((one, other) =>
       other.subscriptions > one.subscriptions ? other : one,
     );
-    // With a lead of one, two namespaces would take the last place from each other for ever.
+    // If a lead of one subscription were enough, two namespaces would keep evicting each other.
     if (largest.subscriptions <= (this.#topics.get(namespace)?.subscriptions ?? 0) + 1) throw full;
     const loser = largest.largestSubscriber;
     if (loser === asking) throw full;

@@ -69,7 +69,7 @@ interface Group<Question, Result> {
 /**
  * Sends the questions that one turn of the event loop has for a peer in one call. Most of the cost of a small call is its message, its
  * timer and its checks. A call is as slow as its slowest question, so the peer answers only those that need not wait for other nodes. It
- * hands the others back, and they are sent again alone. So is a question that has no company.
+ * hands the others back, and they are sent again alone. So is the only question for a peer.
  */
 class SharedCalls<Question, Result> {
   readonly #kind: Sharable<Question, Result>;

@@ -18,7 +18,7 @@ export interface EndedOperation {
   readonly outcome: string;
   /** Says which other nodes were waited for. It is read only if the operation was slow. */
   readonly head?: { readonly receipt: Pick<Receipt, 'hops'> } | undefined;
-  /** How many keys have ended like this. The default is 1. */
+  /** How many keys had this outcome. The default is 1. */
   readonly count?: number | undefined;
 }
 
@@ -74,7 +74,7 @@ export class OperationRecords {
       this.add(request, { operation: 'transaction', namespace, level, outcome: failure ? codeOf(failure) : 'ok' });
       return;
     }
-    // Neighbours that have ended alike are recorded together.
+    // Consecutive operations with the same outcome are recorded together.
     for (let at = 0, count = 1; at < operations.length; at++, count++) {
       const operation = nameOf(operations[at] as KeyOperation);
       const answer = outcomes[at] as Outcome<OperationAnswer>;

@@ -38,7 +38,7 @@ export class Preparer {
   }
 
   /**
-   * Returns the operations in their order, followed by a check for each key that was read and is not written. It takes a promise only if a
+   * Returns the operations in their order, followed by a check for each key that was read and is not written. It returns a promise only if a
    * large value is packed, or the namespace has a quota.
    * @throws the first refusal of an atomic commit
    */

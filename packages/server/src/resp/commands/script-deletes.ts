@@ -22,14 +22,14 @@ const KEY_BYTES = 128;
  * would outlive its tag.
  */
 export class ScriptDeletes {
-  /** Those of the present attempt that its step has not read. */
+  /** The keys that the current attempt deletes and its step has not read. */
   readonly unread = new Set<string>();
   readonly #client: Client;
-  /** Those that the step was told to read. */
+  /** The deleted keys that the step was told to read. */
   #included: string[] = [];
-  /** A step with so many of them is too large. */
+  /** The number of deleted keys from which a step is too large. */
   #tooMany = Number.POSITIVE_INFINITY;
-  /** Whether each had a value. Replies are guessed until this is set. */
+  /** Whether each deleted key had a value. Replies are guessed until this is set. */
   #existed: Map<string, boolean> | undefined;
   /** The messages of the present attempt, if they have to wait for its deletes. */
   #effects: Slots['effects'] = [];
