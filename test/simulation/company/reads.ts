@@ -87,7 +87,8 @@ export function keepContext(history: KeyHistory, { token, seen, ...rest }: KeptC
   const [past, isOfOne] = [seenIn(history, vector).facts, shownAs === BY_DOT];
   const facts = new Set([...(isOfOne ? past : seen.facts), ...markedCounts(history, seen, context)]);
   const hasTotals = Boolean(totals?.size || fieldTotals);
-  contexts.push({ ...rest, token, seen: { ...seen, facts, past, isOfOne, hasTotals } });
+  const inherited = context.inherited && seenIn(history, context.inherited).facts;
+  contexts.push({ ...rest, token, seen: { ...seen, facts, past, inherited, isOfOne, hasTotals } });
   if (contexts.length > CONTEXTS_KEPT) contexts.shift();
 }
 

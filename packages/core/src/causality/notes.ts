@@ -24,6 +24,11 @@ export interface Notes {
    * a field back, it has not left it alone.
    */
   readonly disputed: readonly number[];
+  /**
+   * The last few fields that earlier puts had won against a change, as `digestOfWin` names them. A put that still holds such a value has only
+   * carried it along. So it loses to the successors of that change, as the earlier put would have.
+   */
+  readonly wins: readonly number[];
   /** The time of the last write that has folded changes into this value, or 0. */
   readonly foldedMs: number;
 }

@@ -7,11 +7,16 @@ import { type Life, NO_PATHS } from '../causality/notes.ts';
 import type { VersionedRecord } from '../causality/record.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
 import { digestOfJson, digestOfText } from '../objects/digests.ts';
-import { firstUnseen } from '../objects/shown-object.ts';
+import { JsonBase } from '../objects/object-base.ts';
+import type { Path } from '../objects/paths.ts';
+import { digestOfWin, firstUnseen, PUT_PARTY, type Rival } from '../objects/shown-object.ts';
 import { storedAt } from '../objects/stored-fields.ts';
-import { ShownKey } from '../shown/shown-key.ts';
+import { ShownKey, type ShownValue } from '../shown/shown-key.ts';
 import { changesIn } from './change-table.ts';
-import type { FieldChange } from './record-change.ts';
+import type { FieldChange, RecordChange } from './record-change.ts';
+
+/** Each put hands its wins on to the next, at seven bytes each. The latest are the likeliest to meet another change. */
+const WINS_MAX = 8;
 
 /** The life that follows `former`, whatever the clock says. */
 export function lifeAfter(former: Life, wallMs: number): Life {
@@ -27,7 +32,7 @@ export function lifeOfPut(life: Life, record: VersionedRecord, context: Context 
 /** `Notes.seen`. A client has also seen what the values that it has read had seen. The context of a single value does not say so. */
 export function seenBy(record: VersionedRecord, context: Context | undefined): VersionVector {
   const read = context ?? record;
-  let seen = EMPTY_VECTOR;
+  let seen = context?.inherited ?? EMPTY_VECTOR;
   for (const { dot, notes } of record.siblings)
     if (notes?.seen.size && hasSeen(read, dot)) seen = join(seen, notes.seen);
   return seen.size > 0 || record.changes || context?.totals ? join(seen, read.vector) : seen;
@@ -36,11 +41,7 @@ export function seenBy(record: VersionedRecord, context: Context | undefined): V
 /** `Notes.disputed`. */
 export function disputedBy(key: ShownKey, context: Context): readonly number[] {
   if (key.parts.stamps.every(({ dot }) => covers(context.vector, dot))) return NO_PATHS;
-  const { values } = key.showing.isLww ? new ShownKey(key.record, { ...key.showing, isLww: false }) : key;
-  const { object, sources: [replaced] = [] } =
-    values.find(({ dot }) => context.own && sameDot(dot, context.own)) ??
-    values.find(({ dot }) => hasSeen(context, dot)) ??
-    {};
+  const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
   if (!object || !replaced) return NO_PATHS;
   const unseen = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(
     (change): change is FieldChange => change.kind === 'field' && !covers(context.vector, change.dot),
@@ -59,4 +60,35 @@ export function disputedBy(key: ShownKey, context: Context): readonly number[] {
     return disputed.includes(digestOfText(change.path)) || first?.was !== digestOfJson(stored.get(change.path));
   };
   return [...new Set(unseen.filter(isDisputed).map(({ path }) => digestOfText(path)))];
+}
+
+/** `Notes.wins`: those of the replaced value, and the fields that it has won against changes that the client has seen. */
+export function winsBefore(key: ShownKey, context: Context): readonly number[] {
+  const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
+  const former = replaced?.notes?.wins ?? NO_PATHS;
+  if (object?.type !== 'json' || !replaced) return former;
+  const mayHaveLost = (one: RecordChange): boolean =>
+    one.kind === 'field' && covers(context.vector, one.dot) && !one.over.some((dot) => sameDot(dot, replaced.dot));
+  const rivals = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(mayHaveLost);
+  if (rivals.length === 0) return former;
+  const won: Path[] = [];
+  const shown = object.json((path, [winner]) => {
+    if (winner?.party === PUT_PARTY) won.push(path);
+    return winner as Rival;
+  });
+  const read = storedAt({ root: { path: object.root.path, base: new JsonBase(shown) } }, won);
+  const wins = rivals.flatMap(({ path, dot }) =>
+    read.has(path) ? digestOfWin(path, digestOfJson(read.get(path)), dot) : [],
+  );
+  return [...former, ...wins].slice(-WINS_MAX);
+}
+
+function valueReadWith(key: ShownKey, context: Context): ShownValue | undefined {
+  const { record, showing } = key;
+  const { values } =
+    showing.isLww && record.siblings.length > 1 ? new ShownKey(record, { ...showing, isLww: false }) : key;
+  return (
+    values.find(({ dot }) => context.own && sameDot(dot, context.own)) ??
+    values.find(({ dot }) => hasSeen(context, dot))
+  );
 }

@@ -101,6 +101,8 @@ export const EXTRA = {
   refusesOverlap: 27,
   /** PUBLISHED: the writes that the publishers had made before these messages, in the shape `vector`. */
   after: 28,
+  /** REQUEST with a WRITE: `Context.inherited`, in the shape `vector`. */
+  inherited: 29,
 } as const;
 /**
  * The versions that a node announces. Fields:

@@ -58,7 +58,9 @@ export interface WriteEffect extends Effect {
   readonly ledger: readonly Loser[];
 }
 
-type Notes = Pick<Written, 'past' | 'disputed'>;
+const WINS_MAX = 8;
+
+type Notes = Pick<Written, 'past' | 'disputed' | 'wins'>;
 type Overwrite = Extract<Step, { kind: 'put' | 'delete' }>;
 type Unstated<Some = Fact> = Some extends Fact ? Omit<Some, 'store' | 'order' | 'life'> : never;
 
@@ -181,13 +183,13 @@ class Write {
     const isRead = (fact: Fact | undefined) => fact !== undefined && (read.has(fact) || fact === seen?.own);
     const past = ofKind(facts, 'value')
       .filter(isRead)
-      .reduce((all, value) => all.union(formOf(value, facts).past), read);
+      .reduce((all, value) => all.union(formOf(value, facts).past), read.union(seen?.inherited ?? read));
     const values = seen ? wholeValues(facts, this.#writer.nowMs, false) : [];
     const last =
       values.find(({ base }) => base && base === seen?.own) ??
       values.find(({ base, changes }) => isRead(base ?? changes[0]));
     const base = last?.base;
-    if (!base) return { past, disputed: [] };
+    if (!base) return { past, disputed: [], wins: [] };
     const form = formOf(base, facts);
     const disputed = ofKind(last.changes, 'field').flatMap((change) => {
       const [first, name] = [firstUnseen(change, read), [change.type, ...change.path].join()];
@@ -195,7 +197,17 @@ class Write {
       if (change.saw.has(base) && (first?.change === change || !seen?.own)) return [];
       return base.disputed.includes(name) || !hasFound(first, fieldOf(form.value, change.path)) ? name : [];
     });
-    return { past, disputed };
+    const wins = ofKind(last.changes, 'field')
+      .filter(
+        (change) =>
+          change.type === 'json' &&
+          read.has(change) &&
+          !change.saw.has(base) &&
+          last.wonByPut?.includes(change.path.join('.')),
+      )
+      .sort((one, other) => one.path.join().localeCompare(other.path.join()))
+      .map((against) => ({ against, held: fieldOf(last.value, against.path) }));
+    return { past, disputed, wins: [...base.wins, ...wins].slice(-WINS_MAX) };
   }
 
   #writeBeside(step: Overwrite, seen: Seen, notes: Notes): void {

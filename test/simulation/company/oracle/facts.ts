@@ -29,6 +29,8 @@ export interface Written extends Stated, Form {
   readonly kind: 'value';
   /** The paths that the value before it had changed, against a change that neither has seen. */
   readonly disputed: readonly string[];
+  /** The last changes that the values before it had won against, each with what that value held in the field. */
+  readonly wins: readonly { readonly against: FieldChange; readonly held: Json | undefined }[];
 }
 
 /** Gives a value another form, which has taken in changes. It matters for as long as that value stands. */
@@ -111,6 +113,8 @@ export interface Seen {
   readonly facts: ReadonlySet<Fact>;
   /** What its vector covers, if that differs from `facts`. */
   readonly past?: ReadonlySet<Fact>;
+  /** What the writers of its values had seen, if its record lacked some of that. */
+  readonly inherited?: ReadonlySet<Fact> | undefined;
   /** The one value that it names besides. */
   readonly own?: Fact | undefined;
   /** Whether it replaces no other value than `own`, or than the object that only changes make. */

@@ -1,6 +1,7 @@
 import type { ObjectType } from '@meridian/core/objects/object-types';
 import {
   type Count,
+  type Fact,
   type FieldChange,
   type Form,
   firstUnseen,
@@ -40,6 +41,8 @@ export interface DecidedObject {
   /** The parties that have lost. */
   readonly losers: readonly string[];
   readonly conflicts: readonly string[];
+  /** Those of the conflicts that the PUT wins. */
+  readonly wonByPut: readonly string[];
   /** For each version, what it has in the fields that are in conflict. */
   readonly names: readonly string[];
   /** The object if the PUT wins wherever it competes. */
@@ -62,8 +65,10 @@ export function decideObject(
     object.members([], form && 'fields' in form.value ? form.value.fields : {}, changes, pick);
   const conflicts = new Set<string>();
   const losers: Rival[] = [];
+  const wonByPut: string[] = [];
   const winner = version(([first, ...others], path) => {
     conflicts.add(path.join('.'));
+    if (first.party === PUT) wonByPut.push(path.join('.'));
     losers.push(...others);
     return first;
   });
@@ -79,6 +84,7 @@ export function decideObject(
     ),
     losers: [...parties],
     conflicts: paths,
+    wonByPut,
     asPut: () => version(AS_PUT),
   };
 }
@@ -163,7 +169,16 @@ class ChangedObject {
     ];
     if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));
     if (!hasPutChanged || areJoined) return rivals;
-    const isStale = sets.some(({ earlier }) => earlier.some(({ change }) => !this.#past.has(change)));
+    const isCarried = (change: Fact) =>
+      this.#put?.wins.some(
+        (win) =>
+          win.against === change &&
+          win.against.path.length === path.length &&
+          isSame(win.held, this.#ofPut(path, held, below)),
+      );
+    const isStale = sets.some(({ earlier }) =>
+      earlier.some(({ change }) => !this.#past.has(change) || isCarried(change)),
+    );
     return ofPut.order > latest.order && !isStale ? [ofPut, ...rivals] : [...rivals, ofPut];
   }
 

@@ -20,6 +20,8 @@ export interface Whole extends Shown {
   readonly loser?: string | undefined;
   /** What it has in the fields that are in conflict, if there are any. */
   readonly version?: string | undefined;
+  /** The conflicts that its PUT wins. Only the winning version of a value has them. */
+  readonly wonByPut?: readonly string[];
   /** The value if its PUT wins wherever it competes. Only the winning version of a value has it. */
   readonly asPut?: () => Value;
 }
@@ -126,7 +128,7 @@ function withChanges(base: Written | undefined, value: Value, facts: readonly Fa
   }
   const { type } = value;
   const changes = ofKind(facts, 'field', 'count', 'stamp').filter((change) => change.type === type);
-  const { versions, losers, names, conflicts, asPut } = decideObject(
+  const { versions, losers, names, conflicts, wonByPut, asPut } = decideObject(
     type,
     base,
     base && formOf(base, facts),
@@ -144,7 +146,7 @@ function withChanges(base: Written | undefined, value: Value, facts: readonly Fa
   );
   return {
     order: orderOf(changes),
-    versions: [{ ...(first as Whole), conflicts, asPut: () => ({ type, fields: asPut() }) }, ...others],
+    versions: [{ ...(first as Whole), conflicts, wonByPut, asPut: () => ({ type, fields: asPut() }) }, ...others],
   };
 }
 

@@ -28,3 +28,13 @@ it.each<readonly [string, Context]>([
   const { fieldTotals, shownAs, version } = context;
   expect(sent && fieldContextOf(sent)).toEqual({ fieldTotals, shownAs, version });
 });
+
+it.each<readonly [string, Context]>([
+  ['a whole key', { vector, totals }],
+  ['an object with counts', { vector, totals, fieldTotals }],
+  ['a version', { vector, own, totals, shownAs: BY_DOT, version: 4 }],
+])('brings back what the context of %s has inherited', (_name, plain) => {
+  const tokens = new Tokens(UNSIGNED);
+  const context = { ...plain, inherited: new Map([['eu.a' as StoreId, 3 as Sequence]]) };
+  expect(tokens.openContext(KEY, tokens.context(KEY, context))).toEqual(context);
+});
