@@ -98,12 +98,14 @@ export class Oracle implements StoreWatcher {
       const counted = announced?.seen.filter((seen) => !isLww(key) || isKnown(this.#byName.get(seen)?.dot));
       // A write or delete without a context replaces what its replica holds. Every write replaces tombstones, and what was removed.
       // Once a key has changes, a write also drops what the key no longer shows: what has expired, or has lost where the last writer wins.
+      // So does a write of a key whose values have all expired.
+      const mayHaveEnded = ({ dot, body: held, expiresAtMs }: Sibling): boolean =>
+        held === null || this.#mayHaveExpired({ name: dotText(dot), expiresAtMs });
       const isDroppedAsHidden = (held: Sibling): boolean =>
-        (stored?.changes ?? made.changes ?? before?.siblings.find(isTouch)) !== undefined &&
         !after.siblings.some(({ dot }) => sameDot(dot, held.dot)) &&
-        (isLww(key) ||
-          isTouch(held) ||
-          this.#mayHaveExpired({ name: dotText(held.dot), expiresAtMs: held.expiresAtMs }));
+        ((stored?.changes ?? made.changes ?? before?.siblings.find(isTouch)) === undefined
+          ? (before?.siblings ?? []).every(mayHaveEnded)
+          : isLww(key) || isTouch(held) || mayHaveEnded(held));
       const replaced = (before?.siblings ?? []).filter(
         (held) => (isTouch(sibling) ? isTouch(held) : !announced || held.body === null) || isDroppedAsHidden(held),
       );

@@ -88,6 +88,17 @@ describe('a merge that makes an object', () => {
   });
 });
 
+describe('a write on an expired record that another store has removed', () => {
+  it('leaves the same bytes at both stores, though its client has not seen the value', () => {
+    const replicas = after([put(1, 200)]);
+    const expired = replicas.record(2) as VersionedRecord;
+    replicas.nowMs += 200;
+    replicas.write(2, put(2, undefined, NOTHING_SEEN));
+    const written = replicas.record(2) as VersionedRecord;
+    expect(encodeRecord(mergeRecords(undefined, written, expired.vector).record)).toEqual(encodeRecord(written));
+  });
+});
+
 describe('a write on a deleted record that another store has removed', () => {
   it.each([
     ['a put, which keeps marks', put(1)],

@@ -34,7 +34,7 @@ export interface Writer {
   readonly nowMs: number;
   readonly isLww: boolean;
   readonly defaultTtlMs: number;
-  /** Whether the record has changes. Without them, a PUT or DELETE keeps the expired and hidden values that it has not seen. */
+  /** Whether the record has changes. Without them, a PUT or DELETE keeps the values that it has not seen, unless all have expired. */
   readonly hasChanges: boolean;
   readonly nextOrder: () => number;
   /** The context of the read that the request has made. */
@@ -165,7 +165,8 @@ class Write {
     const [values, endMs] = [this.#values(), hasChanges ? endOfKey(this.#standing, nowMs, isLww) : NEVER];
     const isReplaced = (fact: Fact) =>
       !seen || fact.kind === 'tombstone' || seen.facts.has(fact) || this.facts.includes(fact);
-    if (hasChanges) this.#dropUnshown();
+    const hasEnded = (value: Written) => formOf(value, this.#standing).endMs <= nowMs;
+    if (hasChanges || ofKind(this.#standing, 'value').every(hasEnded)) this.#dropUnshown();
     if (isLww && this.#standing.every(isReplaced)) this.ledger.push(...losersAmong(values));
     // A context replaces the increments that it has seen even at a store that has yet to get them.
     this.replaces.push(...[...(seen?.facts ?? [])].filter((fact) => fact.kind === 'count' || knows(fact)));
