@@ -10,7 +10,7 @@ import type { App, HttpContext } from '../http-context.ts';
 import { ALL, PartError, readJson, readLoneValue, type Shape, withoutByteOrderMark } from '../json/reader.ts';
 import { envelopeBytesMax, RESTORE_BYTES_MAX } from '../limits.ts';
 import { refuseBareEnvelope } from './bare-envelope.ts';
-import { BATCH, EDIT, ENVELOPE, RECORDS, RESTORE, TRANSACTION } from './body-shapes.ts';
+import { BATCH, CONTEXT, EDIT, ENVELOPE, RECORDS, RESTORE, TRANSACTION } from './body-shapes.ts';
 import { Expansions } from './expansions.ts';
 import { BYTES_MEDIA, JSON_PATCH_MEDIA, MERGE_PATCH_MEDIA, storedType } from './media.ts';
 import { checkRightToSend } from './right-to-send.ts';
@@ -18,7 +18,7 @@ import { adviceFor } from './validators.ts';
 
 /**
  * What a route expects as its body. `value` is a raw value or an envelope, `edit` a change in place or a merge, and `json` any other
- * JSON. Routes without a kind read no body.
+ * JSON. A `context` body is optional, and counts only if it is a JSON object, whatever its type. Routes without a kind read no body.
  */
 export type BodyKind =
   | 'value'
@@ -29,6 +29,7 @@ export type BodyKind =
   | 'records'
   | 'restore'
   | 'access'
+  | 'context'
   | 'json';
 
 declare module 'fastify' {
@@ -61,6 +62,7 @@ export function installBodyParsers(app: App, http: HttpContext): void {
     records: { shape: RECORDS, bytesMax: batchBytesMax },
     restore: { shape: RESTORE, bytesMax: RESTORE_BYTES_MAX },
     access: { shape: ALL, bytesMax: ACCESS_BYTES_MAX },
+    context: { shape: CONTEXT, bytesMax: envelope.bytesMax },
     json: { shape: ALL, bytesMax: OTHER_JSON_BYTES_MAX },
   };
   const rawValue = { shape: undefined, bytesMax: valueBytesMax };
@@ -69,7 +71,7 @@ export function installBodyParsers(app: App, http: HttpContext): void {
   app.removeAllContentTypeParsers();
   app.addContentTypeParser([...COMMON_TYPES, '*'], (request, _payload, done: BodyDone) => {
     const { body: kind } = request.routeOptions.config as FastifyContextConfig;
-    if (kind === undefined || (kind === 'json' && isEmpty(request))) {
+    if (kind === undefined || ((kind === 'json' || kind === 'context') && isEmpty(request))) {
       done(null, undefined);
       return;
     }
@@ -110,7 +112,7 @@ export function allowNoBody(request: FastifyRequest, _reply: FastifyReply, done:
 /** Whether the type of the body is plain JSON. @throws UNSUPPORTED_MEDIA_TYPE */
 function checkType(request: FastifyRequest, kind: BodyKind): boolean {
   const { 'content-type': type } = request.headers;
-  if (type === JSON_MEDIA) return true;
+  if (type === JSON_MEDIA || kind === 'context') return true;
   const essence = type === undefined ? undefined : essenceOf(type);
   const isJson = essence === JSON_MEDIA;
   const isMerge = kind === 'edit' && essence === MERGE_PATCH_MEDIA;
@@ -136,8 +138,11 @@ function decode(
   shape: Shape | undefined,
   done: BodyDone,
 ): void {
-  const fail = (error: unknown): void =>
-    done(error instanceof JsonError ? invalidBody(error, shape) : (error as Error));
+  const fail = (error: unknown): void => {
+    if (!(error instanceof JsonError)) done(error as Error);
+    // Earlier releases ignored every body of a DELETE, so one that cannot hold a context is no error.
+    else done(shape === CONTEXT ? null : invalidBody(error, shape));
+  };
   let body: unknown;
   try {
     if (bytes.length > SHORT_BYTES) arriving.admit(request.raw, bytes.length);

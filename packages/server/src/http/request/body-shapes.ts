@@ -20,6 +20,11 @@ const ENVELOPE_MEMBERS = new Map<string, Shape>([
   ['siblings', SIBLINGS],
 ]);
 export const ENVELOPE: Parts = { members: ENVELOPE_MEMBERS };
+/** The body of a `DELETE`, such as the answer to a read or one of its siblings. */
+export const CONTEXT: Parts = {
+  members: new Map([...plain('context', 'valueContext'), ['siblings', SIBLINGS]]),
+  others: 'sent',
+};
 
 /** The increment and the merge stay as they were sent, so that numbers keep their digits. */
 const EDIT_MEMBERS = new Map<string, Shape>([

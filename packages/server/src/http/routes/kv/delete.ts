@@ -1,6 +1,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { App, HttpContext } from '../../http-context.ts';
 import { contextOf, keyOf, namespaceOf, overwriteOptionsOf, serviceOf } from '../../request/call.ts';
+import { contextOfEnvelope } from '../../request/envelope.ts';
 import { headersWithoutBody, keyHeaders, sendKeyNotFound } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
 import { send } from '../../response/send.ts';
@@ -11,10 +12,13 @@ export function deleteValueRoute(app: App, http: HttpContext, base: Base): void 
   app.route({
     method: 'DELETE',
     url: `${base}/kv/*`,
+    config: { body: 'context' },
     schema: {
       tags: ['Keys and values'],
       operationId: 'deleteValue',
       summary: 'Delete a value',
+      description:
+        'A JSON body may have a `context` or `valueContext`, as that of a `PUT`. The header wins if both are sent.',
       params: base === '' ? KeyParams : NamespaceKeyParams,
       querystring: OptionsQuery,
       headers: OverwriteHeaders,
@@ -40,7 +44,7 @@ async function remove(http: HttpContext, request: FastifyRequest, reply: Fastify
   const { existed, head } = await serviceOf(http, request).keyValues.delete(
     namespaceOf(request),
     key,
-    contextOf(request),
+    contextOf(request) ?? contextOfBody(request.body),
     options,
   );
   if (!existed) {
@@ -48,4 +52,9 @@ async function remove(http: HttpContext, request: FastifyRequest, reply: Fastify
     return;
   }
   send(http, reply.raw, 204, headersWithoutBody(request, head.etag) + keyHeaders(request, head));
+}
+
+function contextOfBody(body: unknown): string | undefined {
+  const context: unknown = typeof body === 'object' && body !== null ? contextOfEnvelope(body) : undefined;
+  return typeof context === 'string' ? context : undefined;
 }

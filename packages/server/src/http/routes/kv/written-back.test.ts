@@ -73,6 +73,29 @@ describe('an answer', () => {
     expect((await get()).siblings.map(({ value }: { value: unknown }) => value)).toEqual([3, 'one']);
   });
 
+  it.each(['application/json', 'application/x-www-form-urlencoded'])(
+    'can be the body of a DELETE, which keeps what its client has not named: %s',
+    async (type) => {
+      const remove = (body: unknown) =>
+        opened.call('DELETE', '/kv/a', { headers: { 'content-type': type }, payload: JSON.stringify(body) });
+      await keep('text/plain', 'one');
+      const { context } = await get();
+      await opened.put('/kv/a', { value: 2, context: '' });
+      await opened.put('/kv/a', { value: 3, context: '' });
+      expect((await remove({ context })).statusCode).toBe(204);
+      expect((await remove((await get()).siblings[0])).statusCode).toBe(204);
+      expect(await get()).toMatchObject({ value: 2, conflict: false });
+    },
+  );
+
+  it.each(['', 'null', '[1]', '{"reason":{"old":true}}', 'no JSON'])(
+    'is not needed by a DELETE: %j',
+    async (payload) => {
+      await keep('text/plain', 'one');
+      expect((await opened.call('DELETE', '/kv/a', { headers: JSON_HEADERS, payload })).statusCode).toBe(204);
+    },
+  );
+
   it('can be written back in a batch', async () => {
     await keep('text/plain', 'one');
     const read = await batch({ op: 'get', key: 'a' });
