@@ -127,6 +127,18 @@ describe('a new cluster', () => {
       expect(nodes.filter(isOn(cluster))).toEqual(nodes);
     });
   });
+
+  it('names a missing node to an operator who finishes an upgrade all the same', () =>
+    onCluster(
+      THREE_REGIONS,
+      (cluster) =>
+        expect(cluster.node('us-1').service.upgrade.finish(optionsOf())).rejects.toThrow(
+          /no upgrade to finish.*Missing: ap-1\./,
+        ),
+      (cluster) => {
+        for (const node of ['us-1', 'eu-1']) cluster.split(node, 'ap-1');
+      },
+    ));
 });
 
 describe('a node with a new disk, while another store is lost,', () => {

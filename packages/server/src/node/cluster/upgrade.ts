@@ -224,11 +224,15 @@ export class Upgrade implements UpgradeService {
    * @throws UPGRADE_NOT_READY if a node cannot be reached or runs the previous release; nothing was changed
    * @throws OUTCOME_UNKNOWN if the time runs out first; the nodes go on by themselves
    */
-  async finish({ timeoutMs }: RequestOptions): Promise<UpgradeStatus> {
+  async finish(options: RequestOptions): Promise<UpgradeStatus> {
     const { clock } = this.#parts;
     const { waitingFor, isFinished } = this.status();
-    if (!isFinished && waitingFor.length > 0) throw notReady(waitingFor);
-    const deadline = new Deadline(clock, timeoutMs);
+    if (isFinished) {
+      await this.ensureOn(this.#newest, 'This cluster has no upgrade to finish. It enables all features', options);
+      return this.status();
+    }
+    if (waitingFor.length > 0) throw notReady(waitingFor);
+    const deadline = new Deadline(clock, options.timeoutMs);
     await this.#require(this.#newest);
     for (this.onTick(); !this.isOn(this.#newest); this.onTick()) {
       if (deadline.isOver) throw this.#unconfirmed();
