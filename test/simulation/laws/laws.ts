@@ -160,8 +160,17 @@ export class Judge {
         shows(one.before.values, fact) &&
         !this.#deletes.some(({ saw }) => saw.has(one)),
     );
+    // The object that such a put has left beside its own holds unseen increments, so it outlives a delete by the put's client.
+    const isLeftByPut = this.#writes.some(
+      (burst) =>
+        burst.isBurst &&
+        this.#deletes.some(
+          ({ saw }) => !saw.has(burst) && this.#wholes.some((put) => put.body && saw.has(put) && put.met.has(burst)),
+        ),
+    );
     if (
       isOver &&
+      !isLeftByPut &&
       !isCopied &&
       !this.#workload.repeats &&
       shows(isUnclear || isKept ? values.slice(0, 1) : values, fact)
