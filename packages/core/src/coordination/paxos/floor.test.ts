@@ -84,3 +84,25 @@ describe('a row that may be older than the removal of its key', () => {
     expect([taken?.accepted?.ballot, taken?.missed]).toEqual([ballot(6), undefined]);
   });
 });
+
+describe('a chosen value below the floor, beside a later proposal', () => {
+  const [old, later] = [proposal(3), proposal(7, 10)];
+  const merged = (local: RegisterState | undefined, incoming: RegisterState) => {
+    const stored = local && encodeRegister(local);
+    const bytes = mergeRegister(KEY, stored, encodeRegister(incoming), false, (_key, held) => held, floor, false);
+    return bytes ? decodeRegister(bytes) : local;
+  };
+
+  it('is not shown, whichever row has that proposal', () => {
+    expect(merged(state(ballot(7), later), state(ballot(3), old, old))).toEqual(state(ballot(7), later));
+    expect(merged(undefined, state(ballot(7), later, old))).toEqual(state(ballot(7), later));
+  });
+
+  it('is noted as missed if the proposal is refused', () => {
+    expect(merged(state(ballot(8)), state(ballot(7), later, old))).toEqual({ ...state(ballot(8)), missed: old.ballot });
+  });
+
+  it('is taken by a store that has accepted it', () => {
+    expect(merged(state(ballot(3), old), state(ballot(7), later, old))?.committed).toEqual(old);
+  });
+});

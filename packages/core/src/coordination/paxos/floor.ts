@@ -72,6 +72,17 @@ export function isBelowFloor(floor: Floor, before: RegisterState | undefined, in
 }
 
 /**
+ * Whether the chosen value in another replica's row may be one that was deleted and removed here, although one of the two rows has a later
+ * proposal. That proposal is not known to be chosen yet, so relaxed reads and watchers would show the old value until it is.
+ */
+export function mayBeRemoved(floor: Floor, before: RegisterState | undefined, { committed }: RegisterState): boolean {
+  if (floor.round === 0 || before?.committed || !committed) return false;
+  // A store that still has this value or an earlier one has agreed to no removal since.
+  if (before?.accepted && compareBallots(before.accepted.ballot, committed.ballot) <= 0) return false;
+  return compareBallots(committed.ballot, floorBallot(floor)) <= 0;
+}
+
+/**
  * Notes in `state` that this replica may have missed a value, which another replica knows to be chosen (`RegisterState.missed`). Returns
  * `undefined` if the other replica has no chosen value or only a tombstone, or if that ballot or a later one is noted already.
  */

@@ -1,7 +1,7 @@
 import type { RecordKey } from '../../ids.ts';
 import { decodeRegister, encodeRegister } from '../../wire/register-codec.ts';
 import { recover, replay } from './acceptor.ts';
-import { type Floor, isBelowFloor, stateAbove, withMissed } from './floor.ts';
+import { type Floor, isBelowFloor, mayBeRemoved, stateAbove, withMissed } from './floor.ts';
 import type { RegisterState } from './register.ts';
 import { assertFollows } from './register-invariants.ts';
 
@@ -36,8 +36,11 @@ export function mergeRegister(
     return noted && encodeRegister(noted);
   }
   const merge = isFill ? recover : replay;
-  const { state, changed } = merge(before, other);
-  if (!changed) return undefined;
+  const isDoubted = !takesAll && mayBeRemoved(floor, local, other);
+  const merged = merge(before, isDoubted ? { ...other, committed: undefined } : other);
+  const noted = isDoubted && !merged.state.accepted ? withMissed(merged.state, other) : undefined;
+  if (!merged.changed && !noted) return undefined;
+  const state = noted ?? merged.state;
   assertFollows(local, state);
   return encodeRegister(state);
 }
