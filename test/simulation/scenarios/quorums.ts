@@ -1,0 +1,33 @@
+// The levels `quorum` and `strong` in an eventual namespace.
+
+import { deepStrictEqual } from 'node:assert';
+import { CHANGES, REQUEST } from '@meridian/core/wire/messages';
+import { onCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
+import { unlessRefused } from './staging.testing.ts';
+
+const QUORUM = { level: 'quorum' } as const;
+const STRONG = { level: 'strong' } as const;
+
+/** A write at level `quorum` reaches only two of five regions, which then fail. If it was acknowledged, the other three must show it. */
+export function quorumWriteReachesTwoOfFive(): Promise<void> {
+  return onCluster({ us: 1, eu: 1, ap: 1, sa: 1, af: 1 }, async (cluster) => {
+    cluster.passes = (from, to, [kind]) => from !== 'us-1' || to === 'eu-1' || (kind !== CHANGES && kind !== REQUEST);
+    const answer = await unlessRefused(cluster.put('us-1', 'key', 'value', QUORUM));
+    for (const node of ['us-1', 'eu-1']) cluster.crash(node);
+    const found = await cluster.get('ap-1', 'key', QUORUM);
+    if (answer) deepStrictEqual(found, ['value'], 'an acknowledged write is lost with a minority of its replicas');
+  });
+}
+
+/** A strong read shows a value that only its own replica had, and that node crashes at once. The next strong read must not go back. */
+export function readerCrashesAfterStrongRead(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await cluster.put('us-1', 'key', 'old');
+    await cluster.settle();
+    cluster.passes = (_from, _to, [kind]) => kind !== CHANGES;
+    await cluster.put('us-1', 'key', 'new');
+    const first = await cluster.get('us-1', 'key', STRONG);
+    cluster.crash('us-1');
+    deepStrictEqual([first, await cluster.get('ap-1', 'key', STRONG)], [['new'], ['new']], 'a strong read went back');
+  });
+}

@@ -1,0 +1,99 @@
+// Keys of a strong namespace that one replica has missed or lost.
+
+import { deepStrictEqual } from 'node:assert';
+import { CHANGES } from '@meridian/core/wire/messages';
+import { onCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
+import { isChosenNotice } from '../../../packages/server/src/node/registers/register-messages.testing.ts';
+import {
+  createLocks,
+  deleteKey,
+  isolate,
+  LOCKS,
+  REMOVAL_MS,
+  removeSoon,
+  unlessRefused,
+  untilRemoved,
+} from './staging.testing.ts';
+
+/** The first value of a key reaches two replicas, and its writer crashes before it tells anybody. The third replica must still read it. */
+export function readAtReplicaThatMissedFirstWrite(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    cluster.passes = (from, to, message) => from !== 'us-1' || (to === 'eu-1' && !isChosenNotice(message));
+    await cluster.put('us-1', 'key', 'value', LOCKS);
+    cluster.crash('us-1');
+    deepStrictEqual(await cluster.get('ap-1', 'key', LOCKS), ['value'], 'an acknowledged write reads as absent');
+  });
+}
+
+/**
+ * Of the two replicas that have a write, one loses its disk and the other is down. The empty disk and the third replica must not deny it.
+ */
+export function emptyDiskMeetsOutdatedReplica(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    await cluster.put('us-1', 'key', 'old', LOCKS);
+    await cluster.settle();
+    isolate(cluster, 'ap-1');
+    await cluster.put('us-1', 'key', 'new', LOCKS);
+    cluster.wipe('us-1');
+    cluster.crash('eu-1');
+    cluster.heal();
+    await cluster.start('us-1');
+    await cluster.settle();
+    for (const node of ['us-1', 'ap-1']) {
+      const found = await unlessRefused(cluster.get(node, 'key', LOCKS));
+      if (found) deepStrictEqual(found, ['new'], `${node} reads past an acknowledged write`);
+    }
+    await cluster.start('eu-1');
+    await cluster.settle();
+    deepStrictEqual(await cluster.get('us-1', 'key', LOCKS), ['new'], 'an acknowledged write is lost');
+  });
+}
+
+/** A key is deleted while one replica is cut off for longer than removal takes. That replica must not bring the value back. */
+export function registerDeletedWhileReplicaIsAway(): Promise<void> {
+  return onCluster(
+    THREE_REGIONS,
+    async (cluster) => {
+      await createLocks(cluster);
+      await cluster.put('us-1', 'key', 'value', LOCKS);
+      await cluster.settle();
+      isolate(cluster, 'ap-1');
+      await deleteKey(cluster, 'us-1', 'key', LOCKS.in);
+      await cluster.time.sleep(2 * REMOVAL_MS);
+      cluster.heal();
+      await cluster.settle();
+      deepStrictEqual(await cluster.get('ap-1', 'key', LOCKS), [], 'a deleted key is back');
+    },
+    removeSoon,
+  );
+}
+
+/**
+ * A replica misses a write, and gets it by replication only after a younger key was deleted and removed, so it looks like a removed value.
+ * Eventual reads at that replica must show it in the end.
+ */
+export function missedWriteArrivesAfterRemovalOfAnotherKey(): Promise<void> {
+  return onCluster(
+    THREE_REGIONS,
+    async (cluster) => {
+      await createLocks(cluster);
+      cluster.passes = (_from, to) => to !== 'ap-1';
+      await cluster.put('us-1', 'missed', 'value', LOCKS);
+      await cluster.time.sleep(200);
+      cluster.passes = (_from, to, [kind]) => to !== 'ap-1' || kind !== CHANGES;
+      await cluster.put('us-1', 'brief', 'value', LOCKS);
+      await deleteKey(cluster, 'us-1', 'brief', LOCKS.in);
+      await untilRemoved(cluster, ['us-1', 'eu-1', 'ap-1'], 'brief');
+      cluster.passes = () => true;
+      await cluster.time.sleep(20_000);
+      deepStrictEqual(
+        await cluster.get('ap-1', 'missed', { in: LOCKS.in }),
+        ['value'],
+        'a replica never shows a write',
+      );
+    },
+    removeSoon,
+  );
+}

@@ -1,0 +1,67 @@
+// Changes at a time when a watcher, or a read that waits, is not listening.
+
+import { deepStrictEqual, ok } from 'node:assert';
+import type { Waiting } from '@meridian/server/node/service/watch';
+import { onCluster, optionsOf, THREE_REGIONS, valuesOf } from '../../../packages/server/src/node/cluster.testing.ts';
+import { createNamespace, KEYS, removeSoon, untilRemoved } from './staging.testing.ts';
+import { Watcher } from './watcher.testing.ts';
+
+/** A value expires and is removed while its watcher is away. The watcher must not keep it when it resumes. */
+export function valueExpiresWhileWatcherIsAway(): Promise<void> {
+  return onCluster(
+    THREE_REGIONS,
+    async (cluster) => {
+      const value = { body: Buffer.from('value'), contentType: 'text/plain', ttlSeconds: 5 };
+      await cluster.node('us-1').service.keyValues.put('default', 'key', value, undefined, optionsOf());
+      const watcher = new Watcher(cluster);
+      await watcher.connectUntil('us-1', 'ready');
+      const before = watcher.keys;
+      await untilRemoved(cluster, ['us-1'], 'key');
+      await watcher.connect('us-1');
+      deepStrictEqual([before, watcher.keys], [new Set(['key']), new Set()], 'a watcher misses an expiry');
+    },
+    removeSoon,
+  );
+}
+
+/**
+ * A watcher moves twice in a row, is reset for that, and loses its connection right after it has dropped its keys. It must get them again
+ * at the node before, where its earlier cursor would still be good.
+ */
+export function connectionBreaksRightAfterReset(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    for (const key of KEYS) await cluster.put('us-1', key, 'value');
+    await cluster.settle();
+    const watcher = new Watcher(cluster);
+    await watcher.connect('us-1');
+    await watcher.connectUntil('eu-1', 'moved');
+    await watcher.connectUntil('ap-1', 'reset');
+    await watcher.connect('eu-1');
+    deepStrictEqual(watcher.keys, new Set(KEYS), 'a watcher lacks keys after a reset');
+  });
+}
+
+/**
+ * A read waits for a key in a distant region, and a write comes at each moment around its start. It must be answered promptly each time.
+ */
+export function writeComesWhileReadBeginsToWait(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    const { time } = cluster;
+    await createNamespace(cluster, 'far', { placement: { us: 1 } });
+    const waiting: Waiting = {
+      waitMs: 5_000,
+      isNews: ({ values }) => values.length > 0,
+      reidentify: () => ({ checkAhead: () => undefined }),
+      ended: new Promise(() => undefined),
+    };
+    for (let delayMs = 0; delayMs <= 300; delayMs += 25) {
+      const [key, beganAtMs] = [`after-${delayMs}`, time.nowMs];
+      const [answer] = await Promise.all([
+        cluster.node('ap-1').service.watches.readWhenChanged('far', key, waiting, optionsOf()),
+        time.sleep(delayMs).then(() => cluster.put('us-1', key, 'value', { in: 'far' })),
+      ]);
+      deepStrictEqual(valuesOf(answer), ['value'], 'a read that waits misses a write');
+      ok(time.nowMs - beganAtMs < 2_000, `a read waits on after a write that came ${delayMs} ms after it`);
+    }
+  });
+}

@@ -1,0 +1,66 @@
+import type { Watch, WatchEvent } from '@meridian/server/node/service/watch';
+import { optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
+import { until } from './staging.testing.ts';
+
+const CLIENT = { checkAhead: () => undefined };
+
+/** A client that follows which keys a namespace has. It takes its keys and its cursor from one connection to the next. */
+export class Watcher {
+  readonly #cluster: TestCluster;
+  readonly #namespace: string;
+  readonly #keys = new Set<string>();
+  #cursor: string | undefined;
+  #watch: Watch | undefined;
+
+  constructor(cluster: TestCluster, namespace = 'default') {
+    this.#cluster = cluster;
+    this.#namespace = namespace;
+  }
+
+  get keys(): ReadonlySet<string> {
+    return new Set(this.#keys);
+  }
+
+  /** Leaves its node for this one, and returns once it has caught up there. */
+  connect(node: string): Promise<void> {
+    return this.#open(node, 'ready', false);
+  }
+
+  /** Leaves its node for this one, and loses the connection right after the first batch with an event of this type. */
+  async connectUntil(node: string, type: WatchEvent['type']): Promise<void> {
+    await this.#open(node, type, true);
+    this.leave();
+  }
+
+  leave(): void {
+    this.#watch?.close();
+    this.#watch = undefined;
+  }
+
+  async #open(node: string, awaited: WatchEvent['type'], isLast: boolean): Promise<void> {
+    this.leave();
+    let hasCome = false;
+    const send = (events: readonly WatchEvent[], cursor: string | undefined): void => {
+      if (hasCome && isLast) return;
+      for (const event of events) this.#take(event);
+      this.#cursor = cursor ?? this.#cursor;
+      hasCome ||= events.some(({ type }) => type === awaited);
+    };
+    const asked = { scope: { text: '', isPrefix: true }, cursor: this.#cursor, withValues: false, progressMs: 1_000 };
+    const sink = {
+      send,
+      reidentify: () => CLIENT,
+      hasRoom: () => true,
+      onRoom: () => undefined,
+      fail: () => undefined,
+    };
+    this.#watch = await this.#cluster.node(node).service.watches.open(this.#namespace, asked, sink, optionsOf());
+    await until(this.#cluster, `${node} sends ${awaited}`, () => hasCome);
+  }
+
+  #take(event: WatchEvent): void {
+    if (event.type === 'reset') this.#keys.clear();
+    if (event.type === 'put') this.#keys.add(event.key);
+    if (event.type === 'delete') this.#keys.delete(event.key);
+  }
+}
