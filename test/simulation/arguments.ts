@@ -1,5 +1,6 @@
 import { type ParseArgsOptionsConfig, parseArgs } from 'node:util';
-import { KINDS, type Kind } from './kinds.ts';
+import { type Kind, kindOf } from './kinds.ts';
+import { refusalOf } from './runner/plan.ts';
 
 /** Ends the program because of a wrong argument, as all functions in this file do. */
 export function refuse(reason: string): never {
@@ -28,6 +29,7 @@ export function wholeNumber(option: string, text: string): number {
 }
 
 export function kindCalled(name: string): Kind {
-  const kind = Object.hasOwn(KINDS, name) ? KINDS[name] : undefined;
-  return kind ?? refuse(`There is no kind called "${name}". The kinds are ${Object.keys(KINDS).join(', ')}.`);
+  const kind = kindOf(name);
+  const refusal = kind.names && refusalOf(kind.names);
+  return refusal ? refuse(`${refusal} \`npm run sim -- --help\` lists the kinds.`) : kind;
 }

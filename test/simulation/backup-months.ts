@@ -3,16 +3,15 @@ import { copiesOf, listBackup } from '@meridian/server/node/backup/listing';
 import type { Service } from '@meridian/server/node/service/service';
 import { BackupTargetError } from '@meridian/server/ports/backup-target';
 import { InvariantBroken } from './invariant-broken.ts';
+import { layoutFor } from './layouts.ts';
 import type { Member } from './member.ts';
 import { Requests } from './requests.ts';
-import { layoutFor } from './run.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { inVirtualTime, restoreSimulated, wallMsOf } from './simulated-restore.ts';
 import { ALL_NAMESPACES } from './targets.ts';
 import { Trace } from './trace.ts';
 import { VirtualTime } from './virtual-time.ts';
-import { UNWATCHED } from './watched-store.ts';
 
 const DAY_MS = 86_400_000;
 const KEEP_MS = 35 * DAY_MS;
@@ -71,7 +70,7 @@ class MonthsRun {
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
     const trace = new Trace(0);
-    this.#cluster = new SimulatedCluster(layoutFor(seed), this.#time, this.#random.fork(), trace, UNWATCHED);
+    this.#cluster = new SimulatedCluster(layoutFor(seed), this.#time, this.#random.fork(), trace);
     this.#cluster.backupSchedules = [{ name: 'simulated', everyMs: 400, keepMs: KEEP_MS }];
     this.#cluster.packPeriods = { shortMs: 2_000, longMs: DAY_MS };
     this.#cluster.backups.onWrite = async (_name, _bytes, store) => {
@@ -116,7 +115,7 @@ class MonthsRun {
   async #live(): Promise<void> {
     const { members } = this.#cluster;
     for (const member of members) await this.#cluster.start(member);
-    while (!members.every(({ process }) => process?.node.figures().isFilled)) await this.#time.sleep(50);
+    while (!members.every(({ process }) => process?.node.isFilled)) await this.#time.sleep(50);
     for (const { name, ...settings } of NAMESPACES.slice(1))
       await this.#ask((service) => service.namespaces.put(name, settings, this.#requests.options('quorum')));
     for (let visit = 0; visit < VISITS; visit++) await this.#visit();

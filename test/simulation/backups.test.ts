@@ -1,8 +1,6 @@
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { runSeed as runMonths } from './backup-months.ts';
-import { BACKUP_MUTATIONS } from './backup-mutations.ts';
-import { type BackupResult, runSeed } from './backups.ts';
-import { MutatedProcess } from './mutated-process.ts';
+import { runSeed } from './backups.ts';
 import { runSeed as runRestores } from './restores.ts';
 
 describe('backups of a simulated cluster under faults', () => {
@@ -29,15 +27,5 @@ describe('backups of a simulated cluster under faults', () => {
     const { failure, postponed } = await runRestores(seed);
     expect(failure?.message).toBeUndefined();
     expect(postponed > 0).toBe(seed !== 4);
-  });
-
-  describe('are wrong without the rule', () => {
-    const mutated = new MutatedProcess();
-    afterAll(() => mutated.stop());
-
-    it.each(Object.entries(BACKUP_MUTATIONS))('%s', async (mutation, { module = '', knownSeed }) => {
-      const { failure } = await mutated.call<BackupResult>({ mutation, module, name: 'runSeed', args: [knownSeed] });
-      expect(failure?.message).toMatch(/^invariant (1|6|11): /);
-    });
   });
 });

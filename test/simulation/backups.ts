@@ -7,16 +7,15 @@ import { type StoredSegment, segmentsOfPack } from '@meridian/server/node/backup
 import { segmentRows } from '@meridian/server/node/backup/segment';
 import { BackupTargetError } from '@meridian/server/ports/backup-target';
 import { InvariantBroken } from './invariant-broken.ts';
+import { layoutFor } from './layouts.ts';
 import type { Member } from './member.ts';
 import { Requests } from './requests.ts';
-import { layoutFor } from './run.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { inVirtualTime, readSimulated, restoreSimulated } from './simulated-restore.ts';
 import { ALL_NAMESPACES, EVENTUAL_NAMESPACES, keyIn, type SimulatedNamespace } from './targets.ts';
 import { Trace } from './trace.ts';
 import { EPOCH_MS, VirtualTime } from './virtual-time.ts';
-import { UNWATCHED } from './watched-store.ts';
 
 const COMMON_KEYS = 4;
 const TARGET = 'simulated';
@@ -100,7 +99,7 @@ class BackupRun {
     this.#random = new SeededRandom(seed);
     this.#isScheduled = seed % 2 === 0;
     const trace = new Trace(0);
-    this.#cluster = new SimulatedCluster(layoutFor(seed), this.#time, this.#random.fork(), trace, UNWATCHED);
+    this.#cluster = new SimulatedCluster(layoutFor(seed), this.#time, this.#random.fork(), trace);
     this.#cluster.removeEveryMs = 250;
     this.#cluster.tombstonesKeptMs = 1_000;
     if (this.#isScheduled) this.#cluster.backupSchedules = [{ name: TARGET, everyMs: 400, keepMs: 3_600_000 }];
@@ -174,7 +173,7 @@ class BackupRun {
   async #script(): Promise<void> {
     const { members } = this.#cluster;
     for (const member of members) await this.#cluster.start(member);
-    while (!members.every(({ process }) => process?.node.figures().isFilled)) await this.#time.sleep(50);
+    while (!members.every(({ process }) => process?.node.isFilled)) await this.#time.sleep(50);
     for (const { name, ...settings } of ALL_NAMESPACES.slice(1))
       await members[0]?.process?.node.service.namespaces.put(name, settings, this.#requests.options('quorum'));
     if (this.#isScheduled) await this.#emptyTarget();
@@ -272,7 +271,7 @@ class BackupRun {
       node.service.namespaces.put(namespace.name, { placement }, this.#requests.options('strong')),
     );
     const isMoved = ({ process }: Member) => {
-      const { phase, epoch = 0 } = process?.node.figures().layout ?? {};
+      const { phase, epoch = 0 } = process?.node.layoutProgress ?? {};
       return phase === 'stable' && epoch > 1;
     };
     while (!members.every(isMoved)) await this.#time.sleep(100);
@@ -431,7 +430,7 @@ class BackupRun {
         );
     }
     // What it has lost to other stores may still have a value.
-    if ((member.process?.node.figures().layout.epoch ?? 0) > 0) return;
+    if ((member.process?.node.layoutProgress.epoch ?? 0) > 0) return;
     for (const [key, record] of left)
       if ((deadFromMs(record) ?? Number.POSITIVE_INFINITY) > EPOCH_MS + this.#time.nowMs)
         throw new InvariantBroken(

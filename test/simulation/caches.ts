@@ -70,7 +70,7 @@ export class Caches {
   }
 
   /** Injects faults until `stop`, and reads random keys to fill the caches. */
-  async injectFaults(): Promise<void> {
+  async run(): Promise<void> {
     for (let round = 0; !this.#isOver; round++) {
       await this.#time.sleep(this.#random.between(1, 40));
       if (this.#isOver) return;
@@ -83,7 +83,7 @@ export class Caches {
   }
 
   /** Reads each key through each node, after the faults have ended. */
-  async readAll(): Promise<void> {
+  async finish(): Promise<void> {
     for (const { store, database } of this.#nodes.values()) {
       for (const key of database.durableKeys()) await store.getRecent(key);
     }

@@ -11,6 +11,7 @@ import { Clocks } from './clocks.ts';
 import type { Member } from './member.ts';
 import type { Oracle } from './oracle.ts';
 import { contextIn, Requests } from './requests.ts';
+import type { Run } from './runner/parts.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import { type MustSee, SessionChecks } from './session-checks.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
@@ -41,10 +42,10 @@ export class Clients {
   readonly strong: StrongClients;
   readonly #requests: Requests;
   readonly #clocks: Clocks;
-  #isOver = false;
-  #running = 0;
+  readonly #isOver: () => boolean;
 
-  constructor(cluster: SimulatedCluster, random: SeededRandom, oracle: Oracle, trace: Trace) {
+  constructor({ cluster, trace, isOver }: Run, random: SeededRandom, oracle: Oracle) {
+    this.#isOver = isOver;
     this.#cluster = cluster;
     this.#random = random;
     this.#oracle = oracle;
@@ -60,6 +61,7 @@ export class Clients {
       this.history,
       this.#clocks,
     );
+    this.strong.isOver = isOver;
   }
 
   /** From now on, a request that fails breaks invariant 11. */
@@ -67,43 +69,9 @@ export class Clients {
     this.#requests.mustSucceed = true;
   }
 
-  get areDone(): boolean {
-    return this.#running === 0;
-  }
-
-  stop(): void {
-    this.#isOver = true;
-    this.strong.isOver = true;
-  }
-
-  /** `contenders` more clients use a single key: at level `strong` of an eventual namespace if `isLevel`, else in a strong one. */
-  start(count: number, contenders: number, isLevel: boolean, onBroken: (error: unknown) => void): void {
-    const kinds = [
-      (at: number) => this.#sessionClient(at),
-      () => () => this.#plainStep(),
-      () => () => this.#bulkStep(),
-      () => () => this.strong.step(),
-      () => () => this.strong.step(),
-    ];
-    for (let at = 0; at < 2; at++) this.#run(() => this.#shortLivedStep(), onBroken);
-    for (let at = 0; at < count; at++) this.#run((kinds[at % kinds.length] as (typeof kinds)[0])(at), onBroken);
-    for (let at = 0; at < contenders; at++) this.#run(() => this.strong.contend(isLevel), onBroken);
-  }
-
-  /** Starts clients that keep values alive by touching them. */
-  startProlonging(count: number, onBroken: (error: unknown) => void): void {
-    for (let at = 0; at < count; at++) this.#run(() => this.#prolongingStep(), onBroken);
-  }
-
-  #run(step: () => Promise<void>, onBroken: (error: unknown) => void): void {
-    this.#running += 1;
-    this.#loop(step)
-      .catch(onBroken)
-      .finally(() => (this.#running -= 1));
-  }
-
-  async #loop(step: () => Promise<void>): Promise<void> {
-    while (!this.#isOver) {
+  /** Takes one step after the other, with short pauses, until the run is over. */
+  async repeat(step: () => Promise<void>): Promise<void> {
+    while (!this.#isOver()) {
       await this.#cluster.time.sleep(this.#random.between(1, 120));
       await step();
     }
@@ -147,7 +115,7 @@ export class Clients {
     return this.#cluster.holders(namespace.placement, partitionOf(xxh3Hashes.text, key));
   }
 
-  async #plainStep(): Promise<void> {
+  async plainStep(): Promise<void> {
     const member = this.#member();
     if (!member) return;
     const namespace = this.#random.pick(EVENTUAL_NAMESPACES);
@@ -162,7 +130,7 @@ export class Clients {
   }
 
   /** Writes a key, deletes it or lets it expire, and waits until it may have been removed. */
-  async #shortLivedStep(): Promise<void> {
+  async shortLivedStep(): Promise<void> {
     const member = this.#member();
     if (!member) return;
     const namespace = this.#random.pick(EVENTUAL_NAMESPACES);
@@ -182,7 +150,7 @@ export class Clients {
    * Keeps a value alive, as an application does with a session that is in use. All touches go to one node, which may be cut off for longer
    * than the value lives elsewhere. Some of the keys are also written and deleted by other clients.
    */
-  async #prolongingStep(): Promise<void> {
+  async prolongingStep(): Promise<void> {
     const writer = this.#member();
     const user = this.#member();
     if (!writer || !user) return;
@@ -190,7 +158,7 @@ export class Clients {
     const key = `${this.#random.pick(['short', 'used', 'used'])}${this.#random.below(SHORT_LIVED_KEYS)}`;
     const level = this.#random.pick(['eventual', 'eventual', 'eventual', 'quorum'] as const);
     if (this.#random.chance(0.8)) await this.#put(writer, namespace, key, this.#newBody(), level, { ttlSeconds: 1 });
-    for (let left = this.#random.below(TOUCHES_MAX); left >= 0 && !this.#isOver; left--) {
+    for (let left = this.#random.below(TOUCHES_MAX); left >= 0 && !this.#isOver(); left--) {
       await this.#cluster.time.sleep(this.#random.between(200, 700));
       const ttlMs = left === 0 && this.#random.chance(0.5) ? LONG_LIFE_MS : 1_000;
       const told = await this.#requests.ask(user, (node) =>
@@ -203,11 +171,11 @@ export class Clients {
 
   /** One operation of any kind, in a cluster without faults. */
   async calmStep(): Promise<void> {
-    await (this.#random.chance(0.3) ? this.#plainStep() : this.strong.step());
+    await (this.#random.chance(0.3) ? this.plainStep() : this.strong.step());
   }
 
   /** Writes many keys at once, which makes a backlog for replication. */
-  async #bulkStep(): Promise<void> {
+  async bulkStep(): Promise<void> {
     const member = this.#member();
     if (!member) return;
     const writes = Array.from({ length: this.#random.below(12) }, () =>
@@ -346,7 +314,7 @@ export class Clients {
   }
 
   /** A session that sends each request to a random node. */
-  #sessionClient(at: number): () => Promise<void> {
+  sessionClient(at: number): () => Promise<void> {
     const session = new SessionChecks(`s${at}`, this.#oracle);
     return async () => {
       const member = this.#member();

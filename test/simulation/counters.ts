@@ -44,8 +44,6 @@ export class Counters {
   readonly #requests: Requests;
   readonly #tallies = new Map<RecordKey, Tally>();
   readonly #strong: StrongCounters;
-  #isOver = false;
-  #running = 0;
 
   constructor(cluster: SimulatedCluster, random: SeededRandom, requests: Requests) {
     this.#cluster = cluster;
@@ -54,25 +52,15 @@ export class Counters {
     this.#strong = new StrongCounters(cluster, random, requests);
   }
 
-  async run(clients: number): Promise<void> {
-    await Promise.all(
-      Array.from({ length: clients }, async () => {
-        this.#running += 1;
-        while (!this.#isOver) {
-          await this.#cluster.time.sleep(this.#random.between(1, 150));
-          await this.#step();
-        }
-        this.#running -= 1;
-      }),
-    );
+  async run(clients: number, isOver: () => boolean): Promise<void> {
+    const count = async (): Promise<void> => {
+      for (; !isOver(); await this.#cluster.time.sleep(this.#random.between(1, 150))) await this.#step();
+    };
+    await Promise.all(Array.from({ length: clients }, count));
   }
 
-  stop(): void {
-    this.#isOver = true;
-  }
-
-  get areDone(): boolean {
-    return this.#running === 0;
+  get acknowledged(): number {
+    return [...this.#tallies.values()].reduce((sum, { sure }) => sum + sure.size, 0);
   }
 
   async #step(): Promise<void> {

@@ -1,18 +1,6 @@
-import { deadFromMs } from '@meridian/core/wire/stored-record';
 import { compareDeadOrder, type DeadOrder, deadPlaceOf, parseDeadPlace } from '@meridian/server/ports/dead-place';
 import type { DeadPage, DeadPlace, PageLimits, StoredRow } from '@meridian/server/ports/store';
-
-/** The same bytes are asked for again and again, and decoding them would take a tenth of a simulated run. */
-const KNOWN = new WeakMap<Uint8Array, number>();
-
-function deadFromOf({ record }: StoredRow): number {
-  let found = KNOWN.get(record);
-  if (found === undefined) {
-    found = deadFromMs(record) ?? Number.POSITIVE_INFINITY;
-    KNOWN.set(record, found);
-  }
-  return found;
-}
+import { deadFrom } from './decoded.ts';
 
 /** `deadRows` from all rows, without an index. */
 export function deadPageOf(
@@ -24,7 +12,7 @@ export function deadPageOf(
   const from = after === undefined ? undefined : parseDeadPlace(after);
   const dead: (DeadOrder & { readonly row: StoredRow })[] = [];
   for (const row of rows) {
-    const found = deadFromOf(row);
+    const found = deadFrom(row.record);
     if (found > atMs) continue;
     const entry = { deadFromMs: found, sequence: row.sequence, row };
     if (!from || compareDeadOrder(entry, from) > 0) dead.push(entry);

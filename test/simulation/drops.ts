@@ -1,25 +1,27 @@
 import { UNFLAGGED_MS } from '@meridian/server/node/limits';
-import type { Requests } from './requests.ts';
+import { Requests } from './requests.ts';
+import type { Fault, Run } from './runner/parts.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
-import { ALL_NAMESPACES, type SimulatedNamespace } from './targets.ts';
+import type { SimulatedNamespace } from './targets.ts';
 
 /**
  * Drops namespaces while clients use them, and restores them. All acknowledged writes must be there at the end, as if no
  * namespace had been dropped.
  */
-export class Drops {
+export class Drops implements Fault {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #requests: Requests;
   readonly #tell: (line: string) => void;
-  readonly #candidates = ALL_NAMESPACES.filter(({ name }) => name !== 'default');
+  readonly #candidates: readonly SimulatedNamespace[];
   #isOver = false;
 
-  constructor(cluster: SimulatedCluster, random: SeededRandom, requests: Requests, tell: (line: string) => void) {
+  constructor({ cluster, trace, tell, workloads }: Run, random: SeededRandom) {
+    this.#candidates = workloads.flatMap(({ namespaces }) => namespaces).filter(({ name }) => name !== 'default');
     this.#cluster = cluster;
     this.#random = random;
-    this.#requests = requests;
+    this.#requests = new Requests(cluster, trace);
     this.#tell = tell;
   }
 
@@ -36,9 +38,12 @@ export class Drops {
     }
   }
 
-  /** Restores all namespaces. Call it after all faults have ended. */
-  async stop(): Promise<void> {
+  stop(): void {
     this.#isOver = true;
+  }
+
+  /** Restores all namespaces. */
+  async finish(): Promise<void> {
     // By then, a drop with an unknown outcome has either taken effect or never will.
     await this.#cluster.time.sleep(UNFLAGGED_MS + 2_000);
     for (const { name } of this.#candidates) while (!(await this.#restore(name))) await this.#cluster.time.sleep(100);

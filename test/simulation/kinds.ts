@@ -1,40 +1,39 @@
-import { ROOT } from './source-edits.ts';
+import { ROOT } from './mutations/source-edits.ts';
 
-/** One kind of random runs. Each seed from `first` to `last` gives another run. */
+/** One kind of random runs. Each seed gives another run. */
 export interface Kind {
   /** It exports a `RunSeed` called `runSeed`. The path is from the root of the repository. */
   readonly module: string;
-  readonly first: number;
-  readonly last: number;
+  /** The workloads, faults and settings that each run of the simulator must have. */
+  readonly names?: readonly string[];
 }
 
-export const SIMULATOR = 'test/simulation/run.ts';
-
-/** All that `make soak` draws from, by the names that `make sim KIND=name` takes. */
-export const KINDS: Readonly<Record<string, Kind>> = {
-  faults: { module: SIMULATOR, first: 1, last: 499_999 },
-  'faults-with-leases': { module: SIMULATOR, first: 500_001, last: 999_999 },
-  layouts: { module: SIMULATOR, first: 1_000_001, last: 1_999_999 },
-  'namespace-moves': { module: SIMULATOR, first: 2_000_001, last: 2_999_999 },
-  company: { module: SIMULATOR, first: 3_000_001, last: 3_999_999 },
-  watch: { module: SIMULATOR, first: 4_000_001, last: 4_999_999 },
-  transactions: { module: SIMULATOR, first: 5_000_001, last: 5_099_999 },
-  'strong-steps': { module: SIMULATOR, first: 5_100_001, last: 5_999_999 },
-  'eventual-steps': { module: SIMULATOR, first: 6_000_001, last: 6_999_999 },
-  laws: { module: 'test/simulation/laws/run.ts', first: 1, last: 999_999 },
-  leases: { module: 'test/simulation/leases.ts', first: 1, last: 999_999 },
-  backups: { module: 'test/simulation/backups.ts', first: 1, last: 999_999 },
-  'backup-months': { module: 'test/simulation/backup-months.ts', first: 1, last: 999_999 },
-  restores: { module: 'test/simulation/restores.ts', first: 1, last: 999_999 },
+/** Simulations with a script of their own. Any other kind is a list of names for the simulator, such as `transactions+lost-disks`. */
+export const OTHER_KINDS: Readonly<Record<string, string>> = {
+  laws: 'test/simulation/laws/run.ts',
+  leases: 'test/simulation/leases.ts',
+  'lease-scenes': 'test/simulation/lease-scenes.ts',
+  backups: 'test/simulation/backups.ts',
+  'backup-months': 'test/simulation/backup-months.ts',
+  restores: 'test/simulation/restores.ts',
+  'counter-model': 'packages/core/src/released/counter-model.testing.ts',
 };
+
+/** The simulator, with all parts drawn by the seed. */
+export const CLUSTER = 'cluster';
+
+export function kindOf(name: string): Kind {
+  const module = Object.hasOwn(OTHER_KINDS, name) ? OTHER_KINDS[name] : undefined;
+  return module ? { module } : { module: 'test/simulation/runner/run.ts', names: name.split('+') };
+}
 
 /** What the runs of all kinds return. Each adds figures of its own. */
 export interface Outcome {
   readonly failure?: string | { readonly message: string; readonly story?: readonly string[] } | undefined;
 }
 
-/** Depends on nothing but the seed. */
-export type RunSeed = (seed: number) => Outcome | Promise<Outcome>;
+/** Depends on nothing but its arguments. */
+export type RunSeed = (seed: number, names?: readonly string[]) => Outcome | Promise<Outcome>;
 
 export async function importRunSeed(module: string): Promise<RunSeed> {
   return ((await import(ROOT + module)) as { runSeed: RunSeed }).runSeed;

@@ -6,18 +6,21 @@ import { MeridianError } from '@meridian/core/wire/errors';
 import { LayoutFaults } from './layout-faults.ts';
 import type { KeysInChange } from './layout-quiet-keys.ts';
 import { steerAtRandom } from './layout-steering.ts';
-import type { Member } from './member.ts';
+import type { Fault, Run } from './runner/parts.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import { SimulatedDisk } from './simulated-store.ts';
+import { untilChanged } from './waits.ts';
 
 const APPLY_MS = 4_000;
+const nothing = async (): Promise<void> => undefined;
+const NO_KEYS: KeysInChange = { run: nothing, writeAt: nothing, useBusyAt: nothing };
 const STORES_MAX = 3;
 const MORE_REGION = 'af-south' as RegionName;
 const EMPTY_REGION: LayoutRegion = { name: MORE_REGION, latitude: 0, longitude: 0, stores: [], nodes: [] };
 
 /** Changes the layout again and again while the cluster runs: stores and regions join and leave. Some changes are paused or cancelled. */
-export class LayoutChanges {
+export class LayoutChanges implements Fault {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #tell: (line: string) => void;
@@ -29,28 +32,17 @@ export class LayoutChanges {
   #epoch = 0;
   #isOver = false;
   #isChanging = false;
-  /** How many changes were carried out, and how many were cancelled. */
-  count = 0;
-  cancelled = 0;
 
-  /** `onWipe` is called before a disk is lost. */
-  constructor(
-    cluster: SimulatedCluster,
-    random: SeededRandom,
-    quietKeysOf: (random: SeededRandom) => KeysInChange,
-    tell: (line: string) => void,
-    onWipe: (member: Member) => void,
-  ) {
+  constructor({ cluster, tell, onWipe, workloads }: Run, random: SeededRandom) {
     this.#cluster = cluster;
     this.#random = random;
     this.#tell = tell;
-    this.#quietKeys = quietKeysOf(random.fork());
+    this.#quietKeys = workloads.flatMap((workload) => workload.keysInChange?.(random.fork()) ?? [])[0] ?? NO_KEYS;
     this.#faults = new LayoutFaults(cluster, random.fork(), tell, onWipe, this.#quietKeys);
   }
 
-  /** Nobody changes the layout any more. */
-  get isDone(): boolean {
-    return this.#isOver && !this.#isChanging;
+  finish(): Promise<void> {
+    return untilChanged(this.#cluster, () => !this.#isChanging);
   }
 
   stop(): void {
@@ -108,13 +100,11 @@ export class LayoutChanges {
       if (member.disk instanceof SimulatedDisk) this.#disksLeft.set(member.storeName, member.disk);
     }
     this.#cluster.endChange(reached);
-    if (reached === after) this.count += 1;
-    else this.cancelled += 1;
     this.#tell(`the layout is ${describe(reached)}`);
   }
 
   #progress() {
-    return this.#cluster.alive.flatMap(({ process }) => process?.node.figures().layout ?? []);
+    return this.#cluster.alive.flatMap(({ process }) => process?.node.layoutProgress ?? []);
   }
 
   #mayHaveBegun(): boolean {

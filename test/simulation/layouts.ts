@@ -26,3 +26,13 @@ function regionOf([name, nodes, isShared]: RegionPlan): LayoutRegion {
     })),
   };
 }
+
+/** Three or five regions. Some seeds have two stores in the first, and some a shared store in the second. */
+export function layoutFor(seed: number): Layout {
+  const further = seed % 5 === 0 ? ['sa-east', 'af-south'] : [];
+  return layoutOf([
+    ['us-east', seed % 3 === 0 ? 2 : 1],
+    seed % 4 === 2 ? ['eu-central', seed % 8 === 2 ? 2 : 3, 'shared'] : ['eu-central', 1],
+    ...['ap-northeast', ...further].map((region): RegionPlan => [region, 1]),
+  ]);
+}

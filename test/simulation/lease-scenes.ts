@@ -34,7 +34,7 @@ async function withoutLease(cluster: LeaseCluster): Promise<() => void> {
 async function writeAfterStart(cluster: LeaseCluster): Promise<void> {
   await cluster.start(GRANTOR);
   const isBack = () =>
-    cluster.node(GRANTOR).figures().isFilled &&
+    cluster.node(GRANTOR).isFilled &&
     cluster
       .node(WRITER)
       .figures()
@@ -109,7 +109,7 @@ const SCENES: readonly ((cluster: LeaseCluster, letNewsPass: () => void) => Prom
   async (cluster, letNewsPass) => {
     letNewsPass();
     const former = await cluster.replaceRunning(READER);
-    while (!cluster.node(READER).figures().isFilled) await cluster.time.sleep(20);
+    while (!cluster.node(READER).isFilled) await cluster.time.sleep(20);
     await cluster.write(WRITER);
     await cluster.read(READER, former);
   },

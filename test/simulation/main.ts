@@ -1,13 +1,18 @@
 import { isDeepStrictEqual } from 'node:util';
 import { kindCalled, readOptions, refuse, wholeNumber } from './arguments.ts';
-import { failureOf, importRunSeed, KINDS, type RunSeed, replayCommand, SIMULATOR } from './kinds.ts';
-import { importMutated } from './mutated-modules.ts';
-import { MUTATIONS, seedsOf } from './mutations.ts';
+import { FAULTS } from './faults/table.ts';
+import { CLUSTER, failureOf, importRunSeed, OTHER_KINDS, type RunSeed, replayCommand } from './kinds.ts';
+import { findMutation } from './mutations/find-mutation.ts';
+import { importMutated } from './mutations/mutated-modules.ts';
+import { MUTATIONS } from './mutations/table.ts';
+import { GROUPS } from './runner/plan.ts';
+import { SETTINGS } from './runner/settings.ts';
+import { WORKLOADS } from './workloads/table.ts';
 
 const values = readOptions({
   seed: { type: 'string' },
   seeds: { type: 'string', default: '200' },
-  from: { type: 'string' },
+  from: { type: 'string', default: '1' },
   kind: { type: 'string' },
   bug: { type: 'string' },
   table: { type: 'boolean', default: false },
@@ -15,69 +20,72 @@ const values = readOptions({
 });
 
 if (values.help) {
+  const list = (table: Readonly<Record<string, { readonly about: string }>>): string =>
+    Object.entries(table)
+      .map(([name, { about }]) => `  ${name.padEnd(18)}${about}`)
+      .join('\n');
   console.log(`Runs the simulator: real nodes on simulated ports.
 
-  npm run sim -- --seed 17              one seed, twice, with its story
-  npm run sim -- --seeds 1000 --from 1  many
-  npm run sim -- --kind watch           many of one kind
-  npm run sim -- --kind K --seed 17     one seed of that kind
-  npm run sim -- --table                the bugs that the simulator must find, each a change to the source
-  npm run sim -- --bug NAME             with one of these bugs, until a seed finds it
-  npm run sim -- --bug NAME --seed 17   the same in one seed
+  npm run sim -- --seed 17                      one seed, twice, with its story
+  npm run sim -- --seeds 1000 --from 1          many
+  npm run sim -- --kind watch+lost-disks        with these parts
+  npm run sim -- --table                        the bugs that the simulator must find, each a change to the source
+  npm run sim -- --bug NAME                     with one of these bugs, until it is found
+  npm run sim -- --bug NAME --kind K --seeds 9  how many of these seeds find it
 
-The kinds: ${Object.keys(KINDS).join(', ')}.`);
+A kind joins names with "+". The seed draws the workloads unless one is named, the faults likewise, and further settings.
+
+Workloads:\n${list(WORKLOADS)}\n\nFaults:\n${list(FAULTS)}\n\nSettings:\n${list(SETTINGS)}\n\nShort forms:\n${list(GROUPS)}
+
+These kinds have a script of their own: ${Object.keys(OTHER_KINDS).join(', ')}.`);
   process.exit(0);
 }
 
 if (values.table) {
-  for (const [name, { rule, seedsMax, knownSeed }] of Object.entries(MUTATIONS))
-    console.log(`${name.padEnd(30)}${`seed ${knownSeed} of ${seedsMax}`.padEnd(20)}${rule}`);
+  for (const [name, { rule, foundBy }] of Object.entries(MUTATIONS))
+    console.log(`${name}\n  breaks: ${rule}\n  found by: ${'kind' in foundBy ? foundBy.kind : foundBy.scenario}`);
   process.exit(0);
 }
 
 const { bug } = values;
-const mutation = bug === undefined ? undefined : MUTATIONS[bug];
-if (bug !== undefined && !mutation) refuse(`There is no bug called ${bug}. \`npm run sim -- --table\` lists them.`);
-const kind = values.kind === undefined ? undefined : kindCalled(values.kind);
-const module = kind?.module ?? mutation?.module ?? SIMULATOR;
+if (bug !== undefined && !Object.hasOwn(MUTATIONS, bug))
+  refuse(`There is no bug called ${bug}. \`npm run sim -- --table\` lists them.`);
+if (bug !== undefined && values.kind === undefined) {
+  const finding = await findMutation(bug);
+  console.log(
+    finding ? `${finding.seed ? `seed ${finding.seed}` : 'an assertion'}: ${finding.message}` : 'It was not found.',
+  );
+  process.exit(finding ? 0 : 1);
+}
+
+const kind = values.kind ?? CLUSTER;
+const { module, names } = kindCalled(kind);
 const runSeed =
   bug === undefined ? await importRunSeed(module) : ((await importMutated(module, bug)).runSeed as RunSeed);
 
 if (values.seed !== undefined) {
   const seed = wholeNumber('seed', values.seed);
-  const first = await runSeed(seed);
+  const first = await runSeed(seed, names);
   const { failure, ...figures } = first;
   if (typeof failure === 'object' && failure.story) console.log(failure.story.join('\n'));
   console.log(`seed ${seed}: ${failureOf(first) ?? 'all invariants hold'}\n${JSON.stringify(figures)}`);
-  const { failure: again, ...figuresAgain } = await runSeed(seed);
+  const { failure: again, ...figuresAgain } = await runSeed(seed, names);
   const isSame = isDeepStrictEqual(figures, figuresAgain) && (failure === undefined) === (again === undefined);
   console.log(isSame ? 'A second run gave the same.' : `A second run differs: ${JSON.stringify(figuresAgain)}`);
   process.exit(failure === undefined && isSame ? 0 : 1);
 }
 
-const from = values.from === undefined ? (kind?.first ?? 1) : wholeNumber('from', values.from);
+const [from, count] = [wholeNumber('from', values.from), wholeNumber('seeds', values.seeds)];
 const startedAtMs = performance.now();
+const newLine = process.stderr.isTTY ? '\n' : '';
 let failures = 0;
-let tried = 0;
-for (const seed of mutation ? seedsOf(mutation) : seedsFrom(from, wholeNumber('seeds', values.seeds))) {
-  const failure = failureOf(await runSeed(seed));
-  tried += 1;
-  if (process.stderr.isTTY) process.stderr.write(`\r${tried} seeds, ${failures} failed`);
+for (let seed = from; seed < from + count; seed++) {
+  const failure = failureOf(await runSeed(seed, names));
+  if (process.stderr.isTTY) process.stderr.write(`\r${seed - from + 1} seeds, ${failures} failed`);
   if (failure === undefined) continue;
   failures += 1;
-  console.log(`${process.stderr.isTTY ? '\n' : ''}seed ${seed}: ${failure}\n  again: ${commandFor(seed)}`);
-  if (mutation) break;
+  const again = bug ? `npm run sim -- --bug ${bug} --kind ${kind} --seed ${seed}` : replayCommand(kind, seed);
+  console.log(`${newLine}seed ${seed}: ${failure}\n  again: ${again}`);
 }
-console.log(
-  `${process.stderr.isTTY ? '\n' : ''}${tried} seeds, ${failures} failed, ${((performance.now() - startedAtMs) / 1000).toFixed(1)} s`,
-);
-process.exit(failures > 0 === (mutation !== undefined) ? 0 : 1);
-
-function commandFor(seed: number): string {
-  if (mutation) return `npm run sim -- --seed ${seed} --bug ${bug}${kind ? ` --kind ${values.kind}` : ''}`;
-  return values.kind === undefined ? `make sim SEED=${seed}` : replayCommand(values.kind, seed);
-}
-
-function* seedsFrom(first: number, count: number): Generator<number> {
-  for (let seed = first; seed < first + count; seed++) yield seed;
-}
+console.log(`${newLine}${count} seeds, ${failures} failed, ${((performance.now() - startedAtMs) / 1000).toFixed(1)} s`);
+process.exit(failures > 0 === (bug !== undefined) ? 0 : 1);

@@ -2,39 +2,34 @@ import { isSamePlacement, type Placement } from '@meridian/core/placement/layout
 import { CHANGE_PHASES, type LayoutPhase } from '@meridian/core/placement/layout-phases';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { steerAtRandom } from './layout-steering.ts';
+import type { Fault, Run } from './runner/parts.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
-import { ALL_NAMESPACES, type SimulatedNamespace } from './targets.ts';
-
-/** Seeds from here on change the placements of namespaces while the cluster runs. */
-export const MOVE_SEEDS = 2_000_000;
+import type { SimulatedNamespace } from './targets.ts';
+import { untilChanged } from './waits.ts';
 
 const APPLY_MS = 4_000;
-/** The others are everywhere. */
-const MOVED = ALL_NAMESPACES.filter(({ placement }) => placement !== 'all');
 
 /** Changes the placements of namespaces again and again. Some changes are paused or cancelled. */
-export class NamespaceMoves {
+export class NamespaceMoves implements Fault {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #tell: (line: string) => void;
+  readonly #movable: readonly SimulatedNamespace[];
   /** That of the last change, when the present one began. */
   #epoch = 0;
   #isOver = false;
   #isChanging = false;
-  /** How many changes were carried out, and how many were cancelled. */
-  count = 0;
-  cancelled = 0;
 
-  constructor(cluster: SimulatedCluster, random: SeededRandom, tell: (line: string) => void) {
+  constructor({ cluster, tell, workloads }: Run, random: SeededRandom) {
+    this.#movable = workloads.flatMap(({ namespaces }) => namespaces).filter(({ placement }) => placement !== 'all');
     this.#cluster = cluster;
     this.#random = random;
     this.#tell = tell;
   }
 
-  /** Nobody moves a namespace any more. */
-  get isDone(): boolean {
-    return this.#isOver && !this.#isChanging;
+  finish(): Promise<void> {
+    return untilChanged(this.#cluster, () => !this.#isChanging);
   }
 
   stop(): void {
@@ -46,7 +41,7 @@ export class NamespaceMoves {
       await this.#cluster.time.sleep(this.#random.between(0, 1_500));
       if (this.#isOver) return;
       this.#isChanging = true;
-      await this.#move(this.#random.pick(MOVED));
+      await this.#move(this.#random.pick(this.#movable));
       this.#isChanging = false;
     }
   }
@@ -78,13 +73,11 @@ export class NamespaceMoves {
     const reached = this.#placementOf(name) ?? after;
     moved.set(first, [reached]);
     this.#cluster.mayGoBack = false;
-    if (isSamePlacement(reached, after)) this.count += 1;
-    else this.cancelled += 1;
     this.#tell(`${name} is at ${JSON.stringify(reached)}`);
   }
 
   #progress() {
-    return this.#cluster.alive.flatMap(({ process }) => process?.node.figures().layout ?? []);
+    return this.#cluster.alive.flatMap(({ process }) => process?.node.layoutProgress ?? []);
   }
 
   #mayHaveBegun(): boolean {
@@ -101,7 +94,7 @@ export class NamespaceMoves {
   #isComplete(): boolean {
     const { members } = this.#cluster;
     return members.every(({ process }) => {
-      const { phase, epoch, waitsFor } = process?.node.figures().layout ?? { phase: undefined, epoch: 0, waitsFor: [] };
+      const { phase, epoch, waitsFor } = process?.node.layoutProgress ?? { phase: undefined, epoch: 0, waitsFor: [] };
       return phase === 'stable' && epoch > this.#epoch + 1 && waitsFor.length === 0;
     });
   }

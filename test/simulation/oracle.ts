@@ -5,17 +5,16 @@ import type { RegisterState } from '@meridian/core/coordination/paxos/register';
 import { CATALOG_NAMESPACE } from '@meridian/core/definitions/namespace-definition';
 import { namespaceIdOf, type RecordKey, type StoreId, storeNameOf } from '@meridian/core/ids';
 import { renewedIn } from '@meridian/core/released/sibling-kinds';
-import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
-import { deadFromMs } from '@meridian/core/wire/stored-record';
 import type { Store } from '@meridian/server/ports/store';
 import { isCounter } from './counters.ts';
+import { deadFrom, decodedRecord, remembered } from './decoded.ts';
 import { InvariantBroken } from './invariant-broken.ts';
 import { isWhole, type Member } from './member.ts';
 import { RegisterOracle } from './register-oracle.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import { SimulatedServer } from './simulated-database.ts';
-import { namespaceOf } from './targets.ts';
+import { isFollowed, namespaceOf } from './targets.ts';
 import { isTouch, TouchOracle, withTouches } from './touch-oracle.ts';
 import type { StoreWatcher } from './watched-store.ts';
 
@@ -33,7 +32,7 @@ interface KnownWrite {
   readonly past: ReadonlySet<string>;
 }
 
-const decode = (bytes: Uint8Array): VersionedRecord => withTouches(decodeRecord(bytes));
+const decode = remembered((bytes: Uint8Array): VersionedRecord => withTouches(decodedRecord(bytes)));
 const decoder = new TextDecoder();
 const textOf = (body: Uint8Array | null): string => (body === null ? '' : decoder.decode(body));
 
@@ -44,6 +43,7 @@ const textOf = (body: Uint8Array | null): string => (body === null ? '' : decode
 export class Oracle implements StoreWatcher {
   readonly registers = new RegisterOracle();
   readonly touches = new TouchOracle((key) => this.registers.holdersOf(key));
+  readonly follows = isFollowed;
   /** How many records were removed. */
   removals = 0;
   /** Stores whose disks were lost. */
@@ -51,6 +51,8 @@ export class Oracle implements StoreWatcher {
   /** Called with a broken invariant. Checks run inside the nodes, which would catch an error thrown there. */
   onBroken: (error: unknown) => void = () => undefined;
   readonly #byName = new Map<string, KnownWrite>();
+  /** The same writes, by their key and then by their name. */
+  readonly #byKey = new Map<RecordKey, Map<string, KnownWrite>>();
   /** By name, key and body: if a commit fails, other writes may get its dots. At most one write of each dot becomes durable. */
   readonly #decided = new Map<string, KnownWrite>();
   readonly #byBody = new Map<string, KnownWrite>();
@@ -128,10 +130,19 @@ export class Oracle implements StoreWatcher {
         body,
         past,
       };
-      this.#byName.set(name, write);
+      this.#know(write);
       this.#decided.set(`${name}|${key}|${body}`, write);
       this.#byBody.set(`${key}|${body}`, write);
     }
+  }
+
+  #know(write: KnownWrite): void {
+    const { name, key } = write;
+    const former = this.#byName.get(name);
+    if (former === write) return;
+    if (former) this.#byKey.get(former.key)?.delete(name);
+    this.#byName.set(name, write);
+    this.#byKey.set(key, (this.#byKey.get(key) ?? new Map()).set(name, write));
   }
 
   #guarded(check: () => void): void {
@@ -162,7 +173,7 @@ export class Oracle implements StoreWatcher {
         throw new InvariantBroken(6, `dot ${name} was issued twice: for ${known} and for ${body}`);
       this.#bodyOfDot.set(name, body);
       const write = this.#decided.get(`${name}|${body}`);
-      if (write) this.#byName.set(name, write);
+      if (write) this.#know(write);
     }
   }
 
@@ -250,7 +261,7 @@ export class Oracle implements StoreWatcher {
   }
 
   writesOf(key: RecordKey): readonly KnownWrite[] {
-    return [...this.#byName.values()].filter((write) => write.key === key);
+    return [...(this.#byKey.get(key)?.values() ?? [])];
   }
 
   acknowledge(name: string): void {
@@ -304,7 +315,7 @@ export class Oracle implements StoreWatcher {
   /** Invariant 8 for replication: a store sends its own writes only after they are durable. */
   checkShipped(origin: Member, key: RecordKey, bytes: Uint8Array): void {
     // A register's value is sent only once it is chosen: then a majority has it, perhaps without the origin.
-    if (isRegisterBytes(bytes) || this.isElsewhere(origin, key)) return;
+    if (isRegisterBytes(bytes) || !isFollowed(key) || this.isElsewhere(origin, key)) return;
     // It was durable when it was read. Since then a standby without it has taken over, and the node does not know yet.
     if (origin.disk instanceof SimulatedServer && origin.disk.hasLostUnnoticed) return;
     const held = origin.disk.durableRecord(key);
@@ -318,14 +329,10 @@ export class Oracle implements StoreWatcher {
 
   /** Checks invariants 1, 6, 7 and 12 on a quiet cluster. */
   checkQuiet(cluster: SimulatedCluster, holdersOf: (key: RecordKey) => readonly Member[], wallMs: number): void {
-    const keys = new Set([...this.#byName.values()].map(({ key }) => key));
-    for (const key of keys) this.#checkKey(key, holdersOf(key), wallMs);
+    for (const key of this.#byKey.keys()) this.#checkKey(key, holdersOf(key), wallMs);
     for (const member of cluster.members) {
       for (const key of member.disk.durableKeys()) {
-        if (
-          namespaceIdOf(key) !== CATALOG_NAMESPACE &&
-          !holdersOf(key).some(({ storeName }) => storeName === member.storeName)
-        ) {
+        if (namespaceOf(key) && !holdersOf(key).some(({ storeName }) => storeName === member.storeName)) {
           throw new InvariantBroken(12, `${member.name} holds ${key}, which is not placed there`);
         }
       }
@@ -337,7 +344,7 @@ export class Oracle implements StoreWatcher {
    * as absent.
    */
   difference(holdersOf: (key: RecordKey) => readonly Member[]): string | undefined {
-    for (const key of new Set([...this.#byName.values()].map((write) => write.key))) {
+    for (const key of this.#byKey.keys()) {
       const holders = holdersOf(key);
       const held = holders.map(({ disk }) => this.#withoutDead(disk.durableRecord(key)));
       if (held.every((bytes) => isSameBytes(held[0], bytes))) continue;
@@ -351,7 +358,7 @@ export class Oracle implements StoreWatcher {
   }
 
   #isDead(bytes: Uint8Array): boolean {
-    return (deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= this.wallMs();
+    return deadFrom(bytes) <= this.wallMs();
   }
 
   /**
@@ -359,7 +366,7 @@ export class Oracle implements StoreWatcher {
    * disk reached single stores, and nobody can claim the writes before them.
    */
   deadRecords(holdersOf: (key: RecordKey) => readonly Member[], claims: VersionVector): readonly string[] {
-    return [...new Set([...this.#byName.values()].map(({ key }) => key))].flatMap((key) =>
+    return [...this.#byKey.keys()].flatMap((key) =>
       holdersOf(key)
         .filter(({ disk }) => {
           const bytes = disk.durableRecord(key);
@@ -374,18 +381,15 @@ export class Oracle implements StoreWatcher {
     const siblings = first ? recordOf(holders[0] as Member, key).siblings : [];
     const alive = new Set(siblings.map(({ dot }) => dotText(dot)));
     const past = new Set<string>();
-    for (const write of this.#byName.values()) {
-      if (
-        write.key !== key ||
-        !(this.#acknowledged.has(write.name) || alive.has(write.name) || this.#bodyOfDot.has(write.name))
-      )
-        continue;
+    const acknowledged = [...this.#acknowledged.values()].filter((write) => write.key === key);
+    for (const write of this.writesOf(key)) {
+      if (!(this.#acknowledged.has(write.name) || alive.has(write.name) || this.#bodyOfDot.has(write.name))) continue;
       for (const name of write.past) past.add(name);
     }
-    for (const write of this.#acknowledged.values()) {
+    for (const write of acknowledged) {
       // A touch goes with the last of its values.
       if (write.renewed?.every((name) => !alive.has(name))) continue;
-      if (write.key === key && !alive.has(write.name) && !past.has(write.name) && !this.#removed.has(write.name)) {
+      if (!alive.has(write.name) && !past.has(write.name) && !this.#removed.has(write.name)) {
         throw new InvariantBroken(
           1,
           `acknowledged ${write.isDelete ? 'delete' : write.renewed ? 'touch' : 'put'} ${write.name} of ${key} is lost; alive: ${[...alive].join(' ')}`,
@@ -394,7 +398,7 @@ export class Oracle implements StoreWatcher {
     }
     for (const sibling of siblings.filter((one) => !isTouch(one))) {
       const name = dotText(sibling.dot);
-      const superseding = [...this.#acknowledged.values()].find((write) => write.key === key && write.past.has(name));
+      const superseding = acknowledged.find((write) => write.past.has(name));
       if (!superseding) continue;
       const isBack = isLive(sibling, wallMs) && superseding.isDelete;
       throw new InvariantBroken(

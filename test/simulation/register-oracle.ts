@@ -25,6 +25,7 @@ import { floorOf } from '@meridian/server/node/store/register-floors';
 import { InvariantBroken } from './invariant-broken.ts';
 import { isWhole, type Member } from './member.ts';
 import { SimulatedServer } from './simulated-database.ts';
+import { isFollowed } from './targets.ts';
 
 interface Known {
   readonly text: string;
@@ -328,7 +329,7 @@ export class RegisterOracle {
     const replies = decodeReplies((message[3] as RegisterResult)[1], questions);
     keys.forEach((key, at) => {
       const reply = replies[at];
-      if (reply) this.#checkReply(from, key, reply);
+      if (reply && isFollowed(key)) this.#checkReply(from, key, reply);
     });
   }
 

@@ -5,16 +5,15 @@ import type { WriteAnswer } from '@meridian/server/node/service/key-values';
 import type { WriteConditions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
 import { InvariantBroken } from './invariant-broken.ts';
+import { layoutFor } from './layouts.ts';
 import type { Member } from './member.ts';
 import { Requests } from './requests.ts';
-import { layoutFor } from './run.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { inVirtualTime, restoreAt } from './simulated-restore.ts';
 import { ALL_NAMESPACES, EVENTUAL_NAMESPACES, STRONG_NAMESPACES } from './targets.ts';
 import { Trace } from './trace.ts';
 import { VirtualTime } from './virtual-time.ts';
-import { UNWATCHED } from './watched-store.ts';
 
 /** Time to notice a split, to catch up after it, or to copy all stores. */
 const SETTLE_MS = 6_000;
@@ -68,7 +67,7 @@ class RestoresRun {
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
     const trace = new Trace(0);
-    this.#cluster = new SimulatedCluster(layoutFor(seed), this.#time, this.#random.fork(), trace, UNWATCHED);
+    this.#cluster = new SimulatedCluster(layoutFor(seed), this.#time, this.#random.fork(), trace);
     this.#requests = new Requests(this.#cluster, trace);
     const { members } = this.#cluster;
     if (seed % 4 === 0) for (const member of members) member.protocol = LASTING_IDS_SINCE - 1;

@@ -42,6 +42,11 @@ export class SeededRandom implements Random {
     return items[this.below(items.length)] as Item;
   }
 
+  shuffled<Item>(items: readonly Item[]): Item[] {
+    const left = [...items];
+    return items.flatMap(() => left.splice(this.below(left.length), 1));
+  }
+
   /** A source for one part of a run, so that it does not change the numbers that other parts get. */
   fork(): SeededRandom {
     return new SeededRandom(this.uint32());

@@ -5,7 +5,6 @@ import type { Layout, LayoutNode, Placement } from '@meridian/core/placement/lay
 import type { Partition } from '@meridian/core/placement/partition';
 import { PlacementTable } from '@meridian/core/placement/placement-table';
 import { PROTOCOL_VERSION } from '@meridian/core/wire/protocol';
-import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';
 import { keyedSeal } from '@meridian/server/adapters/system/keyed-seal';
@@ -29,6 +28,7 @@ import type { Meter } from '@meridian/server/ports/meter';
 import type { Random } from '@meridian/server/ports/random';
 import { type Store, StoreFailedError, StoreFullError, StoreOpenError } from '@meridian/server/ports/store';
 import type { Caches } from './caches.ts';
+import { decodedRecord } from './decoded.ts';
 import type { Member } from './member.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import { simulatedCompressor } from './simulated-compressor.ts';
@@ -38,7 +38,7 @@ import { SimulatedDisk, SimulatedStore } from './simulated-store.ts';
 import { SimulatedTarget } from './simulated-target.ts';
 import type { Trace } from './trace.ts';
 import { ProcessClock, type VirtualTime } from './virtual-time.ts';
-import { type StoreWatcher, watchedStore } from './watched-store.ts';
+import { type StoreWatcher, watchStore } from './watched-store.ts';
 
 /** How long a supervisor waits before it restarts a process. */
 const RESTART_MS = 1_000;
@@ -101,15 +101,16 @@ export class SimulatedCluster {
   onBrokenInvariant: (line: string) => void = () => undefined;
   /** In front of shared stores, if the run has caches. */
   caches: Caches | undefined;
+  /** For nodes that start later. */
+  readonly watchers: StoreWatcher[];
   readonly #random: SeededRandom;
-  readonly #watcher: StoreWatcher;
   #hasHadWrongClock = false;
 
-  constructor(layout: Layout, time: VirtualTime, random: SeededRandom, trace: Trace, watcher: StoreWatcher) {
+  constructor(layout: Layout, time: VirtualTime, random: SeededRandom, trace: Trace, ...watchers: StoreWatcher[]) {
     this.layout = layout;
     this.time = time;
     this.#random = random;
-    this.#watcher = watcher;
+    this.watchers = watchers;
     const placement = new PlacementTable(layout, xxh3Hashes.text);
     this.#placements = [placement];
     const regions = layout.regions.map(({ name }) => name);
@@ -197,7 +198,7 @@ export class SimulatedCluster {
   /** Those that clients may use. A node that has joined gets no requests before it is ready. */
   get inUse(): readonly Member[] {
     return this.members.filter(
-      ({ file, process }) => file === undefined || (process !== undefined && process.node.figures().layout.epoch > 0),
+      ({ file, process }) => file === undefined || (process !== undefined && process.node.layoutProgress.epoch > 0),
     );
   }
 
@@ -209,6 +210,7 @@ export class SimulatedCluster {
     clock.rate = member.clockRate ?? 1;
     const random = this.#random.fork();
     const { store, releaseStore } = this.#open(member, clock, random);
+    for (const watcher of this.watchers) watchStore(store, member, watcher);
     const transport = this.network.transport(member.name, (fire) => clock.whenAwake(fire));
     transport.newestVersion = member.protocol;
     // Every node reads its own copy of the cluster file.
@@ -219,7 +221,7 @@ export class SimulatedCluster {
       region: member.region,
       storeName: member.storeName,
       placement,
-      store: watchedStore(store, member, this.#watcher),
+      store,
       transport,
       clock,
       random,
@@ -249,7 +251,7 @@ export class SimulatedCluster {
     });
     const process = { node, clock, transport, store, releaseStore };
     member.process = process;
-    this.#witnessDisk(member);
+    for (const watcher of this.watchers) this.#witnessDisk(member, watcher);
     try {
       await node.start();
       alerts?.start(() => {
@@ -287,10 +289,11 @@ export class SimulatedCluster {
   }
 
   /** Tells the watcher what is on the disk. Writes that were under way at a crash may be there, and nobody was told. */
-  #witnessDisk(member: Member): void {
+  #witnessDisk(member: Member, watcher: StoreWatcher): void {
     for (const [key, record] of member.disk.durableRows()) {
-      if (isRegisterBytes(record)) this.#watcher.onRegisterDurable?.(member, key, decodeRegister(record));
-      else this.#watcher.onDurable?.(member, key, decodeRecord(record));
+      if (watcher.follows?.(key) === false) continue;
+      if (isRegisterBytes(record)) watcher.onRegisterDurable?.(member, key, decodeRegister(record));
+      else watcher.onDurable?.(member, key, decodedRecord(record));
     }
   }
 
@@ -388,5 +391,5 @@ export class SimulatedCluster {
 }
 
 function isFilled({ process }: Member): boolean {
-  return process?.node.figures().isFilled === true;
+  return process?.node.isFilled === true;
 }

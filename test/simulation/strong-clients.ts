@@ -59,7 +59,7 @@ export class StrongClients {
   readonly #clocks: Clocks;
   readonly counts = { acknowledged: 0, reads: 0, repeats: 0 };
   /** Whether clients have stopped retrying. */
-  isOver = false;
+  isOver: () => boolean = () => false;
   /** Whether most operations are on keys that are deleted most of the time. */
   deletesMost = false;
 
@@ -295,7 +295,7 @@ export class StrongClients {
         return undefined;
       }
       again?.failed(code !== undefined && isObservationCode(code) ? code : 'REPEATED');
-      const isOver = !isIdempotent || attempt === ATTEMPTS_MAX || this.isOver;
+      const isOver = !isIdempotent || attempt === ATTEMPTS_MAX || this.isOver();
       if (isOver && attempt === 1 && code !== undefined) first.failed(code);
       else if (isOver) first.unknown();
       if (isOver) return undefined;
@@ -322,7 +322,7 @@ export class StrongClients {
     const hasConditions = ifMatch !== undefined || ifNoneMatch !== undefined || idempotencyKey !== undefined;
     const conditions = hasConditions ? { ifMatch, ifNoneMatch, idempotencyKey } : undefined;
     // Some have so little time that they stop between two rounds, and leave an unfinished proposal.
-    const isHasty = this.#random.chance(this.isOver ? 0 : HASTY_SHARE);
+    const isHasty = this.#random.chance(this.isOver() ? 0 : HASTY_SHARE);
     const timeoutMs = isHasty ? this.#random.between(1, HASTY_MS_MAX) : undefined;
     const options = this.#requests.options('strong', session, conditions, timeoutMs);
     const value: PutValue = { body: encoder.encode(body ?? ''), contentType: 'text/plain', ttlSeconds };

@@ -1,5 +1,5 @@
-import { namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
-import { type RecordKey, recordKey } from '@meridian/core/ids';
+import { CATALOG_NAMESPACE, namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
+import { namespaceIdOf, type RecordKey, recordKey } from '@meridian/core/ids';
 import type { Placement } from '@meridian/core/placement/layout';
 
 export interface SimulatedNamespace {
@@ -31,10 +31,22 @@ export const SINGLE_NAMESPACE: SimulatedNamespace = {
   mode: 'eventual',
 };
 
+/** A replica in each region. Where namespaces move, this is spelled out, because the simulator tells namespaces apart by this object. */
+export function everywhere({ has }: { readonly has: (name: string) => boolean }): Placement {
+  return has('namespace-moves') ? { 'us-east': 1, 'eu-central': 1, 'ap-northeast': 1 } : 'all';
+}
+
 export function keyIn(namespace: SimulatedNamespace, key: string): RecordKey {
   return recordKey(namespaceIdFor(namespace.name, 1), key);
 }
 
+const BY_NAME = new Map([...ALL_NAMESPACES, SINGLE_NAMESPACE].map((namespace) => [namespace.name, namespace]));
+
 export function namespaceOf(key: RecordKey): SimulatedNamespace | undefined {
-  return [...ALL_NAMESPACES, SINGLE_NAMESPACE].find(({ name }) => key.startsWith(`${name}.`));
+  return BY_NAME.get(key.slice(0, key.indexOf('.')));
+}
+
+/** Whether the oracle of these namespaces follows the key. It also follows the definitions of all namespaces. */
+export function isFollowed(key: RecordKey): boolean {
+  return namespaceOf(key) !== undefined || namespaceIdOf(key) === CATALOG_NAMESPACE;
 }

@@ -1,8 +1,10 @@
 import { MeridianError } from '@meridian/core/wire/errors';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
 import type { Member } from './member.ts';
+import type { Fault, Run } from './runner/parts.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
+import { RECOVERY_MS, until, untilLagEnds } from './waits.ts';
 
 const FINISH_MS = 5_000;
 
@@ -10,13 +12,13 @@ const FINISH_MS = 5_000;
  * An upgrade under faults. The previous release made the cluster. Nodes change between its program and this one at random times,
  * and now and then somebody tries to finish the upgrade.
  */
-export class Upgrades {
+export class Upgrades implements Fault {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #tell: (line: string) => void;
   #isOver = false;
 
-  constructor(cluster: SimulatedCluster, random: SeededRandom, tell: (line: string) => void) {
+  constructor({ cluster, tell }: Run, random: SeededRandom) {
     this.#cluster = cluster;
     this.#random = random;
     this.#tell = tell;
@@ -55,7 +57,7 @@ export class Upgrades {
       });
   }
 
-  /** Call it once all faults have ended. All nodes run the new version then, and the upgrade can be finished. */
+  /** All nodes run the new version then, and the upgrade can be finished. */
   async stop(): Promise<void> {
     this.#isOver = true;
     for (const member of this.#cluster.members) {
@@ -66,13 +68,17 @@ export class Upgrades {
     }
   }
 
-  /** Call it once all nodes hear from each other. */
-  finish(): Promise<void> {
-    return this.#tryToFinish();
+  async finish(): Promise<void> {
+    await untilLagEnds(this.#cluster, 'all nodes to hear from each other');
+    await this.#tryToFinish();
+    const isFinished = () => this.#open.length === 0;
+    await until(this.#cluster.time, 'the upgrade to be finished at', RECOVERY_MS, isFinished, () =>
+      this.#open.join(', '),
+    );
   }
 
   /** Nodes where the upgrade is not finished. */
-  get open(): readonly string[] {
+  get #open(): readonly string[] {
     const isOpen = ({ process, disk }: Member) =>
       !process?.node.service.upgrade.status().isFinished || disk.versionNeeded !== PROTOCOL_VERSION;
     return this.#cluster.members.filter(isOpen).map(({ name }) => name);

@@ -4,6 +4,9 @@ import type { VirtualTime } from './virtual-time.ts';
 
 /** Everything must work again this long after the last fault (invariant 11). Time to detect failures, reconnect, and resume streams. */
 export const RECOVERY_MS = 20_000;
+/** A change of the layout that is under way must end within this time once there are no faults. */
+const CHANGED_MS = 60_000;
+const POLL_MS = 100;
 const QUIET_MS = 1_500;
 
 /** @throws InvariantBroken if it is not so within `limitMs` */
@@ -18,7 +21,7 @@ export async function until(
   const deadlineMs = time.nowMs + limitMs;
   while (!isSo()) {
     if (time.nowMs > deadlineMs) throw new InvariantBroken(invariant, `waited ${limitMs} ms for ${what} ${detail()}`);
-    await time.sleep(50);
+    await time.sleep(POLL_MS);
   }
 }
 
@@ -31,6 +34,13 @@ export function untilLagEnds(cluster: SimulatedCluster, what: string): Promise<v
     return time.nowMs - laggedAtMs > QUIET_MS;
   };
   return until(time, what, RECOVERY_MS, isQuiet, () => lagIn(cluster).join(', '));
+}
+
+/** Waits until a change of the layout has ended. */
+export function untilChanged({ time, members }: SimulatedCluster, hasEnded: () => boolean): Promise<void> {
+  const progress = () =>
+    members.map(({ name, process }) => `${name} ${JSON.stringify(process?.node.layoutProgress)}`).join(', ');
+  return until(time, 'the layout to be changed:', CHANGED_MS, hasEnded, progress);
 }
 
 function lagIn({ members }: SimulatedCluster): string[] {

@@ -2,13 +2,15 @@ import type { VersionedRecord } from '@meridian/core/causality/record';
 import type { RegisterState } from '@meridian/core/coordination/paxos/register';
 import type { RecordKey } from '@meridian/core/ids';
 import { MalformedBytes } from '@meridian/core/wire/bytes';
-import { decodeRecord } from '@meridian/core/wire/record-codec';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';
 import type { Decide, RecordWrite, Store, UpdateView } from '@meridian/server/ports/store';
+import { decodedRecord } from './decoded.ts';
 import type { Member } from './member.ts';
 
 /** Called with every write that a store decides, and again once it is durable. */
 export interface StoreWatcher {
+  /** Whether the other functions, except for `onUpdate`, are called for this key. By default they are. */
+  follows?(key: RecordKey): boolean;
   onDecision?(member: Member, key: RecordKey, before: VersionedRecord | undefined, after: VersionedRecord): void;
   onDurable?(member: Member, key: RecordKey, record: VersionedRecord): void;
   /** A store decides to remove a record. */
@@ -35,32 +37,35 @@ const NOTHING = new Uint8Array();
 /** `undefined` if a test has damaged the record. */
 function undamaged(record: Uint8Array): VersionedRecord | undefined {
   try {
-    return decodeRecord(record);
+    return decodedRecord(record);
   } catch (error) {
     if (error instanceof MalformedBytes) return undefined;
     throw error;
   }
 }
 
-/** A store that reports its writes to a watcher. An oracle cannot learn enough from answers to clients. */
-export function watchedStore(store: Store, member: Member, watcher: StoreWatcher): Store {
+/** Makes a store report its writes to a watcher. An oracle cannot learn enough from answers to clients. */
+export function watchStore(store: Store, member: Member, watcher: StoreWatcher): void {
+  const isFollowed = ({ key }: { readonly key: RecordKey }): boolean => watcher.follows?.(key) ?? true;
   store.onCommit(({ rows }) => {
-    for (const { key, record } of rows)
-      if (!isRegisterBytes(record)) watcher.onDurable?.(member, key, decodeRecord(record));
+    for (const { key, record } of rows.filter(isFollowed))
+      if (!isRegisterBytes(record)) watcher.onDurable?.(member, key, decodedRecord(record));
   });
-  const update = async <Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result> => {
+  const update = store.update.bind(store);
+  store.update = async <Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result> => {
     let registers: RecordWrite[] = [];
     const removed = new Map<RecordKey, VersionedRecord>();
     const removedRegisters = new Map<RecordKey, RegisterState>();
     const following = watcher.onUpdate?.(member, keys);
-    const result = await store.update(keys, (view) => {
+    const result = await update(keys, (view) => {
       following?.onView(view);
       const decision = decide(view);
       for (const write of decision.writes) following?.onWrite(view, write);
-      registers = decision.writes.filter(({ record }) => record !== null && isRegisterBytes(record));
+      const writes = decision.writes.filter(isFollowed);
+      registers = writes.filter(({ record }) => record !== null && isRegisterBytes(record));
       removed.clear();
       removedRegisters.clear();
-      for (const { key, record } of decision.writes) {
+      for (const { key, record } of writes) {
         const held = view.record(keys.indexOf(key));
         if (record === null && watcher.hasMovedAway?.(member, key, held)) continue;
         if (isRegisterBytes(record ?? held ?? NOTHING)) {
@@ -68,7 +73,7 @@ export function watchedStore(store: Store, member: Member, watcher: StoreWatcher
           continue;
         }
         const before = held && undamaged(held);
-        if (record) watcher.onDecision?.(member, key, before, decodeRecord(record));
+        if (record) watcher.onDecision?.(member, key, before, decodedRecord(record));
         else if (before) {
           watcher.onRemoval?.(member, key, before);
           removed.set(key, before);
@@ -84,21 +89,4 @@ export function watchedStore(store: Store, member: Member, watcher: StoreWatcher
       if (record) watcher.onRegisterDurable?.(member, key, decodeRegister(record));
     return result;
   };
-  return new Proxy(store, {
-    get(target, name) {
-      if (name === 'update') return update;
-      const value: unknown = Reflect.get(target, name, target);
-      return typeof value === 'function' ? value.bind(target) : value;
-    },
-  });
 }
-
-/** For runs that judge only what clients and backups get. */
-export const UNWATCHED: StoreWatcher = {
-  onDecision: () => undefined,
-  onDurable: () => undefined,
-  onRemoval: () => undefined,
-  onRemoved: () => undefined,
-  onRegisterDurable: () => undefined,
-  onRegisterRemoved: () => undefined,
-};

@@ -1,10 +1,11 @@
 import { guardedService } from '@meridian/server/node/access/guarded-service';
 import { GROUPS } from '@meridian/server/resp/commands/table';
 import { describe, expect, it } from 'vitest';
-import { runSeed } from './run.ts';
-import { COMPANY_SEEDS } from './seeds.ts';
+import { replayCommand } from '../kinds.ts';
+import { runSeed } from '../runner/run.ts';
 
-const SEEDS = [1, 2, 3, 6].map((seed) => COMPANY_SEEDS + seed);
+const KIND = 'mixed+usual-faults+long-splits';
+const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
 
 /** Why this run does not make a call of the service, or any call of one of its parts. */
 const CALLS_LEFT_OUT: Readonly<Record<string, string>> = {
@@ -49,20 +50,23 @@ function commandsOfRedis(): readonly (readonly [group: string, command: string])
 describe('a simulated cluster in which every operation meets all others', () => {
   const runs = new Map<number, ReturnType<typeof runSeed>>();
   const runOf = (seed: number) => {
-    const run = runs.get(seed) ?? runSeed(seed);
+    const run = runs.get(seed) ?? runSeed(seed, KIND.split('+'));
     runs.set(seed, run);
     return run;
   };
 
   it.each(SEEDS)('shows what the oracle says in seed %i', async (seed) => {
-    const { failure, acknowledged } = await runOf(seed);
-    expect(failure && `${failure.message}\n  again: make sim SEED=${seed}`).toBeUndefined();
-    expect(acknowledged).toBeGreaterThan(200);
+    const { failure, counts } = await runOf(seed);
+    expect(failure && `${failure.message}\n  again: ${replayCommand(KIND, seed)}`).toBeUndefined();
+    expect(counts.acknowledged).toBeGreaterThan(80);
   });
 
   it('judges most keys to the end', async () => {
     let sum = 0;
-    for (const seed of SEEDS) sum += (await runOf(seed)).judgedShare;
+    for (const seed of SEEDS) {
+      const { keys = 0, keysJudged = 0 } = (await runOf(seed)).counts;
+      sum += keysJudged / keys;
+    }
     expect(sum / SEEDS.length).toBeGreaterThan(0.7);
   });
 
@@ -71,7 +75,9 @@ describe('a simulated cluster in which every operation meets all others', () => 
     ['Redis command', commandsOfRedis(), COMMANDS_LEFT_OUT],
   ])('makes every %s that has no reason to be left out', async (_what, offered, leftOut) => {
     const made = new Set<string>();
-    for (const seed of SEEDS) for (const name of (await runOf(seed)).made) made.add(name);
+    for (const seed of SEEDS)
+      for (const name of Object.keys((await runOf(seed)).counts))
+        if (name.startsWith('made ')) made.add(name.slice('made '.length));
     const missing = offered.filter(([group, name]) => !made.has(name) && !(group in leftOut) && !(name in leftOut));
     expect(missing, 'Add these to the operations in test/simulation/company, or give a reason here.').toEqual([]);
     const needless = Object.keys(leftOut).filter((name) => made.has(name) || !offered.flat().includes(name));

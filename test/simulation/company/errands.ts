@@ -30,7 +30,7 @@ export async function checkLedger(
   if (!(member.disk instanceof SimulatedDisk) || !isWhole(member) || !judge.holdersOf(history).includes(member))
     return undefined;
   const held = await member.process?.store.get(history.key);
-  if (!held || member.process?.node.figures().layout.phase !== 'stable') return undefined;
+  if (!held || member.process?.node.layoutProgress.phase !== 'stable') return undefined;
   const [vector, nowMs] = [decodeVector(held), front.nowMs];
   let items: readonly LedgerItem[] = [];
   const reply = await front.send({ ...route, level: 'eventual' }, async ({ service, options }) => {

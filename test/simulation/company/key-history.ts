@@ -69,17 +69,11 @@ export class KeyHistory {
   }
 
   broken(invariant: number, detail: string): InvariantBroken {
-    return new KeyBroken(invariant, `${this.namespace.name}/${this.name} ${detail}`, this.#story.slice(-STORY_LINES));
-  }
-}
-
-/** A broken invariant with the story of its key. */
-export class KeyBroken extends InvariantBroken {
-  readonly story: readonly string[];
-
-  constructor(invariant: number, detail: string, story: readonly string[]) {
-    super(invariant, detail);
-    this.story = story;
+    return new InvariantBroken(
+      invariant,
+      `${this.namespace.name}/${this.name} ${detail}`,
+      this.#story.slice(-STORY_LINES),
+    );
   }
 }
 

@@ -1,3 +1,4 @@
+import type { SeededRandom } from '../seeded-random.ts';
 import type { SimulatedNamespace } from '../targets.ts';
 
 export interface CompanyNamespace extends SimulatedNamespace {
@@ -7,21 +8,28 @@ export interface CompanyNamespace extends SimulatedNamespace {
 
 const EVERYWHERE = { placement: 'all', conflict: 'siblings', mode: 'eventual' } as const;
 /** The third region has no replica, so its nodes forward. */
-const TWO_REGIONS = { 'us-east': 1, 'eu-central': 1 };
+const twoRegions = () => ({ 'us-east': 1, 'eu-central': 1 });
 
-/** Each has one client, which sends one request at a time. */
-export const NAMESPACES: readonly CompanyNamespace[] = [
-  { ...EVERYWHERE, name: 'default' },
-  { ...EVERYWHERE, name: 'second' },
-  { ...EVERYWHERE, name: 'third' },
-  { ...EVERYWHERE, name: 'last', conflict: 'lww' },
-  { ...EVERYWHERE, name: 'pair', placement: TWO_REGIONS },
-  { ...EVERYWHERE, name: 'last-pair', conflict: 'lww', placement: TWO_REGIONS, defaultTtlSeconds: 4 },
-  { ...EVERYWHERE, name: 'brief', defaultTtlSeconds: 2 },
-  { ...EVERYWHERE, name: 'small', quotaBytes: 600 },
-  { ...EVERYWHERE, name: 'exact', mode: 'strong' },
-  { ...EVERYWHERE, name: 'duo', mode: 'strong', placement: TWO_REGIONS, defaultTtlSeconds: 4 },
+const EVENTUAL: readonly CompanyNamespace[] = [
+  { ...EVERYWHERE, name: 'mixed' },
+  { ...EVERYWHERE, name: 'mixed-too' },
+  { ...EVERYWHERE, name: 'mixed-last', conflict: 'lww' },
+  { ...EVERYWHERE, name: 'mixed-brief', defaultTtlSeconds: 2 },
+  { ...EVERYWHERE, name: 'mixed-small', quotaBytes: 600 },
 ];
+const FORWARDED: readonly CompanyNamespace[] = [
+  { ...EVERYWHERE, name: 'mixed-pair', placement: twoRegions() },
+  { ...EVERYWHERE, name: 'mixed-last-pair', conflict: 'lww', placement: twoRegions(), defaultTtlSeconds: 4 },
+];
+const STRONG: readonly CompanyNamespace[] = [
+  { ...EVERYWHERE, name: 'mixed-exact', mode: 'strong' },
+  { ...EVERYWHERE, name: 'mixed-duo', mode: 'strong', placement: twoRegions(), defaultTtlSeconds: 4 },
+];
+
+/** The namespaces of one run. Each has one client, which sends one request at a time. */
+export function someNamespaces(random: SeededRandom): readonly CompanyNamespace[] {
+  return [...random.shuffled(EVENTUAL).slice(0, 2), random.pick(FORWARDED), random.pick(STRONG)];
+}
 
 export function defaultTtlMsOf({ defaultTtlSeconds = Number.POSITIVE_INFINITY }: CompanyNamespace): number {
   return defaultTtlSeconds * 1_000;

@@ -1,8 +1,9 @@
+import { InvariantBroken } from '../invariant-broken.ts';
 import type { Member } from '../member.ts';
 import { EPOCH_MS } from '../virtual-time.ts';
 import type { Verdict } from './eventual-judge.ts';
 import { type Front, type Route, UNKNOWN } from './front.ts';
-import { describeShown, KeyBroken, SHOWN } from './key-history.ts';
+import { describeShown, SHOWN } from './key-history.ts';
 import { type CompanyNamespace, defaultTtlMsOf } from './namespaces.ts';
 import { describeReply, isFailure, matches, type Operation, type Reply, replyOf } from './operation.ts';
 import { Draft } from './oracle/draft.ts';
@@ -109,8 +110,8 @@ export class StrongJudge {
     return isFailure(reply) ? undefined : { value, fromMs, toMs: this.#front.nowMs };
   }
 
-  #broken(detail: string): KeyBroken {
-    return new KeyBroken(
+  #broken(detail: string): InvariantBroken {
+    return new InvariantBroken(
       SHOWN,
       `the strong namespace ${this.#namespace.name} ${detail}`,
       this.#story.slice(-STORY_LINES),

@@ -2,5 +2,5 @@ import { describe } from 'vitest';
 import { itKeepsItsInvariants } from '../seeds.testing.ts';
 
 describe('a simulated cluster under faults', () => {
-  itKeepsItsInvariants(111, 220);
+  itKeepsItsInvariants('cluster', 251, 500);
 });

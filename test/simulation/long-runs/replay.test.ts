@@ -1,10 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { COMPANY_SEEDS } from '../company/seeds.ts';
-import { runSeed } from '../run.ts';
+import { runSeed } from '../runner/run.ts';
 
 describe('a simulated run', () => {
   it('is the same, event for event, each time that its seed runs', async () => {
-    for (const seed of [1, 3, 5, 7, 42, COMPANY_SEEDS + 2]) {
+    for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) {
       const first = await runSeed(seed);
       const second = await runSeed(seed);
       expect(second.hash).toBe(first.hash);

@@ -2,5 +2,5 @@ import { describe } from 'vitest';
 import { itKeepsItsInvariants } from '../seeds.testing.ts';
 
 describe('a simulated cluster under faults', () => {
-  itKeepsItsInvariants(2, 110);
+  itKeepsItsInvariants('cluster', 11, 250);
 });

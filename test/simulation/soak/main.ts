@@ -1,9 +1,13 @@
 import { spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
 import { availableParallelism, constants } from 'node:os';
 import { kindCalled, positiveNumber, readOptions, wholeNumber } from '../arguments.ts';
-import { KINDS, replayCommand } from '../kinds.ts';
+import { CLUSTER, replayCommand } from '../kinds.ts';
 import { type Failure, Soak } from './soak.ts';
 
+/** The other kinds have only a fixed number of cases. */
+const KINDS = [CLUSTER, 'laws', 'leases', 'backups', 'backup-months', 'restores'];
+const SEED_MAX = 1_000_000;
 const { isTTY } = process.stderr;
 /** A terminal has one line that changes. A log gets a new line each time. */
 const PROGRESS_MS = isTTY ? 1_000 : 60_000;
@@ -12,7 +16,7 @@ const CLEAR_LINE = isTTY ? '\r\u001b[K' : '';
 const values = readOptions({
   minutes: { type: 'string', default: '10' },
   jobs: { type: 'string', default: String(availableParallelism()) },
-  kind: { type: 'string', default: Object.keys(KINDS).join() },
+  kind: { type: 'string', default: KINDS.join() },
   limit: { type: 'string', default: '300' },
   json: { type: 'boolean', default: false },
   help: { type: 'boolean', default: false },
@@ -23,11 +27,11 @@ if (values.help) {
 
   npm run soak -- --minutes 30      for how long it begins new seeds (default: 10)
   npm run soak -- --jobs 1          how many run at once (default: one for each processor)
-  npm run soak -- --kind a,b        only these kinds
+  npm run soak -- --kind a,b        these kinds, such as laws or watch+lost-disks
   npm run soak -- --limit 600       after how many seconds a seed counts as hanging (default: 300)
   npm run soak -- --json            the result as JSON
 
-The kinds: ${Object.keys(KINDS).join(', ')}.`);
+By default it runs ${KINDS.join(', ')}. \`npm run sim -- --help\` lists all kinds.`);
   process.exit(0);
 }
 
@@ -43,6 +47,7 @@ const soak: Soak = new Soak(kinds, {
   seedLimitMs: 1000 * positiveNumber('limit', values.limit),
   // Even the shortest soak tries each kind once.
   goesOn: () => minutesSoFar() < minutes || soak.tallies.some(({ running, ended }) => running + ended === 0),
+  drawSeed: () => randomInt(1, SEED_MAX),
   onFailure,
 });
 

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
+import type { Kind } from '../kinds.ts';
 
 /** Several times what the largest run needs. A run that leaks then ends its thread, and not the whole soak. */
 const HEAP_MB_MAX = 2_048;
@@ -12,7 +13,7 @@ export class SeedThread {
    * Returns how the seed failed, or `undefined` if it passed. To throw, to run out of memory and to take longer than `limitMs` are
    * failures too. The next seed then gets a new thread.
    */
-  async run(module: string, seed: number, limitMs: number): Promise<string | undefined> {
+  async run(kind: Kind, seed: number, limitMs: number): Promise<string | undefined> {
     this.#worker ??= new Worker(new URL('thread-main.ts', import.meta.url), {
       execArgv: [],
       resourceLimits: { maxOldGenerationSizeMb: HEAP_MB_MAX },
@@ -20,7 +21,7 @@ export class SeedThread {
     const late = new AbortController();
     const timer = setTimeout(() => late.abort(), limitMs);
     try {
-      this.#worker.postMessage([module, seed]);
+      this.#worker.postMessage([kind, seed]);
       const [failure] = await once(this.#worker, 'message', { signal: late.signal });
       return failure;
     } catch (error) {

@@ -1,32 +1,17 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { COMPANY_SEEDS } from '../company/seeds.ts';
-import { importRunSeed, KINDS, SIMULATOR } from '../kinds.ts';
-import { LAYOUT_SEEDS } from '../layout-mutations.ts';
-import { MOVE_SEEDS } from '../namespace-moves.ts';
-import { LEASE_SEEDS } from '../run.ts';
-import { EVENTUAL_STEP_SEEDS } from '../steps/seeds.ts';
-import { STRONG_STEP_SEEDS, TRANSACTION_SEEDS } from '../transactions/seeds.ts';
-import { WATCH_SEEDS } from '../watch/seeds.ts';
+import { importRunSeed, OTHER_KINDS } from '../kinds.ts';
 import { SeedThread } from './seed-thread.ts';
 import { type Failure, Soak } from './soak.ts';
 import { SEEDS } from './troubled-runs.testing.ts';
 
-const TROUBLED = 'test/simulation/soak/troubled-runs.testing.ts';
+const TROUBLED = { module: 'test/simulation/soak/troubled-runs.testing.ts' };
 const NEVER_MS = 600_000;
 
 describe('the kinds of seeds', () => {
-  it('have every range of the simulator', () => {
-    const ranges = Object.values(KINDS).filter(({ module }) => module === SIMULATOR);
-    expect(ranges.map(({ first }) => first - 1)).toEqual([
-      ...[0, LEASE_SEEDS, LAYOUT_SEEDS, MOVE_SEEDS, COMPANY_SEEDS, WATCH_SEEDS],
-      ...[TRANSACTION_SEEDS, STRONG_STEP_SEEDS, EVENTUAL_STEP_SEEDS],
-    ]);
-  });
-
   it('can all be run', async () => {
-    for (const { module } of Object.values(KINDS)) expect(await importRunSeed(module), module).toBeTypeOf('function');
+    for (const module of Object.values(OTHER_KINDS)) expect(await importRunSeed(module), module).toBeTypeOf('function');
   });
 });
 
@@ -49,23 +34,22 @@ describe('a thread for seeds', () => {
 
 describe('a soak', () => {
   it('draws seeds of every kind, and goes on after a failure', async () => {
-    const kinds = {
-      good: { module: TROUBLED, first: SEEDS.passes, last: SEEDS.passes },
-      bad: { module: TROUBLED, first: SEEDS.fails, last: SEEDS.failsWithText },
-    };
+    const kinds = { one: TROUBLED, other: TROUBLED };
+    const seeds = [SEEDS.fails, SEEDS.passes, SEEDS.failsWithText, SEEDS.passes];
     const failures: Failure[] = [];
     const soak = new Soak(kinds, {
       threads: 2,
       seedLimitMs: NEVER_MS,
-      goesOn: () => new Set(failures.map(({ seed }) => seed)).size < 2,
+      goesOn: () => seeds.length > 0,
+      drawSeed: () => seeds.shift()!,
       onFailure: (failure) => failures.push(failure),
     });
     await soak.run();
-    const [good, bad] = soak.tallies;
-    expect(good?.ended).toBeGreaterThan(0);
-    expect([good?.failed, bad?.ended, bad?.failed]).toEqual([0, failures.length, failures.length]);
-    expect(failures).toContainEqual({ kind: 'bad', seed: SEEDS.fails, message: 'a write is lost' });
-    expect(failures).toContainEqual({ kind: 'bad', seed: SEEDS.failsWithText, message: 'a read is old' });
+    const sum = (count: 'ended' | 'failed') => soak.tallies.reduce((all, tally) => all + tally[count], 0);
+    expect(soak.tallies.every(({ ended }) => ended > 0)).toBe(true);
+    expect([sum('ended'), sum('failed')]).toEqual([4, 2]);
+    expect(failures).toContainEqual({ kind: 'one', seed: SEEDS.fails, message: 'a write is lost' });
+    expect(failures).toContainEqual(expect.objectContaining({ seed: SEEDS.failsWithText, message: 'a read is old' }));
   });
 
   const soakWith = (...options: readonly string[]) =>
@@ -84,7 +68,7 @@ describe('a soak', () => {
   it.each([
     ['--minutes=soon', '--minutes takes a number above 0, not "soon".'],
     ['--jobs=1.5', '--jobs takes a whole number above 0, not "1.5".'],
-    ['--kind=leases,lease', 'There is no kind called "lease".'],
+    ['--kind=leases,lease', 'There is no workload, fault or setting called "lease".'],
   ])('refuses %s', (option, reason) => {
     expect(soakWith(option)).toMatchObject({ status: 2, stderr: expect.stringContaining(reason) });
   });

@@ -1,6 +1,10 @@
-import { randomInt } from 'node:crypto';
-import type { Kind } from '../kinds.ts';
+import { CLUSTER, type Kind } from '../kinds.ts';
 import { SeedThread } from './seed-thread.ts';
+
+/** The simulator has most workloads and faults, so it gets this many times the time of another kind. */
+const CLUSTER_WEIGHT = 8;
+/** The time of a seed is known only when it ends. Until then it counts with this, so that not all threads choose its kind too. */
+const USUAL_SEED_MS = 3_000;
 
 export interface Failure {
   readonly kind: string;
@@ -23,10 +27,11 @@ export interface SoakOptions {
   readonly seedLimitMs: number;
   /** Asked before each seed. */
   readonly goesOn: () => boolean;
+  readonly drawSeed: () => number;
   readonly onFailure: (failure: Failure) => void;
 }
 
-/** Runs random seeds. Each kind gets about the same time, so that slow kinds do not crowd out the others. */
+/** Runs random seeds. Each kind gets its share of the time, so that slow kinds do not crowd out the others. */
 export class Soak {
   readonly tallies: readonly Tally[];
   readonly #options: SoakOptions;
@@ -49,15 +54,14 @@ export class Soak {
   }
 
   async #runInThread(): Promise<void> {
-    const { seedLimitMs, goesOn, onFailure } = this.#options;
+    const { seedLimitMs, goesOn, drawSeed, onFailure } = this.#options;
     const thread = new SeedThread();
     while (goesOn()) {
-      const tally = this.tallies.reduce((next, other) => (isDueBefore(other, next) ? other : next));
-      const { module, first, last } = tally.kind;
-      const seed = randomInt(first, last + 1);
+      const tally = this.tallies.reduce((next, other) => (usedBy(other) < usedBy(next) ? other : next));
+      const seed = drawSeed();
       const startedAtMs = performance.now();
       tally.running += 1;
-      const message = await thread.run(module, seed, seedLimitMs);
+      const message = await thread.run(tally.kind, seed, seedLimitMs);
       tally.running -= 1;
       tally.ended += 1;
       tally.spentMs += performance.now() - startedAtMs;
@@ -69,7 +73,6 @@ export class Soak {
   }
 }
 
-/** The time of a seed is known only when it ends. Until then, other threads must not all choose its kind too. */
-function isDueBefore(one: Tally, other: Tally): boolean {
-  return (one.running - other.running || one.spentMs - other.spentMs) < 0;
+function usedBy({ name, spentMs, running }: Tally): number {
+  return (spentMs + running * USUAL_SEED_MS) / (name === CLUSTER ? CLUSTER_WEIGHT : 1);
 }

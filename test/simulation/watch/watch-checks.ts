@@ -1,24 +1,16 @@
 import { descends } from '@meridian/core/causality/version-vector';
 import { isReceiptKey } from '@meridian/core/coordination/transactions/receipts';
-import {
-  compareKeys,
-  NO_SEQUENCE,
-  namespaceIdOf,
-  plainKeyOf,
-  type RecordKey,
-  recordKey,
-  type StoreId,
-} from '@meridian/core/ids';
+import { compareKeys, NO_SEQUENCE, plainKeyOf, type RecordKey, recordKey, type StoreId } from '@meridian/core/ids';
 import { isPlainRecord } from '@meridian/core/shown/key-parts';
 import { isShown } from '@meridian/core/shown/whole-values';
 import type { Place } from '@meridian/core/watch/place';
 import type { Position } from '@meridian/core/watch/position';
 import { isInScope, type Scope } from '@meridian/core/watch/scope';
 import { isRegisterBytes } from '@meridian/core/wire/register-codec';
-import { decodeStored, unseenFromMs } from '@meridian/core/wire/stored-record';
 import { unpack } from '@meridian/server/adapters/compression/codings';
 import type { SeenValue } from '@meridian/server/node/service/key-values';
 import type { KeyEvent } from '@meridian/server/node/service/watch';
+import { decodedRow, unseenFrom } from '../decoded.ts';
 import { isWhole, type Member } from '../member.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 import { EPOCH_MS } from '../virtual-time.ts';
@@ -36,15 +28,16 @@ export function checkCursor(cluster: SimulatedCluster, position: Position, scope
     return member ? [{ member, place }] : [];
   });
   // After a change of the layout, a store can have rows of which it is not the source.
-  const hasChanged = cluster.alive.some(({ process }) => process!.node.figures().layout.epoch > 0);
+  const hasChanged = cluster.alive.some(({ process }) => process!.node.layoutProgress.epoch > 0);
   if (sources.length < position.places.size || (hasChanged && sources.length > 1)) return;
+  const prefix = recordKey(position.namespace, '');
   for (const { member, place } of sources) {
     const isAlone = (key: RecordKey) =>
       sources.every((other) => other.member === member || !other.member.disk.durableRecord(key));
     for (const [key, bytes, sequence] of member.disk.durableRows()) {
       if (
         sequence > place.sequence ||
-        namespaceIdOf(key) !== position.namespace ||
+        !key.startsWith(prefix) ||
         !isInScope(plainKeyOf(key), scope) ||
         isReceiptKey(key)
       )
@@ -80,24 +73,24 @@ function whatIsMissed(
   bytes: Uint8Array,
   copy: Held,
 ) {
-  const record = decodeStored(bytes);
+  const record = decodedRow(bytes);
   if (!record || (place.walkFrom !== null && compareKeys(key, place.walkFrom) >= 0)) return undefined;
   const version = isRegisterBytes(bytes) ? vectorOfVersion(record.siblings[0]!.dot.sequence) : record.vector;
   const held = copy.unnamed?.has(key) ? undefined : copy.plain.get(key);
   // Without the version of a deleted key, the client could not know an older value that comes after a move.
   if (!held && !copy.hasMovedSinceReset) return 'the row';
-  if ((unseenFromMs(bytes) ?? Infinity) < place.timeMs)
+  if (unseenFrom(bytes) < place.timeMs)
     return held?.type === 'put' && descends(version, versionOf(held)) ? 'the end' : undefined;
   const nowMs = cluster.hasHadWrongClock ? Number.MAX_SAFE_INTEGER : EPOCH_MS + cluster.time.nowMs + CLOCK_AHEAD_MS;
-  const isLasting = isShown(record, { nowMs, isLww, unpack });
-  return isLasting && !(held && descends(versionOf(held), version)) ? 'a change' : undefined;
+  if (held && descends(versionOf(held), version)) return undefined;
+  return isShown(record, { nowMs, isLww, unpack }) ? 'a change' : undefined;
 }
 
 /** A value that a watcher is shown was flagged as chosen on a disk. */
 export function checkChosen(cluster: SimulatedCluster, { namespace }: Position, { key, version }: KeyEvent): void {
   const rows = cluster.members.map(({ disk }) => disk.durableRecord(recordKey(namespace, key)));
   if (version === undefined || rows.includes(undefined) || !cluster.members.every(isWhole)) return;
-  if (rows.every((row) => (decodeStored(row!)?.siblings[0]?.dot.sequence ?? 0) < version))
+  if (rows.every((row) => (decodedRow(row!)?.siblings[0]?.dot.sequence ?? 0) < version))
     throw watchBroken(`version ${version} of ${key} was shown before it was known to be chosen`);
 }
 
@@ -115,8 +108,8 @@ export function differenceOf(
   // No event is promised if a wrong clock has let a value expire for a while.
   const nowMs = EPOCH_MS + cluster.time.nowMs;
   const mayHaveExpired = rows.some((row) => {
-    const record = decodeStored(row);
-    if (!record || (unseenFromMs(row) ?? Infinity) <= nowMs) return false;
+    const record = decodedRow(row);
+    if (!record || unseenFrom(row) <= nowMs) return false;
     const hasLifetime = !isPlainRecord(record) || record.siblings.some(({ expiresAtMs }) => expiresAtMs !== null);
     const isSameVersion = held && (held.version !== undefined || descends(versionOf(held), record.vector));
     return isSameVersion && hasLifetime && cluster.hasHadWrongClock;

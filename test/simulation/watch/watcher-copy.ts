@@ -7,6 +7,7 @@ import { readVector } from '@meridian/core/wire/vector-codec';
 import { eventText } from '@meridian/server/http/response/event-text';
 import type { KeyEvent, WatchEvent } from '@meridian/server/node/service/watch';
 import { payloadOf } from '../../../packages/client/src/session.ts';
+import { remembered } from '../decoded.ts';
 import { InvariantBroken } from '../invariant-broken.ts';
 
 /** The number of the invariant in docs/internals/testing.md. */
@@ -21,9 +22,10 @@ export function vectorOfVersion(version: number): VersionVector {
   return new Map([['version' as StoreId, version as Sequence]]);
 }
 
-export function versionOf({ version, context }: Pick<KeyEvent, 'version' | 'context'>): VersionVector {
-  return version === undefined ? readVector(new ByteReader(payloadOf(context))) : vectorOfVersion(version);
-}
+export const versionOf = remembered(
+  ({ version, context }: Pick<KeyEvent, 'version' | 'context'>): VersionVector =>
+    version === undefined ? readVector(new ByteReader(payloadOf(context))) : vectorOfVersion(version),
+);
 
 function isOlder(one: KeyEvent, other: KeyEvent): boolean {
   return descends(versionOf(other), versionOf(one)) && !descends(versionOf(one), versionOf(other));

@@ -36,6 +36,14 @@ export class Watchers {
       .reduce((sum, [name, count]) => sum + (kind.test(name) ? count : 0), 0);
   }
 
+  counts(): Readonly<Record<string, number>> {
+    return {
+      events: this.count(/^(?:put|delete)$/),
+      moves: this.count(/^moved$/),
+      resets: this.count(/^reset: (?!start)/),
+    };
+  }
+
   /** Once the replicas agree, each watcher must come to what a read shows. Ends the watchers. */
   async finish(): Promise<void> {
     const { time } = this.#cluster;

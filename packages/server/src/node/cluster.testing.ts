@@ -1,3 +1,4 @@
+import { deepStrictEqual } from 'node:assert';
 import type { NodeName, RegionName, StoreName } from '@meridian/core/ids';
 import type { Layout, LayoutRegion } from '@meridian/core/placement/layout';
 import type { Message } from '@meridian/core/wire/messages';
@@ -155,6 +156,8 @@ export async function onCluster(
   prepare: (cluster: TestCluster) => void = () => undefined,
 ): Promise<void> {
   const cluster = new TestCluster(regions);
+  const brokenInvariants: string[] = [];
+  cluster.simulated.onBrokenInvariant = (line) => brokenInvariants.push(line);
   prepare(cluster);
   let isDone = false;
   const played = cluster
@@ -166,6 +169,8 @@ export async function onCluster(
   // Awaited below; a failure before that is no unhandled one.
   played.catch(() => undefined);
   await cluster.time.run(() => isDone);
+  // A node only logs such an error, and may recover from it.
+  deepStrictEqual(brokenInvariants, []);
   await played;
 }
 

@@ -135,6 +135,15 @@ export class MeridianNode {
     return this.#parts.context.placement.layout.regions.map(({ name }) => name);
   }
 
+  /** Whether the store has all its data. A new one gets it from the other replicas first. */
+  get isFilled(): boolean {
+    return this.#parts.context.filling.isFilled();
+  }
+
+  get layoutProgress(): ReturnType<NodeParts['layoutChanges']['progress']> {
+    return this.#parts.layoutChanges.progress();
+  }
+
   /** Figures for monitoring and for the simulator. */
   figures() {
     const { context, sender, receiver, service, writeProbe } = this.#parts;
@@ -159,8 +168,8 @@ export class MeridianNode {
       namespacesWithoutBackup: this.#parts.backups.uncovered(),
       version: this.#options.version,
       ofStore: () => service.status.storeFigures(),
-      isFilled: context.filling.isFilled(),
-      layout: this.#parts.layoutChanges.progress(),
+      isFilled: this.isFilled,
+      layout: this.layoutProgress,
       namespaces: service.status.namespaces(),
       quotas: context.quotas.usage(),
       leases: context.catalog

@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { MutatedProcess } from '../../../../../test/simulation/mutated-process.ts';
+import { MutatedProcess } from '../../../../../test/simulation/mutations/mutated-process.ts';
 import { everyRead } from './every-read.testing.ts';
 
 describe('an answer from the first replies to a read', () => {

@@ -90,19 +90,20 @@ describe('a chosen value below the floor, beside a later proposal', () => {
   const merged = (local: RegisterState | undefined, incoming: RegisterState) => {
     const stored = local && encodeRegister(local);
     const bytes = mergeRegister(KEY, stored, encodeRegister(incoming), false, (_key, held) => held, floor, false);
-    return bytes ? decodeRegister(bytes) : local;
+    const { accepted, committed, missed } = decodeRegister(bytes ?? stored!);
+    return { accepted: accepted?.ballot, committed: committed?.ballot, missed };
   };
 
   it('is not shown, whichever row has that proposal', () => {
-    expect(merged(state(ballot(7), later), state(ballot(3), old, old))).toEqual(state(ballot(7), later));
-    expect(merged(undefined, state(ballot(7), later, old))).toEqual(state(ballot(7), later));
+    expect(merged(state(ballot(7), later), state(ballot(3), old, old))).toEqual({ accepted: later.ballot });
+    expect(merged(undefined, state(ballot(7), later, old))).toEqual({ accepted: later.ballot });
   });
 
   it('is noted as missed if the proposal is refused', () => {
-    expect(merged(state(ballot(8)), state(ballot(7), later, old))).toEqual({ ...state(ballot(8)), missed: old.ballot });
+    expect(merged(state(ballot(8)), state(ballot(7), later, old))).toEqual({ missed: old.ballot });
   });
 
   it('is taken by a store that has accepted it', () => {
-    expect(merged(state(ballot(3), old), state(ballot(7), later, old))?.committed).toEqual(old);
+    expect(merged(state(ballot(3), old), state(ballot(7), later, old)).committed).toEqual(old.ballot);
   });
 });

@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { MutatedProcess } from '../../../../../test/simulation/mutated-process.ts';
+import { MutatedProcess } from '../../../../../test/simulation/mutations/mutated-process.ts';
 import type { Rule } from './model-acceptor.testing.ts';
 import { type RunOptions, seedWithFault } from './register-run.testing.ts';
 // The same properties, with ten times as many cases.

@@ -1,0 +1,207 @@
+import { type Mutation, seeds } from './mutation.ts';
+
+/** Bugs in copying stores to a backup, and in restoring them. */
+export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'removal-overtakes-copy': {
+    rule: 'a deleted record stays in its store until the backup has it, so that the store is not copied afresh',
+    edits: [
+      {
+        file: 'packages/server/src/node/removal/removal.ts',
+        find: 'old.filter(({ sequence }) => sequence <= upTo)',
+        replacement: 'old.filter(() => upTo >= 0)',
+      },
+    ],
+    foundBy: seeds('backups'),
+  },
+  'copy-continues-after-removal': {
+    rule: 'a store is copied afresh if it has removed deletions that the backup lacks',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/copy-store.ts',
+        find: ' && !hasRemovedSince(last, context)',
+        replacement: '',
+      },
+    ],
+    foundBy: seeds('backups'),
+  },
+  'copy-continues-in-another-layout': {
+    rule: 'a store is copied afresh after a change of the layout',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/copy-store.ts',
+        find: '(epoch === last.epoch || isChanging)',
+        replacement: '(epoch >= 0 || isChanging)',
+      },
+    ],
+    foundBy: seeds('backups'),
+  },
+  'copy-misses-removal': {
+    rule: 'if a removal did not wait for a copy, this starts afresh',
+    edits: [
+      {
+        file: 'packages/server/src/node/removal/removal.ts',
+        find: 'old.filter(({ sequence }) => sequence <= upTo)',
+        replacement: 'old.filter(() => upTo >= 0)',
+      },
+      {
+        file: 'packages/server/src/node/backup/copy-store.ts',
+        find: 'if (removedUpTo(context) > Math.max(covered, removedBefore)',
+        replacement: 'if (covered < 0',
+      },
+    ],
+    foundBy: seeds('backups'),
+  },
+  'copy-builds-on-nothing': {
+    rule: 'a store is copied afresh if the target was emptied',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/copy-store.ts',
+        find: '(await target.has(segmentName(last)))',
+        replacement: 'target !== undefined',
+      },
+      {
+        file: 'packages/server/src/node/backup/copy-store.ts',
+        find: 'if (!isWhole) return',
+        replacement: 'if (!isWhole && !target) return',
+      },
+    ],
+    foundBy: seeds('backups'),
+  },
+  'copy-by-key-misses-changes': {
+    rule: 'what is written during a copy by key is read by sequence afterwards',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/pages-to-copy.ts',
+        find: '  for (;;) {',
+        replacement: "  if (after === 'all') upTo = store.sequence;\n  for (;;) {",
+      },
+    ],
+    foundBy: seeds('backups'),
+  },
+  'segments-overtake': {
+    rule: 'a segment is written once the backup has the one before',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/copy-store.ts',
+        find: 'await writing;\n    ensureGoingOn();',
+        replacement: 'ensureGoingOn();',
+      },
+    ],
+    foundBy: seeds('backups'),
+  },
+  'pack-is-not-confirmed': {
+    rule: 'segments go only once their pack is in the target',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/tidy-backup.ts',
+        find: 'if (await writePack(target, run))',
+        replacement: 'if (await writePack(target, run).catch(() => true))',
+      },
+    ],
+    foundBy: seeds('backups'),
+  },
+  'restore-stops-at-damage': {
+    rule: 'a restore goes on past a damaged object',
+    edits: [
+      {
+        file: 'packages/server/src/backup/merged-rows.ts',
+        find: 'if (!found) merged.brokenStores.add(storeNameOf(segment.store));',
+        replacement: 'if (!found) break;',
+      },
+    ],
+    foundBy: seeds('backups', 80),
+  },
+  'copy-ends-too-early': {
+    rule: 'a copy has what the store held when it was asked for, even if it was under way',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/backups.ts',
+        find: 'before.isAskedAgain = true',
+        replacement: 'before.isAskedAgain = false',
+      },
+    ],
+    foundBy: seeds('backups'),
+  },
+  'restore-forgets-idempotency-keys': {
+    rule: 'a restored key remembers the requests that its value includes',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/restored-requests.ts',
+        find: '[...kept, ...added]',
+        replacement: '[...kept, ...added.slice(0, 0)]',
+      },
+    ],
+    foundBy: seeds('restores'),
+  },
+  'restore-counts-twice': {
+    rule: 'a restored sum is written only where its increments have arrived',
+    edits: [
+      {
+        file: 'packages/server/src/node/requests/restore.ts',
+        find: '(isLive ? includes : undefined)',
+        replacement: '(isLive ? undefined : includes)',
+      },
+    ],
+    foundBy: seeds('restores'),
+  },
+  'restored-keys-count-from-one': {
+    rule: 'keys that are restored into a namespace that was created anew get higher versions than they had',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/restored-requests.ts',
+        find: 'Math.max(past.version, versionByClock(wallMs))',
+        replacement: 'past.version',
+      },
+    ],
+    foundBy: seeds('restores'),
+  },
+  'restore-swaps-winner': {
+    rule: 'the winner among concurrent values stays the winner',
+    edits: [{ file: 'packages/server/src/node/requests/restore.ts', find: 'alive.toReversed()', replacement: 'alive' }],
+    foundBy: seeds('backup-months'),
+  },
+  'restored-versions-begin-anew': {
+    rule: 'a restored namespace gives out higher versions than the one before',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/change.ts',
+        find: 'floor), versionBase)',
+        replacement: 'floor), 0 * versionBase)',
+      },
+    ],
+    foundBy: seeds('backup-months'),
+  },
+  'undo-lowers-versions': {
+    rule: 'a namespace that is put back gives out higher versions than the one that it replaces',
+    edits: [
+      {
+        file: 'packages/core/src/definitions/namespace-changes.ts',
+        find: 'drop.generation === definition.generation',
+        replacement: '!drop.isFilling',
+      },
+    ],
+    foundBy: seeds('backup-months'),
+  },
+  'copy-from-the-future-never-ends': {
+    rule: 'a store is copied afresh each week, also after a clock was ahead',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/copy-store.ts',
+        find: '> COPY_AGAIN_MS);',
+        replacement: '> Number.POSITIVE_INFINITY);',
+      },
+    ],
+    foundBy: seeds('backup-months'),
+  },
+  'wrong-clock-prunes': {
+    rule: 'only a node that knows the time of the cluster removes old objects',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/tidy-backup.ts',
+        find: 'clusterClock.isAgreed ?',
+        replacement: 'clusterClock ?',
+      },
+    ],
+    foundBy: seeds('backup-months'),
+  },
+};

@@ -1,0 +1,242 @@
+import { type Mutation, scenario, seeds } from './mutation.ts';
+
+/** Bugs in consensus. */
+export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'answer-before-sync': {
+    rule: 'a replica stores a promise or an acceptance before it answers',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/durable-acceptor.ts',
+        find: "if (question.kind === 'query' || changed.has(key))",
+        replacement: "if (question.kind === 'query' || keys.includes(key))",
+      },
+      {
+        file: 'packages/server/src/node/registers/durable-acceptor.ts',
+        find: 'return this.#decide(key, question);',
+        replacement:
+          'void this.#decide(key, question).catch(nothing);\n    const { localStore, store } = this.#context;\n    return Promise.resolve(localStore.readBytes(key)).then(\n      (bytes) => this.#step({ record: () => bytes, note: (name) => store.note(name) }, key, 0, question).reply,\n    );',
+      },
+    ],
+    foundBy: seeds('registers+hot-key+usual-faults+plain'),
+  },
+  'promise-not-stored': {
+    rule: 'a replica stores a promise before it answers',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/durable-acceptor.ts',
+        find: 'if (changed) writes.push',
+        replacement: "if (changed && question.kind === 'accept') writes.push",
+      },
+    ],
+    foundBy: seeds('registers+hot-key+usual-faults+plain'),
+  },
+  'ballot-check-skipped': {
+    rule: 'a replica accepts nothing below the ballot that it has promised',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/acceptor.ts',
+        find: 'if (!isRepeat && compareBallots(ballot, state.promised) < 0) return unchanged(state, refusal(ballot, state));',
+        replacement: '',
+      },
+    ],
+    foundBy: seeds('registers+hot-key+usual-faults+plain'),
+  },
+  'ballot-kept-after-doubt': {
+    rule: 'a proposer uses a cached ballot once',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/registers.ts',
+        find: 'const entry = this.#cache.take(key);',
+        replacement: 'const entry = this.#cache.take(key);\n    if (entry) this.#cache.put(key, entry);',
+      },
+    ],
+    foundBy: seeds('registers+hot-key+usual-faults+plain'),
+  },
+  'ballot-reused': {
+    rule: 'a proposer uses other ballots after a restart',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/proposing/proposer-identity.ts',
+        find: 'random.id(LIFE_LENGTH)',
+        replacement: "'the-same'",
+      },
+      {
+        file: 'packages/server/src/node/registers/proposing/replica-set.ts',
+        find: 'this.#identity.rounds.above(aboveRound)',
+        replacement: 'aboveRound + 1',
+      },
+    ],
+    foundBy: seeds('registers+hot-key+usual-faults+plain'),
+  },
+  'store-counted-twice': {
+    rule: 'a quorum consists of distinct stores',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/tally.ts',
+        find: 'return withAnswer(tally, at, reply);',
+        replacement:
+          'const { answers, ...after } = withAnswer(tally, at, reply);\n  return { ...after, answers: [...answers, reply] };',
+      },
+      {
+        file: 'packages/server/src/node/registers/proposing/rounds.ts',
+        find: 'return count >= this.#repliesNeeded',
+        replacement: 'return 2 * count >= this.#repliesNeeded',
+      },
+    ],
+    foundBy: seeds('registers+hot-key+usual-faults+plain'),
+  },
+  'unchosen-returned': {
+    rule: 'a read returns only what a majority has accepted',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/register-read.ts',
+        find: 'let best: Proposal | undefined;',
+        replacement: 'let best = highestAccepted(holdings);',
+      },
+    ],
+    foundBy: seeds('registers+hot-key+usual-faults+plain'),
+  },
+  'absence-unsettled': {
+    rule: 'a register is absent only where a majority has accepted nothing',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/register-read.ts',
+        find: 'isQuorum(queries, hasNothing)',
+        replacement: 'repliesOf(queries).some(hasNothing)',
+      },
+    ],
+    foundBy: scenario('registers', 'readAtReplicaThatMissedFirstWrite'),
+  },
+  'relaxed-read-of-accepted': {
+    rule: 'a relaxed read returns only what is known to be chosen',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/relaxed-reads.ts',
+        find: 'return committed;',
+        replacement: 'return accepted;',
+      },
+    ],
+    foundBy: seeds('registers+hot-key+usual-faults+plain'),
+  },
+  'failed-condition-unsettled': {
+    rule: 'a condition fails only because of a value that is chosen',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/proposal-rounds.ts',
+        find: 'decided.value === stored && isSettled',
+        replacement: 'decided.value === stored && (isSettled || changes.length > 0)',
+      },
+    ],
+    foundBy: seeds('registers+hot-key+usual-faults+plain'),
+  },
+  'retry-applied-again': {
+    rule: 'a change that is tried again is applied once',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/proposal-rounds.ts',
+        find: 'if (made) return { verdicts: made.verdicts.map(repeated), value };',
+        replacement: '',
+      },
+      {
+        file: 'packages/core/src/coordination/paxos/change.ts',
+        find: 'if (before && current) return { verdict: repeatedVerdict(before, current), value: current };',
+        replacement:
+          'if (before && current) {\n    const { version, writer, timeMs, body, contentType, expiresAtMs, session } = current;\n    const requests = current.requests.filter((applied) => applied !== before);\n    current = { version, writer, timeMs, body, contentType, expiresAtMs, session, requests };\n  }',
+      },
+    ],
+    foundBy: seeds('registers+hot-key+usual-faults+plain'),
+  },
+  'doubt-told-as-failure': {
+    rule: 'a change is reported as failed only where nothing can have happened',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/proposing/operation-failure.ts',
+        find: 'if (isDoubtful) return',
+        replacement: 'if (isDoubtful && isRead) return',
+      },
+    ],
+    foundBy: seeds('registers+hot-key+usual-faults+plain'),
+  },
+  'recovered-by-ballot-check': {
+    rule: 'a store that was replaced takes over all that the lost one may have accepted',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/merge-register.ts',
+        find: 'isFill ? recover : replay',
+        replacement: 'replay',
+      },
+    ],
+    foundBy: scenario('lost-disk', 'witnessFillsNewDiskLast'),
+  },
+  'answers-before-filled': {
+    rule: 'a store that is being filled answers no quorum',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/durable-acceptor.ts',
+        find: 'if (!this.#context.filling.isFilled())',
+        replacement: 'if (this.#context.localStore.failure)',
+      },
+    ],
+    foundBy: scenario('registers', 'emptyDiskMeetsOutdatedReplica'),
+  },
+  'register-removed-by-majority': {
+    rule: 'a deleted register is removed only once all replicas agree, not only a majority',
+    edits: [
+      {
+        file: 'packages/server/src/node/removal/register-removal.ts',
+        find: 'tombstone.ballot === undefined || agreed.has(tombstone)',
+        replacement: 'tombstone.ballot === undefined || agreed.size >= 0',
+      },
+    ],
+    foundBy: scenario('registers', 'registerDeletedWhileReplicaIsAway'),
+  },
+  'floor-forgotten': {
+    rule: 'a store promises for removed registers what it had promised for them',
+    edits: [
+      {
+        file: 'packages/server/src/node/store/register-floors.ts',
+        find: 'round > before.round || version > before.version',
+        replacement: 'round < 0',
+      },
+    ],
+    foundBy: seeds('registers+hot-key+usual-faults+plain'),
+  },
+  'missed-register-forgotten': {
+    rule: 'a register that was not merged is read again',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/floor.ts',
+        find: 'return { ...state, missed: committed.ballot };',
+        replacement: 'return undefined;',
+      },
+    ],
+    foundBy: scenario('registers', 'missedWriteArrivesAfterRemovalOfAnotherKey'),
+  },
+  'former-registers-stay': {
+    rule: 'a store that was away removes registers that the others have removed',
+    edits: [
+      {
+        file: 'packages/server/src/node/removal/removed-elsewhere.ts',
+        find: 'floorOfNamespace(store, id).round > 0',
+        replacement: 'floorOfNamespace(store, id).round < 0',
+      },
+    ],
+    foundBy: scenario('retirement', 'retiredStoreRejoinsWithDeletedRegister'),
+  },
+  'retired-register-read': {
+    rule: 'no register is read from a retired store, because it may have been deleted since',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/registers.ts',
+        find: 'isOfCatalog || !catalog.layout.isRetired(id)',
+        replacement: 'isOfCatalog || id !== undefined',
+      },
+      {
+        file: 'packages/server/src/node/registers/durable-acceptor.ts',
+        find: 'return layout.hasRetired &&',
+        replacement: 'return !layout &&',
+      },
+    ],
+    foundBy: scenario('retirement', 'onlyRetiredStoreAnswersRead'),
+  },
+};

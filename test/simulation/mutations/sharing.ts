@@ -1,0 +1,82 @@
+import { type Mutation, scenario, seeds } from './mutation.ts';
+
+/** Bugs in what requests share: calls, the claims of streams, batches, and decoded records. */
+export const SHARING_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'any-claim-confirms': {
+    rule: 'a claim confirms only the writes up to it',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/awaited-claims.ts',
+        find: 'write.sequence > claim',
+        replacement: 'claim < 0',
+      },
+    ],
+    foundBy: seeds('eventual+usual-faults+plain'),
+  },
+  'one-claim-is-enough': {
+    rule: 'a write waits for the claims of a whole quorum',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/awaited-claims.ts',
+        find: 'confirmed.push(peer) === write.needed',
+        replacement: 'confirmed.push(peer) === 1',
+      },
+    ],
+    foundBy: scenario('quorums', 'quorumWriteReachesTwoOfFive'),
+  },
+  'late-claim-confirms': {
+    rule: 'a write that the streams have not confirmed in time is sent by calls',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/awaited-claims.ts',
+        find: '() => finish(waiter, undefined));',
+        replacement: '() => finish(waiter, peers));',
+      },
+    ],
+    foundBy: seeds('eventual+usual-faults+plain'),
+  },
+  'batch-forgets-held-rows': {
+    rule: 'a batch has all rows that were held for it',
+    edits: [
+      {
+        file: 'packages/server/src/node/replication/sender.ts',
+        find: '    for (const row of wanted) follower.held.push(row);',
+        replacement: '    if (wanted.length > 0) follower.held = [...wanted];',
+      },
+    ],
+    foundBy: seeds('eventual+usual-faults+plain'),
+  },
+  'signed-read-is-not-compared': {
+    rule: 'the signed context of a read is used again only for the same versions',
+    edits: [
+      {
+        file: 'packages/server/src/node/requests/tokens.ts',
+        find: 'known && sameVector(known.vector, vector)',
+        replacement: 'known',
+      },
+    ],
+    foundBy: seeds('eventual+usual-faults+plain'),
+  },
+  'second-reply-is-not-decoded': {
+    rule: 'a quorum read merges replies that differ',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/quorum-reads.ts',
+        find: 'sameBytes(first.bytes, bytes) ?',
+        replacement: 'sameBytes(bytes, bytes) ?',
+      },
+    ],
+    foundBy: seeds('eventual+usual-faults+plain'),
+  },
+  'shared-answers-are-mixed-up': {
+    rule: 'each question of a shared call gets its own answer',
+    edits: [
+      {
+        file: 'packages/server/src/node/cluster/shared-calls.ts',
+        find: 'resolve(results[at] ??',
+        replacement: 'resolve(results[at - at] ??',
+      },
+    ],
+    foundBy: seeds('eventual+usual-faults+plain'),
+  },
+};

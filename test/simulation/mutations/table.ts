@@ -1,0 +1,28 @@
+import { BACKUP_MUTATIONS } from './backups.ts';
+import { COUNTER_MUTATIONS } from './counters.ts';
+import { LAW_MUTATIONS } from './laws.ts';
+import { LAYOUT_MUTATIONS } from './layout.ts';
+import { LEASE_MUTATIONS } from './leases.ts';
+import { MIXED_MUTATIONS } from './mixed.ts';
+import type { Mutation } from './mutation.ts';
+import { REGISTER_MUTATIONS } from './registers.ts';
+import { REPLICATION_MUTATIONS } from './replication.ts';
+import { SHARING_MUTATIONS } from './sharing.ts';
+import { STEP_MUTATIONS } from './steps.ts';
+import { TRANSACTION_MUTATIONS } from './transactions.ts';
+import { WATCH_MUTATIONS } from './watch.ts';
+
+export const MUTATIONS: Readonly<Record<string, Mutation>> = {
+  ...BACKUP_MUTATIONS,
+  ...SHARING_MUTATIONS,
+  ...MIXED_MUTATIONS,
+  ...LAW_MUTATIONS,
+  ...WATCH_MUTATIONS,
+  ...TRANSACTION_MUTATIONS,
+  ...STEP_MUTATIONS,
+  ...COUNTER_MUTATIONS,
+  ...LEASE_MUTATIONS,
+  ...LAYOUT_MUTATIONS,
+  ...REGISTER_MUTATIONS,
+  ...REPLICATION_MUTATIONS,
+};

@@ -1,0 +1,325 @@
+import { type Mutation, scenario, seeds } from './mutation.ts';
+
+/** Bugs in transactions. The numbers are those of the rules in docs/internals/transactions.md. */
+export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'no-intent-on-read-keys': {
+    rule: '2: keys that are only read get intents too',
+    edits: [
+      {
+        file: 'packages/server/src/node/transactions/coordinator.ts',
+        find: 'return errands.propose(one,',
+        replacement: 'return (written.size > 0 && !next) || errands.propose(one,',
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'first-intent-commits': {
+    rule: '2: an attempt is committed only once all its intents are chosen',
+    edits: [
+      {
+        file: 'packages/server/src/node/transactions/coordinator.ts',
+        find: '!areChosen.includes(false) ||',
+        replacement: 'areChosen[0] ||',
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'write-passes-intent': {
+    rule: '3: no change passes an intent',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/proposal-rounds.ts',
+        find: 'if (intent && changes.length > 0)',
+        replacement: 'if (false)',
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'no-fence': {
+    rule: '4: a key without a trace is fenced before its attempt is dropped',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/intents/errands.ts',
+        find: 'if (read.ballot && compareBallots(read.ballot, ballot) >= 0) return',
+        replacement: 'return',
+      },
+    ],
+    foundBy: scenario('transactions', 'incrementOvertakesHalfOfTransfer'),
+  },
+  'accepted-counts-as-chosen': {
+    rule: '4: only a chosen intent counts',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/intents/errands.ts',
+        find: 'const read = await this.#chosen(',
+        replacement:
+          "const bytes = await this.#context.localStore.readBytes(call.key);\n const here = bytes && (await import('@meridian/core/wire/register-codec')).decodeRegister(bytes).accepted;\n if (here?.value?.traces?.intent && compareBallots(here.ballot, ballot) >= 0) return here.value;\n const read = await this.#chosen(",
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'no-note': {
+    rule: '5: a resolved intent leaves a note',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/transactions/traces.ts',
+        find: 'notes: [...notes, intent.attempt]',
+        replacement: 'notes',
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'write-drops-notes': {
+    rule: '5: a single write carries notes along',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/change.ts',
+        find: 'traces: current?.traces',
+        replacement: 'traces: undefined',
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'read-ignores-intent': {
+    rule: '6: a read asks whether an intent has committed',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/intents/traced-reads.ts',
+        find: 'if (!first || !intent) return first;',
+        replacement: 'if (first !== undefined) return first;',
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'read-shows-intent': {
+    rule: '6: a read shows only an intent that has committed',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/intents/traced-reads.ts',
+        find: 'if (isCommitted(fates.of(id))) return true;',
+        replacement: 'if (id) return true;',
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'no-second-look': {
+    rule: '6: a read that finds no trace elsewhere reads its key again',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/intents/traced-reads.ts',
+        find: '? first : await this.stored(call)',
+        replacement: '? first : first',
+      },
+    ],
+    foundBy: scenario('transaction-leftovers', 'slowReadOfTheOtherKey'),
+  },
+  'one-collect': {
+    rule: '7: a snapshot collects twice',
+    edits: [
+      {
+        file: 'packages/server/src/node/transactions/snapshots.ts',
+        find: 'if (values.every(isUnchanged))',
+        replacement: 'if (values)',
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'refusal-unconfirmed': {
+    rule: '7: a refusal needs a snapshot',
+    edits: [
+      {
+        file: 'packages/server/src/node/transactions/coordinator.ts',
+        find: 'const snapshot = await this.#parts.snapshots.take(keys, group);',
+        replacement: 'const snapshot = before;',
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'refused-means-aborted': {
+    rule: '8: a refused intent may still commit',
+    edits: [
+      {
+        file: 'packages/server/src/node/transactions/coordinator.ts',
+        find: 'if (written.size === 0) return false;',
+        replacement: 'if (written) return false;',
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'no-trace-means-aborted': {
+    rule: '8: an attempt without traces may be committed and forgotten',
+    edits: [
+      {
+        file: 'packages/server/src/node/transactions/coordinator.ts',
+        find: 'if (witness === undefined) return false;',
+        replacement: 'if (!isSingle) return false;',
+      },
+    ],
+    foundBy: scenario('transaction-leftovers', 'forgottenCommit'),
+  },
+  'no-receipt': {
+    rule: '9: a transaction with a receipt is not applied again',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/transactions/evaluate.ts',
+        find: 'if (earlier) return earlier;',
+        replacement: '',
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'blank-forgets-floor': {
+    rule: '10: an intent on a key without a row stands above the floor',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/reservation.ts',
+        find: 'blank(versionBefore(null, floor))',
+        replacement: 'blank(0)',
+      },
+    ],
+    foundBy: scenario('transaction-leftovers', 'createdAfterRemoval'),
+  },
+  'listing-ignores-intent': {
+    rule: 'a listing reads a key that has an intent',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/listing-proof.ts',
+        find: 'if (value?.traces?.intent?.next) return undefined;',
+        replacement: '',
+      },
+    ],
+    foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
+  },
+  'intent-sent-again': {
+    rule: '1: each intent is sent once',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/intents/errands.ts',
+        find: 'if (!outcome || ',
+        replacement:
+          'if (!outcome && value.traces?.intent) {\n      const again = await this.reserve({ ...call, key }, 0);\n      const now = again.reservation.proposal?.value;\n      if (now?.version === value.version && !now.traces?.intent) return this.propose(again, value, call);\n    }\n    if (!outcome || ',
+      },
+    ],
+    foundBy: scenario('transaction-races', 'intentAfterTheDecision'),
+  },
+  'fence-only-promises': {
+    rule: '4: a fence is accepted, and not only promised',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/intents/errands.ts',
+        find: "replicas.attempt(aboveRound), 'fence')",
+        replacement: "replicas.attempt(aboveRound), 'tidy')",
+      },
+    ],
+    foundBy: scenario('transaction-races', 'intentAtOneReplica'),
+  },
+  'note-dropped-early': {
+    rule: '5: a note stays until no key has the intent',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/transactions/traces.ts',
+        find: "fateOf(id) !== 'resolved'",
+        replacement: "fateOf(id) !== 'resolved' && id === intent?.attempt.id",
+      },
+    ],
+    foundBy: scenario('transaction-races', 'writeBesideAnOpenIntent'),
+  },
+  'stale-cache-says-resolved': {
+    rule: '5: a cached value does not prove that a key has no intent',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/intents/errands.ts',
+        find: 'if (cached && value && value !== stored',
+        replacement: 'if (cached && value === stored) return value;\n if (cached && value && value !== stored',
+      },
+    ],
+    foundBy: scenario('transaction-races', 'tidyingWithAnOldCache'),
+  },
+  'first-collect-unchosen': {
+    rule: '7: the first collect takes only chosen values',
+    edits: [
+      {
+        file: 'packages/server/src/node/registers/intents/traced-reads.ts',
+        find: 'state.committed?.value',
+        replacement: 'state.accepted?.value',
+      },
+    ],
+    foundBy: scenario('transaction-races', 'snapshotBesideAnUnchosenValue'),
+  },
+  'floor-ignored': {
+    rule: '7: a key without a row counts only if nothing was removed meanwhile',
+    edits: [
+      {
+        file: 'packages/server/src/node/transactions/snapshots.ts',
+        find: 'hasRemovedNothing(peeks[at], later[at])',
+        replacement: '!earlier[at]',
+      },
+    ],
+    foundBy: scenario('transaction-races', 'snapshotAcrossARemoval'),
+  },
+  'removal-ignores-traces': {
+    rule: '10: no row with a trace is removed',
+    edits: [
+      {
+        file: 'packages/core/src/coordination/paxos/removal.ts',
+        find: ' && !hasTraces(accepted.value)',
+        replacement: '',
+      },
+      {
+        file: 'packages/core/src/wire/register-codec.ts',
+        find: 'deadFromMs === 0 && hasTraces(',
+        replacement: 'false && hasTraces(',
+      },
+    ],
+    foundBy: scenario('transaction-races', 'tombstoneWithTheOnlyNote'),
+  },
+  'restore-ignores-intents': {
+    rule: '11: a restore applies an intent if all its keys have a trace',
+    edits: [
+      {
+        file: 'packages/server/src/backup/merged-rows.ts',
+        find: 'value: resolved(accepted.value)',
+        replacement: 'value: accepted.value',
+      },
+    ],
+    foundBy: scenario('transaction-backups', 'backupOfAnIntent'),
+  },
+  'no-hold': {
+    rule: '11: a held store accepts no value with a note',
+    edits: [
+      {
+        file: 'packages/server/src/node/store/backup-holds.ts',
+        find: 'if (!accepted?.value?.traces?.notes.length) return false;',
+        replacement: 'if (record) return false;',
+      },
+    ],
+    foundBy: scenario('transaction-backups', 'lateCopyOfOneStore'),
+  },
+  'release-after-own-copy': {
+    rule: '11: no store is released until all are copied',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/cuts.ts',
+        find: 'part.read.resolve(true);',
+        replacement: 'await release(this.#context.store, part.id);\n part.read.resolve(true);',
+      },
+      {
+        file: 'packages/server/src/node/backup/cuts.ts',
+        find: 'const hasLasted = await release(this.#context.store, id);',
+        replacement: 'const hasLasted = true;',
+      },
+    ],
+    foundBy: scenario('transaction-backups', 'lateCopyOfOneStore'),
+  },
+  'removal-during-hold': {
+    rule: '11: a held store removes no register',
+    edits: [
+      {
+        file: 'packages/server/src/node/store/backup-holds.ts',
+        find: 'if (!record) return before !== undefined && isRegisterBytes(before);',
+        replacement: 'if (!record) return false;',
+      },
+    ],
+    foundBy: scenario('transaction-backups', 'removalBetweenCopies'),
+  },
+};

@@ -1,0 +1,86 @@
+// A run is made of named parts: workloads, faults and settings. These are the interfaces between the runner and its parts.
+
+import type { KeysInChange } from '../layout-quiet-keys.ts';
+import type { Member } from '../member.ts';
+import type { SeededRandom } from '../seeded-random.ts';
+import type { SimulatedCluster } from '../simulated-cluster.ts';
+import type { SimulatedNamespace } from '../targets.ts';
+import type { Trace } from '../trace.ts';
+
+/** What the runner gives to each workload and fault. */
+export interface Run {
+  readonly cluster: SimulatedCluster;
+  readonly trace: Trace;
+  /** Those that were created so far. Faults are created after all of them. */
+  readonly workloads: readonly Workload[];
+  /** Whether the run has no faults at all. */
+  readonly isCalm: boolean;
+  /** See `PartSpec.restMs`. */
+  readonly restMs: number;
+  /** Whether the run has this workload, fault or setting. */
+  readonly has: (name: string) => boolean;
+  /** Whether clients must begin no more requests. */
+  readonly isOver: () => boolean;
+  /** Adds a line to the story that is printed with a failure. */
+  readonly tell: (line: string) => void;
+  /** Ends the run with this error. Checks that run inside a node call it, because the node would catch what they throw. */
+  readonly fail: (error: unknown) => void;
+  /** A fault calls it before it destroys a disk. */
+  readonly onWipe: (member: Member) => void;
+}
+
+/** Clients, and the checks of what they see. The runner calls the functions in this order. */
+export interface Workload {
+  /** The runner creates them. No other workload writes there, so each can judge its keys alone. */
+  readonly namespaces: readonly SimulatedNamespace[];
+  /** Runs before the first fault. */
+  prepare?(): Promise<void>;
+  /** Sends requests until `Run.isOver`. */
+  work(): Promise<void>;
+  /** Checks the result, once all faults have ended and no store lags. It must not disturb the cluster. */
+  verify(): Promise<void>;
+  /** Stages faults of its own, after all workloads were verified. */
+  conclude?(): Promise<void>;
+  /** Runs after virtual time has stopped, so it may use real files. */
+  afterwards?(): Promise<void>;
+  /** What it has done. All count `acknowledged` writes and `reads`. */
+  counts(): Readonly<Record<string, number>>;
+  onWipe?(member: Member): void;
+  /** Makes requests at the moments that a change of the layout chooses. */
+  keysInChange?(random: SeededRandom): KeysInChange;
+}
+
+/** Something that goes wrong, or that an operator does, while the workloads run. */
+export interface Fault {
+  /** Goes on until `stop`. */
+  run(): Promise<void>;
+  /** Resolves once it has undone what it did, or has begun to complete it. */
+  stop(): void | Promise<void>;
+  /** Waits until what it had begun is complete. All faults are stopped by then. */
+  finish?(): Promise<void>;
+}
+
+/** With which other parts a part can be in one run. */
+export interface Rules {
+  /** These are added to the run. */
+  readonly needs?: readonly string[];
+  /** A workload names here what its checks cannot follow. */
+  readonly excludes?: readonly string[];
+  /** If this is given, the run can have no other workloads and faults. */
+  readonly onlyWith?: readonly string[];
+}
+
+export interface PartSpec extends Rules {
+  readonly about: string;
+  /** How likely a seed is to draw it. */
+  readonly share: number;
+  /** The faults of a run last about as long as the longest of these. */
+  readonly faultsMs?: number;
+  /** After every few faults, the cluster gets up to the longest of these without a new one. */
+  readonly restMs?: number;
+}
+
+/** Specs with the same `create` share one instance, which asks `Run.has` what to do. */
+export interface Spec<Part> extends PartSpec {
+  readonly create: (run: Run, random: SeededRandom) => Part;
+}

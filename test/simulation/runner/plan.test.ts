@@ -1,0 +1,35 @@
+import { describe, expect, it } from 'vitest';
+import { FAULTS } from '../faults/table.ts';
+import { SeededRandom } from '../seeded-random.ts';
+import { drawPlan, PARTS, refusalOf } from './plan.ts';
+
+const plans = (...names: readonly string[]) =>
+  Array.from({ length: 500 }, (_none, seed) => [...drawPlan(names, new SeededRandom(seed))]);
+
+describe('the plan of a run', () => {
+  it('has each part in some seed, and never two that exclude each other', () => {
+    const drawn = plans();
+    expect(new Set(drawn.flat())).toEqual(new Set(Object.keys(PARTS)));
+    expect(drawn.flatMap((plan) => refusalOf(plan) ?? [])).toEqual([]);
+  });
+
+  it('has the named workloads and faults with what they need, and no others', () => {
+    const drawn = plans('transactions', 'cache-faults', 'plain').map((plan) => plan.join('+'));
+    expect(new Set(drawn)).toEqual(new Set(['transactions+cache-faults+shared-store+wide-windows']));
+    expect(plans('calm').flatMap((plan) => plan.filter((name) => name in FAULTS))).toEqual([]);
+  });
+
+  it('is refused with the reason', () => {
+    expect(refusalOf(['mixed', 'upgrade'])).toBe('"mixed" and "upgrade" cannot be in one run.');
+    expect(refusalOf(['split'])).toBe('There is no workload, fault or setting called "split".');
+  });
+
+  it('has rules that name only parts', () => {
+    const named = Object.values(PARTS).flatMap(({ needs = [], excludes = [], onlyWith = [] }) => [
+      ...needs,
+      ...excludes,
+      ...onlyWith,
+    ]);
+    expect(named.filter((name) => !(name in PARTS))).toEqual([]);
+  });
+});

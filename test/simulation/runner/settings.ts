@@ -1,0 +1,46 @@
+import type { Layout } from '@meridian/core/placement/layout';
+import { layoutOf, type RegionPlan } from '../layouts.ts';
+import type { SeededRandom } from '../seeded-random.ts';
+import type { SimulatedCluster } from '../simulated-cluster.ts';
+import type { PartSpec, Run } from './parts.ts';
+
+/** How the cluster of a run differs from three regions with one node each. */
+export const SETTINGS: Readonly<Record<string, PartSpec>> = {
+  'two-stores': { about: 'a region has two stores, so requests also reach nodes that lack their key', share: 0.35 },
+  'many-stores': { about: 'a second region has two stores too', share: 0.1, needs: ['two-stores'] },
+  'shared-store': { about: 'the nodes of a region share a database', share: 0.25 },
+  'five-regions': { about: 'there are five regions', share: 0.12 },
+  'lease-reads': { about: 'regions read strong namespaces by lease', share: 0.3 },
+  'frequent-repair': { about: 'stores are compared all the time, which can also hide a loss', share: 0.1 },
+  'wide-windows': { about: 'streams send 16 rows at once instead of 4', share: 0.2 },
+  'skewed-clocks': { about: 'the clocks differ by up to a second, which counts as right', share: 0.8 },
+};
+
+/** Often, so that records are removed while there are faults. */
+const REMOVE_EVERY_MS = 250;
+const COMPARE_EVERY_MS = 5_000;
+export const WIDE_WINDOWS = { batchRowsMax: 16, batchBytesMax: 8_000, windowBytes: 32_000 };
+
+export function layoutWith(has: Run['has']): Layout {
+  const sharing = has('cache-faults') ? 3 : 2;
+  const further: readonly RegionPlan[] = [
+    ['sa-east', 1],
+    ['af-south', 1],
+  ];
+  return layoutOf([
+    ['us-east', has('two-stores') ? 2 : 1],
+    has('shared-store') ? ['eu-central', sharing, 'shared'] : ['eu-central', 1],
+    ['ap-northeast', has('many-stores') ? 2 : 1],
+    ...(has('five-regions') ? further : []),
+  ]);
+}
+
+export function configure(cluster: SimulatedCluster, has: Run['has'], random: SeededRandom): void {
+  cluster.removeEveryMs = REMOVE_EVERY_MS;
+  // Where replicas miss writes of registers, the others must want to remove tombstones before those writes come.
+  cluster.tombstonesKeptMs = has('missed-registers') ? 250 : random.pick([100, 1_000, 1_000]);
+  if (has('frequent-repair')) cluster.compareEveryMs = COMPARE_EVERY_MS;
+  if (has('wide-windows')) cluster.streamLimits = WIDE_WINDOWS;
+  if (has('skewed-clocks'))
+    for (const member of cluster.members) member.clockOffsetMs = Math.round(random.between(-450, 450));
+}

@@ -1,0 +1,43 @@
+import { deepStrictEqual } from 'node:assert';
+import { REGISTER } from '@meridian/core/wire/calls';
+import { CHANGES, REQUEST } from '@meridian/core/wire/messages';
+import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
+
+const [LOST, WITNESS, RIVAL] = ['us-1', 'eu-1', 'ap-1'];
+const LOCKS = { in: 'locks', level: 'strong' } as const;
+
+/**
+ * A value is chosen by a disk that is then lost, and by a witness that never learns so. The third
+ * replica has promised a higher ballot, and fills the new disk first. The witness does so a little later.
+ */
+export async function witnessFillsNewDiskLast(): Promise<void> {
+  for (const laterMs of [1_000, 2_000, 3_000]) await fillFromRivalFirst(laterMs);
+}
+
+function fillFromRivalFirst(laterMs: number): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await cluster.node(LOST).service.namespaces.put(LOCKS.in, { mode: 'strong' }, optionsOf({ level: 'quorum' }));
+    await cluster.settle();
+
+    let isAnswered = false;
+    let mayWitnessFill = false;
+    cluster.passes = (from, to, message) => {
+      if (message[0] === CHANGES) return isAnswered && to === LOST && (from === RIVAL || mayWitnessFill);
+      const isConsensus = message[0] === REQUEST && message[4][0] === REGISTER;
+      return !isConsensus || (!isAnswered && from === LOST && to === WITNESS);
+    };
+    await cluster.put(LOST, 'key', 'chosen', LOCKS);
+    isAnswered = true;
+    cluster.wipe(LOST);
+    await codeOf(cluster.put(RIVAL, 'key', 'never accepted', LOCKS));
+
+    await cluster.start(LOST);
+    await cluster.time.sleep(laterMs);
+    mayWitnessFill = true;
+    while (!cluster.node(LOST).isFilled) await cluster.time.sleep(50);
+    cluster.crash(WITNESS);
+    cluster.passes = () => true;
+    await cluster.settle();
+    deepStrictEqual(await cluster.get(RIVAL, 'key', LOCKS), ['chosen']);
+  });
+}

@@ -1,0 +1,111 @@
+// Rule 11 of docs/internals/transactions.md: transactions meet a backup whose stores are copied at different moments.
+
+import { deepStrictEqual } from 'node:assert';
+import { hasTraces } from '@meridian/core/coordination/transactions/traces';
+import { CUT, type CutCall, TIDY, TOMBSTONES } from '@meridian/core/wire/calls';
+import { ANSWER, DECIDED, type Message, REQUEST } from '@meridian/core/wire/messages';
+import { restored } from '../../../packages/server/src/node/backup/cuts.testing.ts';
+import { optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
+import { isChosenNotice } from '../../../packages/server/src/node/registers/register-messages.testing.ts';
+import { put, transact } from '../../../packages/server/src/node/transactions/transactions.testing.ts';
+import { isAbout, isCall, onStage, type Stage } from '../transactions/stage.ts';
+
+/** The leader of cuts is the first node by name. */
+const LEADER = 'ap-1';
+/** How long a store's copy may be held up. The leader waits for it a little longer. */
+const LATE_MS = 1_000;
+
+function isStep(message: Message, step: CutCall[1]): boolean {
+  return message[0] === REQUEST && message[4][0] === CUT && message[4][1] === step;
+}
+
+/** Plays a scene that starts a backup. Returns `a` and `b` as a restore of the first cut shows them. */
+async function restoredAfter(play: (stage: Stage) => Promise<void>): Promise<readonly (number | undefined)[]> {
+  let played!: Stage;
+  await onStage(async (stage) => {
+    played = stage;
+    const { simulated } = stage.cluster;
+    await transact(stage.cluster, 'eu-1', [put(stage.a, 1), put(stage.b, 1)]);
+    await stage.cluster.settle();
+    await play(stage);
+    stage.lose(({ message }) => isStep(message, 'prepare'));
+    const ends = () => [...simulated.backups.objects.keys()].filter((name) => name.includes('-cut.'));
+    await stage.until('all stores are in the cut', () => ends().length === simulated.members.length);
+  });
+  const { balances, warnings } = await restored(played.cluster.simulated.backups);
+  if (warnings.length > 0) throw new Error(`the restore has not used the cut: ${warnings.join(', ')}`);
+  return [balances[played.a], balances[played.b]];
+}
+
+async function startBackup({ cluster }: Stage): Promise<void> {
+  await cluster.node(LEADER).service.backups.start({ target: 'file:///backups' }, optionsOf());
+}
+
+/** Returns when all stores are held, and all but the `late` ones have read their last page. The result lets the late ones go on. */
+async function untilCopiedExcept(stage: Stage, late: readonly string[], begin: () => unknown): Promise<() => void> {
+  const waiting = stage.holdUp(({ to, message }) => isStep(message, 'copy') && late.includes(to));
+  const copying = new Set<string>();
+  stage.observe(({ from, to, message }) => {
+    if (message[0] === REQUEST && isStep(message, 'copy')) copying.add(`${to} ${message[1]}`);
+    if (message[0] === ANSWER && to === LEADER) copying.delete(`${from} ${message[1]}`);
+  });
+  await begin();
+  await stage.until('the early stores are copied', () => waiting.count === late.length && copying.size === 0);
+  return waiting.end;
+}
+
+/** At the cut, `a` has its new value, and `b` has only the intent. */
+export async function backupOfAnIntent(): Promise<void> {
+  const values = await restoredAfter(async (stage) => {
+    const { cluster, a, b } = stage;
+    stage.lose(({ message }) => isCall(message, TIDY));
+    await transact(cluster, 'us-1', [put(a, 2), put(b, 2)]);
+    stage.lose(({ message }) => isAbout(message, b));
+    await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.traces?.notes.length);
+    await startBackup(stage);
+  });
+  deepStrictEqual(values, [2, 2]);
+}
+
+/** A transaction commits when all replicas of `b` are copied, but us-1 is not. If it can be resolved, a single write of `a` follows. */
+export async function lateCopyOfOneStore(): Promise<void> {
+  const values = await restoredAfter(async (stage) => {
+    const { cluster, a, b } = stage;
+    const notices = stage.lose(({ message }) => message[0] === DECIDED && message[2].length > 0);
+    const goOn = await untilCopiedExcept(stage, ['us-1'], () => startBackup(stage));
+    const writing = transact(cluster, 'eu-1', [put(a, 2), put(b, 2)]).then(async () => {
+      if (await stage.comesWithin(LATE_MS, () => notices.count > 0)) await stage.write('eu-1', a, 3);
+    });
+    await stage.comesWithin(LATE_MS, async () => (await stage.acceptedNumber('us-1', a)) === 3);
+    goOn();
+    await writing;
+  });
+  deepStrictEqual(values, [1, 1]);
+}
+
+/** ap-1 is copied while it lacks the deletion of `b`. Then it learns of it, and so agrees that the others remove `b` before their copies. */
+export async function removalBetweenCopies(): Promise<void> {
+  const values = await restoredAfter(async (stage) => {
+    const { cluster, a, b } = stage;
+    const cut = stage.holdUp(({ message }) => isStep(message, 'prepare'));
+    const asking = new Set<string>();
+    stage.observe(({ from, message }) => isStep(message, 'lead-now') && asking.add(from));
+    await startBackup(stage);
+    await stage.until('the first copies are done', () => asking.size === 3);
+    const missed = stage.holdUp(({ to, message }) => to === LEADER && (isAbout(message, b) || isChosenNotice(message)));
+    const questions = stage.holdUp(({ to, message }) => to === LEADER && isCall(message, TOMBSTONES));
+    const isRemovableAt = (node: string) => async () => {
+      const value = await stage.accepted(node, b);
+      return value?.body === null && !hasTraces(value);
+    };
+    await transact(cluster, 'eu-1', [put(a, 2), { key: b, action: { kind: 'delete' } }]);
+    await stage.until('b is a tombstone without traces', isRemovableAt('us-2'));
+    const goOn = await untilCopiedExcept(stage, ['us-2', 'eu-1'], cut.end);
+    missed.end();
+    await stage.until('ap-1 has the tombstone', isRemovableAt(LEADER));
+    questions.end();
+    await stage.comesWithin(LATE_MS, () => stage.isRemovedAt(['us-2', 'eu-1'], b));
+    goOn();
+  });
+  deepStrictEqual(values, [2, undefined]);
+}

@@ -1,0 +1,87 @@
+import type { Run, Spec, Workload } from '../runner/parts.ts';
+import type { SeededRandom } from '../seeded-random.ts';
+import { KeyValueWorkload } from './key-values.ts';
+import { MixedWorkload } from './mixed.ts';
+import { RaceWorkload } from './races.ts';
+import { StepWorkload } from './steps.ts';
+import { TransactionWorkload } from './transactions.ts';
+import { WatchAllWorkload, WatchWorkload } from './watch.ts';
+
+/** These share their namespaces, and an oracle that knows every write. It takes the clocks to be equal until one jumps. */
+const OF_KEY_VALUES = {
+  create: (run: Run, random: SeededRandom) => new KeyValueWorkload(run, random),
+  faultsMs: 16_000,
+  excludes: ['skewed-clocks'],
+};
+
+const OF_TRANSACTIONS = {
+  create: (run: Run, random: SeededRandom) => new TransactionWorkload(run, random),
+  faultsMs: 30_000,
+  restMs: 3_000,
+  needs: ['wide-windows'],
+  excludes: ['skewed-clocks'],
+};
+
+const OF_WATCH = {
+  create: (run: Run, random: SeededRandom) => new WatchWorkload(run, random),
+  faultsMs: 40_000,
+  restMs: 8_000,
+  needs: ['wide-windows'],
+};
+
+export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
+  eventual: {
+    ...OF_KEY_VALUES,
+    about: 'puts, deletes and updates of a few eventual keys, and bursts of many',
+    share: 0.12,
+  },
+  sessions: { ...OF_KEY_VALUES, about: 'sessions that move from node to node', share: 0.1 },
+  expiry: { ...OF_KEY_VALUES, about: 'keys that are deleted, expire, or are kept alive', share: 0.12 },
+  registers: { ...OF_KEY_VALUES, about: 'strong reads, writes and conditions', share: 0.15 },
+  'hot-key': { ...OF_KEY_VALUES, about: 'ten clients that use one key at level strong', share: 0.07 },
+  counters: { ...OF_KEY_VALUES, about: 'increments of a few counters', share: 0.05 },
+  races: {
+    about: 'several clients that update one key at once, in each way that the API offers',
+    create: (run, random) => new RaceWorkload(run, random),
+    share: 0.08,
+    faultsMs: 12_000,
+    restMs: 2_000,
+    needs: ['wide-windows'],
+  },
+  mixed: {
+    about: 'all calls of the service and all commands of Redis on the same keys',
+    create: (run, random) => new MixedWorkload(run, random),
+    share: 0.12,
+    faultsMs: 22_000,
+    restMs: 2_000,
+    needs: ['wide-windows'],
+    // Its oracle has to know when each value ends, and models only the rules of this release.
+    excludes: ['skewed-clocks', 'upgrade'],
+  },
+  transactions: { ...OF_TRANSACTIONS, about: 'transactions and single requests on the same keys', share: 0.1 },
+  'strong-steps': { ...OF_TRANSACTIONS, about: 'the same, with MULTI, WATCH and updates of several keys', share: 0.04 },
+  'eventual-steps': {
+    about: 'racing steps on several eventual keys, and pipelines in both modes',
+    create: (run, random) => new StepWorkload(run, random),
+    share: 0.06,
+    faultsMs: 6_000,
+    // A step needs all its keys in one store, and is acknowledged by that store alone.
+    excludes: [
+      ...['two-stores', 'layout-changes', 'namespace-moves', 'upgrade'],
+      ...['lost-disks', 'damaged-disks', 'retirements'],
+    ],
+  },
+  watch: { ...OF_WATCH, about: 'six watchers that move between nodes, and reads that wait', share: 0.1 },
+  'watch-cuts': {
+    ...OF_WATCH,
+    about: 'the same, while a store cannot record that its value was chosen',
+    share: 0.02,
+    onlyWith: [],
+    excludes: ['two-stores', 'shared-store', 'five-regions'],
+  },
+  'watch-all': {
+    about: 'two watchers of the namespaces of the other workloads',
+    create: (run, random) => new WatchAllWorkload(run, random),
+    share: 0.25,
+  },
+};
