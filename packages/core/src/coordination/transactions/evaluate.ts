@@ -2,6 +2,7 @@
 // outcome only once the attempt is committed or, if nothing is written, once the values are known to form a consistent snapshot.
 
 import { EMPTY_VECTOR } from '../../causality/version-vector.ts';
+import { invariant } from '../../invariant.ts';
 import { plainBytesOf } from '../../wire/packed-value.ts';
 import { decodeResults, encodeResults } from '../../wire/transaction-codec.ts';
 import { proposerStoreOf } from '../paxos/ballot.ts';
@@ -38,7 +39,11 @@ export interface Evaluated {
 /** Applies the transactions in order. Each is atomic, and sees the writes of the transactions before it. */
 export function evaluate(transactions: readonly Transaction[], before: Values, setting: Setting): Evaluated {
   const written = new Map<string, RegisterValue>();
-  const valueOfKey = (key: string) => written.get(key) ?? (before.get(key) as RegisterValue);
+  const valueOfKey = (key: string): RegisterValue => {
+    const value = written.get(key) ?? before.get(key);
+    invariant(value !== undefined, 'rule 2 of transactions: a transaction uses only the keys that were read for it');
+    return value;
+  };
   const outcomes = transactions.map((transaction) => {
     const receipt = isReadOnly(transaction) ? undefined : transaction.receipt;
     const earlier = receipt && earlierOutcome(valueOfKey(receipt.key), receipt);
@@ -112,6 +117,10 @@ function receiptAfter(
   results: readonly StepResult[],
   { proposer, wallMs }: Setting,
 ): RegisterValue {
+  invariant(
+    !before.requests.some(({ answer }) => answer),
+    'rule 9 of transactions: a transaction whose receipt exists is not applied again',
+  );
   const bytes = results.reduce((sum, { value }) => sum + (value?.body?.length ?? 0), 0);
   const kept =
     bytes <= RECEIPT_VALUE_BYTES_MAX

@@ -3,6 +3,7 @@
 
 import { EMPTY_VECTOR } from '../../causality/version-vector.ts';
 import type { StoreId } from '../../ids.ts';
+import { invariant } from '../../invariant.ts';
 import type { Ballot } from '../paxos/ballot.ts';
 import type { RegisterValue } from '../paxos/register.ts';
 import { isBlank, type Traces, type TransactionAttempt } from '../paxos/register.ts';
@@ -65,6 +66,10 @@ export function unlessBlank(value: RegisterValue | null): RegisterValue | null {
 /** Applies a committed intent: the intent's next value, if it has one, replaces the value, and the intent becomes a note. */
 export function resolved(value: RegisterValue): RegisterValue {
   const { intent, notes } = value.traces ?? NO_TRACES;
+  invariant(
+    !intent?.next || intent.next.version > value.version,
+    'rule 3 of transactions: a key does not change while it has an intent',
+  );
   return intent ? withTraces(intent.next ?? value, { intent: undefined, notes: [...notes, intent.attempt] }) : value;
 }
 

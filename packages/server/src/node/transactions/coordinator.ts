@@ -2,6 +2,7 @@ import { isRemembered, mayBeForgotten, ownRequestId } from '@meridian/core/coord
 import { NO_FLOOR } from '@meridian/core/coordination/paxos/floor';
 import type { RegisterValue, TransactionAttempt } from '@meridian/core/coordination/paxos/register';
 import { reservedValue, valueReadBy } from '@meridian/core/coordination/paxos/reservation';
+import { assertProposable } from '@meridian/core/coordination/transactions/attempt-invariants';
 import { evaluate, type Setting, type Values } from '@meridian/core/coordination/transactions/evaluate';
 import { RECEIPT_PREFIX } from '@meridian/core/coordination/transactions/receipts';
 import {
@@ -20,6 +21,7 @@ import {
   type TransactionOutcome,
 } from '@meridian/core/coordination/transactions/transaction';
 import { plainKeyOf, type RecordKey, recordKey } from '@meridian/core/ids';
+import { invariant } from '@meridian/core/invariant';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { Random } from '../../ports/random.ts';
 import type { NodeContext } from '../context.ts';
@@ -72,7 +74,10 @@ export class Coordinator {
     const reserving = (peeks: Peeks) => this.#readAndReserve(transaction, peeks, call);
     const values = await this.#parts.snapshots.take(keys, call, transaction.isForUpdate ? reserving : undefined);
     if (values === 'too-large') return { kind: values };
-    return values && evaluate([transaction], values, this.#setting(call, keys)).outcomes[0];
+    if (!values) return undefined;
+    const { outcomes, written } = evaluate([transaction], values, this.#setting(call, keys));
+    invariant(written.size === 0, 'rule 7 of transactions: a snapshot answers only a transaction that writes nothing');
+    return outcomes[0];
   }
 
   /**
@@ -288,6 +293,8 @@ export class Coordinator {
     call: NamespaceCall,
   ): Promise<boolean> {
     const { errands, hotKeys, traceTidying } = this.#parts;
+    const ballots = reserved.map(({ reservation }) => reservation.ballot);
+    assertProposable(attempt, ballots, before, written);
     const isSingle = reserved.length === 1;
     const proposing = reserved.map((one) => {
       const key = plainKeyOf(one.key);
@@ -312,6 +319,10 @@ export class Coordinator {
     const { errands, decisions, tracedReads } = this.#parts;
     const witness = [...written.keys()].find((key) => !key.startsWith(RECEIPT_PREFIX));
     if (written.size === 0) return false;
+    invariant(
+      witness === undefined || isRemembered(written.get(witness) ?? null, attempt.id),
+      'rule 8 of transactions: a written key remembers the request id of its attempt',
+    );
     const ofKey = callFor(call, witness ?? (attempt.keys[0] as string));
     const isSingle = attempt.keys.length === 1;
     // Coordinators that fence at the same time would preempt each other again. So wait for the meeting node to write first, after which

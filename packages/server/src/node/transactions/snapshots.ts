@@ -2,6 +2,7 @@ import type { RegisterValue } from '@meridian/core/coordination/paxos/register';
 import type { Values } from '@meridian/core/coordination/transactions/evaluate';
 import { blank, isCommitted, resolved } from '@meridian/core/coordination/transactions/traces';
 import { TRANSACTION_BYTES_MAX } from '@meridian/core/coordination/transactions/transaction';
+import { invariant } from '@meridian/core/invariant';
 import { plainBytesOf } from '@meridian/core/wire/packed-value';
 import type { Peeked } from '../registers/intents/traced-reads.ts';
 import { callFor, type IntentParts, type NamespaceCall } from './parts.ts';
@@ -92,5 +93,6 @@ function hasRemovedNothing(before: Peeked | undefined, after: Peeked | undefined
 }
 
 function valuesOf(keys: readonly string[], values: readonly (RegisterValue | null)[]): Values {
+  invariant(values.length === keys.length, 'rule 7 of transactions: a snapshot has collected every key');
   return new Map(keys.map((key, at) => [key, values[at] ?? blank(0)]));
 }

@@ -2,6 +2,7 @@ import { compareBallots } from '@meridian/core/coordination/paxos/ballot';
 import type { Proposal, RegisterValue, TransactionAttempt } from '@meridian/core/coordination/paxos/register';
 import { ballotOf, FATES, type Fate, hasIntent, hasTrace } from '@meridian/core/coordination/transactions/traces';
 import type { NamespaceId } from '@meridian/core/ids';
+import { BrokenInvariant } from '@meridian/core/invariant';
 import { TIDY, type TidyCall, tidyResult } from '@meridian/core/wire/calls';
 import type { NodeContext } from '../context.ts';
 import { Deadline } from '../deadline.ts';
@@ -63,7 +64,8 @@ export class TraceTidying {
       await this.#pause(FORGET_AFTER_MS);
       await this.#tidyAll(namespace, attempt, 'resolved');
     } catch (error) {
-      this.#context.log.debug({ reason: (error as Error).message }, 'the traces of a transaction stay for now');
+      const level = error instanceof BrokenInvariant ? 'error' : 'debug';
+      this.#context.log[level]({ reason: (error as Error).message }, 'the traces of a transaction stay for now');
     } finally {
       this.#running.delete(id);
     }

@@ -6,6 +6,7 @@ import { isAbsent, type Proposal, type RegisterValue } from '@meridian/core/coor
 import { reservationFrom, reservedValue } from '@meridian/core/coordination/paxos/reservation';
 import { tidied } from '@meridian/core/coordination/transactions/traces';
 import type { RecordKey } from '@meridian/core/ids';
+import { invariant } from '@meridian/core/invariant';
 import type { NodeContext } from '../../context.ts';
 import { floorOf } from '../../store/register-floors.ts';
 import type { BallotCache } from '../proposing/ballot-cache.ts';
@@ -46,6 +47,8 @@ interface Chosen {
 export class Errands {
   readonly #context: NodeContext;
   readonly #proposing: Proposing;
+  /** The reservations that were proposed with, or returned to the cache. */
+  readonly #spent = new WeakSet<Reservation>();
 
   constructor(context: NodeContext, proposing: Proposing) {
     this.#context = context;
@@ -97,9 +100,16 @@ export class Errands {
 
   /** Returns an unused reservation to the cache, so that the next change of the key can use its ballot. */
   putBack({ key, replicas, reservation }: Reserved): void {
+    this.#spend(reservation);
     const { ballot, proposal, members, floor, isSettled } = reservation;
     if (isSettled && this.replicasOf(key) === replicas)
       this.#proposing.cache.put(key, { ballot, proposal, members, floor });
+  }
+
+  /** Two proposals under one ballot could have two values chosen, or bring back an intent that was dropped. */
+  #spend(reservation: Reservation): void {
+    invariant(!this.#spent.has(reservation), 'rule 1 of transactions: a reserved ballot is used only once');
+    this.#spent.add(reservation);
   }
 
   /**
@@ -111,6 +121,7 @@ export class Errands {
     value: RegisterValue,
     call: Omit<OperationCall, 'key'>,
   ): Promise<boolean> {
+    this.#spend(reservation);
     const first = startReserved(replicas.proposer, replicas.attempt(reservation.ballot.round), reservation, value);
     const outcome = await this.#proposing.runOnce(replicas, { ...call, key }, first).catch(() => undefined);
     const { catalog } = this.#context;
@@ -150,9 +161,14 @@ export class Errands {
   async rewrite(call: OperationCall, round = 0): Promise<RegisterValue | null> {
     this.#proposing.cache.take(call.key);
     const aboveRound = Math.max(round, await this.#proposing.promisedRound(call)) + ROUNDS_AHEAD;
-    return (
-      await this.#chosen(call, (replicas) => startErrand(replicas.proposer, replicas.attempt(aboveRound), 'fence'))
-    ).value;
+    const fence = (replicas: ReplicaSet): Step => startErrand(replicas.proposer, replicas.attempt(aboveRound), 'fence');
+    const { value, ballot } = await this.#chosen(call, fence);
+    invariant(value !== null, 'rule 10 of transactions: a fence on a key without a row stands on a blank tombstone');
+    invariant(
+      ballot !== undefined && ballot.round > round,
+      'rule 4 of transactions: a fence is chosen above the ballot of the intent that it keeps out',
+    );
+    return value;
   }
 
   /**

@@ -1,6 +1,7 @@
 import { isAbsent, type RegisterValue, type TransactionAttempt } from '@meridian/core/coordination/paxos/register';
 import { hasTrace, isCommitted, resolved } from '@meridian/core/coordination/transactions/traces';
 import { namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/ids';
+import { invariant } from '@meridian/core/invariant';
 import { INSPECT, type InspectCall, type InspectResult, inspectResult } from '@meridian/core/wire/calls';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/wire/register-codec';
 import type { NodeContext } from '../../context.ts';
@@ -78,6 +79,10 @@ export class TracedReads {
     if (isCommitted(fates.of(id))) return true;
     const [namespace, own] = [namespaceIdOf(call.key), plainKeyOf(call.key)];
     const others = keys.filter((key) => key !== own);
+    invariant(
+      others.length === keys.length - 1,
+      'rule 6 of transactions: an intent lists its own key, and lists it once',
+    );
     const values = await Promise.all(others.map((key) => this.stored({ ...call, key: recordKey(namespace, key) })));
     if (!values.every((value) => hasTrace(value, id))) return false;
     fates.learn(id, 'committed');
