@@ -1,4 +1,5 @@
 import { plainKeyOf, type RecordKey, type Sequence } from '../ids.ts';
+import { invariant } from '../invariant.ts';
 
 /** How far a watcher has read one store. It reads three lists of rows there: those that were written, that have expired, and that exist. */
 export interface Place {
@@ -47,6 +48,10 @@ export function laterOf(place: Place, to: Place): Place {
 
 /** Where a page must begin that serves the watchers at both places. Neither may be walking. */
 export function earlierOf(one: Place, other: Place): Place {
+  invariant(
+    one.walkFrom === null && other.walkFrom === null,
+    'rule 2 of watch: a watcher shares pages only after it has walked all keys',
+  );
   const { timeMs, expiredUpTo } = compareTimes(one, other) < 0 ? one : other;
   const sequence = Math.min(one.sequence, other.sequence) as Sequence;
   return {
@@ -56,6 +61,11 @@ export function earlierOf(one: Place, other: Place): Place {
     untraced: one.untraced === other.untraced ? one.untraced : null,
     walkFrom: null,
   };
+}
+
+/** Whether a page that begins at `from` has all the changes that a watcher at `place` lacks. */
+export function isAtOrBefore(from: Place, place: Place): boolean {
+  return from.sequence <= place.sequence && compareTimes(from, place) <= 0;
 }
 
 export function isSamePlace(one: Place, other: Place): boolean {

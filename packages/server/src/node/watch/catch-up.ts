@@ -2,6 +2,7 @@ import type { StoreId } from '@meridian/core/ids';
 import { type Place, placeBefore } from '@meridian/core/watch/place';
 import { awaitsPartialExpiry, basisOf, isWalking, type ResetReason, stepFrom } from '@meridian/core/watch/position';
 import { isInScope } from '@meridian/core/watch/scope';
+import { assertGoesOn } from '@meridian/core/watch/watch-invariants';
 import type { Clock } from '../../ports/clock.ts';
 import type { WantedKeys } from './page.ts';
 import { type Entry, type FetchedPage, type Pages, partsUntilMsOf } from './pages.ts';
@@ -111,6 +112,7 @@ export class CatchUp {
     if (typeof own === 'string') return this.#beginAnew(watcher, view, keys, own);
     const step = stepFrom(own.position, view);
     if (step.kind === 'reset') return this.#beginAnew(watcher, view, keys, step.reason);
+    assertGoesOn(own.position, step, view);
     watcher.own = step.kind === 'stays' ? { ...own, position: step.position } : readingAt(step.position);
     if (step.kind === 'moves') watcher.tell({ type: 'moved' }, step.position);
     return watcher.own;

@@ -1,5 +1,6 @@
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import type { Sequence, StoreId } from '@meridian/core/ids';
+import { invariant } from '@meridian/core/invariant';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import type { Peer, Unstreamed } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
@@ -90,7 +91,12 @@ export class Cuts {
     // A stream carries a chosen value only once it is flagged. A node that takes longer than this for it says so in its pings.
     const marginMs = isStrong ? UNFLAGGED_MS : 0;
     const counted = tracked.reports.findLastIndex(({ atMs }) => atMs + marginMs < freshAtMs);
-    tracked.cut = tracked.reports[counted]?.sequences ?? tracked.cut;
+    const report = tracked.reports[counted];
+    invariant(
+      !isStrong || !report || report.atMs + UNFLAGGED_MS < nowMs,
+      'rule 7 of watch: the cut of a strong namespace waits until chosen values are flagged',
+    );
+    tracked.cut = report?.sequences ?? tracked.cut;
     const waiting = tracked.reports.slice(counted + 1).slice(-REPORTS_MAX);
     tracked.reports = [...waiting, { atMs: nowMs, sequences: this.#reported(namespace) }];
   }

@@ -1,4 +1,5 @@
 import { plainKeyOf, type RecordKey, type StoreId } from '@meridian/core/ids';
+import { invariant } from '@meridian/core/invariant';
 import { earlierOf, isBeyond, isSamePlace, placeBefore, WRITTEN } from '@meridian/core/watch/place';
 import { isInScope, type Scope, ScopeIndex } from '@meridian/core/watch/scope';
 import { WATCH_SCOPES_MAX } from '@meridian/core/wire/calls';
@@ -75,7 +76,7 @@ export class Feed {
   start(): void {
     for (const source of this.view.sources)
       this.#follow(source).catch((error: unknown) => {
-        this.#parts.log.error({ err: error }, 'a feed of watchers failed');
+        this.#parts.log.error({ err: error, reason: (error as Error).message }, 'a feed of watchers failed');
         this.end();
       });
   }
@@ -216,7 +217,9 @@ export class Feed {
     const after = own ? afterPage(own, page, this.view.epoch) : ofFeed;
     const left = watcher.deliver(entries, after.position);
     if (left && !watcher.isOver) {
-      this.#remove(member, withPlace(before, page.source, placeBefore(left, placeIn(before, page.source), page.to)));
+      const place = placeBefore(left, placeIn(before, page.source), page.to);
+      invariant(isBeyond(left, place), 'rule 10 of watch: a watcher leaves its feed before its first unsent event');
+      this.#remove(member, withPlace(before, page.source, place));
       this.#parts.catchUp.addWhenItTakesEvents(watcher);
     } else if (own) {
       member.own = after;

@@ -1,5 +1,6 @@
 import type { VersionedRecord } from '@meridian/core/causality/record';
 import { plainKeyOf, type RecordKey, type Sequence, type StoreId, storeNameOf } from '@meridian/core/ids';
+import { BrokenInvariant } from '@meridian/core/invariant';
 import { contextOfAll } from '@meridian/core/shown/contexts';
 import { isPlainRecord } from '@meridian/core/shown/key-parts';
 import { isShown } from '@meridian/core/shown/whole-values';
@@ -27,6 +28,8 @@ const EVENT_BYTES = 200;
 /** A page as it has come from one source. */
 export interface FetchedPage extends Page {
   readonly source: StoreId;
+  /** The place after which it was read. `null` if only the present place was asked for. */
+  readonly from: Place | null;
   /** The time by which its values are shown. */
   readonly shownAtMs: number;
   /** On this node's monotonic clock, the time as of which the source had all writes. */
@@ -70,7 +73,8 @@ export class Pages {
     const askedAtMs = this.#context.clock.monotonicMs();
     const page = await this.#ask({ namespace: view.namespace, store: source, keys, from, waitMs }).catch(
       (error: unknown) => {
-        this.#context.log.debug({ source, reason: (error as Error).message }, 'no page for watchers');
+        const level = error instanceof BrokenInvariant ? 'error' : 'debug';
+        this.#context.log[level]({ source, reason: (error as Error).message }, 'no page for watchers');
       },
     );
     // A store that is two phases further may have deleted keys that it has handed over.
@@ -81,7 +85,7 @@ export class Pages {
     this.#views.onPage(source);
     const freshAtMs = page.stalenessMs === null ? null : askedAtMs + page.waitedMs - page.stalenessMs;
     // What has expired for this watcher must not come back because the source's clock is behind.
-    return { ...page, source, shownAtMs: Math.max(page.clockMs, (from?.timeMs ?? 0) - 1), freshAtMs };
+    return { ...page, source, from, shownAtMs: Math.max(page.clockMs, (from?.timeMs ?? 0) - 1), freshAtMs };
   }
 
   async #ask(request: PageRequest): Promise<Page> {

@@ -1,5 +1,6 @@
 import type { StoreId } from '@meridian/core/ids';
-import { laterOf, type Place } from '@meridian/core/watch/place';
+import { invariant } from '@meridian/core/invariant';
+import { isAtOrBefore, laterOf, type Place } from '@meridian/core/watch/place';
 import { type Cut, commonCut, isWalking, type Position } from '@meridian/core/watch/position';
 import type { FetchedPage } from './pages.ts';
 
@@ -38,6 +39,7 @@ export function withPartsUntil(reading: Reading, partsUntilMs: number): Reading 
 /** After all events of a page. `epoch` is the one in which this node has asked for it. */
 export function afterPage(before: Reading, page: FetchedPage, epoch: number): Reading {
   const { source, to, freshAtMs } = page;
+  assertContinues(before, page);
   const reading = withPlace(before, source, laterOf(placeIn(before, source), to));
   // Rows move in the index, so only its end proves that the watcher has all that the source had.
   if (!page.isComplete) return reading;
@@ -47,6 +49,18 @@ export function afterPage(before: Reading, page: FetchedPage, epoch: number): Re
   if (vouched.size < position.places.size || isWalking(position)) return { position, vouched };
   const common = commonCut([...vouched.values()].map((one) => one.cut));
   return { position: { ...position, epoch: common.epoch, cut: newerOf(position.cut, common) }, vouched };
+}
+
+/** Checks a page before any of its events is sent. The rules are those of docs/internals/watch.md. */
+function assertContinues({ position }: Reading, { source, from, reset, shownAtMs }: FetchedPage): void {
+  const place = position.places.get(source);
+  invariant(place !== undefined, 'rule 6 of watch: only the sources of a watcher vouch for its cut');
+  invariant(reset === null, 'rule 3 of watch: a watcher does not read on after its source has asked for a reset');
+  invariant(
+    from !== null && isAtOrBefore(from, place),
+    'rule 10 of watch: a page begins no later than the place of any watcher that gets it',
+  );
+  invariant(shownAtMs >= place.timeMs - 1, 'rule 4 of watch: what has expired for a watcher is not shown to it again');
 }
 
 /** A node that has just started has no cut yet. The watcher's own still holds then, because it has only gone on from there. */

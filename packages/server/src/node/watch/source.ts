@@ -1,8 +1,11 @@
 import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
+import { isReceiptKey } from '@meridian/core/coordination/transactions/receipts';
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/ids';
+import { invariant } from '@meridian/core/invariant';
 import type { Namespace } from '@meridian/core/placement/namespace';
 import { type Place, placeBefore } from '@meridian/core/watch/place';
 import type { ResetReason } from '@meridian/core/watch/position';
+import { assertInOrder } from '@meridian/core/watch/watch-invariants';
 import { MeridianError } from '@meridian/core/wire/errors';
 import { isReadable, plainLengthOf } from '@meridian/core/wire/stored-record';
 import type { Commit } from '../../ports/store.ts';
@@ -156,6 +159,7 @@ export class WatchSource {
     const reset =
       to.sequence < from.sequence ? 'disk' : this.#whyReset(request, from, to, untracedTimes, before.clockMs);
     if (reset) return { ...before, reset, rows: [], to: from, isComplete: false };
+    assertInOrder(found.rows, from);
     const rows = this.#fitting(found.rows);
     const next = found.rows[rows.length];
     const served = rows.filter((row) => this.#isServed(row, before.clockMs));
@@ -210,6 +214,7 @@ export class WatchSource {
 
   /** A damaged row is left out. It is replaced from the other replicas, and then comes as a change. */
   #isServed(row: PageRow, clockMs: number): boolean {
+    invariant(!isReceiptKey(row.key), 'rule 9 of transactions: watchers get no receipts');
     const isWhole = isReadable(row.record);
     if (isWhole) this.#partial.onServed(row, clockMs);
     else this.#context.localStore.onDamaged(row.key);

@@ -1,4 +1,5 @@
-import type { Position, ResetReason } from '@meridian/core/watch/position';
+import { invariant } from '@meridian/core/invariant';
+import { isWalking, type Position, type ResetReason } from '@meridian/core/watch/position';
 import type { Clock } from '../../ports/clock.ts';
 import type { RequestOptions } from '../service/request.ts';
 import {
@@ -119,6 +120,10 @@ export class Watcher {
       const events: WatchEvent[] = [];
       for (let bytes = 0; at < entries.length && bytes < batchBytesMax; at++) {
         const entry = entries[at] as Entry;
+        invariant(
+          entry.partsUntilMs <= (end.partsUntilMs ?? 0),
+          'rule 4 of watch: a cursor has the last partial expiry of the rows that it covers',
+        );
         events.push(entry.event);
         bytes += entry.bytes;
       }
@@ -134,6 +139,7 @@ export class Watcher {
   }
 
   tellReady(reading: Reading): void {
+    invariant(!isWalking(reading.position), 'rule 2 of watch: a watcher is ready only after it has walked all keys');
     this.isReady = true;
     this.tell({ type: 'ready', ...this.#freshnessOf(reading) }, reading.position);
   }
