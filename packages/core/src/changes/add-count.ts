@@ -1,5 +1,6 @@
 import { join } from '../causality/version-vector.ts';
 import type { Amount } from '../edits/amount.ts';
+import { invariant } from '../invariant.ts';
 import type { Path } from '../objects/paths.ts';
 import { isLifted } from '../shown/key-parts.ts';
 import { standingCounts } from './counts.ts';
@@ -22,6 +23,11 @@ export function addCount(
 ): void {
   const { dot, life } = draft.writing;
   const own = standingCounts(draft.at(path)).find((count) => count.dot.store === dot.store && !isLifted(count));
+  // A mark names a total by its sequence, so two totals of one count must never share one.
+  invariant(
+    !own || own.dot.sequence < dot.sequence,
+    'rule 4 of merging: a store replaces its count only by one with a later dot',
+  );
   if (own) draft.drop([own]);
   draft.add({
     kind: 'count',

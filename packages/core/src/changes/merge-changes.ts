@@ -1,3 +1,4 @@
+import { invariant } from '../invariant.ts';
 import { sameBytes } from '../wire/bytes.ts';
 import type { ChangePage } from './change-page.ts';
 import { ChangeTable, changesIn, type Piece } from './change-table.ts';
@@ -27,6 +28,10 @@ export function mergeChanges(local: MergeSide, incoming: MergeSide): MergedChang
     const merged: RecordChange[] = [];
     for (const [own, theirs] of paired(changesIn(stretch.own), changesIn(stretch.theirs))) {
       const change = (own ?? theirs) as RecordChange;
+      invariant(
+        (own ? local : incoming).hasSeen(change),
+        'rule 1 of merging: a record has seen every change that it holds',
+      );
       const stays = (own && theirs) || !(own ? incoming : local).hasSeen(change);
       if (Boolean(stays) !== Boolean(own)) outcome.isLocal = false;
       if (Boolean(stays) !== Boolean(theirs)) outcome.isIncoming = false;
