@@ -1,7 +1,7 @@
 import type { NodeName, RegionName, StoreName } from '@meridian/core/ids';
 import type { Layout, LayoutRegion } from '@meridian/core/placement/layout';
 import { MeridianError } from '@meridian/core/wire/errors';
-import type { ReadAnswer } from '@meridian/server/node/service/key-values';
+import type { KeyOperation, ReadAnswer } from '@meridian/server/node/service/key-values';
 import type { Level, RequestOptions, WriteConditions } from '@meridian/server/node/service/request';
 import { type Member, ownDisk } from '../simulation/member.ts';
 import { SeededRandom } from '../simulation/seeded-random.ts';
@@ -9,10 +9,13 @@ import { SimulatedCluster } from '../simulation/simulated-cluster.ts';
 import type { SimulatedDisk } from '../simulation/simulated-store.ts';
 import { Trace } from '../simulation/trace.ts';
 import { VirtualTime } from '../simulation/virtual-time.ts';
+import { editIn, operationsIn, shownResult, valueOfText } from './operations.ts';
+import { ScriptedWatcher } from './watchers.ts';
 
 const REGIONS = ['us-east', 'eu-central', 'ap-northeast'];
 const SETTLE_MS = 8_000;
-const encoder = new TextEncoder();
+/** How long `events` waits, so that a write of any region can reach the watcher. */
+const EVENTS_MS = 2_000;
 const decoder = new TextDecoder();
 
 /**
@@ -22,6 +25,12 @@ const decoder = new TextDecoder();
  *     also, in namespaces of mode strong: [if-match READER] [if-absent] [request NAME]
  *   get KEY at REGION [as READER] [level LEVEL] [in NAMESPACE] [session NAME]
  *   delete KEY at REGION [in NAMESPACE] [if-match READER]
+ *   add NUMBER to KEY at REGION [in NAMESPACE]
+ *   merge JSON into KEY at REGION [in NAMESPACE]
+ *   transact [OPERATION; OPERATION] at REGION in NAMESPACE [request NAME]
+ *     where an operation is: get KEY | put KEY=VALUE | add NUMBER to KEY [min NUMBER] | merge JSON into KEY
+ *   watch PREFIX at REGION as WATCHER [in NAMESPACE]
+ *   events of WATCHER | disconnect WATCHER | reconnect WATCHER at REGION
  *   list at REGION
  *   ledger KEY at REGION in NAMESPACE
  *   namespace NAME JSON at REGION
@@ -48,7 +57,9 @@ class Player {
   readonly #time = new VirtualTime();
   readonly #cluster: SimulatedCluster;
   readonly #readers = new Map<string, ReadAnswer>();
+  readonly #brokenInvariants: string[] = [];
   readonly #sessions = new Map<string, string>();
+  readonly #watchers = new Map<string, ScriptedWatcher>();
   readonly #backups = new Map<string, SimulatedDisk>();
 
   constructor() {
@@ -61,6 +72,7 @@ class Player {
       onRegisterRemoved: () => undefined,
     };
     this.#cluster = new SimulatedCluster(layout(), this.#time, new SeededRandom(1), new Trace(0), watcher);
+    this.#cluster.onBrokenInvariant = (line) => void this.#brokenInvariants.push(line);
   }
 
   async play(lines: readonly string[]): Promise<string> {
@@ -71,7 +83,7 @@ class Player {
     });
     await this.#time.run(() => isDone);
     await script;
-    return transcript.join('\n');
+    return [...transcript, ...this.#brokenInvariants].join('\n');
   }
 
   async #playAll(lines: readonly string[], transcript: string[]): Promise<void> {
@@ -109,6 +121,12 @@ class Player {
     return process.node;
   }
 
+  #watcher(name: string | undefined): ScriptedWatcher {
+    const watcher = this.#watchers.get(name ?? '');
+    if (!watcher) throw new Error(`the script has no watcher ${name}`);
+    return watcher;
+  }
+
   async #do(verb: string, rest: readonly string[], option: (name: string) => string | undefined): Promise<string> {
     const namespace = option('in') ?? 'default';
     const session = option('session');
@@ -125,12 +143,7 @@ class Player {
       case 'put': {
         const [key = '', value = ''] = (rest[0] ?? '').split('=');
         const reader = option('of');
-        const ttl = option('ttl');
-        const body = {
-          body: encoder.encode(value),
-          contentType: 'text/plain',
-          ttlSeconds: ttl === undefined ? undefined : Number(ttl),
-        };
+        const body = valueOfText(value, option('ttl'));
         const context = reader && this.#readers.get(reader)?.head.context;
         const answer = await this.#node(option('at')).service.keyValues.put(namespace, key, body, context, options);
         remember(answer.head.session);
@@ -152,6 +165,35 @@ class Player {
         );
         return answer.existed ? 'deleted' : 'not found';
       }
+      case 'add':
+      case 'merge': {
+        const { key, edit } = editIn([verb, ...rest]);
+        const answer = await this.#node(option('at')).service.keyValues.edit(namespace, key, edit, options);
+        remember(answer.head.session);
+        return answer.counter ?? 'merged';
+      }
+      case 'transact': {
+        const operations = operationsIn(rest.join(' '));
+        const { transactions } = this.#node(option('at')).service;
+        const { results, isRepeat } = await transactions.run(namespace, { operations }, options);
+        const texts = results.map((result, at) => shownResult(operations[at] as KeyOperation, result));
+        return `${isRepeat ? 'applied before: ' : ''}${texts.join(', ')}`;
+      }
+      case 'watch': {
+        const watcher = new ScriptedWatcher(namespace, rest[0] ?? '');
+        this.#watchers.set(option('as') ?? '', watcher);
+        await watcher.connect(this.#node(option('at')).service.watches, options);
+        return '';
+      }
+      case 'reconnect':
+        await this.#watcher(rest[0]).connect(this.#node(option('at')).service.watches, options);
+        return '';
+      case 'disconnect':
+        this.#watcher(rest[0]).disconnect();
+        return '';
+      case 'events':
+        await this.#time.sleep(EVENTS_MS);
+        return this.#watcher(option('of')).takeEvents();
       case 'list': {
         const { items } = await this.#node(option('at')).service.listing.list(
           namespace,
