@@ -3,9 +3,10 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { rolldown } from 'rolldown';
 import { writeConsolePage } from '../packages/console/pack.mjs';
+import { writeNotices } from './notices.mjs';
 
 const root = dirname(import.meta.dirname);
 const server = join(root, 'packages/server');
@@ -25,14 +26,14 @@ const bundle = await rolldown({
   },
 });
 rmSync(partial, { recursive: true, force: true });
-await bundle.write({ dir: partial, format: 'esm' });
+const { output } = await bundle.write({ dir: partial, format: 'esm' });
 await bundle.close();
 const folderOf = (name) => dirname(createRequire(join(server, 'src/main.ts')).resolve(name));
 cpSync(join(folderOf('@fastify/swagger-ui'), 'static'), join(partial, 'swagger-ui'), { recursive: true });
 // As a dependency, this package would ask for Node 22, which its WebAssembly does not need.
-for (const file of ['redis_lua.wasm', '../LICENSE', '../THIRD_PARTY_NOTICES.md'])
-  cpSync(join(folderOf('lua-redis-wasm'), file), join(partial, 'lua', basename(file)));
-await writeConsolePage(partial);
+cpSync(join(folderOf('lua-redis-wasm'), 'redis_lua.wasm'), join(partial, 'lua/redis_lua.wasm'));
+const consoleModules = await writeConsolePage(partial);
+writeNotices(partial, [...output.flatMap((chunk) => chunk.moduleIds ?? []), ...consoleModules]);
 rmSync(complete, { recursive: true, force: true });
 // Rename the complete folder, because `bin/meridian` runs whatever is there.
 renameSync(partial, complete);

@@ -1,10 +1,11 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { rolldown } from 'rolldown';
+import { writeNotices } from '../../bin/notices.mjs';
 
 const source = join(import.meta.dirname, 'src');
 
-/** Packs the console into `console/index.html` below `folder`, with its script and its style in it. */
+/** Packs the console into `console/index.html` below `folder`, with its script and its style in it. Returns the ids of its modules. */
 export async function writeConsolePage(folder) {
   const bundle = await rolldown({
     input: join(source, 'main.tsx'),
@@ -22,7 +23,11 @@ export async function writeConsolePage(folder) {
     .replace('<script type="module"></script>', () => `<script type="module">${script}</script>`);
   mkdirSync(join(folder, 'console'), { recursive: true });
   writeFileSync(join(folder, 'console/index.html'), page);
+  return output[0].moduleIds;
 }
 
-// The image runs the sources of the server, and needs only the page (Dockerfile).
-if (import.meta.main) await writeConsolePage(join(import.meta.dirname, '../server/dist'));
+// The image runs the sources of the server, and needs only the page and the notices (Dockerfile).
+if (import.meta.main) {
+  const folder = join(import.meta.dirname, '../server/dist');
+  writeNotices(folder, await writeConsolePage(folder));
+}

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { existsSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { dirname } from 'node:path';
 import { writePrivateFile } from '@meridian/server/config/private-file';
@@ -51,6 +51,11 @@ describe('the image, its steps played as plain processes', () => {
     expect(globSync('**/*', { cwd: played.path('/var/cache/meridian') }).length).toBeGreaterThan(100);
     expect(globSync('opt/meridian/{bin,deploy,packages}/**/*.{test,testing}.ts', { cwd: played.root })).toEqual([]);
     expect(existsSync(played.path('/opt/meridian/node_modules/node'))).toBe(false);
+  });
+
+  it('has the notices of what it bundles, although Preact is not installed', () => {
+    const notices = readFileSync(played.path('/opt/meridian/packages/server/dist/THIRD-PARTY-NOTICES.txt'), 'utf8');
+    for (const text of ['\npreact ', 'SmartBear', 'Lua.org']) expect(notices).toContain(text);
   });
 
   it('says by its health check whether its node answers, serves the console and every path that probes ask for, and stops on SIGTERM', async () => {
