@@ -3,8 +3,8 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 
 /**
- * Loads the WebAssembly module of `lua-redis-wasm` directly. The library's JavaScript wrapper is not used, because the wrapper cannot abort
- * a script in a way that `pcall` does not catch, gives no access to the memory, prints to stderr, and needs Node 22.
+ * Loads the WebAssembly module of `lua-redis-wasm` without the library's JavaScript wrapper. docs/decisions/lua.md says why, what this file
+ * relies on inside the module, and how to update the library.
  */
 
 /** Node has the global `WebAssembly`, but TypeScript declares it only among the types for browsers. */

@@ -4,7 +4,7 @@ import { ALL_INSTRUCTIONS, Interpreter, type Surroundings } from './interpreter.
 import { type Call, type Outcome, type Run, scriptOf } from './runs.ts';
 import { bytesOf, SHORT_BYTES_MAX, SHORT_COMMANDS_MAX, SHORT_INSTRUCTIONS } from './short-limits.ts';
 
-/** The entry point of a worker thread that runs scripts. `threaded-lua.ts` explains why there are short runs and long runs. */
+/** The entry point of a worker thread that runs scripts. docs/decisions/lua.md explains why there are short runs and long runs. */
 
 export interface ThreadData {
   readonly port: MessagePort;

@@ -7,14 +7,9 @@ import { ShortRuns } from './short-runs.ts';
 /**
  * Runs scripts in worker threads, because only a thread can be terminated at any point. The threads start when they are first needed.
  *
- * `redis.call` cannot suspend a script. If a thread blocked for each reply, it would run only one command per turn of the node's event
- * loop. So scripts run speculatively: a script continues with a guessed reply, or is abandoned if there is no guess. The node then executes
- * the script's commands up to the first wrong guess, and the script is replayed from its start with the real replies. A replay takes some
- * microseconds, and one message carries a batch of runs from many clients. A script that turns out to be long moves to a dedicated thread,
- * which does block for each reply.
- *
- * Both save time. For a script of two writes (`make duel ONLY=redis-script`), the node takes 1.27 times the processor time if it replays
- * without guesses, and 2.4 times if it has only dedicated threads.
+ * A script first runs speculatively in a shared thread: it continues with a guessed reply, or is abandoned if there is no guess. The node
+ * then executes its commands up to the first wrong guess, and the script is replayed from its start with the real replies. A script that
+ * turns out to be long moves to a dedicated thread, which blocks for each reply. docs/decisions/lua.md has the reasons.
  */
 export class ThreadedLua implements ScriptEngine {
   readonly #short = new ShortRuns();
