@@ -84,7 +84,10 @@ function asListedBeside({ lostAt, ...loser }: Loser, moved: readonly Loser[]): L
 
 /** If two stores move the same value to the ledger at once, one entry stays, with the lifetime that its store knew. */
 function withEarliestEnd(loser: Loser, moved: readonly Loser[]): Loser {
-  const same = moved.filter(({ base, value }) => base === loser.base && isSame(value, loser.value));
+  const hasLostWhole = !!loser.base && !loser.lostAt;
+  const same = moved.filter(
+    ({ base, value, lostAt }) => base === loser.base && ((hasLostWhole && !lostAt) || isSame(value, loser.value)),
+  );
   return { ...loser, endMs: Math.min(loser.endMs, ...same.map(({ endMs }) => endMs)) };
 }
 
