@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { runs } from '../../support/runs.ts';
-import { type History, type Step, WORKLOADS } from './histories.ts';
+import { type History, historyOf, type Step, WORKLOADS } from './histories.ts';
 import { HistoryRun } from './history-run.ts';
 import { HISTORIES_PER_SEED, lawsBrokenBy, runSeed } from './run.ts';
 
@@ -9,6 +9,15 @@ const SEEDS = runs(20);
 it(`keeps the laws of merging in ${SEEDS * HISTORIES_PER_SEED} random histories`, () => {
   for (let seed = 1; seed <= SEEDS; seed++)
     expect(runSeed(seed).failure, `again: make sim KIND=laws SEED=${seed}`).toBeUndefined();
+});
+
+it.each([
+  [374_782, 'a write-back of a field that a put has won'],
+  [410_003_715, 'a write-back at a store that lacks the put'],
+  [461_025_203, 'a store that loses a field, and one inside it'],
+  [880_019_946, 'the same where the last writer wins'],
+])('keeps them in the rare history %i, with %s', (number) => {
+  expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });
 
 it('does not blame the new format for writing back a field that the old one has brought back', () => {

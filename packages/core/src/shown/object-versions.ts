@@ -60,23 +60,49 @@ export function writtenOut({ sources }: ShownValue, object: ShownObject, withLos
 
 function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
   const paths = new Set<Path>();
-  const parties = new Map<string, Rival>();
+  const losses = new Losses();
   const { body: winner, digest } = versionOf(object, (path, [first, ...others]) => {
     if (paths.size < CONFLICTS_NAMED_MAX) paths.add(path);
-    for (const loser of others)
-      if (loser.timeMs >= (parties.get(loser.party)?.timeMs ?? 0)) parties.set(loser.party, loser);
+    for (const loser of others) losses.add(path, loser);
     return first as Rival;
   });
-  const losers = [...parties.values()]
-    .sort((one, other) => other.timeMs - one.timeMs)
-    .map(({ party, dot, timeMs, writer }) => {
-      const choose: Choose = (_path, rivals) =>
-        rivals.findLast((rival) => rival.party === party) ?? (rivals[0] as Rival);
+  const losers = [...losses.latest]
+    .sort(([, one], [, other]) => other.timeMs - one.timeMs)
+    .map(([party, { dot, timeMs, writer }]) => {
+      const choose: Choose = (path, rivals) =>
+        rivals.findLast((rival) => losses.partyOf(path, rival) === party) ?? (rivals[0] as Rival);
       // A put and a merge can each lose a field to the other. The ledger keeps one value for each dot.
-      const isTaken = party === PUT_PARTY && dot.sequence === parties.get(dot.store)?.dot.sequence;
+      const isTaken = party === PUT_PARTY && dot.sequence === losses.latest.get(dot.store)?.dot.sequence;
       return { ...versionOf(object, choose), dot: isTaken && put ? put : dot, timeMs, writer, party };
     });
   return { winner, conflicts: [...paths].sort().map(namesIn), digest, losers };
+}
+
+/**
+ * The rivals that have lost, by the version that shows them. A store has one version, unless it has lost a field and also one inside the
+ * object that has won there. One version cannot show both, so the inner loser counts as another party.
+ */
+class Losses {
+  /** The latest loser of each party. */
+  readonly latest = new Map<string, Rival>();
+  /** For each store, the paths of its losses from the root down to its last one. */
+  readonly #outer = new Map<string, readonly Path[]>();
+  readonly #innerParties = new Map<string, string>();
+
+  /** Call it for a field before the fields inside it. */
+  add(path: Path, loser: Rival): void {
+    if (loser.party !== PUT_PARTY) {
+      const outer = this.#outer.get(loser.party)?.filter((one) => one !== path && path.startsWith(one)) ?? [];
+      this.#outer.set(loser.party, [...outer, path]);
+      if (outer.length > 0) this.#innerParties.set(`${loser.party} ${path}`, `${loser.party} ${outer.length}`);
+    }
+    const party = this.partyOf(path, loser);
+    if (loser.timeMs >= (this.latest.get(party)?.timeMs ?? 0)) this.latest.set(party, loser);
+  }
+
+  partyOf(path: Path, { party }: Rival): string {
+    return (this.#innerParties.size > 0 && this.#innerParties.get(`${party} ${path}`)) || party;
+  }
 }
 
 function versionOf(object: ShownObject, choose: Choose): { readonly body: Uint8Array; readonly digest: number } {

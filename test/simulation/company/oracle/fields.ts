@@ -18,6 +18,7 @@ import {
   fieldAt,
   isObject,
   isSame,
+  isWithin,
   type Json,
   type Path,
   withField,
@@ -64,17 +65,23 @@ export function decideObject(
   const version = (pick: Pick) =>
     object.members([], form && 'fields' in form.value ? form.value.fields : {}, changes, pick);
   const conflicts = new Set<string>();
-  const losers: Rival[] = [];
+  const losers: (Rival & { readonly path: Path })[] = [];
   const wonByPut: string[] = [];
   const winner = version(([first, ...others], path) => {
     conflicts.add(path.join('.'));
     if (first.party === PUT) wonByPut.push(path.join('.'));
-    losers.push(...others);
+    losers.push(...others.map((one) => ({ ...one, path })));
     return first;
   });
-  const parties = new Set(losers.sort(latestFirst).map(({ party }) => party));
+  // What a store has lost inside a field that it has lost as a whole is in a further version.
+  const partyOf = ({ party }: Rival, path: Path): string => {
+    const own = losers.filter((one) => one.party === party && party !== PUT && isWithin(path, one.path));
+    const outer = new Set(own.map((one) => one.path.length));
+    return outer.has(path.length) && outer.size > 1 ? `${party} ${outer.size - 1}` : party;
+  };
+  const parties = new Set(losers.sort(latestFirst).map((one) => partyOf(one, one.path)));
   const lost = [...parties].map((party) =>
-    version((rivals) => rivals.findLast((one) => one.party === party) ?? rivals[0]),
+    version((rivals, path) => rivals.findLast((one) => partyOf(one, path) === party) ?? rivals[0]),
   );
   const paths = [...conflicts].sort();
   return {
