@@ -44,7 +44,7 @@ export const SHARING_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '    if (wanted.length > 0) follower.held = [...wanted];',
       },
     ],
-    foundBy: seeds('eventual+usual-faults+plain'),
+    foundBy: seeds('eventual+sessions+calm+plain'),
   },
   'signed-read-is-not-compared': {
     rule: 'the signed context of a read is used again only for the same versions',
@@ -55,7 +55,7 @@ export const SHARING_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'known',
       },
     ],
-    foundBy: seeds('eventual+usual-faults+plain'),
+    foundBy: seeds('eventual+sessions+calm+plain'),
   },
   'second-reply-is-not-decoded': {
     rule: 'a quorum read merges replies that differ',
@@ -66,7 +66,7 @@ export const SHARING_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'sameBytes(bytes, bytes) ?',
       },
     ],
-    foundBy: seeds('eventual+usual-faults+plain'),
+    foundBy: seeds('hot-key+unheard-writes+plain'),
   },
   'shared-answers-are-mixed-up': {
     rule: 'each question of a shared call gets its own answer',
@@ -77,6 +77,6 @@ export const SHARING_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'resolve(results[at - at] ??',
       },
     ],
-    foundBy: seeds('eventual+usual-faults+plain'),
+    foundBy: seeds('mixed+calm+two-stores+plain'),
   },
 };

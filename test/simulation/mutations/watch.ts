@@ -55,7 +55,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '',
       },
     ],
-    foundBy: seeds('watch+usual-faults+plain'),
+    foundBy: seeds('watch+long-splits+plain'),
   },
   'removed-expiries-go-unnoticed': {
     rule: 'a watcher that has missed a removed expiry is reset',

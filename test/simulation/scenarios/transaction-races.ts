@@ -45,6 +45,8 @@ export function intentAtOneReplica(): Promise<void> {
     });
     const options = optionsOf({ level: 'strong', ...PATIENT });
     const adding = cluster.node('eu-1').service.keyValues.edit('bank', a, { kind: 'increment', by: 100 }, options);
+    // It is awaited below.
+    adding.catch(() => undefined);
     await stage.until('eu-1 has decided', () => retry.count > 0);
     const seen = await stage.read('ap-1', b);
     retry.end();
