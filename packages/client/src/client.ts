@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../core/src/bounded-map.ts';
 import { essenceOf, JSON_MEDIA } from '../../core/src/wire/media-types.ts';
 import * as Accepted from './accepted-options.ts';
 import { ensureSuccess, headOf, unlessNotFound, valueHeadOf } from './answers.ts';
@@ -82,7 +83,7 @@ export class MeridianClient extends ClusterClient {
   readonly #transactions: TransactionRequests;
   /** What was rounded when the keys at these paths were read, the latest last. */
   readonly #retries = new RetryQueue();
-  readonly #digits = new Map<string, Digits>();
+  readonly #digits = new BoundedMap<string, Digits>(KEYS_WITH_DIGITS_MAX);
 
   constructor(options: ClientOptions | ClusterOptions) {
     const requests = new Requests(options);
@@ -133,8 +134,6 @@ export class MeridianClient extends ClusterClient {
     const digits = digitsIn(new TextDecoder().decode(answer.bytes));
     this.#digits.delete(path);
     if (digits) this.#digits.set(path, digits);
-    const [oldest] = this.#digits.keys();
-    if (oldest !== undefined && this.#digits.size > KEYS_WITH_DIGITS_MAX) this.#digits.delete(oldest);
   }
 
   /** Reads the exact bytes of the winner. */

@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../core/src/bounded-map.ts';
 import type { HttpAnswer, HttpConnection, HttpRequest } from './connection.ts';
 import { partitionOf } from './partition.ts';
 import { DEFAULT_NAMESPACE } from './paths.ts';
@@ -27,7 +28,7 @@ interface Known {
  * so what is outdated here costs only that hop. The endpoints are asked only after one of them has said that it forwarded a request.
  */
 export class Holders {
-  readonly #namespaces = new Map<string, Known>();
+  readonly #namespaces = new BoundedMap<string, Known>(NAMESPACES_MAX);
   readonly #heardAtMs = new Map<HttpConnection, number>();
 
   /** Moves a node that holds the request's key to the front, if there is one in the region of the first. */
@@ -57,7 +58,6 @@ export class Holders {
     const before = this.#namespaces.get(namespace);
     const askedAtMs = performance.now();
     if (before && askedAtMs - before.askedAtMs < ASK_AGAIN_MS) return;
-    if (!before && this.#namespaces.size === NAMESPACES_MAX) this.#namespaces.clear();
     const ofNodes = before?.ofNodes ?? new Map<HttpConnection, Partitions>();
     this.#namespaces.set(namespace, { askedAtMs, ofNodes });
     const headers = { authorization: request.headers?.authorization };

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../core/src/backoff.ts';
 import { MeridianRequestError } from './errors.ts';
 import type { PutOptions, RequestOptions, UpdateOptions } from './options.ts';
 import { pause } from './patience.ts';
@@ -54,7 +55,7 @@ export async function update<Value>(
       const outcome = await attempt();
       if (!(outcome instanceof MeridianRequestError)) return outcome;
       if (performance.now() > giveUpMs) throw alwaysOvertaken(key);
-      await pause(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** tries), signal);
+      await pause(Math.random() * backoffMs(tries, PAUSE_MS_MIN, PAUSE_MS_MAX), signal);
     }
   });
 }

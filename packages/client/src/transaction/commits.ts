@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../core/src/backoff.ts';
 import type { HttpAnswer } from '../connection.ts';
 import { MeridianRequestError, MeridianUnreachableError, problemOf } from '../errors.ts';
 import { pause } from '../patience.ts';
@@ -80,7 +81,7 @@ export class Commits<Result> {
     const { signal } = this.#options;
     const onDoubt = () => void this.#doubtful.add(commit);
     const mayRepeat = () => this.#doubtful.has(commit) && performance.now() < this.#giveUpMs;
-    for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(PAUSE_MS_MAX, pauseMs * 2)) {
+    for (let failures = 0; ; failures++) {
       signal?.throwIfAborted();
       try {
         const answer = await this.#requests.send(commit.steps, this.#options, onDoubt);
@@ -91,7 +92,7 @@ export class Commits<Result> {
         if (outcomeOfError(error) === 'unknown') onDoubt();
         if (!(error instanceof MeridianUnreachableError) || !mayRepeat()) throw error;
       }
-      await pause(pauseMs, signal);
+      await pause(backoffMs(failures, PAUSE_MS_MIN, PAUSE_MS_MAX), signal);
     }
   }
 }

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../core/src/backoff.ts';
 import { MeridianRequestError } from '../errors.ts';
 import { refusal } from '../given-options.ts';
 import { pause } from '../patience.ts';
@@ -38,7 +39,7 @@ export async function transaction<Result>(
       outcome = await runOnce(run, work, commits, given.idempotencyKey !== undefined && !readOnly);
       if ('result' in outcome) break;
       if (performance.now() >= giveUpMs) throw tooBusy(outcome.conflict, runs);
-      await pause(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** runs), signal);
+      await pause(Math.random() * backoffMs(runs, PAUSE_MS_MIN, PAUSE_MS_MAX), signal);
     }
   } catch (error) {
     throw commits.isInDoubt ? outcomeUnknown(idempotencyKey, error) : error;

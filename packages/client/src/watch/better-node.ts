@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../core/src/backoff.ts';
 import type { HttpAnswer } from '../connection.ts';
 import type { Freshness } from './delays.ts';
 
@@ -18,7 +19,7 @@ export class BetterNode {
   #search: AbortController | undefined;
   #found: HttpAnswer | undefined;
   #reach = 1;
-  #pauseMs = PAUSE_MS_MIN;
+  #tries = 0;
   #dueAtMs = 0;
 
   constructor(connect: (reachAbove: number, signal: AbortSignal) => Promise<HttpAnswer>, onFound: () => void) {
@@ -32,7 +33,7 @@ export class BetterNode {
 
   onFreshness(freshness: Freshness): void {
     const { reach = 1 } = freshness;
-    if (reach !== this.#reach) [this.#reach, this.#pauseMs, this.#dueAtMs] = [reach, PAUSE_MS_MIN, 0];
+    if (reach !== this.#reach) [this.#reach, this.#tries, this.#dueAtMs] = [reach, 0, 0];
     if (!isLeftBehind(freshness) || this.#search || performance.now() < this.#dueAtMs) return;
     const search = new AbortController();
     this.#search = search;
@@ -45,8 +46,7 @@ export class BetterNode {
       () => {
         if (search.signal.aborted) return;
         this.#search = undefined;
-        this.#dueAtMs = performance.now() + this.#pauseMs;
-        this.#pauseMs = Math.min(PAUSE_MS_MAX, 2 * this.#pauseMs);
+        this.#dueAtMs = performance.now() + backoffMs(this.#tries++, PAUSE_MS_MIN, PAUSE_MS_MAX);
       },
     );
   }

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../core/src/backoff.ts';
 import { ensureSuccess } from '../answers.ts';
 import type { HttpAnswer } from '../connection.ts';
 import { foreign, type MeridianRequestError, MeridianUnreachableError, problemOf } from '../errors.ts';
@@ -87,7 +88,7 @@ export async function* sentEvents(
         wasRefused ||= !isPassing(error);
         troubles.onFailure(error as Error);
       }
-      await pause(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** failures), signal);
+      await pause(Math.random() * backoffMs(failures, PAUSE_MS_MIN, PAUSE_MS_MAX), signal);
     }
   } finally {
     discard(better.end());

@@ -1,3 +1,4 @@
+import { PendingBatch } from '@meridian/core/pending-batch';
 import type { Clock } from '../ports/clock.ts';
 
 export interface BatcherOptions<Item, Answer> {
@@ -20,7 +21,11 @@ interface Waiting<Item, Answer> {
 /** Sends the requests of one turn of the event loop together, so that they share the cost of a round trip. */
 export class Batcher<Item, Answer> {
   readonly #options: BatcherOptions<Item, Answer>;
-  #waiting: Waiting<Item, Answer>[] = [];
+  readonly #waiting = new PendingBatch<Waiting<Item, Answer>[]>({
+    create: () => [],
+    schedule: (send) => this.#options.clock.soon(send),
+    send: (waiting) => this.#sendAll(waiting),
+  });
 
   constructor(options: BatcherOptions<Item, Answer>) {
     this.#options = options;
@@ -29,14 +34,11 @@ export class Batcher<Item, Answer> {
   /** Adds an item to the next batch, and resolves with its answer. Rejects if that batch fails. */
   ask(item: Item, bytes = 0): Promise<Answer | undefined> {
     return new Promise((resolve, reject) => {
-      if (this.#waiting.length === 0) this.#options.clock.soon(() => this.#sendAll());
-      this.#waiting.push({ item, bytes, resolve, reject });
+      this.#waiting.open().push({ item, bytes, resolve, reject });
     });
   }
 
-  #sendAll(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
+  #sendAll(waiting: readonly Waiting<Item, Answer>[]): void {
     const { bytesMax = Number.POSITIVE_INFINITY } = this.#options;
     const itemsMax = this.#options.itemsMax();
     let from = 0;

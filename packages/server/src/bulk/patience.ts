@@ -1,4 +1,5 @@
 import { adviceFor, MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
+import { backoffMs } from '@meridian/core/backoff';
 
 /** A request is given up after this many attempts without progress. */
 const ATTEMPTS_MAX = 6;
@@ -38,7 +39,7 @@ export class Patience {
     if (isLimit(error)) return this.#afterLimit(error, written);
     this.#attempts += 1;
     if (this.#attempts === this.#attemptsMax) return undefined;
-    return Math.min(PAUSE_MS_MAX, FIRST_PAUSE_MS * 2 ** (this.#attempts - 1));
+    return backoffMs(this.#attempts - 1, FIRST_PAUSE_MS, PAUSE_MS_MAX);
   }
 
   #afterLimit({ figures }: MeridianRequestError, written: number): number | undefined {

@@ -1,7 +1,7 @@
 import type { Transport } from '../ports/transport.ts';
 import type { NodeParts } from './connect-parts.ts';
 import { Deadline } from './deadline.ts';
-import { inBackground } from './timing.ts';
+import { inBackground, sleep } from './timing.ts';
 
 /** How long a stopping node waits for its peers to receive its last writes and replies, and to redirect their requests. */
 const FLUSH_MS = 1_000;
@@ -82,6 +82,6 @@ async function flush({ context, sender, chosenFlags, heartbeat }: NodeParts, tra
       ({ node }) => transport.isUp(node) && (transport.bufferedBytes(node) > 0 || (sender.lagMs(node) ?? 0) > 0),
     );
   while (isAwaited() && !deadline.isOver) {
-    await new Promise<void>((resolve) => void clock.timer(10, resolve));
+    await sleep(clock, 10);
   }
 }

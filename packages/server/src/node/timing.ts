@@ -2,6 +2,15 @@ import type { Steps } from '@meridian/core/steps';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 
+export function sleep(clock: Pick<Clock, 'timer'>, ms: number): Promise<void> {
+  return new Promise((resolve) => void clock.timer(ms, resolve));
+}
+
+/** Resolves once the event loop has done its other work, such as answering requests. */
+export function yieldToOthers(clock: Pick<Clock, 'soon'>): Promise<void> {
+  return new Promise((resolve) => clock.soon(resolve));
+}
+
 /** Resolves with the result of `work`, or rejects with the error from `late` after `timeoutMs`. The work is not cancelled. */
 export function within<Result>(
   clock: Clock,
@@ -29,8 +38,7 @@ const POLL_MS = 50;
 /** Polls `isDone` until it is true, for at most `timeoutMs`. Returns its last result. */
 export async function isDoneWithin(clock: Clock, timeoutMs: number, isDone: () => boolean): Promise<boolean> {
   const deadlineMs = clock.monotonicMs() + timeoutMs;
-  while (!isDone() && clock.monotonicMs() < deadlineMs)
-    await new Promise<void>((resolve) => void clock.timer(POLL_MS, resolve));
+  while (!isDone() && clock.monotonicMs() < deadlineMs) await sleep(clock, POLL_MS);
   return isDone();
 }
 
@@ -80,7 +88,7 @@ export function firstSuccess<Result>(clock: Clock, attempts: readonly Attempt<Re
 /** Pauses background work for as long as its last step took, which leaves half of the time to client requests. */
 export function restAfter(clock: Clock, startedAtMs: number): Promise<void> {
   const tookMs = clock.monotonicMs() - startedAtMs;
-  return new Promise((resolve) => void clock.timer(Math.max(1, tookMs), resolve));
+  return sleep(clock, Math.max(1, tookMs));
 }
 
 /**
@@ -95,7 +103,7 @@ export async function inSteps<Result>(clock: Clock, steps: Steps<Result>): Promi
     const step = steps.next();
     if (step.done) return step.value;
     if (clock.monotonicMs() - startedAtMs < STEPS_MS) continue;
-    await new Promise<void>((resolve) => clock.soon(resolve));
+    await yieldToOthers(clock);
     startedAtMs = clock.monotonicMs();
   }
 }

@@ -12,6 +12,7 @@ import { ensureOneStep } from './requests/step-limits.ts';
 import { Conflict, type PutValue, type ReadAnswer, type Updater } from './service/key-values.ts';
 import type { RequestOptions } from './service/request.ts';
 import type { KeysUpdater, KeyUpdated, UpdatedKeys } from './service/several-keys.ts';
+import { sleep } from './timing.ts';
 import type { Writes } from './write.ts';
 
 interface Parts {
@@ -91,8 +92,7 @@ export class Updates {
       // conflict. The first attempt has none, which saves storing a receipt.
       if (attempt === 2 && isStrong && kind === 'step')
         options = { ...first, conditions: { idempotencyKey: this.#parts.random.id(IDEMPOTENCY_KEY_LENGTH) } };
-      if (attempt > 2 && !isStrong && kind === 'each')
-        await new Promise<void>((resolve) => void this.#context.clock.timer(RETRY_MS, resolve));
+      if (attempt > 2 && !isStrong && kind === 'each') await sleep(this.#context.clock, RETRY_MS);
       const { answers, hasTurn } = await this.#read(update, options);
       const { result, writes } = await updater.decide(answers, namespace);
       const checks = new Map(read.map((key, at) => [key, answers[at] as ReadAnswer]));

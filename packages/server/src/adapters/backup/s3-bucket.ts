@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import http, { type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { jitteredBackoffMs } from '@meridian/core/backoff';
 import { AwsV4Signer } from 'aws4fetch';
 import { BackupTargetError, type BackupTargetProblem } from '../../ports/backup-target.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { backoffMs } from '../tcp/backoff.ts';
 import type { AwsCredentials } from './aws-credentials.ts';
 
 export interface S3Place {
@@ -74,7 +74,7 @@ export class S3Bucket {
       const named = outcome instanceof Error ? region : (regionIn(outcome) ?? region);
       if (tries === TRIES_MAX || (named === region && !isPassing(outcome))) throw this.#failure(request, outcome);
       if (named !== region) this.#region = named;
-      else await sleep(backoffMs(tries, PAUSE_MS_MIN, PAUSE_MS_MAX, systemRandom));
+      else await sleep(jitteredBackoffMs(tries, PAUSE_MS_MIN, PAUSE_MS_MAX, systemRandom));
     }
   }
 

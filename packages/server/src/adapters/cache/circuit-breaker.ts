@@ -1,3 +1,4 @@
+import { backoffMs } from '@meridian/core/backoff';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 
 /** The breaker opens after this many failures within the window: one lost answer is no outage. */
@@ -27,7 +28,7 @@ export class CircuitBreaker {
   #windowFromMs: number;
   #calls = 0;
   #failures = 0;
-  #probeAfterMs = PROBE_AFTER_MS;
+  #failedProbes = 0;
   #cancelProbe: CancelTimer = () => {};
   #isStopped = false;
 
@@ -59,7 +60,7 @@ export class CircuitBreaker {
     if (this.#state !== 'closed' || this.#isStopped) return;
     if (this.#failures < FAILURES_TO_OPEN || this.#failures < this.#calls * FAILED_SHARE_TO_OPEN) return;
     this.#opened += 1;
-    this.#probeAfterMs = PROBE_AFTER_MS;
+    this.#failedProbes = 0;
     this.#open();
     this.#options.onOpen();
   }
@@ -83,13 +84,16 @@ export class CircuitBreaker {
 
   #open(): void {
     this.#state = 'open';
-    this.#cancelProbe = this.#options.clock.timer(this.#probeAfterMs, () => {
-      this.#state = 'half-open';
-      this.#options.probe().then(
-        (isAnswering) => this.#onProbed(isAnswering),
-        () => this.#onProbed(false),
-      );
-    });
+    this.#cancelProbe = this.#options.clock.timer(
+      backoffMs(this.#failedProbes, PROBE_AFTER_MS, PROBE_AFTER_MS_MAX),
+      () => {
+        this.#state = 'half-open';
+        this.#options.probe().then(
+          (isAnswering) => this.#onProbed(isAnswering),
+          () => this.#onProbed(false),
+        );
+      },
+    );
   }
 
   #onProbed(isAnswering: boolean): void {
@@ -100,7 +104,7 @@ export class CircuitBreaker {
       this.#options.onClosed();
       return;
     }
-    this.#probeAfterMs = Math.min(this.#probeAfterMs * 2, PROBE_AFTER_MS_MAX);
+    this.#failedProbes += 1;
     this.#open();
   }
 }

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { BoundedMap } from '@meridian/core/bounded-map';
 import type { Script, ScriptEnd } from '../../ports/scripts.ts';
 import { type Image, type LuaHost, LuaModule, libraryReplyOf, OUT_OF_MEMORY } from './lua-module.ts';
 import { PRELUDE } from './prelude.ts';
@@ -52,7 +53,7 @@ export class Interpreter {
   #lua = new LuaModule(this.#host);
   readonly #blank = prepared(this.#lua);
   /** The cache of compiled scripts. It maps the hash of a script to a snapshot of the memory after compiling that script. */
-  readonly #images = new Map<string, Image>();
+  readonly #images = new BoundedMap<string, Image>(IMAGES_MAX);
 
   run(script: Script, around: Surroundings): ScriptEnd {
     [this.#around, this.#protocol, this.#logged] = [around, 2, []];
@@ -79,7 +80,6 @@ export class Interpreter {
     const message = this.#lua.evaluate('return __compile(ARGV[1])', [], [source], ALL_INSTRUCTIONS);
     if (typeof message === 'string') return message;
     if (source.length > IMAGE_SOURCE_BYTES_MAX) return undefined;
-    if (this.#images.size === IMAGES_MAX) this.#images.delete(this.#images.keys().next().value as string);
     this.#images.set(sha, this.#lua.image());
     return undefined;
   }

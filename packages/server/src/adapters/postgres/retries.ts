@@ -1,6 +1,6 @@
+import { jitteredBackoffMs } from '@meridian/core/backoff';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
-import { backoffMs } from '../tcp/backoff.ts';
 import { type FailureKind, PostgresFailure } from './failures.ts';
 import { PAUSE_MS_MAX, PAUSE_MS_MIN } from './settings.ts';
 
@@ -32,7 +32,7 @@ export class Retries {
         return await attempt();
       } catch (error) {
         if (!(error instanceof PostgresFailure) || !TEMPORARY.has(error.kind) || this.#isStopped) throw error;
-        const pauseMs = backoffMs(failures, PAUSE_MS_MIN, PAUSE_MS_MAX, random);
+        const pauseMs = jitteredBackoffMs(failures, PAUSE_MS_MIN, PAUSE_MS_MAX, random);
         if (clock.monotonicMs() + pauseMs >= deadlineMs) throw error;
         await this.#pause(pauseMs);
         onRetry();

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
+import { backoffMs } from '@meridian/core/backoff';
 import { ClientClosedError, ClientOfflineError, createClient, createCluster, RESP_TYPES } from '@redis/client';
 import { CacheFailedError } from '../../ports/cache.ts';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
@@ -136,7 +137,7 @@ function connectionOptions({ isTls, tls, user, password }: RedisServers) {
     socket: {
       connectTimeout: CONNECT_TIMEOUT_MS,
       socketTimeout: SILENCE_MS_MAX,
-      reconnectStrategy: (tries: number) => Math.min(RECONNECT_MS_MIN * 2 ** Math.min(tries, 10), RECONNECT_MS_MAX),
+      reconnectStrategy: (tries: number) => backoffMs(tries, RECONNECT_MS_MIN, RECONNECT_MS_MAX),
       ...(isTls ? { ...tls, tls: true as const } : {}),
     },
   } as const;

@@ -1,9 +1,9 @@
+import { jitteredBackoffMs } from '@meridian/core/backoff';
 import type { NodeName } from '@meridian/core/ids';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Refusal } from '../../ports/transport.ts';
 import type { Address } from './address.ts';
-import { backoffMs } from './backoff.ts';
 import { PEER_REFUSED } from './handshake.ts';
 import type { TcpLimits } from './limits.ts';
 import type { Rejection } from './metrics.ts';
@@ -47,7 +47,7 @@ export class Dialer {
     const { settledMs, backoffMinMs, backoffMaxMs, probeMs } = limits;
     if (this.provedAtMs === undefined) this.addresses = [...this.addresses.slice(1), ...this.addresses.slice(0, 1)];
     else if (nowMs - this.provedAtMs >= settledMs) this.failures = 0;
-    return this.isProbe ? probeMs : backoffMs(this.failures++, backoffMinMs, backoffMaxMs, random);
+    return this.isProbe ? probeMs : jitteredBackoffMs(this.failures++, backoffMinMs, backoffMaxMs, random);
   }
 }
 

@@ -1,3 +1,4 @@
+import { BoundedMap } from '@meridian/core/bounded-map';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 
@@ -12,7 +13,7 @@ const KEYS_MAX = 1_000;
 export class RateLimitedLog {
   readonly #log: Log;
   readonly #clock: Clock;
-  readonly #seen = new Map<string, { atMs: number; repeats: number }>();
+  readonly #seen = new BoundedMap<string, { atMs: number; repeats: number }>(KEYS_MAX);
 
   constructor(log: Log, clock: Clock) {
     this.#log = log;
@@ -26,7 +27,6 @@ export class RateLimitedLog {
       seen.repeats++;
       return;
     }
-    if (this.#seen.size >= KEYS_MAX) this.#seen.clear();
     this.#seen.set(key, { atMs: nowMs, repeats: 0 });
     this.#log.warn(seen && seen.repeats > 0 ? { ...fields, repeatsNotLogged: seen.repeats } : fields, event);
   }

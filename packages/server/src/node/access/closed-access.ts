@@ -2,6 +2,7 @@ import type { AccessRules } from '@meridian/core/access/access-rules';
 import { claimedRoles } from '@meridian/core/access/claimed-roles';
 import { BUILT_IN_ROLES, type Grant } from '@meridian/core/access/grants';
 import { permissionsOf } from '@meridian/core/access/permissions';
+import { BoundedMap } from '@meridian/core/bounded-map';
 import {
   type AccessDefinition,
   CREATED_TOKEN,
@@ -76,7 +77,7 @@ export class ClosedAccess implements ServiceAccess {
    */
   #byHash = new Map<string, Client>();
   /** Caches clients by their `Authorization` header, so that a token or JWT is verified only once. Invalid ones are never cached. */
-  #byHeader = new Map<string, Client>();
+  #byHeader = new BoundedMap<string, Client>(REMEMBERED_MAX);
   #byCertificate = new WeakMap<ClientCertificate, Identity>();
   #askedAtMs = Number.NEGATIVE_INFINITY;
   #asked: Promise<boolean> = Promise.resolve(false);
@@ -135,7 +136,7 @@ export class ClosedAccess implements ServiceAccess {
     const client = this.#byToken(token);
     if (client) {
       // Cache only the canonical spelling of the header. One token has many spellings, which could otherwise fill the cache.
-      if (authorization === `Bearer ${token}`) remember(this.#byHeader, authorization, client);
+      if (authorization === `Bearer ${token}`) this.#byHeader.set(authorization, client);
       return client;
     }
     if (CREATED_TOKEN.test(token)) return this.#lookUp(token);
@@ -206,12 +207,12 @@ export class ClosedAccess implements ServiceAccess {
     const { rule, claims, expiresAtMs } = result;
     const subject = typeof claims.sub === 'string' ? safe(claims.sub) : '?';
     const client = this.#client(`jwt ${subject} (issuer ${rule.issuer})`, claimedRoles(rule, claims), expiresAtMs);
-    remember(byHeader, `Bearer ${token}`, client);
+    byHeader.set(`Bearer ${token}`, client);
     return client;
   }
 
   #forget(): void {
-    this.#byHeader = new Map();
+    this.#byHeader = new BoundedMap(REMEMBERED_MAX);
     this.#byCertificate = new WeakMap();
   }
 
@@ -224,11 +225,6 @@ export class ClosedAccess implements ServiceAccess {
     this.#parts.jwtVerifier?.stop();
     this.#log.stop();
   }
-}
-
-function remember(byHeader: Map<string, Client>, header: string, client: Client): void {
-  if (byHeader.size >= REMEMBERED_MAX) byHeader.delete(byHeader.keys().next().value as string);
-  byHeader.set(header, client);
 }
 
 /** The access to a cluster whose file has no section `access`: every client gets the service itself. */

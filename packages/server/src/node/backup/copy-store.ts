@@ -12,6 +12,7 @@ import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import type { PageLimits } from '../../ports/store.ts';
 import type { NodeContext } from '../context.ts';
 import { untracedRemovalMs } from '../store/removed-notes.ts';
+import { sleep } from '../timing.ts';
 import { type CopySettings, damageName, isCovered, noteSettings, settingsOf } from './copy-notes.ts';
 import { isChain, listBackup } from './listing.ts';
 import type { PackPeriods } from './pack-segments.ts';
@@ -141,8 +142,7 @@ export async function copyStore(
     });
     // Avoid an unhandled rejection. The error is not lost, because `writing` is awaited later.
     writing.catch(() => undefined);
-    if (bytesPerSecond !== undefined)
-      await new Promise<void>((resolve) => void clock.timer((1_000 * bytes) / bytesPerSecond, resolve));
+    if (bytesPerSecond !== undefined) await sleep(clock, (1_000 * bytes) / bytesPerSecond);
     oldest ??= name;
     if (!isEnd) continue;
     await writing;

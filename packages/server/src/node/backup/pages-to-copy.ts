@@ -2,7 +2,7 @@ import type { RecordKey, Sequence } from '@meridian/core/ids';
 import type { PageLimits, RowPage, StoredRow } from '../../ports/store.ts';
 import type { NodeContext } from '../context.ts';
 import { above } from '../store/pages.ts';
-import { restAfter } from '../timing.ts';
+import { restAfter, yieldToOthers } from '../timing.ts';
 
 export interface PageToCopy {
   readonly rows: readonly StoredRow[];
@@ -106,7 +106,7 @@ class Pace {
 
   rest(): Promise<void> {
     const { clock } = this.#context;
-    if (!this.#isBusy) return new Promise((resolve) => clock.soon(resolve));
+    if (!this.#isBusy) return yieldToOthers(clock);
     return restAfter(clock, Math.max(this.#beganAtMs, clock.monotonicMs() - REST_MS_MAX));
   }
 

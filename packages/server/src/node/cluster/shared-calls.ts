@@ -1,4 +1,5 @@
 import type { RecordKey } from '@meridian/core/ids';
+import { PendingBatch } from '@meridian/core/pending-batch';
 import {
   type Call,
   type EditedWriteResult,
@@ -75,7 +76,13 @@ class SharedCalls<Question, Result> {
   readonly #kind: Sharable<Question, Result>;
   readonly #calls: Calls;
   readonly #clock: Clock;
-  #groups: Group<Question, Result>[] = [];
+  readonly #groups = new PendingBatch<Group<Question, Result>[]>({
+    create: () => [],
+    schedule: (send) => this.#clock.soon(send),
+    send: (groups) => {
+      for (const group of groups) this.#send(group);
+    },
+  });
   /** How many questions in shared calls wait for each peer. `Calls` counts such a call as one. */
   readonly #waiting = new WeakMap<Peer, number>();
 
@@ -93,7 +100,8 @@ class SharedCalls<Question, Result> {
 
   #groupFor(peer: Peer, { deadline: { atMs, timeoutMs } }: Asker): Group<Question, Result> {
     const notBeforeMs = atMs - DEADLINE_SHARE_LOST_MAX * timeoutMs;
-    for (const group of this.#groups) {
+    const groups = this.#groups.open();
+    for (const group of groups) {
       if (group.peer !== peer || group.members.length === SHARED_MAX) continue;
       if (atMs < group.notBeforeMs || group.atMs < notBeforeMs) continue;
       group.atMs = Math.min(group.atMs, atMs);
@@ -101,15 +109,9 @@ class SharedCalls<Question, Result> {
       return group;
     }
     const group = { peer, members: [], atMs, notBeforeMs };
-    if (this.#groups.push(group) === 1) this.#clock.soon(this.#sendAll);
+    groups.push(group);
     return group;
   }
-
-  readonly #sendAll = (): void => {
-    const groups = this.#groups;
-    this.#groups = [];
-    for (const group of groups) this.#send(group);
-  };
 
   #send({ peer, members, atMs }: Group<Question, Result>): void {
     const first = members[0] as Member<Question, Result>;

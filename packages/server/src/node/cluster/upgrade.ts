@@ -10,7 +10,7 @@ import { begin, Deadline, type RunningRequest } from '../deadline.ts';
 import { PING_MS } from '../limits.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { UpgradeService, UpgradeStatus } from '../service/status.ts';
-import { inBackground, isDoneWithin } from '../timing.ts';
+import { inBackground, isDoneWithin, sleep } from '../timing.ts';
 import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 
@@ -236,7 +236,7 @@ export class Upgrade implements UpgradeService {
     await this.#require(this.#newest);
     for (this.onTick(); !this.isOn(this.#newest); this.onTick()) {
       if (deadline.isOver) throw this.#unconfirmed();
-      await new Promise<void>((resolve) => void clock.timer(PING_MS / 10, resolve));
+      await sleep(clock, PING_MS / 10);
     }
     return this.status();
   }

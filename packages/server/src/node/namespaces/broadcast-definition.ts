@@ -4,6 +4,7 @@ import type { NodeContext } from '../context.ts';
 import type { Deadline, RunningRequest } from '../deadline.ts';
 import type { RowToMerge } from '../store/merge-rows.ts';
 import { sendRows } from '../store/send-rows.ts';
+import { sleep } from '../timing.ts';
 
 /**
  * The longest wait for a node to confirm a new definition. After it the node is treated as cut off even if it still sends pings, so that
@@ -62,7 +63,7 @@ async function sendToNode(
       return true;
     } catch (error) {
       if (error instanceof MeridianError && NO_RETRY_NEEDED.has(error.code)) return true;
-      await new Promise<void>((resolve) => void clock.timer(Math.min(RETRY_AFTER_MS, leftMs), resolve));
+      await sleep(clock, Math.min(RETRY_AFTER_MS, leftMs));
     }
   }
   return true;

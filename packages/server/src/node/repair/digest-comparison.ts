@@ -13,6 +13,7 @@ import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { asMeridianError } from '../store/store-errors.ts';
+import { sleep } from '../timing.ts';
 
 /**
  * How many chunks (ranges of adjacent keys) each digest covers in the first step of an anti-entropy comparison. Stores with equal data then
@@ -60,7 +61,7 @@ export async function* differingForLonger(
     else found.push(differing);
   }
   if (found.length === 0) return;
-  await new Promise<void>((resolve) => void context.clock.timer(REPLICATED_MS, resolve));
+  await sleep(context.clock, REPLICATED_MS);
   for (const differing of found) yield* compare(context, peer, differing, 1, options);
 }
 
@@ -133,7 +134,7 @@ async function readChunks(context: NodeContext, { after, upTo }: KeyRange, forMs
     const nowMs = clock.monotonicMs();
     if (nowMs >= untilMs && isShared(last)) return { chunks, upTo: last };
     if (nowMs - workingSinceMs < WORK_MS) continue;
-    await new Promise<void>((resolve) => void clock.timer(nowMs - workingSinceMs, resolve));
+    await sleep(clock, nowMs - workingSinceMs);
     workingSinceMs = clock.monotonicMs();
   }
 }

@@ -5,6 +5,7 @@ import { ChunkReading } from '@meridian/core/repair/chunk-reading';
 import type { Clock } from '../../ports/clock.ts';
 import type { Store } from '../../ports/store.ts';
 import { above } from '../store/pages.ts';
+import { yieldToOthers } from '../timing.ts';
 
 /** The limits of one page of rows. They are small enough that hashing a page blocks the event loop for only a millisecond or two. */
 const PAGE = { rowsMax: 512, bytesMax: 512 * 1024 };
@@ -78,7 +79,7 @@ export class NamespaceChunks {
           counted = this.#newCount();
         }
         if (begins !== after && clock.monotonicMs() >= untilMs) return;
-        if (!isComplete) await new Promise<void>((resolve) => clock.soon(resolve));
+        if (!isComplete) await yieldToOthers(clock);
         else if (end === this.#end) {
           this.list.put(begins, counted.end(end, clock.monotonicMs()), reading.endChunk(end));
           return;

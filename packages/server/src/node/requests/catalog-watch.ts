@@ -9,6 +9,7 @@ import { notReady } from '../errors.ts';
 import { PING_MS, SILENCE_MS } from '../limits.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { untilReady } from '../store/readiness.ts';
+import { sleep } from '../timing.ts';
 
 const READ_TIMEOUT_MS = 5_000;
 /**
@@ -104,7 +105,7 @@ export class CatalogWatch {
   async #ask(): Promise<void> {
     const { clock } = this.#context;
     for (let asked = -1; asked !== this.#gaps; ) {
-      await new Promise<void>((resolve) => void clock.timer(SETTLE_MS, resolve));
+      await sleep(clock, SETTLE_MS);
       asked = this.#gaps;
       try {
         // Wait until the node is ready. Before that, it has not heard from any peer that it could ask.

@@ -2,6 +2,7 @@ import { beyondReceipts, isReceiptKey } from '@meridian/core/coordination/transa
 import type { RecordKey } from '@meridian/core/ids';
 import type { Clock } from '../../ports/clock.ts';
 import type { MayLeaveOut, ScanLimits, Store, StoredRow } from '../../ports/store.ts';
+import { yieldToOthers } from '../timing.ts';
 import { edgeBeyond, restOf, type Span } from './direction.ts';
 
 /** The maximum number of rows in one scan. An embedded store reads them in about 1 ms, and other requests can run after each scan. */
@@ -47,7 +48,7 @@ export async function rowsWithout(
     const edge = edgeAfter(last, isReverse);
     if (lookedAt >= LOOKED_AT_MAX) return { rows, until: edge };
     rest = restOf(rest, edge, isReverse);
-    await new Promise<void>((resolve) => clock.soon(resolve));
+    await yieldToOthers(clock);
   }
 }
 

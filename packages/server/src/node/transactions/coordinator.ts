@@ -1,3 +1,4 @@
+import { backoffMs } from '@meridian/core/backoff';
 import { isRemembered, mayBeForgotten, ownRequestId } from '@meridian/core/coordination/paxos/applied-requests';
 import { NO_FLOOR } from '@meridian/core/coordination/paxos/floor';
 import type { RegisterValue, TransactionAttempt } from '@meridian/core/coordination/paxos/register';
@@ -27,6 +28,7 @@ import type { Random } from '../../ports/random.ts';
 import type { NodeContext } from '../context.ts';
 import { outcomeUnknown } from '../errors.ts';
 import type { Reserved } from '../registers/intents/errands.ts';
+import { sleep } from '../timing.ts';
 import type { HotKeys } from './hot-keys.ts';
 import { callFor, type IntentParts, type NamespaceCall } from './parts.ts';
 import type { Peeks, Snapshots } from './snapshots.ts';
@@ -39,7 +41,7 @@ const YIELDED_ROUNDS = 6;
 /** A read for update uses its promises instead of queries only if more than this many round trips fit before its deadline. */
 const PATIENT_ROUNDS = 4;
 const BACKOFF_MS = 4;
-const BACKOFF_DOUBLINGS_MAX = 4;
+const BACKOFF_MS_MAX = 16 * BACKOFF_MS;
 
 type Outcomes = readonly TransactionOutcome[];
 /** Recent answers of the nearest replicas, by key, so that these replicas need not be asked again. */
@@ -175,12 +177,11 @@ export class Coordinator {
   }
 
   #backOff(call: NamespaceCall, keys: readonly string[], times: number): Promise<void> {
-    const boundMs = BACKOFF_MS * 2 ** Math.min(times, BACKOFF_DOUBLINGS_MAX) + 4 * this.#roundMs(call, keys);
-    return this.#pause(Math.min(call.deadline.leftMs, (this.#parts.random.uint32() / 2 ** 32) * boundMs));
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#context.clock.timer(ms, resolve));
+    const boundMs = backoffMs(times, BACKOFF_MS, BACKOFF_MS_MAX) + 4 * this.#roundMs(call, keys);
+    return sleep(
+      this.#context.clock,
+      Math.min(call.deadline.leftMs, (this.#parts.random.uint32() / 2 ** 32) * boundMs),
+    );
   }
 
   /** Returns `undefined` if nothing was written, and another attempt must follow. */
@@ -328,7 +329,10 @@ export class Coordinator {
     // Coordinators that fence at the same time would preempt each other again. So wait for the meeting node to write first, after which
     // this node usually needs only to read.
     if (this.#parts.hotKeys.meetingPeer())
-      await this.#pause(Math.min(call.deadline.leftMs / 4, YIELDED_ROUNDS * this.#roundMs(call, attempt.keys)));
+      await sleep(
+        this.#context.clock,
+        Math.min(call.deadline.leftMs / 4, YIELDED_ROUNDS * this.#roundMs(call, attempt.keys)),
+      );
     try {
       if (!isSingle && isCommitted(await decisions.decide(attempt, ofKey))) return true;
       // An attempt that writes only its receipt is safe to retry: if it did commit, the retry finds the receipt.

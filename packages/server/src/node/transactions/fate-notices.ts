@@ -1,4 +1,5 @@
 import type { NodeName, RecordKey } from '@meridian/core/ids';
+import { PendingBatch } from '@meridian/core/pending-batch';
 import { DECIDED, type Decided } from '@meridian/core/wire/messages';
 import type { Transport } from '../../ports/transport.ts';
 import type { NodeContext } from '../context.ts';
@@ -7,6 +8,12 @@ import type { IntentParts } from './parts.ts';
 /** Notices are collected for this long, and then sent together. */
 const TELL_MS = 2;
 const IDS_MAX = 2_048;
+
+/** The ids of attempts, by their outcome. */
+interface Notice {
+  readonly committed: string[];
+  readonly resolved: string[];
+}
 
 /**
  * Broadcasts the outcomes of this node's attempts, and its round-trip time to a majority, from which the meeting node is chosen. Both are
@@ -18,7 +25,11 @@ export class FateNotices {
   readonly #context: NodeContext;
   readonly #transport: Transport;
   readonly #parts: IntentParts;
-  #due: { readonly committed: string[]; readonly resolved: string[] } | undefined;
+  readonly #pending = new PendingBatch<Notice>({
+    create: () => ({ committed: [], resolved: [] }),
+    schedule: (send) => this.#context.clock.timer(TELL_MS, send),
+    send: (notice) => this.#send(notice),
+  });
 
   constructor(context: NodeContext, transport: Transport, parts: IntentParts) {
     this.#context = context;
@@ -36,19 +47,17 @@ export class FateNotices {
    * Schedules a notice, unless one is pending, with this node's round-trip time to a majority of the key's replicas. Returns the notice's
    * lists of attempt ids, to which the caller may add.
    */
-  tellDistance(key: RecordKey): { readonly committed: string[]; readonly resolved: string[] } {
-    if (this.#due) return this.#due;
-    const { clock, peers, self } = this.#context;
-    const due = { committed: [], resolved: [] };
-    const roundMs = Math.round(this.#parts.errands.replicasOf(key).roundMs);
-    this.roundMs.set(self.node, roundMs);
-    this.#due = due;
-    clock.timer(TELL_MS, () => {
-      this.#due = undefined;
-      for (const { node, isUp } of peers.all())
-        if (isUp) this.#transport.send(node, [DECIDED, due.committed, due.resolved, roundMs]);
-    });
-    return due;
+  tellDistance(key: RecordKey): Notice {
+    if (!this.#pending.isOpen)
+      this.roundMs.set(this.#context.self.node, Math.round(this.#parts.errands.replicasOf(key).roundMs));
+    return this.#pending.open();
+  }
+
+  #send({ committed, resolved }: Notice): void {
+    const { peers, self } = this.#context;
+    const roundMs = this.roundMs.get(self.node) as number;
+    for (const { node, isUp } of peers.all())
+      if (isUp) this.#transport.send(node, [DECIDED, committed, resolved, roundMs]);
   }
 
   onDecided(from: NodeName, [, committed, resolved, roundMs]: Decided): void {

@@ -9,6 +9,7 @@ import { Deadline } from '../deadline.ts';
 import { noReplicaHere } from '../errors.ts';
 import type { OperationCall } from '../registers/proposing/operation-run.ts';
 import { forwardWrite } from '../replicas/forward.ts';
+import { sleep } from '../timing.ts';
 import type { FateNotices } from './fate-notices.ts';
 import { callFor, type IntentParts, type NamespaceCall } from './parts.ts';
 
@@ -75,7 +76,7 @@ export class TraceTidying {
     const { clock, lifecycle } = this.#context;
     let pause = this.#pauses.get(ms);
     if (!pause || clock.monotonicMs() - pause.sinceMs >= Math.min(ms, TOGETHER_MS)) {
-      pause = { sinceMs: clock.monotonicMs(), end: new Promise((resolve) => void clock.timer(ms, resolve)) };
+      pause = { sinceMs: clock.monotonicMs(), end: sleep(clock, ms) };
       this.#pauses.set(ms, pause);
     }
     await pause.end;

@@ -4,6 +4,7 @@ import { awaitsPartialExpiry, basisOf, isWalking, type ResetReason, stepFrom } f
 import { isInScope } from '@meridian/core/watch/scope';
 import { assertGoesOn } from '@meridian/core/watch/watch-invariants';
 import type { Clock } from '../../ports/clock.ts';
+import { yieldToOthers } from '../timing.ts';
 import type { WantedKeys } from './page.ts';
 import { type Entry, type FetchedPage, type Pages, partsUntilMsOf } from './pages.ts';
 import { afterPage, placeIn, type Reading, readingAt, withPartsUntil, withPlace } from './reading.ts';
@@ -53,7 +54,7 @@ export class CatchUp {
     for (const watcher of this.#waiting) {
       this.#waiting.delete(watcher);
       // A store may answer without a turn of the event loop, and requests must get theirs.
-      await new Promise<void>((resolve) => clock.soon(resolve));
+      await yieldToOthers(clock);
       const next = await this.#turn(watcher).catch((error: unknown) => watcher.fail(error));
       if (next === 'again') this.#waiting.add(watcher);
       if (next === 'later') clock.timer(RETRY_MS, () => this.add(watcher));

@@ -7,6 +7,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { PING_MS } from '../limits.ts';
 import type { KeyEvent } from '../service/watch.ts';
+import { sleep, yieldToOthers } from '../timing.ts';
 import type { CatchUp } from './catch-up.ts';
 import type { WantedKeys } from './page.ts';
 import { type Entry, type FetchedPage, type Pages, partsUntilMsOf } from './pages.ts';
@@ -131,7 +132,7 @@ export class Feed {
       });
       this.#interrupts.delete(source);
       if (page && page !== 'interrupted') await this.#take(page, keys, joining);
-      await new Promise<void>((resolve) => (page ? clock.soon(resolve) : void clock.timer(RETRY_MS, resolve)));
+      await (page ? yieldToOthers(clock) : sleep(clock, RETRY_MS));
     }
     this.end();
   }
@@ -155,7 +156,7 @@ export class Feed {
     const after = afterPage(this.#reading, page, this.view.epoch);
     let served = 0;
     for (const [member, its] of this.#batchesOf(page, entries, joining)) {
-      if (++served % watchersInTurn === 0) await new Promise<void>((resolve) => clock.soon(resolve));
+      if (++served % watchersInTurn === 0) await yieldToOthers(clock);
       if (this.#members.has(member)) this.#serve(member, page, its, after);
     }
     this.#reading = after;

@@ -1,3 +1,4 @@
+import { backoffMs } from '@meridian/core/backoff';
 import { lacksWriteOf, showsExpiredOf } from '@meridian/core/watch/tag-order';
 import { MeridianError } from '@meridian/core/wire/errors';
 import type { Clock } from '../../ports/clock.ts';
@@ -102,7 +103,7 @@ class Alarm implements WatchSink {
   hasFailed = false;
   hasEnded = false;
   readonly #clock: Clock;
-  #pauseMs = PAUSE_MS_MAX;
+  #pausesSinceEvent = Number.POSITIVE_INFINITY;
   #isDue = false;
   #wake: () => void = () => {};
 
@@ -118,8 +119,8 @@ class Alarm implements WatchSink {
   async next(leftMs: number): Promise<void> {
     if (!this.#isDue)
       await new Promise<void>((resolve) => {
-        const cancelTimer = this.#clock.timer(Math.min(leftMs, this.hasFailed ? POLL_MS : this.#pauseMs), resolve);
-        this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX);
+        const pauseMs = backoffMs(this.#pausesSinceEvent++, PAUSE_MS_MIN, PAUSE_MS_MAX);
+        const cancelTimer = this.#clock.timer(Math.min(leftMs, this.hasFailed ? POLL_MS : pauseMs), resolve);
         this.#wake = () => {
           cancelTimer();
           resolve();
@@ -130,7 +131,7 @@ class Alarm implements WatchSink {
 
   readonly send: WatchSink['send'] = (events) => {
     if (events.every(({ type }) => type === 'progress')) return;
-    if (events.some((event) => 'key' in event)) this.#pauseMs = PAUSE_MS_MIN;
+    if (events.some((event) => 'key' in event)) this.#pausesSinceEvent = 0;
     this.#isDue = true;
     this.#wake();
   };

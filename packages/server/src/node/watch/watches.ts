@@ -9,7 +9,7 @@ import type { KeyValues } from '../requests/key-values.ts';
 import type { Tokens } from '../requests/tokens.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { WaitedAnswer, Waiting, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
-import { inBackground } from '../timing.ts';
+import { inBackground, yieldToOthers } from '../timing.ts';
 import { CatchUp } from './catch-up.ts';
 import { Cursors } from './cursors.ts';
 import { Cuts } from './cuts.ts';
@@ -189,7 +189,7 @@ export class Watches implements WatchService {
       for (const watcher of this.#seats.watchers()) {
         watcher.tellProgressIfDue(nowMs);
         if (++count % this.#limits.watchersInTurn !== 0) continue;
-        await new Promise<void>((resolve) => clock.soon(resolve));
+        await yieldToOthers(clock);
         nowMs = clock.monotonicMs();
       }
     } finally {

@@ -1,3 +1,4 @@
+import { backoffMs } from '@meridian/core/backoff';
 import type { CallReceiver } from '../../ports/alerts.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -58,7 +59,7 @@ export class AlertReceiver {
       this.#reason = (error as Error).message;
       if (this.#failures === 0)
         this.#log.warn({ receiver: this.#name, reason: this.#reason }, 'a receiver of alerts cannot be reached');
-      const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** this.#failures);
+      const pauseMs = backoffMs(this.#failures, PAUSE_MS_MIN, PAUSE_MS_MAX);
       this.#pausedUntilMs = this.#clock.monotonicMs() + pauseMs;
       this.#failures += 1;
       return false;

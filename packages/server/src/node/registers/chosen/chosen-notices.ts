@@ -1,7 +1,7 @@
 import { type Ballot, type ProposerId, proposerStoreOf } from '@meridian/core/coordination/paxos/ballot';
 import type { NodeName, RecordKey } from '@meridian/core/ids';
+import { PendingBatch } from '@meridian/core/pending-batch';
 import { CHOSEN, type ChosenBallots } from '@meridian/core/wire/messages';
-import type { CancelTimer } from '../../../ports/clock.ts';
 import type { Transport } from '../../../ports/transport.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../context.ts';
@@ -25,8 +25,13 @@ export class ChosenNotices {
   readonly #context: NodeContext;
   readonly #transport: Transport;
   readonly #flags: ChosenFlags;
-  readonly #pending = new Map<NodeName, Map<ProposerId, Entries>>();
-  #cancelTimer: CancelTimer | undefined;
+  readonly #pending = new PendingBatch<Map<NodeName, Map<ProposerId, Entries>>>({
+    create: () => new Map(),
+    schedule: (send) => this.#context.clock.timer(TELL_MS, send),
+    send: (byNode) => {
+      for (const [node, byProposer] of byNode) this.#send(node, byProposer);
+    },
+  });
   /** Called for each ballot that other nodes report as chosen. */
   onOthers: (key: RecordKey, ballot: Ballot) => void = () => {};
 
@@ -41,7 +46,7 @@ export class ChosenNotices {
    * accepted the ballot.
    */
   tell(key: RecordKey, ballot: Ballot, isMissingHere = false): void {
-    const { catalog, peers, clock } = this.#context;
+    const { catalog, peers } = this.#context;
     const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
     this.#flags.add(key, ballot, isOwn && !isMissingHere);
     // If this store proposed the value but has not accepted it, do not tell the replicas that it is chosen. They would rely on this
@@ -55,17 +60,19 @@ export class ChosenNotices {
     for (const { store } of catalog.holders(key)) {
       for (const peer of peers.nodesOf(store)) if (peer.isUp) this.#add(peer.node, key, ballot);
     }
-    if (this.#pending.size > 0) this.#cancelTimer ??= clock.timer(TELL_MS, () => this.#sendAll());
   }
 
   #add(node: NodeName, key: RecordKey, { round, proposer }: Ballot): void {
-    const byProposer = this.#pending.get(node) ?? new Map<ProposerId, Entries>();
-    this.#pending.set(node, byProposer);
+    const byNode = this.#pending.open();
+    const byProposer = byNode.get(node) ?? new Map<ProposerId, Entries>();
+    byNode.set(node, byProposer);
     const entries = byProposer.get(proposer) ?? { keys: [], rounds: [] };
     byProposer.set(proposer, entries);
     entries.keys.push(key);
     entries.rounds.push(round);
-    if (entries.keys.length >= ENTRIES_MAX) this.#send(node);
+    if (entries.keys.length < ENTRIES_MAX) return;
+    byNode.delete(node);
+    this.#send(node, byProposer);
   }
 
   onChosen(peer: Peer, [, proposer, keys, rounds]: ChosenBallots): void {
@@ -93,19 +100,11 @@ export class ChosenNotices {
   }
 
   stop(): void {
-    this.#sendAll();
-    this.#cancelTimer?.();
+    this.#pending.flush();
   }
 
-  #sendAll(): void {
-    this.#cancelTimer = undefined;
-    for (const node of [...this.#pending.keys()]) this.#send(node);
-  }
-
-  #send(node: NodeName): void {
-    const byProposer = this.#pending.get(node);
-    this.#pending.delete(node);
-    for (const [proposer, { keys, rounds }] of byProposer ?? [])
+  #send(node: NodeName, byProposer: ReadonlyMap<ProposerId, Entries>): void {
+    for (const [proposer, { keys, rounds }] of byProposer)
       if (!this.#transport.send(node, [CHOSEN, proposer, keys, rounds])) {
         this.#flags.onNoticeMissed();
         this.#context.peers.onUntold();

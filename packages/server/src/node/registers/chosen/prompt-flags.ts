@@ -1,6 +1,7 @@
 import type { Ballot } from '@meridian/core/coordination/paxos/ballot';
 import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/ids';
 import type { Clock } from '../../../ports/clock.ts';
+import { yieldToOthers } from '../../timing.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 
@@ -40,7 +41,7 @@ export class PromptFlags {
     if (!this.#due) {
       const due = new Set<RecordKey>();
       this.#due = due;
-      this.#written = new Promise<void>((resolve) => this.#clock.soon(resolve)).then(() => this.#write([...due]));
+      this.#written = yieldToOthers(this.#clock).then(() => this.#write([...due]));
     }
     this.#due.add(key);
   }

@@ -8,6 +8,7 @@ import type { StoredRow } from '../../../ports/store.ts';
 import type { NodeContext } from '../../context.ts';
 import { Deadline } from '../../deadline.ts';
 import { pagesOf } from '../../store/pages.ts';
+import { yieldToOthers } from '../../timing.ts';
 import type { Registers } from '../registers.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 
@@ -204,7 +205,7 @@ export class UnfinishedProposals {
         for (const { key, record } of rows) if (isRegisterBytes(record)) this.#noteUnsettled(key, record);
         this.onScanned(rows);
         // Yield after each page, so that client requests can run.
-        await new Promise<void>((resolve) => clock.soon(resolve));
+        await yieldToOthers(clock);
         if (this.#isStopped) return;
       }
   }

@@ -4,7 +4,7 @@ import type { Random } from '../../../ports/random.ts';
 import type { NodeContext } from '../../context.ts';
 import { LEASE_KEPT_MS } from '../../limits.ts';
 import { asMeridianError } from '../../store/store-errors.ts';
-import { inBackground } from '../../timing.ts';
+import { inBackground, sleep } from '../../timing.ts';
 import { type Grantor, PAUSE_MS } from './grantor.ts';
 import { type LeaseView, SHARED_LEASES_NOTE } from './lease-view.ts';
 
@@ -155,7 +155,7 @@ export class SharedGrants implements Grantor {
   }
 
   async #sleep(ms: number): Promise<void> {
-    if (ms > 0) await new Promise<void>((resolve) => void this.#context.clock.timer(ms, resolve));
+    if (ms > 0) await sleep(this.#context.clock, ms);
   }
 
   /** Updates the list of leases in one transaction, and returns the new list. */

@@ -1,3 +1,4 @@
+import { backoffMs } from '@meridian/core/backoff';
 import type { Ballot } from '@meridian/core/coordination/paxos/ballot';
 import type { Members } from '@meridian/core/coordination/paxos/messages';
 import {
@@ -223,7 +224,7 @@ export class OperationRun implements Participant {
   #backoffBoundMs(): number {
     const asksOnly = this.#isRead && this.#retries < 2;
     const unitMs = BACKOFF_MS + (asksOnly ? 0 : 2 * this.#replicas.farthestMs());
-    return Math.min(unitMs * 2 ** (this.#retries - 1), Math.max(BACKOFF_MS_MAX, 2 * unitMs));
+    return backoffMs(this.#retries - 1, unitMs, Math.max(BACKOFF_MS_MAX, 2 * unitMs));
   }
 
   get #isRead(): boolean {
