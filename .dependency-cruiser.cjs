@@ -23,27 +23,37 @@ const CONSOLE = '^packages/console/src';
 /** Functions from bytes to bytes: there is nothing to choose. */
 const CODINGS = `${S}/adapters/compression/codings`;
 const TAR = 'node_modules/nanotar/';
-/** Each folder of node/ imports only those before it. */
-const NODE_FOLDERS = [
-  'service',
-  'cluster',
-  'store',
-  'replicas',
-  'eventual',
-  'registers',
-  'transactions',
-  'namespaces',
-  'access',
-  'replication',
-  'backup',
-  'removal',
-  'repair',
-  'layout',
-  'rebalance',
-  'requests',
-  'watch',
-  'channels',
-  'connect',
+/** Each folder imports only those before it, so that folders form no cycle. */
+const LAYERS = {
+  core: [CORE, ['base', 'cluster', 'record', 'consensus', 'replication', 'protocol']],
+  node: [
+    `${S}/node`,
+    [
+      ...['service', 'runtime', 'rate-limits', 'cluster', 'store', 'routing', 'eventual', 'strong'],
+      ...['namespaces', 'access', 'replication', 'backup', 'gc', 'repair', 'layout'],
+      ...['kv', 'admin', 'watch', 'pubsub', 'wiring'],
+    ],
+  ],
+  strong: [`${S}/node/strong`, ['registers', 'transactions']],
+};
+const inLayers = ([name, [root, folders]]) => [
+  ...folders
+    .slice(0, -1)
+    .map((folder, at) =>
+      never(
+        `${name}-${folder}-is-below`,
+        `${root}/${folder}/`,
+        `${root}/(${folders.slice(at + 1).join('|')})/`,
+        'folders build on each other, in the order of LAYERS',
+      ),
+    ),
+  {
+    name: `${name}-has-only-layers`,
+    severity: 'error',
+    comment: 'a new folder needs a place in LAYERS, and a file beside the folders could tie them into a cycle',
+    from: { path: `${root}/(${folders.join('|')})/`, pathNot: ['\\.test\\.ts$', '\\.testing\\.ts$'] },
+    to: { path: `${root}/(?!(${folders.join('|')})/)` },
+  },
 ];
 module.exports = {
   forbidden: [
@@ -61,42 +71,35 @@ module.exports = {
       { folders: [CORE, `${S}/(ports|node)`, TAR] },
       'the simulator runs this code, so it uses no Node modules, and no libraries that could reach outside',
     ),
-    ...NODE_FOLDERS.slice(0, -1).map((folder, at) =>
-      never(
-        `node-${folder}-is-below`,
-        `${S}/node/${folder}/`,
-        `${S}/node/(${NODE_FOLDERS.slice(at + 1).join('|')})/`,
-        'the folders of node/ build on each other, in the order of NODE_FOLDERS',
-      ),
-    ),
+    ...Object.entries(LAYERS).flatMap(inLayers),
     never(
       'node-consensus-knows-no-eventual',
-      `${S}/node/registers/`,
+      `${S}/node/strong/`,
       `${S}/node/eventual/`,
-      'what both modes need, such as forwarding and hedged reads, is in replicas/',
+      'what both modes need, such as forwarding and hedged reads, is in routing/',
     ),
     only(
-      'front-imports-core',
-      `${S}/front`,
-      { folders: [CORE, `${S}/front/`], libraries: true },
-      'front/ has what HTTP and the Redis protocol share, so it knows neither',
+      'admission-imports-core',
+      `${S}/admission`,
+      { folders: [CORE, `${S}/admission/`], libraries: true },
+      'admission/ has what HTTP and the Redis protocol share, so it knows neither',
     ),
     only(
       'http-imports-service',
       `${S}/http`,
-      { folders: [CORE, `${S}/(ports|front|http)/`, `${S}/node/service/`], libraries: true },
+      { folders: [CORE, `${S}/(ports|admission|http)/`, `${S}/node/service/`], libraries: true },
       'http/ translates requests to calls of the service, and results to responses',
     ),
     only(
       'http-json-imports-nothing',
       `${S}/http/json`,
-      { folders: [`${CORE}/json/`, `${S}/http/json`], libraries: true },
+      { folders: [`${CORE}/base/json/`, `${S}/http/json`], libraries: true },
       'reads and writes JSON, independently of HTTP and of Meridian',
     ),
     only(
       'http-connection-knows-no-request',
       `${S}/http/connection`,
-      { folders: [`${CORE}/wire/errors`, `${S}/http/(connection|limits)`], libraries: true },
+      { folders: [`${CORE}/base/errors`, `${S}/http/(connection|limits)`], libraries: true },
       'reads and writes bytes, and does not interpret requests',
     ),
     never(
@@ -112,10 +115,10 @@ module.exports = {
       'only server.ts imports routes, so a new route changes nothing else',
     ),
     only(
-      'resp-imports-service',
-      `${S}/resp`,
-      { folders: [CORE, `${S}/(ports|front|resp)/`, `${S}/node/service/`], libraries: true },
-      'resp/ translates commands of Redis to calls of the service, and results to replies',
+      'redis-imports-service',
+      `${S}/redis`,
+      { folders: [CORE, `${S}/(ports|admission|redis)/`, `${S}/node/service/`], libraries: true },
+      'redis/ translates commands of Redis to calls of the service, and results to replies',
     ),
     only(
       'config-imports-core',
@@ -131,24 +134,24 @@ module.exports = {
     ),
     only(
       'bulk-imports-client-errors',
-      `${S}/bulk`,
-      { folders: [`${CLIENT}/errors`, `${S}/bulk/`] },
+      `${S}/cli/bulk`,
+      { folders: [`${CLIENT}/errors`, `${CORE}/base/backoff`, `${S}/cli/bulk/`] },
       'import and restore share this code, so it knows neither, and its caller supplies the pauses',
     ),
     only(
-      'backup-reads-backups',
-      `${S}/backup`,
+      'restore-reads-backups',
+      `${S}/cli/restore`,
       {
         folders: [
           CORE,
           `${CLIENT}/types`,
-          `${S}/(ports|backup|bulk)/`,
+          `${S}/(ports|cli/restore|cli/bulk)/`,
           `${S}/node/backup/(segment|listing|pack-file|side-by-side|copy-notes|cluster-folders)`,
           CODINGS,
         ],
         libraries: true,
       },
-      'backup/ reads a target without a node, and reaches a cluster only through the interfaces that its caller fills',
+      'restore/ reads a target without a node, and reaches a cluster only through the interfaces that its caller fills',
     ),
     only(
       'cli-imports-client',
@@ -156,33 +159,28 @@ module.exports = {
       {
         folders: [
           CLIENT,
-          `${CORE}/wire`,
-          `${S}/(cli|config|backup|bulk)`,
+          `${CORE}/base/`,
+          `${S}/(cli|config)/`,
           `${S}/ports/backup-target`,
-          `${S}/resp/commands/(table|unsupported)`,
+          `${S}/redis/commands/(table|unsupported)`,
           '^packages/server/package.json$',
         ],
         libraries: true,
+        except: [`${S}/cli/restore/`],
       },
       'commands use a node only through the client package',
     ),
     only(
-      'client-imports-wire',
+      'client-imports-base',
       CLIENT,
-      { folders: [CLIENT, `${CORE}/wire`], libraries: true },
+      { folders: [CLIENT, `${CORE}/base/`], libraries: true },
       'the client must run in browsers, too',
     ),
     only(
       'console-imports-client',
       CONSOLE,
       {
-        folders: [
-          CONSOLE,
-          CLIENT,
-          `${CORE}/access/(grants|permissions)`,
-          `${S}/cli/output/(attention|figures|layout-change)`,
-          '^node_modules/preact/',
-        ],
+        folders: [CONSOLE, CLIENT, `${CORE}/cluster/access/(grants|permissions)`, '^node_modules/preact/'],
       },
       'the console runs in browsers, and uses a node only through the client package',
     ),

@@ -1,12 +1,12 @@
-import { dot, record, sibling } from '@meridian/core/causality/record.testing';
-import { type NamespaceId, recordKey, type Sequence, type StoreId } from '@meridian/core/ids';
-import { segmentName } from '@meridian/core/wire/backup-names';
-import { encodeRecord } from '@meridian/core/wire/record-codec';
+import { type NamespaceId, recordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import { segmentName } from '@meridian/core/protocol/backup-names';
+import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { CodedBackup } from '@meridian/server/adapters/backup/coded-backup';
 import { listBackup } from '@meridian/server/node/backup/listing';
 import { runsToPack, writePack } from '@meridian/server/node/backup/pack-segments';
 import { SegmentWriter } from '@meridian/server/node/backup/segment';
-import { SimulatedTarget } from '../simulation/simulated-target.ts';
+import { SimulatedTarget } from '../simulation/ports/simulated-target.ts';
 
 const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000];
 const EVERY_MS = 10_000;

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Completion, Recorder } from '../histories/recorder.ts';
-import type { SeededRandom } from '../simulation/seeded-random.ts';
+import type { SeededRandom } from '../simulation/ports/seeded-random.ts';
 import { eventually } from '../support/eventually.ts';
 import { ACCOUNTS, OPENING_BALANCE, type Transfer } from './bank-check.ts';
 import { type RequestResult, send } from './request.ts';

@@ -1,5 +1,5 @@
 import type { Recorder } from '../histories/recorder.ts';
-import type { SeededRandom } from '../simulation/seeded-random.ts';
+import type { SeededRandom } from '../simulation/ports/seeded-random.ts';
 import { send } from './request.ts';
 import { keyUrl, type Workload } from './workload.ts';
 

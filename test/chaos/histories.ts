@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ERRORS, isErrorCode } from '@meridian/core/wire/errors';
+import { ERRORS, isErrorCode } from '@meridian/core/base/errors';
 import { checkAllLinearizable } from '../histories/check.ts';
 import { checkCounters } from '../histories/counters.ts';
 import type { Finding } from '../histories/finding.ts';

@@ -1,4 +1,4 @@
-import type { SeededRandom } from '../simulation/seeded-random.ts';
+import type { SeededRandom } from '../simulation/ports/seeded-random.ts';
 import type { World } from './world.ts';
 
 /** The tools of a mix of faults. `wait` returns at once when the time is over. */

@@ -1,5 +1,5 @@
 import { NEWEST } from '../released/releases.ts';
-import type { SeededRandom } from '../simulation/seeded-random.ts';
+import type { SeededRandom } from '../simulation/ports/seeded-random.ts';
 import { LAYOUT_MIXES } from './layout-mixes.ts';
 import type { Mix, Nemesis } from './mix.ts';
 import { SHARED_MIXES } from './shared-mixes.ts';

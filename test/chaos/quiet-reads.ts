@@ -3,7 +3,7 @@ import type { Finding } from '../histories/finding.ts';
 import { operationsOf } from '../histories/operation.ts';
 import { type Completion, type Invocation, Recorder } from '../histories/recorder.ts';
 import { checkConverged } from '../histories/sessions.ts';
-import type { SeededRandom } from '../simulation/seeded-random.ts';
+import type { SeededRandom } from '../simulation/ports/seeded-random.ts';
 import { COUNTER, readAccumulated, SET } from './accumulating-client.ts';
 import { readBooks } from './bank.ts';
 import { readCounter } from './counting-client.ts';

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Finding } from '../histories/finding.ts';
 import { operationsOf } from '../histories/operation.ts';
 import { releasedProgram } from '../released/program.ts';
-import { SeededRandom } from '../simulation/seeded-random.ts';
+import { SeededRandom } from '../simulation/ports/seeded-random.ts';
 import { eventually } from '../support/eventually.ts';
 import { canSetClocks } from '../support/fake-clock.ts';
 import { ask } from '../support/http.ts';

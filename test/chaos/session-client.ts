@@ -1,6 +1,6 @@
 import type { Recorder } from '../histories/recorder.ts';
 import type { SessionValue } from '../histories/sessions.ts';
-import type { SeededRandom } from '../simulation/seeded-random.ts';
+import type { SeededRandom } from '../simulation/ports/seeded-random.ts';
 import { type RequestResult, send } from './request.ts';
 import { keyUrl, type Workload } from './workload.ts';
 

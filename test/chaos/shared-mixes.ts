@@ -1,4 +1,4 @@
-import type { SeededRandom } from '../simulation/seeded-random.ts';
+import type { SeededRandom } from '../simulation/ports/seeded-random.ts';
 import type { CommitFault } from '../support/postgres-proxy.ts';
 import type { Mix, Nemesis } from './mix.ts';
 

@@ -1,4 +1,4 @@
-import type { SeededRandom } from '../simulation/seeded-random.ts';
+import type { SeededRandom } from '../simulation/ports/seeded-random.ts';
 import type { World } from './world.ts';
 
 export const NAMESPACES = { strong: 'chaos-strong', eventual: 'chaos-eventual' } as const;

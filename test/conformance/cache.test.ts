@@ -1,5 +1,5 @@
-import { SimulatedCache, SimulatedCacheServer } from '../simulation/simulated-cache.ts';
-import { ProcessClock, VirtualTime } from '../simulation/virtual-time.ts';
+import { SimulatedCache, SimulatedCacheServer } from '../simulation/ports/simulated-cache.ts';
+import { ProcessClock, VirtualTime } from '../simulation/ports/virtual-time.ts';
 import { CACHE_TTL_MS, describeCache } from './cache.ts';
 
 describeCache('simulated', async () => {

@@ -1,4 +1,4 @@
-import { type NamespaceId, type RecordKey, recordKey, type Sequence, type StoreId } from '@meridian/core/ids';
+import { type NamespaceId, type RecordKey, recordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { type Cache, type CacheEntry, CacheFailedError, type CacheLease } from '@meridian/server/ports/cache';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 

@@ -1,8 +1,8 @@
 import { CachedStore } from '@meridian/server/adapters/cache/cached-store';
 import type { Clock } from '@meridian/server/ports/clock';
 import type { Log } from '@meridian/server/ports/log';
-import { SimulatedCache, SimulatedCacheServer } from '../simulation/simulated-cache.ts';
-import { SimulatedDisk, SimulatedStore } from '../simulation/simulated-store.ts';
+import { SimulatedCache, SimulatedCacheServer } from '../simulation/ports/simulated-cache.ts';
+import { SimulatedDisk, SimulatedStore } from '../simulation/ports/simulated-store.ts';
 import { systemRandom } from '../support/system-random.ts';
 import { describeStore, STORE_NAME } from './store.ts';
 

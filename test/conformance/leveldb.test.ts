@@ -1,7 +1,7 @@
 import { cp, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { RecordKey, StoreName } from '@meridian/core/ids';
+import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runs } from '../support/runs.ts';

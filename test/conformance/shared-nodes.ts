@@ -1,4 +1,4 @@
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { Commit, Store } from '@meridian/server/ports/store';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { StoreMedium } from './store/subject.ts';

@@ -1,6 +1,6 @@
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';
 import type { Clock } from '@meridian/server/ports/clock';
-import { SimulatedServer } from '../simulation/simulated-database.ts';
+import { SimulatedServer } from '../simulation/ports/simulated-database.ts';
 import { systemRandom } from '../support/system-random.ts';
 import { describeSharedNodes } from './shared-nodes.ts';
 import { describeStore, STORE_NAME } from './store.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '@meridian/server/ports/clock';
-import { SimulatedDisk, SimulatedStore } from '../simulation/simulated-store.ts';
+import { SimulatedDisk, SimulatedStore } from '../simulation/ports/simulated-store.ts';
 import { systemRandom } from '../support/system-random.ts';
 import { describeStore, STORE_NAME } from './store.ts';
 

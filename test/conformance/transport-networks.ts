@@ -1,4 +1,4 @@
-import type { NodeName } from '@meridian/core/ids';
+import type { NodeName } from '@meridian/core/base/ids';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { systemRandom } from '@meridian/server/adapters/system/system-random';
 import { type TcpOptions, type TcpTransport, tcpTransport } from '@meridian/server/adapters/tcp/tcp-transport';

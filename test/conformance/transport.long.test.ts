@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { NodeName, RegionName } from '@meridian/core/ids';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { systemRandom } from '@meridian/server/adapters/system/system-random';
 import { openPeerTls } from '@meridian/server/adapters/tls/peer-tls.testing';

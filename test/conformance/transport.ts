@@ -1,5 +1,5 @@
-import type { NodeName } from '@meridian/core/ids';
-import { ANSWER, type Message, PING } from '@meridian/core/wire/messages';
+import type { NodeName } from '@meridian/core/base/ids';
+import { ANSWER, type Message, PING } from '@meridian/core/protocol/messages';
 import type { Transport, TransportHandler } from '@meridian/server/ports/transport';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ERRORS } from '@meridian/core/wire/errors';
+import { ERRORS } from '@meridian/core/base/errors';
 import { ALERT_RULES } from '@meridian/server/observability/alerts/alert-rules';
 import { COUNTED_FROM_START } from '@meridian/server/observability/operation-times';
 import { describe, expect, it } from 'vitest';

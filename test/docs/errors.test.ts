@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { ERRORS } from '@meridian/core/wire/errors';
+import { ERRORS } from '@meridian/core/base/errors';
 import { describe, expect, it } from 'vitest';
 
 const page = readFileSync(new URL('../../docs/reference/errors.md', import.meta.url), 'utf8');

@@ -1,6 +1,6 @@
 import { globSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { parseClusterFile } from '@meridian/server/config/cluster-file';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
 import { parseRedisUrl } from '@meridian/server/config/redis-url';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { GROUPS } from '@meridian/server/resp/commands/table';
-import { UNSUPPORTED } from '@meridian/server/resp/commands/unsupported';
+import { GROUPS } from '@meridian/server/redis/commands/table';
+import { UNSUPPORTED } from '@meridian/server/redis/commands/unsupported';
 import { expect, it } from 'vitest';
 
 const page = readFileSync(new URL('../../docs/guide/redis.md', import.meta.url), 'utf8');

@@ -1,4 +1,4 @@
-import type { Edit } from '@meridian/core/edits/edit';
+import type { Edit } from '@meridian/core/record/edits/edit';
 import type { KeyOperation, OperationAnswer, PutValue } from '@meridian/server/node/service/key-values';
 
 const encoder = new TextEncoder();

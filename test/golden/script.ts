@@ -1,14 +1,14 @@
-import type { NodeName, RegionName, StoreName } from '@meridian/core/ids';
-import type { Layout, LayoutRegion } from '@meridian/core/placement/layout';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
+import type { Layout, LayoutRegion } from '@meridian/core/cluster/placement/layout';
 import type { KeyOperation, ReadAnswer } from '@meridian/server/node/service/key-values';
 import type { Level, RequestOptions, WriteConditions } from '@meridian/server/node/service/request';
-import { type Member, ownDisk } from '../simulation/member.ts';
-import { SeededRandom } from '../simulation/seeded-random.ts';
-import { SimulatedCluster } from '../simulation/simulated-cluster.ts';
-import type { SimulatedDisk } from '../simulation/simulated-store.ts';
-import { Trace } from '../simulation/trace.ts';
-import { VirtualTime } from '../simulation/virtual-time.ts';
+import { type Member, ownDisk } from '../simulation/cluster/member.ts';
+import { SimulatedCluster } from '../simulation/cluster/simulated-cluster.ts';
+import { Trace } from '../simulation/cluster/trace.ts';
+import { SeededRandom } from '../simulation/ports/seeded-random.ts';
+import type { SimulatedDisk } from '../simulation/ports/simulated-store.ts';
+import { VirtualTime } from '../simulation/ports/virtual-time.ts';
 import { editIn, operationsIn, shownResult, valueOfText } from './operations.ts';
 import { ScriptedWatcher } from './watchers.ts';
 

@@ -9,28 +9,17 @@ const root = resolve(import.meta.dirname, '../..');
 const depcruise = join(root, 'node_modules/.bin/depcruise');
 const config = join(root, '.dependency-cruiser.cjs');
 
-/** The folders of node/ in the order in which they build on each other. */
-const FOLDERS = [
-  'service',
-  'cluster',
-  'store',
-  'replicas',
-  'eventual',
-  'registers',
-  'transactions',
-  'namespaces',
-  'access',
-  'replication',
-  'backup',
-  'removal',
-  'repair',
-  'layout',
-  'rebalance',
-  'requests',
-  'watch',
-  'channels',
-  'connect',
-];
+const NODE = 'packages/server/src/node';
+/** The folders of each part, in the order in which they build on each other. */
+const LAYERS = [
+  ['core', 'packages/core/src', 'base cluster record consensus replication protocol'],
+  [
+    'node',
+    NODE,
+    'service runtime rate-limits cluster store routing eventual strong namespaces access replication backup gc repair layout kv admin watch pubsub wiring',
+  ],
+  ['strong', `${NODE}/strong`, 'registers transactions'],
+].map(([name, parent, folders]) => ({ name, parent, folders: folders!.split(' ') }));
 
 /** One violation of each rule, and the file that makes it. */
 const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>> = {
@@ -51,20 +40,22 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
     `import { setTimeout } from 'node:timers';\nexport const reaches = setTimeout;`,
   ],
   ...Object.fromEntries(
-    FOLDERS.slice(0, -1).map((folder, at) => [
-      `node-${folder}-is-below`,
-      [
-        `packages/server/src/node/${folder}/reaches-up.ts`,
-        `import { above } from '../${FOLDERS[at + 1]}/above.ts';\nexport const reachesUp = above;`,
-      ],
-    ]),
+    LAYERS.flatMap(({ name, parent, folders }) =>
+      folders.map((folder, at) => [
+        folders[at + 1] ? `${name}-${folder}-is-below` : `${name}-has-only-layers`,
+        [
+          `${parent}/${folder}/reaches-up.ts`,
+          `import { above } from '../${folders[at + 1] ?? 'unlisted'}/above.ts';\nexport const reachesUp = above;`,
+        ],
+      ]),
+    ),
   ),
   'node-consensus-knows-no-eventual': [
-    'packages/server/src/node/registers/proposing/round.ts',
+    'packages/server/src/node/strong/registers/round.ts',
     `import { reads } from '../../eventual/record-reads.ts';\nexport const round = reads;`,
   ],
-  'front-imports-core': [
-    'packages/server/src/front/shared.ts',
+  'admission-imports-core': [
+    'packages/server/src/admission/shared.ts',
     `import { limit } from '../http/limits.ts';\nexport const shared = limit;`,
   ],
   'http-imports-service': [
@@ -87,8 +78,8 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
     'packages/server/src/http/response/routed.ts',
     `import { route } from '../routes/kv/route.ts';\nexport const routed = route;`,
   ],
-  'resp-imports-service': [
-    'packages/server/src/resp/door.ts',
+  'redis-imports-service': [
+    'packages/server/src/redis/door.ts',
     `import { made } from '../node/made.ts';\nexport const door = made;`,
   ],
   'config-imports-core': [
@@ -108,16 +99,16 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
     `import { made } from '../node/made.ts';\nexport const shortCut = made;`,
   ],
   'bulk-imports-client-errors': [
-    'packages/server/src/bulk/prints.ts',
-    `import { cli } from '../cli/cli.ts';\nexport const prints = cli;`,
+    'packages/server/src/cli/bulk/prints.ts',
+    `import { cli } from '../cli.ts';\nexport const prints = cli;`,
   ],
-  'backup-reads-backups': [
-    'packages/server/src/backup/asks.ts',
-    `import { made } from '../node/made.ts';\nexport const asks = made;`,
+  'restore-reads-backups': [
+    'packages/server/src/cli/restore/asks.ts',
+    `import { made } from '../../node/made.ts';\nexport const asks = made;`,
   ],
-  'client-imports-wire': [
+  'client-imports-base': [
     'packages/client/src/deep.ts',
-    `import { record } from '../../core/src/causality/record.ts';\nexport const deep = record;`,
+    `import { record } from '../../core/src/record/causality/record.ts';\nexport const deep = record;`,
   ],
   'no-cycles': ['packages/server/src/node/ring-a.ts', `import { b } from './ring-b.ts';\nexport const a = () => b;`],
   'adapters-are-chosen-in-serve': [
@@ -136,7 +127,9 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
 
 const BYSTANDERS: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
-    FOLDERS.map((folder) => [`packages/server/src/node/${folder}/above.ts`, `export const above = 'above';`]),
+    LAYERS.flatMap(({ parent, folders }) =>
+      [...folders, 'unlisted'].map((folder) => [`${parent}/${folder}/above.ts`, `export const above = 'above';`]),
+    ),
   ),
   'packages/server/src/node/made.ts': `export type Made = string;\nexport const made = 'made';`,
   'packages/server/src/node/eventual/record-reads.ts': `export const reads = 'reads';`,
@@ -146,7 +139,7 @@ const BYSTANDERS: Readonly<Record<string, string>> = {
   'packages/server/src/http/routes/kv/route.ts': `export const route = 'route';`,
   'packages/server/src/cli/cli.ts': `export const cli = 'cli';`,
   'packages/server/src/serve/start.ts': `export const start = 'start';`,
-  'packages/core/src/causality/record.ts': `export const record = 'record';`,
+  'packages/core/src/record/causality/record.ts': `export const record = 'record';`,
   'packages/server/src/node/ring-b.ts': `import { a } from './ring-a.ts';\nexport const b = () => a;`,
 };
 

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MeridianClient } from '@meridian/client/client';
 import { partitionOf } from '@meridian/client/partition';
-import { type NamespaceId, recordKey } from '@meridian/core/ids';
-import { partitionOf as partitionAtNode } from '@meridian/core/placement/partition';
+import { type NamespaceId, recordKey } from '@meridian/core/base/ids';
+import { partitionOf as partitionAtNode } from '@meridian/core/cluster/placement/partition';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { expect, it, onTestFinished } from 'vitest';
 import { newCluster } from '../support/cluster.ts';

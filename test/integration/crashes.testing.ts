@@ -6,7 +6,7 @@ import { FLUSH_LIMITS } from '@meridian/server/adapters/leveldb/logged-database'
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { embeddedEngineOf, type Release } from '../released/releases.ts';
 import { embeddedStores } from '../released/stores.ts';
-import { SeededRandom } from '../simulation/seeded-random.ts';
+import { SeededRandom } from '../simulation/ports/seeded-random.ts';
 import { expectUpdates, rowsIn } from '../support/expect-updates.ts';
 import { filesBelow } from '../support/files-below.ts';
 import { FREQUENT_FLUSHES, losePower, record } from '../support/power-loss.ts';

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, readdir, rm, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { NO_SEQUENCE, type StoreName } from '@meridian/core/ids';
+import { NO_SEQUENCE, type StoreName } from '@meridian/core/base/ids';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { onSmallDisk } from '../support/small-disk.ts';

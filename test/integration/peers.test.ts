@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MERGE, READ } from '@meridian/core/wire/calls';
-import { ANSWER, CHANGES, FOLLOW, GREETING, type Message, REQUEST } from '@meridian/core/wire/messages';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { MERGE, READ } from '@meridian/core/protocol/calls';
+import { ANSWER, CHANGES, FOLLOW, GREETING, type Message, REQUEST } from '@meridian/core/protocol/messages';
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { packSmall } from '@meridian/server/adapters/tcp/message-codec';
 import { readSecret } from '@meridian/server/config/secret-file';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';

@@ -1,7 +1,7 @@
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { StoreName } from '@meridian/core/ids';
+import type { StoreName } from '@meridian/core/base/ids';
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { serverUser } from '@meridian/server/cli/postgres/postgres-programs';

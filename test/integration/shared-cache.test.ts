@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RecordKey, StoreName } from '@meridian/core/ids';
+import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import { BEHIND_MS_MAX, CachedStore } from '@meridian/server/adapters/cache/cached-store';
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
 import { RedisCache } from '@meridian/server/adapters/redis/redis-cache';

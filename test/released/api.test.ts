@@ -1,4 +1,4 @@
-import { ERRORS } from '@meridian/core/wire/errors';
+import { ERRORS } from '@meridian/core/base/errors';
 import { openHttp } from '@meridian/server/http/http.testing';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';

@@ -1,5 +1,5 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { ERRORS } from '@meridian/core/wire/errors';
+import { ERRORS } from '@meridian/core/base/errors';
 import { commandLineText, commandsOfToday } from './command-line.ts';
 import { metricsInPlainForm } from './metrics.ts';
 import { packProgram } from './pack-program.ts';

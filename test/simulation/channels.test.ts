@@ -1,13 +1,13 @@
-import { CHANGES, PUBLISHED } from '@meridian/core/wire/messages';
+import { CHANGES, PUBLISHED } from '@meridian/core/protocol/messages';
 import { sha256 } from '@meridian/server/adapters/system/sha256';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
-import { CHANNEL_LIMITS } from '@meridian/server/node/limits';
+import { CHANNEL_LIMITS } from '@meridian/server/node/runtime/limits';
 import type { ChannelSink, Topic } from '@meridian/server/node/service/channels';
 import type { Service } from '@meridian/server/node/service/service';
 import type { Reidentify } from '@meridian/server/node/service/watch';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { SeededRandom } from './seeded-random.ts';
-import { CALM, SimulatedTransport } from './simulated-network.ts';
+import { SeededRandom } from './ports/seeded-random.ts';
+import { CALM, SimulatedTransport } from './ports/simulated-network.ts';
 
 const REGIONS = { us: 2, eu: 1, ap: 1 };
 const NODES = ['us-1', 'us-2', 'eu-1', 'ap-1'];

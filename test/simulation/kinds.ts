@@ -11,12 +11,12 @@ export interface Kind {
 /** Simulations with a script of their own. Any other kind is a list of names for the simulator, such as `transactions+lost-disks`. */
 export const OTHER_KINDS: Readonly<Record<string, string>> = {
   laws: 'test/simulation/laws/run.ts',
-  leases: 'test/simulation/leases.ts',
-  'lease-scenes': 'test/simulation/lease-scenes.ts',
-  backups: 'test/simulation/backups.ts',
-  'backup-months': 'test/simulation/backup-months.ts',
-  restores: 'test/simulation/restores.ts',
-  'counter-model': 'packages/core/src/released/counter-model.testing.ts',
+  leases: 'test/simulation/leases/leases.ts',
+  'lease-scenes': 'test/simulation/leases/lease-scenarios.ts',
+  backups: 'test/simulation/backups/backups.ts',
+  'backup-months': 'test/simulation/backups/backup-months.ts',
+  restores: 'test/simulation/backups/restores.ts',
+  'counter-model': 'packages/core/src/record/legacy/counter-model.testing.ts',
 };
 
 /** The simulator, with all parts drawn by the seed. */

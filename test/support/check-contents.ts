@@ -1,5 +1,5 @@
-import { covers } from '@meridian/core/causality/version-vector';
-import type { Sequence, StoreId } from '@meridian/core/ids';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import { covers } from '@meridian/core/record/causality/version-vector';
 import type { PortableRecord } from '@meridian/server/node/service/replication';
 import type { StoreContents } from './changes.ts';
 import type { AttemptedWrite } from './load.ts';

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
-import { NO_SEQUENCE, type StoreName } from '@meridian/core/ids';
+import { NO_SEQUENCE, type StoreName } from '@meridian/core/base/ids';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import type { Store, StoredRow } from '@meridian/server/ports/store';
 import { expect } from 'vitest';
 import { ALL, deadPagesOf, FIRST, LAST } from '../conformance/store/moves.ts';
-import { deadPageOf } from '../simulation/dead-page.ts';
+import { deadPageOf } from '../simulation/ports/dead-page.ts';
 import { makeUpdates, numberIn, rowsOf, WRITERS } from './numbered-updates.ts';
 import { FREQUENT_FLUSHES } from './power-loss.ts';
 import { systemRandom } from './system-random.ts';

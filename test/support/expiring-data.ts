@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import { dot, record, sibling } from '@meridian/core/causality/record.testing';
-import type { RecordKey } from '@meridian/core/ids';
-import { encodeRecord } from '@meridian/core/wire/record-codec';
+import type { RecordKey } from '@meridian/core/base/ids';
+import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { type Store, StoreFullError } from '@meridian/server/ports/store';
 
 const EXPIRED_MS = 1_000;

@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net';
-import type { NodeName } from '@meridian/core/ids';
-import { PROTOCOL_VERSION } from '@meridian/core/wire/protocol';
+import type { NodeName } from '@meridian/core/base/ids';
+import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import { deriveKey } from '@meridian/server/adapters/system/derive-key';
 import { FrameReader } from '@meridian/server/adapters/tcp/frame-reader';
 import { dialerHandshake } from '@meridian/server/adapters/tcp/handshake';

@@ -1,14 +1,14 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { vectorBeyond } from '@meridian/core/causality/context';
-import type { Dot } from '@meridian/core/causality/dot';
-import type { VersionVector } from '@meridian/core/causality/version-vector';
-import { namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
-import { type RecordKey, recordKey } from '@meridian/core/ids';
+import { type RecordKey, recordKey } from '@meridian/core/base/ids';
+import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
+import { vectorBeyond } from '@meridian/core/record/causality/context';
+import type { Dot } from '@meridian/core/record/causality/dot';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { deriveKey } from '@meridian/server/adapters/system/derive-key';
 import { keyedSeal } from '@meridian/server/adapters/system/keyed-seal';
 import { readSecret } from '@meridian/server/config/secret-file';
-import { Tokens } from '@meridian/server/node/requests/tokens';
+import { Tokens } from '@meridian/server/node/kv/tokens';
 import { type Demo, REGIONS, type Region } from './demo.ts';
 import { ask, type HttpAnswer, wasRefused } from './http.ts';
 

@@ -1,8 +1,8 @@
-import { dot, record, sibling } from '@meridian/core/causality/record.testing';
-import type { RecordKey } from '@meridian/core/ids';
-import { encodeRecord } from '@meridian/core/wire/record-codec';
+import type { RecordKey } from '@meridian/core/base/ids';
+import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { RecordWrite, Store } from '@meridian/server/ports/store';
-import { SeededRandom } from '../simulation/seeded-random.ts';
+import { SeededRandom } from '../simulation/ports/seeded-random.ts';
 
 export const WRITERS = Array.from({ length: 12 }, (_none, writer) => writer);
 const KEYS_EACH = 12;

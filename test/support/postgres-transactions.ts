@@ -1,4 +1,4 @@
-import type { RecordKey, StoreId } from '@meridian/core/ids';
+import type { RecordKey, StoreId } from '@meridian/core/base/ids';
 import { type BatchedUpdate, CommitBatch } from '@meridian/server/adapters/commit-batch';
 import type { SharedDatabase, SharedState } from '@meridian/server/adapters/shared-store/shared-database';
 import type { RecordWrite, TransactionRef } from '@meridian/server/ports/store';

@@ -7,9 +7,9 @@ const SLOW = [
   ),
   'packages/server/src/cli/demo/demo.long.test.ts',
   'test/integration/long-runs/package.test.ts',
-  ...['seeds', 'more-seeds', 'company', 'mutations'].map((name) => `test/simulation/long-runs/${name}.test.ts`),
+  ...['seeds', 'more-seeds', 'mutations', 'more-mutations'].map((name) => `test/simulation/long-runs/${name}.test.ts`),
   'test/simulation/simulation.test.ts',
-  'packages/core/src/coordination/paxos/register-model.long.test.ts',
+  'packages/core/src/consensus/paxos/register-model.long.test.ts',
 ];
 
 export class SlowFirst extends BaseSequencer {

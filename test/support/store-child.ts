@@ -1,9 +1,9 @@
 /** The child process of `StoreProcess`. Opens a store, and runs the commands that it reads from stdin. */
 import { appendFile, rm, statfs } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
-import type { RecordKey, StoreName } from '@meridian/core/ids';
-import { NO_SEQUENCE } from '@meridian/core/ids';
-import { PROTOCOL_VERSION } from '@meridian/core/wire/protocol';
+import type { RecordKey, StoreName } from '@meridian/core/base/ids';
+import { NO_SEQUENCE } from '@meridian/core/base/ids';
+import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import type { Store } from '@meridian/server/ports/store';
 import { fillAndRemove } from './expiring-data.ts';

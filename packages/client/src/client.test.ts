@@ -1,10 +1,10 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Sequence, StoreId } from '../../core/src/ids.ts';
+import type { Sequence, StoreId } from '../../core/src/base/ids.ts';
 import { deriveKey } from '../../server/src/adapters/system/derive-key.ts';
 import { keyedSeal } from '../../server/src/adapters/system/keyed-seal.ts';
-import { Tokens } from '../../server/src/node/requests/tokens.ts';
+import { Tokens } from '../../server/src/node/kv/tokens.ts';
 import { MeridianClient } from './client.ts';
 import type { MeridianRequestError, MeridianUnreachableError } from './errors.ts';
 import { ExactNumber, parseExact } from './exact-json.ts';

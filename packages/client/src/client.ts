@@ -1,5 +1,5 @@
-import { BoundedMap } from '../../core/src/bounded-map.ts';
-import { essenceOf, JSON_MEDIA } from '../../core/src/wire/media-types.ts';
+import { BoundedMap } from '../../core/src/base/bounded-map.ts';
+import { essenceOf, JSON_MEDIA } from '../../core/src/base/media-types.ts';
 import * as Accepted from './accepted-options.ts';
 import { ensureSuccess, headOf, unlessNotFound, valueHeadOf } from './answers.ts';
 import { ClusterClient } from './cluster-client.ts';

@@ -1,4 +1,4 @@
-import { tagsIn, versionTagOf } from '../../core/src/wire/entity-tags.ts';
+import { tagsIn, versionTagOf } from '../../core/src/base/entity-tags.ts';
 import { MeridianRequestError } from './errors.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { valueForm } from '../../core/src/wire/media-types.ts';
+import { valueForm } from '../../core/src/base/media-types.ts';
 import type { Digits } from './exact-json.ts';
 import { refusal, withOwnLifetime } from './given-options.ts';
 import { jsonText } from './json-text.ts';

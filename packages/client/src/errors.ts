@@ -1,6 +1,6 @@
-import { ERRORS, type ErrorCode, type Figures, isErrorCode, type RetryAdvice } from '../../core/src/wire/errors.ts';
+import { ERRORS, type ErrorCode, type Figures, isErrorCode, type RetryAdvice } from '../../core/src/base/errors.ts';
 
-export type { ErrorCode, Figures, RetryAdvice } from '../../core/src/wire/errors.ts';
+export type { ErrorCode, Figures, RetryAdvice } from '../../core/src/base/errors.ts';
 
 /** Any string. Editors suggest the codes of this release. */
 type KnownCode = ErrorCode | (string & Record<never, never>);

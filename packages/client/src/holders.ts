@@ -1,4 +1,4 @@
-import { BoundedMap } from '../../core/src/bounded-map.ts';
+import { BoundedMap } from '../../core/src/base/bounded-map.ts';
 import type { HttpAnswer, HttpConnection, HttpRequest } from './connection.ts';
 import { partitionOf } from './partition.ts';
 import { DEFAULT_NAMESPACE } from './paths.ts';

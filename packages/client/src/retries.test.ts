@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ERRORS } from '../../core/src/wire/errors.ts';
+import { ERRORS } from '../../core/src/base/errors.ts';
 import type { HttpAnswer } from './connection.ts';
 import { outcomeOfAnswer, repeatedEffectOf } from './retries.ts';
 

@@ -1,4 +1,4 @@
-import { ERRORS, isErrorCode } from '../../core/src/wire/errors.ts';
+import { ERRORS, isErrorCode } from '../../core/src/base/errors.ts';
 import type { HttpAnswer, HttpRequest, RepeatedEffect } from './connection.ts';
 import { MeridianRequestError, MeridianUnreachableError, problemOf } from './errors.ts';
 import { isFrameworkSignal } from './runtimes.ts';

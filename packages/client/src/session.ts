@@ -1,4 +1,4 @@
-import { ByteReader } from '../../core/src/wire/bytes.ts';
+import { ByteReader } from '../../core/src/base/bytes.ts';
 
 /** The number of characters of the signature at the end of a token. */
 const SIGNATURE_LENGTH = 22;

@@ -1,4 +1,4 @@
-import { isBearerToken } from '../../core/src/wire/bearer-token.ts';
+import { isBearerToken } from '../../core/src/base/bearer-token.ts';
 import type { Sender } from './connection.ts';
 
 /** The text of an API token or a JWT, or a function that returns it. */

@@ -1,4 +1,4 @@
-import { backoffMs } from '../../core/src/backoff.ts';
+import { backoffMs } from '../../core/src/base/backoff.ts';
 import { MeridianRequestError } from './errors.ts';
 import type { PutOptions, RequestOptions, UpdateOptions } from './options.ts';
 import { pause } from './patience.ts';

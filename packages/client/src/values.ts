@@ -1,4 +1,4 @@
-import { COLLECTION_MEDIA, valueForm } from '../../core/src/wire/media-types.ts';
+import { COLLECTION_MEDIA, valueForm } from '../../core/src/base/media-types.ts';
 import type { ValueSeen } from './types.ts';
 
 /** The text of a text value. `undefined` for JSON and other bytes. */

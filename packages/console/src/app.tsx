@@ -1,5 +1,5 @@
 import type { NamespaceInfo } from '@meridian/client/types';
-import { ALL_GRANTS } from '@meridian/core/access/grants';
+import { ALL_GRANTS } from '@meridian/core/cluster/access/grants';
 import type { ComponentChildren, VNode } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';
 import { Backups } from './backups.tsx';

@@ -1,5 +1,5 @@
+import { bytesText, countText, durationText } from '@meridian/client/reports/figures';
 import type { BackupStatus } from '@meridian/client/types';
-import { bytesText, countText, durationText } from '@meridian/server/cli/output/figures';
 import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from './connection.ts';

@@ -1,6 +1,6 @@
 import type { Grant as SentGrant } from '@meridian/client/types';
-import type { Grant, Verb } from '@meridian/core/access/grants';
-import { allows, allowsOnCluster, permissionsOf } from '@meridian/core/access/permissions';
+import type { Grant, Verb } from '@meridian/core/cluster/access/grants';
+import { allows, allowsOnCluster, permissionsOf } from '@meridian/core/cluster/access/permissions';
 
 /** What the client may do. Buttons for all else are left out. */
 export interface Rights {

@@ -1,5 +1,5 @@
+import { countText, durationText } from '@meridian/client/reports/figures';
 import type { SlowRequest } from '@meridian/client/types';
-import { countText, durationText } from '@meridian/server/cli/output/figures';
 import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from './connection.ts';

@@ -1,24 +1,32 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { NamespaceId, NodeName, RecordKey, RegionName, Sequence, StoreId, StoreName } from '@meridian/core/ids';
-import { recordKey } from '@meridian/core/ids';
-import type { Layout } from '@meridian/core/placement/layout';
-import { PlacementTable } from '@meridian/core/placement/placement-table';
-import type { Call } from '@meridian/core/wire/calls';
-import * as asked from '@meridian/core/wire/calls';
-import { NO_PACKING } from '@meridian/core/wire/packed-value.testing';
-import { PROTOCOL_VERSION } from '@meridian/core/wire/protocol';
-import { encodeRecord } from '@meridian/core/wire/record-codec';
+import type {
+  NamespaceId,
+  NodeName,
+  RecordKey,
+  RegionName,
+  Sequence,
+  StoreId,
+  StoreName,
+} from '@meridian/core/base/ids';
+import { recordKey } from '@meridian/core/base/ids';
+import type { Layout } from '@meridian/core/cluster/placement/layout';
+import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import type { Call } from '@meridian/core/protocol/calls';
+import * as asked from '@meridian/core/protocol/calls';
+import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
+import { NO_PACKING } from '@meridian/core/record/codec/compressed-value.testing';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { systemRandom } from '@meridian/server/adapters/system/system-random';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
-import { type NodeContext, newMetrics } from '@meridian/server/node/context';
 import type { AbsentRecords } from '@meridian/server/node/eventual/absent-records';
 import { fingerprintOf, StoreComparison } from '@meridian/server/node/repair/compare-stores';
 import { answerDigests } from '@meridian/server/node/repair/digest-comparison';
-import { StoreChunks } from '@meridian/server/node/repair/store-chunks';
 import { Catalog } from '@meridian/server/node/store/catalog';
+import { StoreChunks } from '@meridian/server/node/store/chunks/store-chunks';
+import { type NodeContext, newMetrics } from '@meridian/server/node/store/context';
 import { HOOKS_OF_LONE_STORE } from '@meridian/server/node/store/hooks.testing';
 import { LocalStore } from '@meridian/server/node/store/local-store';
 import type { Store } from '@meridian/server/ports/store';

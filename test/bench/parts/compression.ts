@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { Agent, type IncomingMessage, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SeededRandom } from '../../simulation/seeded-random.ts';
+import { SeededRandom } from '../../simulation/ports/seeded-random.ts';
 import { eventually } from '../../support/eventually.ts';
 import { type Figure, figure } from '../figure.ts';
 import { HttpClient } from '../http-client.ts';

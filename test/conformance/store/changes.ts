@@ -1,4 +1,4 @@
-import { NO_SEQUENCE, type Sequence } from '@meridian/core/ids';
+import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ALL, MEBIBYTE, put, remove, seen } from './moves.ts';
 import type { StoreUnderTest } from './subject.ts';

@@ -1,12 +1,12 @@
-import type { Sibling } from '@meridian/core/causality/record';
-import { dot, record, sibling } from '@meridian/core/causality/record.testing';
-import { NO_SEQUENCE } from '@meridian/core/ids';
-import { encodeRecord } from '@meridian/core/wire/record-codec';
+import { NO_SEQUENCE } from '@meridian/core/base/ids';
+import type { Sibling } from '@meridian/core/record/causality/record';
+import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { deadPlaceOf } from '@meridian/server/ports/dead-place';
 import type { PageLimits, Store } from '@meridian/server/ports/store';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { deadPageOf } from '../../simulation/dead-page.ts';
+import { deadPageOf } from '../../simulation/ports/dead-page.ts';
 import { ALL, deadPagesOf, FIRST, key, LAST, MEBIBYTE, remove } from './moves.ts';
 import type { StoreCapabilities, StoreMedium, StoreUnderTest } from './subject.ts';
 

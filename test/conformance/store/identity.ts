@@ -1,4 +1,4 @@
-import { storeNameOf } from '@meridian/core/ids';
+import { storeNameOf } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import { bytes, key, ORIGIN, position, put, remove } from './moves.ts';
 import { STORE_NAME, type StoreUnderTest } from './subject.ts';

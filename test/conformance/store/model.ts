@@ -1,4 +1,4 @@
-import { NO_SEQUENCE } from '@meridian/core/ids';
+import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { Store, StoredRow } from '@meridian/server/ports/store';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/ids';
+import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { DeadPlace, PageLimits, Store, StoredRow } from '@meridian/server/ports/store';
 

@@ -1,5 +1,5 @@
-import { storeNameOf } from '@meridian/core/ids';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { storeNameOf } from '@meridian/core/base/ids';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { describe, expect, it } from 'vitest';
 import { allChanges, failureOf, key, ORIGIN, position, put, remove, text } from './moves.ts';
 import { STORE_NAME, type StoreCapabilities, type StoreUnderTest } from './subject.ts';

@@ -1,4 +1,4 @@
-import { compareKeys, NO_SEQUENCE } from '@meridian/core/ids';
+import { compareKeys, NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { StoredRow } from '@meridian/server/ports/store';
 import { describe, expect, it } from 'vitest';
 import { ALL, FIRST, key, LAST, MEBIBYTE, put, text } from './moves.ts';

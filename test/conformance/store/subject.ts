@@ -1,4 +1,4 @@
-import type { StoreName } from '@meridian/core/ids';
+import type { StoreName } from '@meridian/core/base/ids';
 import type { Store } from '@meridian/server/ports/store';
 
 /** A disk or database on which a store can be opened several times, always with the name `STORE_NAME`. */

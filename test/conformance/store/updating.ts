@@ -1,4 +1,4 @@
-import { NO_SEQUENCE } from '@meridian/core/ids';
+import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { Decide, RecordWrite } from '@meridian/server/ports/store';
 import { describe, expect, it } from 'vitest';
 import {

@@ -1,13 +1,13 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { dot, record, sibling } from '@meridian/core/causality/record.testing';
-import type { Sequence } from '@meridian/core/ids';
-import { BACKUP_MARKER } from '@meridian/core/wire/backup-names';
+import type { Sequence } from '@meridian/core/base/ids';
+import { BACKUP_MARKER } from '@meridian/core/protocol/backup-names';
+import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
 import { CodedBackup } from '@meridian/server/adapters/backup/coded-backup';
 import { openFolderTarget } from '@meridian/server/adapters/backup/folder-target';
-import { writeSegment } from '@meridian/server/backup/segments.testing';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
+import { writeSegment } from '@meridian/server/cli/restore/segments.testing';
 import { startNode } from '@meridian/server/serve/assemble-node';
 import { openBackup } from '@meridian/server/serve/open-backup-target';
 import { afterEach, beforeEach, expect, it } from 'vitest';

@@ -1,13 +1,13 @@
-import { dot, record, sibling } from '@meridian/core/causality/record.testing';
-import type { RecordKey, StoreName } from '@meridian/core/ids';
-import { encodeRecord } from '@meridian/core/wire/record-codec';
+import type { RecordKey, StoreName } from '@meridian/core/base/ids';
+import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { ALL, deadPagesOf, FIRST, LAST } from '../../conformance/store/moves.ts';
-import { deadPageOf } from '../../simulation/dead-page.ts';
+import { deadPageOf } from '../../simulation/ports/dead-page.ts';
 import { PostgresServer } from '../../support/postgres.ts';
 import { put, read } from '../../support/postgres-transactions.ts';
 import { systemRandom } from '../../support/system-random.ts';

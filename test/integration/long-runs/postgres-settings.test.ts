@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { NO_SEQUENCE, type RecordKey, type StoreName } from '@meridian/core/ids';
+import { NO_SEQUENCE, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import {
   openPostgresDatabase,
   type PostgresDatabase,

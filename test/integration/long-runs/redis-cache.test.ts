@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs';
-import type { Sequence } from '@meridian/core/ids';
+import type { Sequence } from '@meridian/core/base/ids';
 import { RedisCache, type RedisCacheOptions } from '@meridian/server/adapters/redis/redis-cache';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { parseRedisUrl } from '@meridian/server/config/redis-url';
 import type { Cache, CacheLook } from '@meridian/server/ports/cache';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { CACHE_TTL_MS, cacheKey, describeCache, none, row, type SharedCache, STORE } from '../../conformance/cache.ts';
-import { SeededRandom } from '../../simulation/seeded-random.ts';
-import { SimulatedCache, SimulatedCacheServer } from '../../simulation/simulated-cache.ts';
-import { ProcessClock, VirtualTime } from '../../simulation/virtual-time.ts';
+import { SeededRandom } from '../../simulation/ports/seeded-random.ts';
+import { SimulatedCache, SimulatedCacheServer } from '../../simulation/ports/simulated-cache.ts';
+import { ProcessClock, VirtualTime } from '../../simulation/ports/virtual-time.ts';
 import { eventually } from '../../support/eventually.ts';
 import { RedisServerProcess } from '../../support/redis.ts';
 import { RedisClusterProcesses } from '../../support/redis-cluster.ts';

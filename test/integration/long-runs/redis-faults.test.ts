@@ -1,13 +1,13 @@
 import { connect as connectTcp, createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RecordKey, Sequence, StoreName } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreName } from '@meridian/core/base/ids';
 import { CachedStore } from '@meridian/server/adapters/cache/cached-store';
 import { RedisCache } from '@meridian/server/adapters/redis/redis-cache';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { parseRedisUrl } from '@meridian/server/config/redis-url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { cacheKey, row, STORE } from '../../conformance/cache.ts';
-import { SimulatedDisk, SimulatedStore } from '../../simulation/simulated-store.ts';
+import { SimulatedDisk, SimulatedStore } from '../../simulation/ports/simulated-store.ts';
 import { eventually } from '../../support/eventually.ts';
 import { type RedisOptions, RedisServerProcess } from '../../support/redis.ts';
 import { RedisClusterProcesses } from '../../support/redis-cluster.ts';

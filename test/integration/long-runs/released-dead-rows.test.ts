@@ -1,12 +1,12 @@
 import { readdir } from 'node:fs/promises';
-import type { StoreName } from '@meridian/core/ids';
+import type { StoreName } from '@meridian/core/base/ids';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import { describe, expect, it } from 'vitest';
 import { ALL, deadPagesOf, FIRST, LAST } from '../../conformance/store/moves.ts';
 import { releasedProgram } from '../../released/program.ts';
 import { embeddedEngineOf, FIRST as FIRST_RELEASE, RELEASES } from '../../released/releases.ts';
 import { embeddedStores } from '../../released/stores.ts';
-import { deadPageOf } from '../../simulation/dead-page.ts';
+import { deadPageOf } from '../../simulation/ports/dead-page.ts';
 import type { Cluster } from '../../support/cluster.ts';
 import { systemRandom } from '../../support/system-random.ts';
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { COLLECTION_MEDIA } from '@meridian/core/wire/media-types';
+import { COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { releasedProgram } from '../../released/program.ts';
 import { contentsOf } from '../../support/changes.ts';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { cp, open as openFile, readdir, readFile, rename, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
-import { NO_SEQUENCE, type StoreName } from '@meridian/core/ids';
+import { NO_SEQUENCE, type StoreName } from '@meridian/core/base/ids';
 import { Batch } from '@meridian/server/adapters/leveldb/batch';
 import { Database } from '@meridian/server/adapters/leveldb/database';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';

@@ -1,6 +1,6 @@
-import { ANSWER, DECIDED, REQUEST } from '@meridian/core/wire/messages';
+import { ANSWER, DECIDED, REQUEST } from '@meridian/core/protocol/messages';
+import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run } from '../runner/parts.ts';
-import type { SeededRandom } from '../seeded-random.ts';
 
 /** Loses and delays single calls and answers while their connections stay up, so that rounds and transactions are torn again and again. */
 export function lossyCalls({ cluster: { network, time } }: Run, random: SeededRandom): Fault {

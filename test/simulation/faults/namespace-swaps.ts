@@ -1,5 +1,5 @@
+import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run } from '../runner/parts.ts';
-import type { SeededRandom } from '../seeded-random.ts';
 
 const OPTIONS = { requestId: 'swap', level: 'quorum', timeoutMs: 10_000 } as const;
 const PAUSE_MS = [3_000, 12_000] as const;

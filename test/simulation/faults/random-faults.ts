@@ -1,16 +1,16 @@
-import { MERGE } from '@meridian/core/wire/calls';
-import { REQUEST } from '@meridian/core/wire/messages';
-import { isAccept, isChosenNotice, isPrepare } from '@meridian/server/node/registers/register-messages.testing';
-import { damageDisk } from '../damaged-disk.ts';
-import { isWhole, type Member } from '../member.ts';
-import { retireForAWhile } from '../retirement.ts';
+import { MERGE } from '@meridian/core/protocol/calls';
+import { REQUEST } from '@meridian/core/protocol/messages';
+import { isAccept, isChosenNotice, isPrepare } from '@meridian/server/node/strong/registers/register-messages.testing';
+import { isWhole, type Member } from '../cluster/member.ts';
+import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { keyIn } from '../cluster/targets.ts';
+import type { SeededRandom } from '../ports/seeded-random.ts';
+import { SimulatedServer } from '../ports/simulated-database.ts';
+import { CALM } from '../ports/simulated-network.ts';
+import { SimulatedDisk } from '../ports/simulated-store.ts';
 import type { Fault, Run } from '../runner/parts.ts';
-import type { SeededRandom } from '../seeded-random.ts';
-import type { SimulatedCluster } from '../simulated-cluster.ts';
-import { SimulatedServer } from '../simulated-database.ts';
-import { CALM } from '../simulated-network.ts';
-import { SimulatedDisk } from '../simulated-store.ts';
-import { keyIn } from '../targets.ts';
+import { damageDisk } from './damaged-disk.ts';
+import { retireForAWhile } from './retirement.ts';
 
 const HOUR_MS = 3_600_000;
 

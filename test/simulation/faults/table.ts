@@ -1,13 +1,13 @@
-import { Caches } from '../caches.ts';
-import { Drops } from '../drops.ts';
-import { LayoutChanges } from '../layout-changes.ts';
-import { NamespaceMoves } from '../namespace-moves.ts';
+import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run, Spec } from '../runner/parts.ts';
-import type { SeededRandom } from '../seeded-random.ts';
-import { Upgrades } from '../upgrades.ts';
+import { Caches } from './caches.ts';
+import { Drops } from './drops.ts';
+import { LayoutChanges } from './layout-changes.ts';
 import { lossyCalls } from './lossy-calls.ts';
+import { NamespaceMoves } from './namespace-moves.ts';
 import { namespaceSwaps } from './namespace-swaps.ts';
 import { RandomFaults } from './random-faults.ts';
+import { Upgrades } from './upgrades.ts';
 
 /** One injector takes turns among these. */
 const AT_RANDOM = { create: (run: Run, random: SeededRandom) => new RandomFaults(run, random) };

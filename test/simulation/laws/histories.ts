@@ -1,4 +1,4 @@
-import { SeededRandom } from '../seeded-random.ts';
+import { SeededRandom } from '../ports/seeded-random.ts';
 
 export const FIELDS = ['a', 'b'];
 export const REPLICAS = 3;

@@ -1,16 +1,16 @@
-import type { Context } from '@meridian/core/causality/context';
-import { mergeRecords } from '@meridian/core/causality/merge';
-import type { Sibling, VersionedRecord } from '@meridian/core/causality/record';
-import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
-import { checkChanges } from '@meridian/core/changes/check-changes';
-import { RecordWriter } from '@meridian/core/changes/record-writer';
-import type { Sequence, StoreId } from '@meridian/core/ids';
-import { recordBefore } from '@meridian/core/replication/removal';
-import { contextAfter, contextOfAll, contextOfValue } from '@meridian/core/shown/contexts';
-import { ShownKey } from '@meridian/core/shown/shown-key';
-import { hiddenValues, shownValues, type WholeValue } from '@meridian/core/shown/whole-values';
-import { NO_PACKING } from '@meridian/core/wire/packed-value.testing';
-import { decodeRecord, encodeRecord, recordDeadFromMs } from '@meridian/core/wire/record-codec';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import type { Context } from '@meridian/core/record/causality/context';
+import { mergeRecords } from '@meridian/core/record/causality/merge';
+import type { Sibling, VersionedRecord } from '@meridian/core/record/causality/record';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { NO_PACKING } from '@meridian/core/record/codec/compressed-value.testing';
+import { decodeRecord, encodeRecord, recordDeadFromMs } from '@meridian/core/record/codec/record-codec';
+import { checkChanges } from '@meridian/core/record/crdt/check-changes';
+import { RecordWriter } from '@meridian/core/record/crdt/record-writer';
+import { contextAfter, contextOfAll, contextOfValue } from '@meridian/core/record/view/contexts';
+import { ShownKey } from '@meridian/core/record/view/shown-key';
+import { hiddenValues, shownValues, type WholeValue } from '@meridian/core/record/view/whole-values';
+import { recordBefore } from '@meridian/core/replication/gc';
 
 /** One store's copy of a key. It is the only part of this check that touches records and contexts. */
 export class Replica {

@@ -1,5 +1,5 @@
 import { onCluster } from '@meridian/server/node/cluster.testing';
-import { changeTo, expectAll, heldAt, putAll } from '@meridian/server/node/rebalance/changing-cluster.testing';
+import { changeTo, expectAll, heldAt, putAll } from '@meridian/server/node/layout/rebalance/changing-cluster.testing';
 import { expect, it } from 'vitest';
 
 /** In each of five regions. With 40, a run takes half an hour, and needs higher limits for events and time. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { runSeed, SHARING_SEEDS } from '../leases.ts';
+import { runSeed, SHARING_SEEDS } from '../leases/leases.ts';
 
 describe('a simulated cluster that reads by lease', () => {
   it.each([

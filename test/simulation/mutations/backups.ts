@@ -6,7 +6,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a deleted record stays in its store until the backup has it, so that the store is not copied afresh',
     edits: [
       {
-        file: 'packages/server/src/node/removal/removal.ts',
+        file: 'packages/server/src/node/gc/garbage-collector.ts',
         find: 'old.filter(({ sequence }) => sequence <= upTo)',
         replacement: 'old.filter(() => upTo >= 0)',
       },
@@ -39,7 +39,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'if a removal did not wait for a copy, this starts afresh',
     edits: [
       {
-        file: 'packages/server/src/node/removal/removal.ts',
+        file: 'packages/server/src/node/gc/garbage-collector.ts',
         find: 'old.filter(({ sequence }) => sequence <= upTo)',
         replacement: 'old.filter(() => upTo >= 0)',
       },
@@ -93,7 +93,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'segments go only once their pack is in the target',
     edits: [
       {
-        file: 'packages/server/src/node/backup/tidy-backup.ts',
+        file: 'packages/server/src/node/backup/maintain-backup.ts',
         find: 'if (await writePack(target, run))',
         replacement: 'if (await writePack(target, run).catch(() => true))',
       },
@@ -104,7 +104,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a restore goes on past a damaged object',
     edits: [
       {
-        file: 'packages/server/src/backup/merged-rows.ts',
+        file: 'packages/server/src/cli/restore/merged-rows.ts',
         find: 'if (!found) merged.brokenStores.add(storeNameOf(segment.store));',
         replacement: 'if (!found) break;',
       },
@@ -126,7 +126,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a restored key remembers the requests that its value includes',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/restored-requests.ts',
+        file: 'packages/core/src/consensus/paxos/restored-requests.ts',
         find: '[...kept, ...added]',
         replacement: '[...kept, ...added.slice(0, 0)]',
       },
@@ -137,7 +137,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a restored sum is written only where its increments have arrived',
     edits: [
       {
-        file: 'packages/server/src/node/requests/restore.ts',
+        file: 'packages/server/src/node/admin/restore.ts',
         find: '(isLive ? includes : undefined)',
         replacement: '(isLive ? undefined : includes)',
       },
@@ -148,7 +148,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'keys that are restored into a namespace that was created anew get higher versions than they had',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/restored-requests.ts',
+        file: 'packages/core/src/consensus/paxos/restored-requests.ts',
         find: 'Math.max(past.version, versionByClock(wallMs))',
         replacement: 'past.version',
       },
@@ -157,14 +157,14 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'restore-swaps-winner': {
     rule: 'the winner among concurrent values stays the winner',
-    edits: [{ file: 'packages/server/src/node/requests/restore.ts', find: 'alive.toReversed()', replacement: 'alive' }],
+    edits: [{ file: 'packages/server/src/node/admin/restore.ts', find: 'alive.toReversed()', replacement: 'alive' }],
     foundBy: seeds('backup-months'),
   },
   'restored-versions-begin-anew': {
     rule: 'a restored namespace gives out higher versions than the one before',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/change.ts',
+        file: 'packages/core/src/consensus/paxos/change.ts',
         find: 'floor), versionBase)',
         replacement: 'floor), 0 * versionBase)',
       },
@@ -175,7 +175,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a namespace that is put back gives out higher versions than the one that it replaces',
     edits: [
       {
-        file: 'packages/core/src/definitions/namespace-changes.ts',
+        file: 'packages/core/src/cluster/definitions/namespace-changes.ts',
         find: 'drop.generation === definition.generation',
         replacement: '!drop.isFilling',
       },
@@ -197,7 +197,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'only a node that knows the time of the cluster removes old objects',
     edits: [
       {
-        file: 'packages/server/src/node/backup/tidy-backup.ts',
+        file: 'packages/server/src/node/backup/maintain-backup.ts',
         find: 'clusterClock.isAgreed ?',
         replacement: 'clusterClock ?',
       },

@@ -5,7 +5,7 @@ export const COUNTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'mark-of-earlier-subtotal': {
     rule: 'a mark counts only for the subtotal that it has seen',
     edits: [
-      { file: 'packages/core/src/changes/counts.ts', find: 'mark && mark.upTo >= start ?', replacement: 'mark ?' },
+      { file: 'packages/core/src/record/crdt/counts.ts', find: 'mark && mark.upTo >= start ?', replacement: 'mark ?' },
     ],
     foundBy: seeds('counter-model'),
   },
@@ -13,7 +13,7 @@ export const COUNTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'subtotals are added to the number that was written',
     edits: [
       {
-        file: 'packages/core/src/shown/shown-key.ts',
+        file: 'packages/core/src/record/view/shown-key.ts',
         find: 'bodyOfAmount(amount + sum)',
         replacement: 'bodyOfAmount(sum)',
       },
@@ -24,7 +24,7 @@ export const COUNTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'an update writes only if the key is still as it has read it',
     edits: [
       {
-        file: 'packages/server/src/node/requests/preparer.ts',
+        file: 'packages/server/src/node/kv/preparer.ts',
         find: 'found ? found.head.unsignedContext :',
         replacement: "found ? (namespace.mode === 'strong' ? undefined : found.head.unsignedContext) :",
       },
@@ -35,7 +35,7 @@ export const COUNTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'of increments that travel together, each adds to what the one before has made',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/change.ts',
+        file: 'packages/core/src/consensus/paxos/change.ts',
         find: 'applyChange(value, request,',
         replacement: 'applyChange(current, request,',
       },

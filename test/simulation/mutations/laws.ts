@@ -5,7 +5,11 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'lives-never-end': {
     rule: 'a life that showed nothing when the next began is over',
     edits: [
-      { file: 'packages/core/src/shown/key-parts.ts', find: '? beforeMs : fromMs', replacement: '? fromMs : fromMs' },
+      {
+        file: 'packages/core/src/record/view/key-parts.ts',
+        find: '? beforeMs : fromMs',
+        replacement: '? fromMs : fromMs',
+      },
     ],
     foundBy: seeds('laws', 60),
   },
@@ -13,7 +17,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'keys that were alive together are one',
     edits: [
       {
-        file: 'packages/core/src/shown/key-parts.ts',
+        file: 'packages/core/src/record/view/key-parts.ts',
         find: '? beforeMs : fromMs',
         replacement: '? beforeMs : beforeMs',
       },
@@ -22,13 +26,13 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'life-by-clock-alone': {
     rule: 'a new life follows the former one, whatever the clock says',
-    edits: [{ file: 'packages/core/src/changes/write-notes.ts', find: 'former.lastMs + 1', replacement: '0' }],
+    edits: [{ file: 'packages/core/src/record/crdt/write-notes.ts', find: 'former.lastMs + 1', replacement: '0' }],
     foundBy: seeds('laws', 60),
   },
   'notes-wait-for-own-upgrade': {
     rule: 'a record with notes gets notes, also at a node that has not heard of the upgrade',
     edits: [
-      { file: 'packages/core/src/changes/record-writer.ts', find: '&& hasNotes(current)', replacement: '&& false' },
+      { file: 'packages/core/src/record/crdt/record-writer.ts', find: '&& hasNotes(current)', replacement: '&& false' },
     ],
     foundBy: seeds('laws', 60),
   },
@@ -36,7 +40,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the first change that a put has not seen tells what its client had read',
     edits: [
       {
-        file: 'packages/core/src/objects/shown-object.ts',
+        file: 'packages/core/src/record/objects/shown-object.ts',
         find: 'firstUnseen(change, seen)?.was',
         replacement: 'change.was',
       },
@@ -45,14 +49,16 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'field-set-back-is-left-alone': {
     rule: 'a put that sets its own earlier change back has not left the field alone',
-    edits: [{ file: 'packages/core/src/changes/write-notes.ts', find: 'unseen.filter(isDisputed)', replacement: '[]' }],
+    edits: [
+      { file: 'packages/core/src/record/crdt/write-notes.ts', find: 'unseen.filter(isDisputed)', replacement: '[]' },
+    ],
     foundBy: seeds('laws', 60),
   },
   'other-values-get-new-dots': {
     rule: 'the values that a write keeps also keep their dots',
     edits: [
       {
-        file: 'packages/core/src/changes/other-values.ts',
+        file: 'packages/core/src/record/crdt/other-values.ts',
         find: 'isSaved && value.sources.length > 0',
         replacement: 'false',
       },
@@ -63,7 +69,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store that cannot find the version that a client has read keeps all',
     edits: [
       {
-        file: 'packages/core/src/changes/other-values.ts',
+        file: 'packages/core/src/record/crdt/other-values.ts',
         find: 'vector) ? [] : undefined',
         replacement: 'vector) ? [] : []',
       },
@@ -73,7 +79,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'early-marks-ignored': {
     rule: 'a write replaces the increments that its client has read in another region',
     edits: [
-      { file: 'packages/core/src/changes/early-marks.ts', find: 'return isNews ?', replacement: 'return false ?' },
+      { file: 'packages/core/src/record/crdt/early-marks.ts', find: 'return isNews ?', replacement: 'return false ?' },
     ],
     foundBy: seeds('laws', 60),
   },
@@ -81,7 +87,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a delete is refused if it would take increments that its client has not seen',
     edits: [
       {
-        file: 'packages/core/src/changes/record-writer.ts',
+        file: 'packages/core/src/record/crdt/record-writer.ts',
         find: 'const isUnknown = ',
         replacement: 'const isUnknown = value.body && ',
       },

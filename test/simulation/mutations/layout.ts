@@ -6,7 +6,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'while two layouts are in force, a quorum has a majority of each',
     edits: [
       {
-        file: 'packages/core/src/placement/quorum.ts',
+        file: 'packages/core/src/cluster/placement/quorum.ts',
         find: 'return layouts.every(',
         replacement: 'return layouts.some(',
       },
@@ -17,12 +17,12 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'between the time of the old replicas and that of the new ones, both decide',
     edits: [
       {
-        file: 'packages/core/src/placement/layout-phases.ts',
+        file: 'packages/core/src/cluster/placement/layout-phases.ts',
         find: "both: { stored: 'both', deciding: 'both' }",
         replacement: "both: { stored: 'both', deciding: 'after' }",
       },
       {
-        file: 'packages/core/src/placement/layout-phases.ts',
+        file: 'packages/core/src/cluster/placement/layout-phases.ts',
         find: "rewriting: { stored: 'both', deciding: 'both' }",
         replacement: "rewriting: { stored: 'both', deciding: 'after' }",
       },
@@ -33,7 +33,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store copies what it gains before anybody asks it',
     edits: [
       {
-        file: 'packages/server/src/node/connect/layout.ts',
+        file: 'packages/server/src/node/wiring/layout.ts',
         find: '(await arrivals.copy(running))',
         replacement: 'true',
       },
@@ -55,7 +55,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a phase begins when all stores have done their part of the one before',
     edits: [
       {
-        file: 'packages/server/src/node/rebalance/layout-changes.ts',
+        file: 'packages/server/src/node/layout/rebalance/layout-changes.ts',
         find: 'nowMs - this.#steppedAtMs < STEP_AGAIN_MS || this.waitsFor().length > 0',
         replacement: 'nowMs - this.#steppedAtMs < STEP_AGAIN_MS',
       },
@@ -66,7 +66,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a register is proposed to its new replicas before they decide alone',
     edits: [
       {
-        file: 'packages/server/src/node/connect/layout.ts',
+        file: 'packages/server/src/node/wiring/layout.ts',
         find: 'await rewriteMoved(context, registers);',
         replacement: '',
       },
@@ -77,7 +77,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'no deleted record is removed while a store copies',
     edits: [
       {
-        file: 'packages/server/src/node/removal/removal.ts',
+        file: 'packages/server/src/node/gc/garbage-collector.ts',
         find: 'this.#isStopped || catalog.layout.isChanging',
         replacement: 'this.#isStopped',
       },
@@ -88,7 +88,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store deletes what it gives away only when the new replicas have it',
     edits: [
       {
-        file: 'packages/server/src/node/rebalance/cleaning.ts',
+        file: 'packages/server/src/node/layout/rebalance/cleaning.ts',
         find: 'if (records.length > 0) await confirm(context, records);',
         replacement: '',
       },

@@ -6,7 +6,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'an acceptance counts once its readers have accepted too',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/proposal-rounds.ts',
+        file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
         find: ' && isFenced(reply, proposal.ballot, accepts)',
         replacement: '',
       },
@@ -17,7 +17,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a majority proves nothing to a read before the readers have accepted',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/register-read.ts',
+        file: 'packages/core/src/consensus/paxos/register-read.ts',
         find: 'isFenced(reply, ballot, replies)',
         replacement: 'true',
       },
@@ -28,7 +28,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a read that settles waits for the readers',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/reading.ts',
+        file: 'packages/core/src/consensus/paxos/reading.ts',
         find: ' && isFenced(reply, proposal.ballot, accepts, queries)',
         replacement: '',
       },
@@ -39,7 +39,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a reader that refuses has not accepted',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/readers.ts',
+        file: 'packages/core/src/consensus/paxos/readers.ts',
         find: "reply?.kind !== 'promised') return false;",
         replacement: "reply?.kind !== 'promised') return reply?.kind === 'refused';",
       },
@@ -50,7 +50,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a replica that has accepted something above the answer confirms nothing',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/readers.ts',
+        file: 'packages/core/src/consensus/paxos/readers.ts',
         find: 'return !reply.accepted || (answer',
         replacement: 'return true || (answer',
       },
@@ -61,7 +61,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a value that is only accepted is not shown',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/leased-reads.ts',
+        file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
         find: 'if (accepted !== committed) return false;',
         replacement: '',
       },
@@ -72,12 +72,12 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a value that is only accepted may be chosen',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/leased-reads.ts',
+        file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
         find: 'if (accepted !== committed) return false;',
         replacement: '',
       },
       {
-        file: 'packages/server/src/node/registers/leases/leased-reads.ts',
+        file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
         find: 'row.accepted?.value',
         replacement: 'row.committed?.value',
       },
@@ -88,7 +88,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the row of the reader has what was confirmed',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/leased-reads.ts',
+        file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
         find: 'if (ballot && compareBallots(accepted.ballot, ballot) < 0) return false;',
         replacement: '',
       },
@@ -99,7 +99,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'only leases from before a read confirm it',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/leased-reads.ts',
+        file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
         find: '    if (answer.found && this.#areEnough(key, leases)) void this.#confirm(key, answer.found, leases, requestId);',
         replacement:
           '    if (answer.found) void this.#confirm(key, answer.found, this.#held.in(namespaceIdOf(key)), requestId);',
@@ -111,7 +111,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a new lease does not stand for the one that has confirmed',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/leased-reads.ts',
+        file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
         find: 'leases.includes(lease)',
         replacement: 'leases.some(({ grantor }) => grantor === lease.grantor)',
       },
@@ -122,7 +122,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a reader counts from when it has asked',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/held-leases.ts',
+        file: 'packages/server/src/node/strong/registers/leases/held-leases.ts',
         find: 'askedAtMs + LEASE_HELD_MS',
         replacement: 'clock.monotonicMs() + LEASE_HELD_MS',
       },
@@ -133,7 +133,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a grantor keeps its word for longer than the reader counts on it',
     edits: [
       {
-        file: 'packages/server/src/node/limits.ts',
+        file: 'packages/server/src/node/runtime/limits.ts',
         find: 'LEASE_KEPT_MS = 2_500',
         replacement: 'LEASE_KEPT_MS = 2_000',
       },
@@ -143,7 +143,11 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'grant-numbers-repeat': {
     rule: 'the number of a lease is never used again',
     edits: [
-      { file: 'packages/server/src/node/registers/leases/grants.ts', find: 'this.#random.id(16)', replacement: "'1'" },
+      {
+        file: 'packages/server/src/node/strong/registers/leases/grants.ts',
+        find: 'this.#random.id(16)',
+        replacement: "'1'",
+      },
     ],
     foundBy: seeds('lease-scenes', 120),
   },
@@ -151,12 +155,12 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a lease that has lapsed is not renewed',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/grants.ts',
+        file: 'packages/server/src/node/strong/registers/leases/grants.ts',
         find: 'if (!grant || grant.untilMs <= this.#nowMs) return',
         replacement: 'if (!grant) return',
       },
       {
-        file: 'packages/server/src/node/registers/leases/grants.ts',
+        file: 'packages/server/src/node/strong/registers/leases/grants.ts',
         find: '<= this.#nowMs) grants.delete(reader);',
         replacement: '<= 0) grants.delete(reader);',
       },
@@ -167,7 +171,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store keeps its word over a restart',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/grants.ts',
+        file: 'packages/server/src/node/strong/registers/leases/grants.ts',
         find: 'of this.#note.pairs())',
         replacement: 'of [])',
       },
@@ -177,7 +181,11 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'ended-lease-renewed': {
     rule: 'a lease that a proposer waits for is not renewed',
     edits: [
-      { file: 'packages/server/src/node/registers/leases/grants.ts', find: 'grant.isEnding = true;', replacement: '' },
+      {
+        file: 'packages/server/src/node/strong/registers/leases/grants.ts',
+        find: 'grant.isEnding = true;',
+        replacement: '',
+      },
     ],
     foundBy: seeds('leases'),
   },
@@ -185,7 +193,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a lease is over only when it has run out',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/grants.ts',
+        file: 'packages/server/src/node/strong/registers/leases/grants.ts',
         find: '      await this.#untilOver(grant);\n    }\n    return',
         replacement: '    }\n    return',
       },
@@ -196,12 +204,12 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'readers are named once the acceptance can be read',
     edits: [
       {
-        file: 'packages/server/src/node/registers/durable-acceptor.ts',
+        file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
         find: '    const changed = new Set<RecordKey>();',
         replacement: '    const changed = new Set<RecordKey>();\n    const early = keys.map(this.#readersOf);',
       },
       {
-        file: 'packages/server/src/node/registers/durable-acceptor.ts',
+        file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
         find: 'this.#readersOf(keys[at] as RecordKey)',
         replacement: 'early[at]',
       },
@@ -212,7 +220,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a new disk is filled only when the leases from before are over',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/grants.ts',
+        file: 'packages/server/src/node/strong/registers/leases/grants.ts',
         find: 'for (const grant of this.#all()) await this.#untilOver(grant);',
         replacement: '',
       },
@@ -234,7 +242,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a lease of a shared store is over only when it has run out',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/shared-grants.ts',
+        file: 'packages/server/src/node/strong/registers/leases/shared-grants.ts',
         find: 'if (lease) await this.#sleep(',
         replacement: 'if (lease) void this.#sleep(',
       },
@@ -245,7 +253,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a shared store renews no lease that a proposer waits for',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/shared-grants.ts',
+        file: 'packages/server/src/node/strong/registers/leases/shared-grants.ts',
         find: '{ ...one, isEnding: true }',
         replacement: 'one',
       },
@@ -256,7 +264,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a shared store fills a new disk only when the leases from before are over',
     edits: [
       {
-        file: 'packages/server/src/node/registers/leases/shared-grants.ts',
+        file: 'packages/server/src/node/strong/registers/leases/shared-grants.ts',
         find: 'await this.#sleep(this.#leftAfterMs(id));',
         replacement: '',
       },
@@ -266,9 +274,9 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'lost-grants-count': {
     rule: 'what a lost disk has granted counts no more',
     edits: [
-      { file: 'packages/server/src/node/connect/registers.ts', find: 'if (write) heldLeases.drop();', replacement: '' },
+      { file: 'packages/server/src/node/wiring/registers.ts', find: 'if (write) heldLeases.drop();', replacement: '' },
       {
-        file: 'packages/server/src/node/registers/leases/held-leases.ts',
+        file: 'packages/server/src/node/strong/registers/leases/held-leases.ts',
         find: 'if (view !== this.#term?.view) this.drop();',
         replacement: '',
       },

@@ -6,7 +6,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a merge drops a change that the other side has seen and replaced',
     edits: [
       {
-        file: 'packages/core/src/changes/merge-changes.ts',
+        file: 'packages/core/src/record/crdt/merge-changes.ts',
         find: '(own && theirs) || !(own ? incoming : local).hasSeen(change)',
         replacement: "(own && theirs) || !(own ? incoming : local).hasSeen(change) || change.kind === 'lifetime'",
       },
@@ -15,19 +15,19 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'ended-changes-stay': {
     rule: 'a write drops the changes that the key no longer shows',
-    edits: [{ file: 'packages/core/src/changes/draft.ts', find: '    this.#dropEndedChanges();', replacement: '' }],
+    edits: [{ file: 'packages/core/src/record/crdt/draft.ts', find: '    this.#dropEndedChanges();', replacement: '' }],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
   'ended-values-stay': {
     rule: 'a write drops the values that the key no longer shows',
-    edits: [{ file: 'packages/core/src/changes/draft.ts', find: '    this.#dropEndedValues();', replacement: '' }],
+    edits: [{ file: 'packages/core/src/record/crdt/draft.ts', find: '    this.#dropEndedValues();', replacement: '' }],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
   'hidden-value-not-in-ledger': {
     rule: 'an edit moves the values that have lost to the ledger',
     edits: [
       {
-        file: 'packages/core/src/changes/draft.ts',
+        file: 'packages/core/src/record/crdt/draft.ts',
         find: 'if (key.showing.isLww) this.hide(hiddenSiblings(key));',
         replacement: '',
       },
@@ -38,7 +38,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the losers of a field go to the ledger when it is written again',
     edits: [
       {
-        file: 'packages/core/src/changes/field-writes.ts',
+        file: 'packages/core/src/record/crdt/field-writes.ts',
         find: 'hideLosersAt(draft, object.type, sets);',
         replacement: 'void 0;',
       },
@@ -47,14 +47,16 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'members-outlive-their-object': {
     rule: 'setting a field replaces the changes below it',
-    edits: [{ file: 'packages/core/src/changes/field-writes.ts', find: 'draft.drop(below);', replacement: 'void 0;' }],
+    edits: [
+      { file: 'packages/core/src/record/crdt/field-writes.ts', find: 'draft.drop(below);', replacement: 'void 0;' },
+    ],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
   'put-replaces-unseen-changes': {
     rule: 'a put replaces only the changes that its context has seen',
     edits: [
       {
-        file: 'packages/core/src/changes/overwrite.ts',
+        file: 'packages/core/src/record/crdt/overwrite.ts',
         find: 'covers(seen.vector, change.dot) || (',
         replacement: "covers(seen.vector, change.dot) || change.kind === 'field' || (",
       },
@@ -65,7 +67,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'whoever replaces the count of another store leaves a mark',
     edits: [
       {
-        file: 'packages/core/src/changes/draft.ts',
+        file: 'packages/core/src/record/crdt/draft.ts',
         find: "change.kind === 'count' && store !== this.writing.dot.store",
         replacement: 'false',
       },
@@ -76,7 +78,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a write replaces just the part of a count that its context has seen',
     edits: [
       {
-        file: 'packages/core/src/changes/seen-counts.ts',
+        file: 'packages/core/src/record/crdt/seen-counts.ts',
         find: 'path === KEY_PATH ? totals :',
         replacement: 'path === KEY_PATH ? undefined :',
       },
@@ -86,7 +88,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'mark-of-earlier-count': {
     rule: 'a mark is subtracted only from the count that it has seen',
     edits: [
-      { file: 'packages/core/src/changes/counts.ts', find: 'mark && mark.upTo >= start ?', replacement: 'mark ?' },
+      { file: 'packages/core/src/record/crdt/counts.ts', find: 'mark && mark.upTo >= start ?', replacement: 'mark ?' },
     ],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
@@ -94,7 +96,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a delete wins over a plain merge',
     edits: [
       {
-        file: 'packages/core/src/changes/edit-record.ts',
+        file: 'packages/core/src/record/crdt/edit-record.ts',
         find: "createsKey(edit) ? 'creation' : 'stamp'",
         replacement: "'creation'",
       },
@@ -105,7 +107,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'an edit that may create a key outlives a delete, even if the key was there',
     edits: [
       {
-        file: 'packages/core/src/changes/edit-record.ts',
+        file: 'packages/core/src/record/crdt/edit-record.ts',
         find: "createsKey(edit) ? 'creation' : 'stamp'",
         replacement: "winner ? 'stamp' : 'creation'",
       },
@@ -116,7 +118,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'of concurrent lifetimes the longest counts',
     edits: [
       {
-        file: 'packages/core/src/shown/key-parts.ts',
+        file: 'packages/core/src/record/view/key-parts.ts',
         find: 'lastEnd(named.length > 0 ? named : lifetimes)',
         replacement: 'lastEnd(named.length > 0 ? named.slice(0, 1) : lifetimes)',
       },
@@ -127,7 +129,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'an implied lifetime gives way to any other',
     edits: [
       {
-        file: 'packages/core/src/shown/key-parts.ts',
+        file: 'packages/core/src/record/view/key-parts.ts',
         find: 'named.length > 0 ? named : lifetimes',
         replacement: 'lifetimes',
       },
@@ -138,7 +140,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a lifetime does not shorten the life of a value that it has not seen',
     edits: [
       {
-        file: 'packages/core/src/shown/key-parts.ts',
+        file: 'packages/core/src/record/view/key-parts.ts',
         find: 'Math.max(ownEndMs, this.#lifeEndMs)',
         replacement: 'this.#lifeEndMs',
       },
@@ -149,7 +151,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'what outlives a delete ends when the deleted key would have ended',
     edits: [
       {
-        file: 'packages/core/src/changes/overwrite.ts',
+        file: 'packages/core/src/record/crdt/overwrite.ts',
         find: 'value.body ? value.expiresAtMs : formerExpiryOf(key)',
         replacement: 'value.expiresAtMs',
       },
@@ -160,7 +162,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a set wins over a concurrent removal',
     edits: [
       {
-        file: 'packages/core/src/objects/shown-object.ts',
+        file: 'packages/core/src/record/objects/shown-object.ts',
         find: 'if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));',
         replacement:
           'if (rivals.length === 0 || fields[0]?.value === null) rivals.unshift(rivalOf(latest, undefined));',
@@ -170,14 +172,14 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'untouched-field-competes': {
     rule: 'a put competes only for the fields that it has changed',
-    edits: [{ file: 'packages/core/src/objects/shown-object.ts', find: 'isLeftAlone || ', replacement: '' }],
+    edits: [{ file: 'packages/core/src/record/objects/shown-object.ts', find: 'isLeftAlone || ', replacement: '' }],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
   'put-never-competes': {
     rule: 'a put that has changed a field competes with a concurrent change of it',
     edits: [
       {
-        file: 'packages/core/src/objects/shown-object.ts',
+        file: 'packages/core/src/record/objects/shown-object.ts',
         find: 'if (isPutChanged && !isShared) {',
         replacement: 'if (isPutChanged && !isShared && fields.length === 0) {',
       },
@@ -187,7 +189,11 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'one-version-replaces-all': {
     rule: 'a write with the context of one version keeps the others',
     edits: [
-      { file: 'packages/core/src/changes/record-writer.ts', find: 'ofOthers, folded);', replacement: 'ofOthers, []);' },
+      {
+        file: 'packages/core/src/record/crdt/record-writer.ts',
+        find: 'ofOthers, folded);',
+        replacement: 'ofOthers, []);',
+      },
     ],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
@@ -195,7 +201,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the fields bound the changes of a record',
     edits: [
       {
-        file: 'packages/core/src/changes/edit-record.ts',
+        file: 'packages/core/src/record/crdt/edit-record.ts',
         find: "(one.kind === 'stamp' || stamp.kind === 'creation')",
         replacement: "one.kind === 'stamp'",
       },
@@ -239,7 +245,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a value that is written back keeps its end when the write is forwarded',
     edits: [
       {
-        file: 'packages/core/src/wire/change-entries.ts',
+        file: 'packages/core/src/protocol/mutation-entries.ts',
         find: 'expiresAtMs: expiresAtMs ?? undefined',
         replacement: 'expiresAtMs: undefined',
       },
@@ -250,7 +256,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a touch that names an end keeps it when it is forwarded',
     edits: [
       {
-        file: 'packages/core/src/wire/edit-entries.ts',
+        file: 'packages/core/src/protocol/edit-entries.ts',
         find: 'expiresAtMs: expiresAtMs ?? undefined',
         replacement: 'expiresAtMs: undefined',
       },

@@ -6,12 +6,12 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a replica stores a promise or an acceptance before it answers',
     edits: [
       {
-        file: 'packages/server/src/node/registers/durable-acceptor.ts',
+        file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
         find: "if (question.kind === 'query' || changed.has(key))",
         replacement: "if (question.kind === 'query' || keys.includes(key))",
       },
       {
-        file: 'packages/server/src/node/registers/durable-acceptor.ts',
+        file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
         find: 'return this.#decide(key, question);',
         replacement:
           'void this.#decide(key, question).catch(nothing);\n    const { localStore, store } = this.#context;\n    return Promise.resolve(localStore.readBytes(key)).then(\n      (bytes) => this.#step({ record: () => bytes, note: (name) => store.note(name) }, key, 0, question).reply,\n    );',
@@ -23,7 +23,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a replica stores a promise before it answers',
     edits: [
       {
-        file: 'packages/server/src/node/registers/durable-acceptor.ts',
+        file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
         find: 'if (changed) writes.push',
         replacement: "if (changed && question.kind === 'accept') writes.push",
       },
@@ -34,7 +34,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a replica accepts nothing below the ballot that it has promised',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/acceptor.ts',
+        file: 'packages/core/src/consensus/paxos/acceptor.ts',
         find: 'if (!isRepeat && compareBallots(ballot, state.promised) < 0) return unchanged(state, refusal(ballot, state));',
         replacement: '',
       },
@@ -45,7 +45,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a proposer uses a cached ballot once',
     edits: [
       {
-        file: 'packages/server/src/node/registers/registers.ts',
+        file: 'packages/server/src/node/strong/registers/registers.ts',
         find: 'const entry = this.#cache.take(key);',
         replacement: 'const entry = this.#cache.take(key);\n    if (entry) this.#cache.put(key, entry);',
       },
@@ -56,12 +56,12 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a proposer uses other ballots after a restart',
     edits: [
       {
-        file: 'packages/server/src/node/registers/proposing/proposer-identity.ts',
+        file: 'packages/server/src/node/strong/registers/proposing/proposer-identity.ts',
         find: 'random.id(LIFE_LENGTH)',
         replacement: "'the-same'",
       },
       {
-        file: 'packages/server/src/node/registers/proposing/replica-set.ts',
+        file: 'packages/server/src/node/strong/registers/proposing/replica-set.ts',
         find: 'this.#identity.rounds.above(aboveRound)',
         replacement: 'aboveRound + 1',
       },
@@ -72,13 +72,13 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a quorum consists of distinct stores',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/tally.ts',
+        file: 'packages/core/src/consensus/paxos/tally.ts',
         find: 'return withAnswer(tally, at, reply);',
         replacement:
           'const { answers, ...after } = withAnswer(tally, at, reply);\n  return { ...after, answers: [...answers, reply] };',
       },
       {
-        file: 'packages/server/src/node/registers/proposing/rounds.ts',
+        file: 'packages/server/src/node/strong/registers/proposing/rounds.ts',
         find: 'return count >= this.#repliesNeeded',
         replacement: 'return 2 * count >= this.#repliesNeeded',
       },
@@ -89,7 +89,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a read returns only what a majority has accepted',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/register-read.ts',
+        file: 'packages/core/src/consensus/paxos/register-read.ts',
         find: 'let best: Proposal | undefined;',
         replacement: 'let best = highestAccepted(holdings);',
       },
@@ -100,7 +100,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a register is absent only where a majority has accepted nothing',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/register-read.ts',
+        file: 'packages/core/src/consensus/paxos/register-read.ts',
         find: 'isQuorum(queries, hasNothing)',
         replacement: 'repliesOf(queries).some(hasNothing)',
       },
@@ -111,7 +111,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a relaxed read returns only what is known to be chosen',
     edits: [
       {
-        file: 'packages/server/src/node/registers/relaxed-reads.ts',
+        file: 'packages/server/src/node/strong/registers/relaxed-reads.ts',
         find: 'return committed;',
         replacement: 'return accepted;',
       },
@@ -122,7 +122,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a condition fails only because of a value that is chosen',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/proposal-rounds.ts',
+        file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
         find: 'decided.value === stored && isSettled',
         replacement: 'decided.value === stored && (isSettled || changes.length > 0)',
       },
@@ -133,12 +133,12 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a change that is tried again is applied once',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/proposal-rounds.ts',
+        file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
         find: 'if (made) return { verdicts: made.verdicts.map(repeated), value };',
         replacement: '',
       },
       {
-        file: 'packages/core/src/coordination/paxos/change.ts',
+        file: 'packages/core/src/consensus/paxos/change.ts',
         find: 'if (before && current) return { verdict: repeatedVerdict(before, current), value: current };',
         replacement:
           'if (before && current) {\n    const { version, writer, timeMs, body, contentType, expiresAtMs, session } = current;\n    const requests = current.requests.filter((applied) => applied !== before);\n    current = { version, writer, timeMs, body, contentType, expiresAtMs, session, requests };\n  }',
@@ -150,7 +150,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a change is reported as failed only where nothing can have happened',
     edits: [
       {
-        file: 'packages/server/src/node/registers/proposing/operation-failure.ts',
+        file: 'packages/server/src/node/strong/registers/proposing/operation-failure.ts',
         find: 'if (isDoubtful) return',
         replacement: 'if (isDoubtful && isRead) return',
       },
@@ -161,7 +161,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store that was replaced takes over all that the lost one may have accepted',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/merge-register.ts',
+        file: 'packages/core/src/consensus/paxos/merge-register.ts',
         find: 'isFill ? recover : replay',
         replacement: 'replay',
       },
@@ -172,7 +172,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store that is being filled answers no quorum',
     edits: [
       {
-        file: 'packages/server/src/node/registers/durable-acceptor.ts',
+        file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
         find: 'if (!this.#context.filling.isFilled())',
         replacement: 'if (this.#context.localStore.failure)',
       },
@@ -183,7 +183,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a deleted register is removed only once all replicas agree, not only a majority',
     edits: [
       {
-        file: 'packages/server/src/node/removal/register-removal.ts',
+        file: 'packages/server/src/node/gc/register-gc.ts',
         find: 'tombstone.ballot === undefined || agreed.has(tombstone)',
         replacement: 'tombstone.ballot === undefined || agreed.size >= 0',
       },
@@ -205,7 +205,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a register that was not merged is read again',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/floor.ts',
+        file: 'packages/core/src/consensus/paxos/floor.ts',
         find: 'return { ...state, missed: committed.ballot };',
         replacement: 'return undefined;',
       },
@@ -216,7 +216,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store that was away removes registers that the others have removed',
     edits: [
       {
-        file: 'packages/server/src/node/removal/removed-elsewhere.ts',
+        file: 'packages/server/src/node/gc/removed-elsewhere.ts',
         find: 'floorOfNamespace(store, id).round > 0',
         replacement: 'floorOfNamespace(store, id).round < 0',
       },
@@ -227,12 +227,12 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'no register is read from a retired store, because it may have been deleted since',
     edits: [
       {
-        file: 'packages/server/src/node/registers/registers.ts',
+        file: 'packages/server/src/node/strong/registers/registers.ts',
         find: 'isOfCatalog || !catalog.layout.isRetired(id)',
         replacement: 'isOfCatalog || id !== undefined',
       },
       {
-        file: 'packages/server/src/node/registers/durable-acceptor.ts',
+        file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
         find: 'return layout.hasRetired &&',
         replacement: 'return !layout &&',
       },

@@ -6,7 +6,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store acknowledges only what is durable',
     edits: [
       {
-        file: 'test/simulation/simulated-store.ts',
+        file: 'test/simulation/ports/simulated-store.ts',
         find: 'await this.#pause(() =>',
         replacement: 'void this.#pause(() =>',
       },
@@ -17,7 +17,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store shows only what is durable',
     edits: [
       {
-        file: 'test/simulation/simulated-store.ts',
+        file: 'test/simulation/ports/simulated-store.ts',
         find: 'await this.#pause(() =>',
         replacement: 'this.#visible.apply(changes);\n    await this.#pause(() =>',
       },
@@ -28,7 +28,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'one transaction at a time changes a shared store',
     edits: [
       {
-        file: 'test/simulation/simulated-cluster.ts',
+        file: 'test/simulation/cluster/simulated-cluster.ts',
         find: 'new SimulatedServer(clock)',
         replacement: 'new SimulatedServer(clock, { turnsOverlap: true })',
       },
@@ -111,7 +111,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a digest covers the records, not only their keys',
     edits: [
       {
-        file: 'packages/core/src/repair/row-digest.ts',
+        file: 'packages/core/src/replication/digests/row-digest.ts',
         find: 'both.setBigUint64(8, hashes.bytes(agreed));',
         replacement: '',
       },
@@ -144,7 +144,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a quorum is a majority of all replicas',
     edits: [
       {
-        file: 'packages/server/src/node/registers/proposing/replica-set.ts',
+        file: 'packages/server/src/node/strong/registers/proposing/replica-set.ts',
         find: 'this.quorum = quorum;',
         replacement: 'this.quorum = { required: 1 };',
       },
@@ -193,7 +193,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a value is hidden as soon as it expires',
     edits: [
       {
-        file: 'packages/server/src/node/requests/seen-values.ts',
+        file: 'packages/server/src/node/kv/seen-values.ts',
         find: 'canExpire ? clusterClock.wallMs()',
         replacement: 'canExpire ? clusterClock.wallMs() - 60_000',
       },
@@ -260,7 +260,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a deleted record is removed only once all replicas have seen it',
     edits: [
       {
-        file: 'packages/server/src/node/removal/dead-rows.ts',
+        file: 'packages/server/src/node/gc/dead-rows.ts',
         find: 'if (waitsFor.length === 0)',
         replacement: 'if (waitsFor.length < 9)',
       },
@@ -271,7 +271,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'an expired record is removed only once all replicas have promised not to prolong it',
     edits: [
       {
-        file: 'packages/server/src/node/removal/dead-rows.ts',
+        file: 'packages/server/src/node/gc/dead-rows.ts',
         find: 'report.pastMs >= endMs',
         replacement: 'endMs >= 0',
       },
@@ -282,7 +282,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a proposer does not use the ballot that it had for a register before its removal',
     edits: [
       {
-        file: 'packages/server/src/node/registers/registers.ts',
+        file: 'packages/server/src/node/strong/registers/registers.ts',
         find: 'entry.ballot.round > floor.round',
         replacement: 'entry.ballot.round > 0',
       },
@@ -293,12 +293,12 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a deleted record is removed only once all replicas have seen all that it had seen',
     edits: [
       {
-        file: 'packages/server/src/node/removal/dead-rows.ts',
+        file: 'packages/server/src/node/gc/dead-rows.ts',
         find: 'descends(report.claims, vector)',
         replacement: '[...vector].some(([id, sequence]) => (report.claims.get(id) ?? 0) >= sequence)',
       },
       {
-        file: 'packages/server/src/node/removal/removal.ts',
+        file: 'packages/server/src/node/gc/garbage-collector.ts',
         find: ' && descends(applied, vector)',
         replacement: ' && applied !== undefined',
       },
@@ -320,7 +320,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store that was away removes what the others have removed',
     edits: [
       {
-        file: 'packages/core/src/replication/removal.ts',
+        file: 'packages/core/src/replication/gc.ts',
         find: 'if (descends(claims, record.vector)) return undefined;',
         replacement: 'if (record.vector.size > 0) return record;',
       },

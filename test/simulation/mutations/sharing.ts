@@ -50,7 +50,7 @@ export const SHARING_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the signed context of a read is used again only for the same versions',
     edits: [
       {
-        file: 'packages/server/src/node/requests/tokens.ts',
+        file: 'packages/server/src/node/kv/tokens.ts',
         find: 'known && sameVector(known.vector, vector)',
         replacement: 'known',
       },

@@ -6,7 +6,7 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a step also checks the keys that it has only read',
     edits: [
       {
-        file: 'packages/server/src/node/requests/preparer.ts',
+        file: 'packages/server/src/node/kv/preparer.ts',
         find: 'if (!checks) return operations;',
         replacement: 'return operations;',
       },
@@ -40,7 +40,7 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a step in a strong namespace also checks the keys that it has only read',
     edits: [
       {
-        file: 'packages/server/src/node/requests/preparer.ts',
+        file: 'packages/server/src/node/kv/preparer.ts',
         find: 'if (!checks) return operations;',
         replacement: 'return operations;',
       },
@@ -51,7 +51,7 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the commands of a connection take effect in their order',
     edits: [
       {
-        file: 'packages/server/src/resp/command-order.ts',
+        file: 'packages/server/src/redis/command-order.ts',
         find: '#byKey: KeyOrder | undefined;',
         replacement: '#byKey: KeyOrder | undefined = new KeyOrder();',
       },
@@ -62,7 +62,7 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'EXEC does nothing if a watched key has changed',
     edits: [
       {
-        file: 'packages/server/src/resp/commands/exec.ts',
+        file: 'packages/server/src/redis/commands/exec.ts',
         find: 'hasChanged ? NO_LIST :',
         replacement: 'hasChanged && !mayWrite ? NO_LIST :',
       },

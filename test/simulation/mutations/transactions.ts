@@ -6,7 +6,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '2: keys that are only read get intents too',
     edits: [
       {
-        file: 'packages/server/src/node/transactions/coordinator.ts',
+        file: 'packages/server/src/node/strong/transactions/coordinator.ts',
         find: 'return errands.propose(one,',
         replacement: 'return (written.size > 0 && !next) || errands.propose(one,',
       },
@@ -17,7 +17,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '2: an attempt is committed only once all its intents are chosen',
     edits: [
       {
-        file: 'packages/server/src/node/transactions/coordinator.ts',
+        file: 'packages/server/src/node/strong/transactions/coordinator.ts',
         find: '!areChosen.includes(false) ||',
         replacement: 'areChosen[0] ||',
       },
@@ -28,7 +28,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '3: no change passes an intent',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/proposal-rounds.ts',
+        file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
         find: 'if (intent && changes.length > 0)',
         replacement: 'if (false)',
       },
@@ -39,7 +39,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '4: a key without a trace is fenced before its attempt is dropped',
     edits: [
       {
-        file: 'packages/server/src/node/registers/intents/errands.ts',
+        file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
         find: 'if (read.ballot && compareBallots(read.ballot, ballot) >= 0) return',
         replacement: 'return',
       },
@@ -50,10 +50,10 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '4: only a chosen intent counts',
     edits: [
       {
-        file: 'packages/server/src/node/registers/intents/errands.ts',
+        file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
         find: 'const read = await this.#chosen(',
         replacement:
-          "const bytes = await this.#context.localStore.readBytes(call.key);\n const here = bytes && (await import('@meridian/core/wire/register-codec')).decodeRegister(bytes).accepted;\n if (here?.value?.traces?.intent && compareBallots(here.ballot, ballot) >= 0) return here.value;\n const read = await this.#chosen(",
+          "const bytes = await this.#context.localStore.readBytes(call.key);\n const here = bytes && (await import('@meridian/core/consensus/codec/register-codec')).decodeRegister(bytes).accepted;\n if (here?.value?.traces?.intent && compareBallots(here.ballot, ballot) >= 0) return here.value;\n const read = await this.#chosen(",
       },
     ],
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
@@ -62,7 +62,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '5: a resolved intent leaves a note',
     edits: [
       {
-        file: 'packages/core/src/coordination/transactions/traces.ts',
+        file: 'packages/core/src/consensus/transactions/traces.ts',
         find: 'notes: [...notes, intent.attempt]',
         replacement: 'notes',
       },
@@ -73,7 +73,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '5: a single write carries notes along',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/change.ts',
+        file: 'packages/core/src/consensus/paxos/change.ts',
         find: 'traces: current?.traces',
         replacement: 'traces: undefined',
       },
@@ -84,7 +84,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '6: a read asks whether an intent has committed',
     edits: [
       {
-        file: 'packages/server/src/node/registers/intents/traced-reads.ts',
+        file: 'packages/server/src/node/strong/registers/intents/traced-reads.ts',
         find: 'if (!first || !intent) return first;',
         replacement: 'if (first !== undefined) return first;',
       },
@@ -95,7 +95,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '6: a read shows only an intent that has committed',
     edits: [
       {
-        file: 'packages/server/src/node/registers/intents/traced-reads.ts',
+        file: 'packages/server/src/node/strong/registers/intents/traced-reads.ts',
         find: 'if (isCommitted(fates.of(id))) return true;',
         replacement: 'if (id) return true;',
       },
@@ -106,7 +106,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '6: a read that finds no trace elsewhere reads its key again',
     edits: [
       {
-        file: 'packages/server/src/node/registers/intents/traced-reads.ts',
+        file: 'packages/server/src/node/strong/registers/intents/traced-reads.ts',
         find: '? first : await this.stored(call)',
         replacement: '? first : first',
       },
@@ -117,7 +117,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '7: a snapshot collects twice',
     edits: [
       {
-        file: 'packages/server/src/node/transactions/snapshots.ts',
+        file: 'packages/server/src/node/strong/transactions/snapshots.ts',
         find: 'if (values.every(isUnchanged))',
         replacement: 'if (values)',
       },
@@ -128,7 +128,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '7: a refusal needs a snapshot',
     edits: [
       {
-        file: 'packages/server/src/node/transactions/coordinator.ts',
+        file: 'packages/server/src/node/strong/transactions/coordinator.ts',
         find: 'const snapshot = await this.#parts.snapshots.take(keys, group);',
         replacement: 'const snapshot = before;',
       },
@@ -139,7 +139,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '8: a refused intent may still commit',
     edits: [
       {
-        file: 'packages/server/src/node/transactions/coordinator.ts',
+        file: 'packages/server/src/node/strong/transactions/coordinator.ts',
         find: 'if (written.size === 0) return false;',
         replacement: 'if (written) return false;',
       },
@@ -150,7 +150,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '8: an attempt without traces may be committed and forgotten',
     edits: [
       {
-        file: 'packages/server/src/node/transactions/coordinator.ts',
+        file: 'packages/server/src/node/strong/transactions/coordinator.ts',
         find: 'if (witness === undefined) return false;',
         replacement: 'if (!isSingle) return false;',
       },
@@ -161,7 +161,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '9: a transaction with a receipt is not applied again',
     edits: [
       {
-        file: 'packages/core/src/coordination/transactions/evaluate.ts',
+        file: 'packages/core/src/consensus/transactions/evaluate.ts',
         find: 'if (earlier) return earlier;',
         replacement: '',
       },
@@ -172,7 +172,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '10: an intent on a key without a row stands above the floor',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/reservation.ts',
+        file: 'packages/core/src/consensus/paxos/reservation.ts',
         find: 'blank(versionBefore(null, floor))',
         replacement: 'blank(0)',
       },
@@ -183,7 +183,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a listing reads a key that has an intent',
     edits: [
       {
-        file: 'packages/core/src/coordination/listing-proof.ts',
+        file: 'packages/core/src/replication/quorums/listing-proof.ts',
         find: 'if (value?.traces?.intent?.next) return undefined;',
         replacement: '',
       },
@@ -194,7 +194,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '1: each intent is sent once',
     edits: [
       {
-        file: 'packages/server/src/node/registers/intents/errands.ts',
+        file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
         find: 'if (!outcome || ',
         replacement:
           'if (!outcome && value.traces?.intent) {\n      const again = await this.reserve({ ...call, key }, 0);\n      const now = again.reservation.proposal?.value;\n      if (now?.version === value.version && !now.traces?.intent) return this.propose(again, value, call);\n    }\n    if (!outcome || ',
@@ -206,7 +206,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '4: a fence is accepted, and not only promised',
     edits: [
       {
-        file: 'packages/server/src/node/registers/intents/errands.ts',
+        file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
         find: "replicas.attempt(aboveRound), 'fence')",
         replacement: "replicas.attempt(aboveRound), 'tidy')",
       },
@@ -217,7 +217,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '5: a note stays until no key has the intent',
     edits: [
       {
-        file: 'packages/core/src/coordination/transactions/traces.ts',
+        file: 'packages/core/src/consensus/transactions/traces.ts',
         find: "fateOf(id) !== 'resolved'",
         replacement: "fateOf(id) !== 'resolved' && id === intent?.attempt.id",
       },
@@ -228,7 +228,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '5: a cached value does not prove that a key has no intent',
     edits: [
       {
-        file: 'packages/server/src/node/registers/intents/errands.ts',
+        file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
         find: 'if (cached && value && value !== stored',
         replacement: 'if (cached && value === stored) return value;\n if (cached && value && value !== stored',
       },
@@ -239,7 +239,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '7: the first collect takes only chosen values',
     edits: [
       {
-        file: 'packages/server/src/node/registers/intents/traced-reads.ts',
+        file: 'packages/server/src/node/strong/registers/intents/traced-reads.ts',
         find: 'state.committed?.value',
         replacement: 'state.accepted?.value',
       },
@@ -250,7 +250,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '7: a key without a row counts only if nothing was removed meanwhile',
     edits: [
       {
-        file: 'packages/server/src/node/transactions/snapshots.ts',
+        file: 'packages/server/src/node/strong/transactions/snapshots.ts',
         find: 'hasRemovedNothing(peeks[at], later[at])',
         replacement: '!earlier[at]',
       },
@@ -261,12 +261,12 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '10: no row with a trace is removed',
     edits: [
       {
-        file: 'packages/core/src/coordination/paxos/removal.ts',
+        file: 'packages/core/src/consensus/paxos/removal.ts',
         find: ' && !hasTraces(accepted.value)',
         replacement: '',
       },
       {
-        file: 'packages/core/src/wire/register-codec.ts',
+        file: 'packages/core/src/consensus/codec/register-codec.ts',
         find: 'deadFromMs === 0 && hasTraces(',
         replacement: 'false && hasTraces(',
       },
@@ -277,7 +277,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '11: a restore applies an intent if all its keys have a trace',
     edits: [
       {
-        file: 'packages/server/src/backup/merged-rows.ts',
+        file: 'packages/server/src/cli/restore/merged-rows.ts',
         find: 'value: resolved(accepted.value)',
         replacement: 'value: accepted.value',
       },

@@ -92,7 +92,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
         file: 'packages/server/src/node/watch/pages.ts',
         find: 'import { watchResult }',
         replacement:
-          "import { registerRecord } from '@meridian/core/coordination/paxos/register';\nimport { decodeRegister, isRegisterBytes } from '@meridian/core/wire/register-codec';\nimport { watchResult }",
+          "import { registerRecord } from '@meridian/core/consensus/paxos/register';\nimport { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';\nimport { watchResult }",
       },
     ],
     foundBy: seeds('watch+usual-faults+plain'),
@@ -123,7 +123,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the lowest entries of all sources count',
     edits: [
       {
-        file: 'packages/core/src/watch/position.ts',
+        file: 'packages/core/src/replication/watch/position.ts',
         find: 'const lowest = Math.min(',
         replacement: 'const lowest = Math.max(',
       },
@@ -161,7 +161,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'after a move, every source begins at the cut',
     edits: [
       {
-        file: 'packages/core/src/watch/position.ts',
+        file: 'packages/core/src/replication/watch/position.ts',
         find: 'sequence: cut.sequences.get(id) as Sequence',
         replacement: 'sequence: places.get(id)?.sequence ?? (cut.sequences.get(id) as Sequence)',
       },
@@ -172,7 +172,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'another namespace under the same name causes a reset',
     edits: [
       {
-        file: 'packages/core/src/watch/position.ts',
+        file: 'packages/core/src/replication/watch/position.ts',
         find: 'position.namespace !== view.namespace || ',
         replacement: '',
       },
@@ -239,7 +239,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the new id of any store causes a reset',
     edits: [
       {
-        file: 'packages/core/src/watch/position.ts',
+        file: 'packages/core/src/replication/watch/position.ts',
         find: "if (position.ids.some((id) => isLost(id, view))) return reset('disk');",
         replacement: '',
       },
@@ -348,7 +348,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'deleted keys stay long enough for a watcher that keeps up',
     edits: [
       {
-        file: 'packages/server/src/node/removal/kept-rows.ts',
+        file: 'packages/server/src/node/gc/kept-rows.ts',
         find: 'if (keepMs === 0) return false;',
         replacement: 'if (keepMs >= 0) return false;',
       },

@@ -1,11 +1,11 @@
 // A run is made of named parts: workloads, faults and settings. These are the interfaces between the runner and its parts.
 
-import type { KeysInChange } from '../layout-quiet-keys.ts';
-import type { Member } from '../member.ts';
-import type { SeededRandom } from '../seeded-random.ts';
-import type { SimulatedCluster } from '../simulated-cluster.ts';
-import type { SimulatedNamespace } from '../targets.ts';
-import type { Trace } from '../trace.ts';
+import type { Member } from '../cluster/member.ts';
+import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import type { SimulatedNamespace } from '../cluster/targets.ts';
+import type { Trace } from '../cluster/trace.ts';
+import type { SeededRandom } from '../ports/seeded-random.ts';
+import type { KeysInChange } from '../workloads/key-values/layout-quiet-keys.ts';
 
 /** What the runner gives to each workload and fault. */
 export interface Run {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { FAULTS } from '../faults/table.ts';
-import { SeededRandom } from '../seeded-random.ts';
+import { SeededRandom } from '../ports/seeded-random.ts';
 import { drawPlan, PARTS, refusalOf } from './plan.ts';
 
 const plans = (...names: readonly string[]) =>

@@ -1,5 +1,5 @@
 import { FAULTS, USUAL_FAULTS } from '../faults/table.ts';
-import type { SeededRandom } from '../seeded-random.ts';
+import type { SeededRandom } from '../ports/seeded-random.ts';
 import { WORKLOADS } from '../workloads/table.ts';
 import type { PartSpec } from './parts.ts';
 import { SETTINGS } from './settings.ts';

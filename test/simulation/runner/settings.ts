@@ -1,7 +1,7 @@
-import type { Layout } from '@meridian/core/placement/layout';
-import { layoutOf, type RegionPlan } from '../layouts.ts';
-import type { SeededRandom } from '../seeded-random.ts';
-import type { SimulatedCluster } from '../simulated-cluster.ts';
+import type { Layout } from '@meridian/core/cluster/placement/layout';
+import { layoutOf, type RegionPlan } from '../cluster/layouts.ts';
+import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { PartSpec, Run } from './parts.ts';
 
 /** How the cluster of a run differs from three regions with one node each. */

@@ -6,9 +6,9 @@ import type { Clock } from '@meridian/server/ports/clock';
 import type { Log } from '@meridian/server/ports/log';
 import type { Store } from '@meridian/server/ports/store';
 import { onCluster, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
-import { Caches } from '../caches.ts';
-import { SeededRandom } from '../seeded-random.ts';
-import { SimulatedCache, SimulatedCacheServer } from '../simulated-cache.ts';
+import { Caches } from '../faults/caches.ts';
+import { SeededRandom } from '../ports/seeded-random.ts';
+import { SimulatedCache, SimulatedCacheServer } from '../ports/simulated-cache.ts';
 
 const OPTIONS = { ttlMs: 60_000, valueBytesMax: 1_024, timeoutMs: 20 };
 const QUIET: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };

@@ -1,7 +1,7 @@
 // A namespace moves to other stores while the cluster runs.
 
 import { deepStrictEqual } from 'node:assert';
-import type { Placement } from '@meridian/core/placement/layout';
+import type { Placement } from '@meridian/core/cluster/placement/layout';
 import {
   onCluster,
   optionsOf,

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
-import { REGISTER } from '@meridian/core/wire/calls';
-import { CHANGES, REQUEST } from '@meridian/core/wire/messages';
+import { REGISTER } from '@meridian/core/protocol/calls';
+import { CHANGES, REQUEST } from '@meridian/core/protocol/messages';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 
 const [LOST, WITNESS, RIVAL] = ['us-1', 'eu-1', 'ap-1'];

@@ -1,7 +1,7 @@
 // The levels `quorum` and `strong` in an eventual namespace.
 
 import { deepStrictEqual } from 'node:assert';
-import { CHANGES, REQUEST } from '@meridian/core/wire/messages';
+import { CHANGES, REQUEST } from '@meridian/core/protocol/messages';
 import { onCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { unlessRefused } from './staging.testing.ts';
 

@@ -1,9 +1,9 @@
 // Keys of a strong namespace that one replica has missed or lost.
 
 import { deepStrictEqual } from 'node:assert';
-import { CHANGES } from '@meridian/core/wire/messages';
+import { CHANGES } from '@meridian/core/protocol/messages';
 import { onCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
-import { isChosenNotice } from '../../../packages/server/src/node/registers/register-messages.testing.ts';
+import { isChosenNotice } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import {
   createLocks,
   deleteKey,

@@ -1,15 +1,15 @@
 // A store that was retired comes back with a value whose deletion the others have removed.
 
 import { deepStrictEqual } from 'node:assert';
-import { MERGE, REGISTER } from '@meridian/core/wire/calls';
-import { REQUEST } from '@meridian/core/wire/messages';
+import { MERGE, REGISTER } from '@meridian/core/protocol/calls';
+import { REQUEST } from '@meridian/core/protocol/messages';
 import {
   onCluster,
   optionsOf,
   type TestCluster,
   THREE_REGIONS,
 } from '../../../packages/server/src/node/cluster.testing.ts';
-import { isCall } from '../transactions/stage.ts';
+import { isCall } from './stage.testing.ts';
 import { createLocks, deleteKey, isolate, LOCKS, removeSoon, unlessRefused, untilRemoved } from './staging.testing.ts';
 
 /** Plays on from the moment at which ap-1 is cut off and retired, and has the only row of the deleted register `key`. */

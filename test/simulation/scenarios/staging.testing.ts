@@ -1,8 +1,8 @@
 // What scenarios do to bring a situation about. None of it throws an `AssertionError`, which stands for a broken promise.
 
-import { plainKeyOf } from '@meridian/core/ids';
-import { MeridianError } from '@meridian/core/wire/errors';
-import { CHANGES } from '@meridian/core/wire/messages';
+import { MeridianError } from '@meridian/core/base/errors';
+import { plainKeyOf } from '@meridian/core/base/ids';
+import { CHANGES } from '@meridian/core/protocol/messages';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
 import { optionsOf, type Passes, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 

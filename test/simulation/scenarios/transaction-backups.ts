@@ -1,14 +1,14 @@
 // Rule 11 of docs/internals/transactions.md: transactions meet a backup whose stores are copied at different moments.
 
 import { deepStrictEqual } from 'node:assert';
-import { hasTraces } from '@meridian/core/coordination/transactions/traces';
-import { CUT, type CutCall, TIDY, TOMBSTONES } from '@meridian/core/wire/calls';
-import { ANSWER, DECIDED, type Message, REQUEST } from '@meridian/core/wire/messages';
+import { hasTraces } from '@meridian/core/consensus/transactions/traces';
+import { CUT, type CutCall, TIDY, TOMBSTONES } from '@meridian/core/protocol/calls';
+import { ANSWER, DECIDED, type Message, REQUEST } from '@meridian/core/protocol/messages';
 import { restored } from '../../../packages/server/src/node/backup/cuts.testing.ts';
 import { optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
-import { isChosenNotice } from '../../../packages/server/src/node/registers/register-messages.testing.ts';
-import { put, transact } from '../../../packages/server/src/node/transactions/transactions.testing.ts';
-import { isAbout, isCall, onStage, type Stage } from '../transactions/stage.ts';
+import { isChosenNotice } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
+import { put, transact } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
+import { isAbout, isCall, onStage, type Stage } from './stage.testing.ts';
 
 /** The leader of cuts is the first node by name. */
 const LEADER = 'ap-1';

@@ -1,15 +1,15 @@
 // Orders of events that random runs seldom reach.
 
 import { deepStrictEqual, ok } from 'node:assert';
-import { REGISTER } from '@meridian/core/wire/calls';
-import { DECIDED, type Message, PING, PONG, REQUEST } from '@meridian/core/wire/messages';
+import { REGISTER } from '@meridian/core/protocol/calls';
+import { DECIDED, type Message, PING, PONG, REQUEST } from '@meridian/core/protocol/messages';
 import {
   add,
   inBank,
   numbersIn,
   put,
   transact,
-} from '../../../packages/server/src/node/transactions/transactions.testing.ts';
+} from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
 
 const isAbout = (message: Message, key: string): boolean =>
   message[0] === REQUEST && message[4][0] === REGISTER && message[4][1].some((one) => one.endsWith(`\0${key}`));

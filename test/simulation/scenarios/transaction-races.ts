@@ -1,12 +1,20 @@
 // Orders of events that need single messages to be lost or held up. The rules are those of docs/internals/transactions.md.
 
 import { deepStrictEqual, notDeepStrictEqual } from 'node:assert';
-import { TIDY } from '@meridian/core/wire/calls';
-import { CHANGES, DECIDED, REQUEST } from '@meridian/core/wire/messages';
+import { TIDY } from '@meridian/core/protocol/calls';
+import { CHANGES, DECIDED, REQUEST } from '@meridian/core/protocol/messages';
 import { optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
-import { isAccept, isChosenNotice } from '../../../packages/server/src/node/registers/register-messages.testing.ts';
-import { add, numbersIn, put, transact } from '../../../packages/server/src/node/transactions/transactions.testing.ts';
-import { isAbout, isCall, onStage, PATIENT } from '../transactions/stage.ts';
+import {
+  isAccept,
+  isChosenNotice,
+} from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
+import {
+  add,
+  numbersIn,
+  put,
+  transact,
+} from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
+import { isAbout, isCall, onStage, PATIENT } from './stage.testing.ts';
 
 /** Long enough for several passes of removal, and too short for the replicas to sweep up traces. */
 const REMOVAL_MS = 1_500;

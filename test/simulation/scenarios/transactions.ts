@@ -2,9 +2,13 @@
 
 import { deepStrictEqual } from 'node:assert';
 import { optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
-import { isAccept } from '../../../packages/server/src/node/registers/register-messages.testing.ts';
-import { add, numbersIn, transact } from '../../../packages/server/src/node/transactions/transactions.testing.ts';
-import { isAbout, onStage, PATIENT } from '../transactions/stage.ts';
+import { isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
+import {
+  add,
+  numbersIn,
+  transact,
+} from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
+import { isAbout, onStage, PATIENT } from './stage.testing.ts';
 
 /**
  * One half of a transfer is held up until an increment of the other account has had the attempt dropped. Both must count, wholly and once.

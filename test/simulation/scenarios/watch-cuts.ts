@@ -1,9 +1,9 @@
 // A watcher moves away from sources that lack some writes. It must get these from its new sources.
 
 import { deepStrictEqual } from 'node:assert';
-import { DIGESTS } from '@meridian/core/wire/calls';
+import { DIGESTS } from '@meridian/core/protocol/calls';
 import { onCluster, type TestCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
-import { isCall } from '../transactions/stage.ts';
+import { isCall } from './stage.testing.ts';
 import { createNamespace, KEYS, withoutStream } from './staging.testing.ts';
 import { Watcher } from './watcher.testing.ts';
 

@@ -10,8 +10,8 @@ import {
   type TestCluster,
   THREE_REGIONS,
 } from '../../../packages/server/src/node/cluster.testing.ts';
-import { isAccept } from '../../../packages/server/src/node/registers/register-messages.testing.ts';
-import { EPOCH_MS } from '../virtual-time.ts';
+import { isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
+import { EPOCH_MS } from '../ports/virtual-time.ts';
 
 /** A watcher of all keys. It keeps its state and its cursor from one node to the next. */
 class Follower {

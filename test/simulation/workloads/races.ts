@@ -1,11 +1,11 @@
 import type { ReadAnswer } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
-import { InvariantBroken } from '../invariant-broken.ts';
-import { Requests } from '../requests.ts';
+import { InvariantBroken } from '../cluster/invariant-broken.ts';
+import { Requests } from '../cluster/requests.ts';
+import { everywhere, type SimulatedNamespace } from '../cluster/targets.ts';
+import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Run, Workload } from '../runner/parts.ts';
-import type { SeededRandom } from '../seeded-random.ts';
-import { everywhere, type SimulatedNamespace } from '../targets.ts';
 
 const CLIENTS = 5;
 /** Then the clients go on with a new key, so that values stay small. */

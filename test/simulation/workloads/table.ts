@@ -1,11 +1,11 @@
+import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Run, Spec, Workload } from '../runner/parts.ts';
-import type { SeededRandom } from '../seeded-random.ts';
-import { KeyValueWorkload } from './key-values.ts';
-import { MixedWorkload } from './mixed.ts';
+import { KeyValueWorkload } from './key-values/workload.ts';
+import { MixedWorkload } from './mixed/workload.ts';
 import { RaceWorkload } from './races.ts';
-import { StepWorkload } from './steps.ts';
-import { TransactionWorkload } from './transactions.ts';
-import { WatchAllWorkload, WatchWorkload } from './watch.ts';
+import { StepWorkload } from './steps/workload.ts';
+import { TransactionWorkload } from './transactions/workload.ts';
+import { WatchAllWorkload, WatchWorkload } from './watch/workload.ts';
 
 /** These share their namespaces, and an oracle that knows every write. It takes the clocks to be equal until one jumps. */
 const OF_KEY_VALUES = {

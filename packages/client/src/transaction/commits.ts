@@ -1,4 +1,4 @@
-import { backoffMs } from '../../../core/src/backoff.ts';
+import { backoffMs } from '../../../core/src/base/backoff.ts';
 import type { HttpAnswer } from '../connection.ts';
 import { MeridianRequestError, MeridianUnreachableError, problemOf } from '../errors.ts';
 import { pause } from '../patience.ts';

@@ -1,4 +1,4 @@
-import { backoffMs } from '../../../core/src/backoff.ts';
+import { backoffMs } from '../../../core/src/base/backoff.ts';
 import { MeridianRequestError } from '../errors.ts';
 import { refusal } from '../given-options.ts';
 import { pause } from '../patience.ts';

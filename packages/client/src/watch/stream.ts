@@ -1,4 +1,4 @@
-import { backoffMs } from '../../../core/src/backoff.ts';
+import { backoffMs } from '../../../core/src/base/backoff.ts';
 import { ensureSuccess } from '../answers.ts';
 import type { HttpAnswer } from '../connection.ts';
 import { foreign, type MeridianRequestError, MeridianUnreachableError, problemOf } from '../errors.ts';

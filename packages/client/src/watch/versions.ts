@@ -1,4 +1,4 @@
-import { ByteReader } from '../../../core/src/wire/bytes.ts';
+import { ByteReader } from '../../../core/src/base/bytes.ts';
 import { payloadOf } from '../session.ts';
 
 /** What says how new an event or a write is. Only strong namespaces have a `version`. */

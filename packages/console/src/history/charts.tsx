@@ -1,5 +1,5 @@
+import { countText, durationText } from '@meridian/client/reports/figures';
 import type { NodeHistory } from '@meridian/client/types';
-import { countText, durationText } from '@meridian/server/cli/output/figures';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { Chart, type Line, type Period } from './chart.tsx';

@@ -1,5 +1,5 @@
+import { durationText } from '@meridian/client/reports/figures';
 import type { NodeHistory } from '@meridian/client/types';
-import { durationText } from '@meridian/server/cli/output/figures';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 

@@ -1,5 +1,5 @@
 import type { MeridianClient } from '@meridian/client/client';
-import { countText } from '@meridian/server/cli/output/figures';
+import { countText } from '@meridian/client/reports/figures';
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';

@@ -1,4 +1,4 @@
-import { durationText, momentText } from '@meridian/server/cli/output/figures';
+import { durationText, momentText } from '@meridian/client/reports/figures';
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 

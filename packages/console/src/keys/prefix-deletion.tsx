@@ -1,5 +1,5 @@
 import type { MeridianClient } from '@meridian/client/client';
-import { plural } from '@meridian/server/cli/output/figures';
+import { plural } from '@meridian/client/reports/figures';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';

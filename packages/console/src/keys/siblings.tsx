@@ -1,5 +1,5 @@
+import { fieldsText, momentText } from '@meridian/client/reports/figures';
 import type { Entry, SiblingSeen } from '@meridian/client/types';
-import { fieldsText, momentText } from '@meridian/server/cli/output/figures';
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { type Combination, combinationOf } from './combine.ts';

@@ -1,6 +1,6 @@
+import { bytesText, momentText } from '@meridian/client/reports/figures';
 import type { ValueSeen } from '@meridian/client/types';
 import { collectionKindOf } from '@meridian/client/values';
-import { bytesText, momentText } from '@meridian/server/cli/output/figures';
 import type { VNode } from 'preact';
 import { fileOf, SHOWN_MAX, type ShownValue } from './value-text.ts';
 

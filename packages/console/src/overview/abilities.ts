@@ -1,5 +1,5 @@
+import { isWithoutStore } from '@meridian/client/reports/attention';
 import type { NamespaceInfo, RegionStatus } from '@meridian/client/types';
-import { isWithoutStore } from '@meridian/server/cli/output/attention';
 import { listText } from './summary.ts';
 
 /** Whether a kind of request works for all keys, for some keys, or for none. */

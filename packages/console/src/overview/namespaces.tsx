@@ -1,5 +1,5 @@
+import { bytesText, countText } from '@meridian/client/reports/figures';
 import type { Health, NamespaceInfo } from '@meridian/client/types';
-import { bytesText, countText } from '@meridian/server/cli/output/figures';
 import type { VNode } from 'preact';
 
 interface NamespacesProps {

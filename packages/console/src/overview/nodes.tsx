@@ -1,6 +1,6 @@
+import { isWell, knownLagMs } from '@meridian/client/reports/attention';
+import { bytesText, countText, durationText } from '@meridian/client/reports/figures';
 import type { NodeStatus, RegionStatus } from '@meridian/client/types';
-import { isWell, knownLagMs } from '@meridian/server/cli/output/attention';
-import { bytesText, countText, durationText } from '@meridian/server/cli/output/figures';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { reachOf } from './links.ts';

@@ -1,5 +1,5 @@
+import { accessLines, attentionLines } from '@meridian/client/reports/attention';
 import type { Health, NamespaceInfo, RegionStatus, WanChange, WanStatus } from '@meridian/client/types';
-import { accessLines, attentionLines } from '@meridian/server/cli/output/attention';
 import type { VNode } from 'preact';
 import { useCallback, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';

@@ -1,6 +1,6 @@
+import { isWell } from '@meridian/client/reports/attention';
+import { durationText } from '@meridian/client/reports/figures';
 import type { RegionStatus } from '@meridian/client/types';
-import { isWell } from '@meridian/server/cli/output/attention';
-import { durationText } from '@meridian/server/cli/output/figures';
 import type { VNode } from 'preact';
 import type { WantedLabel } from './labels.ts';
 import { placeLabels } from './labels.ts';

@@ -1,5 +1,5 @@
+import { durationText } from '@meridian/client/reports/figures';
 import type { Health, RegionStatus } from '@meridian/client/types';
-import { durationText } from '@meridian/server/cli/output/figures';
 import { isSilent, type Link } from './links.ts';
 
 export interface Summary {

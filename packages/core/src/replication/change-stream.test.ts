@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Sequence, StoreId } from '../ids.ts';
+import type { Sequence, StoreId } from '../base/ids.ts';
 import {
   isWanted,
   joinsOn,

@@ -1,5 +1,5 @@
-import { sequenceIn, type VersionVector } from '../causality/version-vector.ts';
-import type { Sequence, StoreId } from '../ids.ts';
+import type { Sequence, StoreId } from '../base/ids.ts';
+import { sequenceIn, type VersionVector } from '../record/causality/version-vector.ts';
 
 /**
  * The three rules of a change stream (docs/internals/replication.md). One store, the *origin*, sends its changes to another, the

@@ -1,6 +1,6 @@
-import { type VersionedRecord, withChanges } from '../causality/record.ts';
-import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
-import { endsIn } from '../shown/key-parts.ts';
+import { type VersionedRecord, withChanges } from '../record/causality/record.ts';
+import { covers, EMPTY_VECTOR, type VersionVector } from '../record/causality/version-vector.ts';
+import { endsIn } from '../record/view/key-parts.ts';
 
 /**
  * A store's promise not to extend the life of values that had expired by a given time. An expired record may be removed only once all its

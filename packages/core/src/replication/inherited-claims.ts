@@ -1,8 +1,8 @@
-import { EMPTY_VECTOR, join, sequenceIn, type VersionVector } from '../causality/version-vector.ts';
-import { type RegionName, type Sequence, type StoreId, type StoreName, storeNameOf } from '../ids.ts';
-import type { Placement } from '../placement/layout.ts';
-import { PARTITIONS, type Partition } from '../placement/partition.ts';
-import type { PlacementTable } from '../placement/placement-table.ts';
+import { type RegionName, type Sequence, type StoreId, type StoreName, storeNameOf } from '../base/ids.ts';
+import type { Placement } from '../cluster/placement/layout.ts';
+import { PARTITIONS, type Partition } from '../cluster/placement/partition.ts';
+import type { PlacementTable } from '../cluster/placement/placement-table.ts';
+import { EMPTY_VECTOR, join, sequenceIn, type VersionVector } from '../record/causality/version-vector.ts';
 
 /** A peer from which this store was filled (bootstrapped), with the claims that the peer had before its records were read. */
 interface Source {

@@ -1,10 +1,10 @@
-import { dotText } from '../causality/dot.ts';
-import { mergeRecords } from '../causality/merge.ts';
-import type { VersionedRecord } from '../causality/record.ts';
-import { updateRecord } from '../causality/update.ts';
-import { EMPTY_VECTOR, join, meet, type VersionVector } from '../causality/version-vector.ts';
-import { type RecordKey, type Sequence, type StoreId, type StoreName, storeNameOf } from '../ids.ts';
-import { decodeRecord, decodeVector, encodeRecord } from '../wire/record-codec.ts';
+import { type RecordKey, type Sequence, type StoreId, type StoreName, storeNameOf } from '../base/ids.ts';
+import { dotText } from '../record/causality/dot.ts';
+import { mergeRecords } from '../record/causality/merge.ts';
+import type { VersionedRecord } from '../record/causality/record.ts';
+import { updateRecord } from '../record/causality/update.ts';
+import { EMPTY_VECTOR, join, meet, type VersionVector } from '../record/causality/version-vector.ts';
+import { decodeRecord, decodeVector, encodeRecord } from '../record/codec/record-codec.ts';
 import {
   isWanted,
   joinsOn,
@@ -13,7 +13,7 @@ import {
   type StreamBatch,
   type StreamPosition,
 } from './change-stream.ts';
-import { addReport, isSeenByAll, NO_REPORTS, type Reports, recordBefore, withoutRemoved } from './removal.ts';
+import { addReport, isSeenByAll, NO_REPORTS, type Reports, recordBefore, withoutRemoved } from './gc.ts';
 
 /** What the tests switch off, one at a time, to see what it prevents. */
 export type Rule =

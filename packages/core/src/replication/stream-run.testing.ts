@@ -1,6 +1,3 @@
-import { type Dot, dotText } from '../causality/dot.ts';
-import type { Sibling } from '../causality/record.ts';
-import { covers, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
 import {
   type NamespaceId,
   NO_SEQUENCE,
@@ -9,9 +6,12 @@ import {
   recordKey,
   type Sequence,
   type StoreId,
-} from '../ids.ts';
-import { showingAt } from '../shown/showing.testing.ts';
-import { shownValues } from '../shown/whole-values.ts';
+} from '../base/ids.ts';
+import { type Dot, dotText } from '../record/causality/dot.ts';
+import type { Sibling } from '../record/causality/record.ts';
+import { covers, EMPTY_VECTOR, join, type VersionVector } from '../record/causality/version-vector.ts';
+import { showingAt } from '../record/view/showing.testing.ts';
+import { shownValues } from '../record/view/whole-values.ts';
 import { type Batch, type Follow, type ModelOptions, ModelStore, type Rule } from './stream-model.testing.ts';
 
 const STEPS = 200;

@@ -1,4 +1,4 @@
-import type { Sequence, StoreId } from '@meridian/core/ids';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { type Draft, extended } from './commit-batch.ts';
 
 /** A change to a store's metadata (id, replication positions, notes). It is queued and committed in order with the updates of records. */

@@ -1,4 +1,4 @@
-import { PendingBatch } from '@meridian/core/pending-batch';
+import { PendingBatch } from '@meridian/core/base/pending-batch';
 import type { Clock } from '../ports/clock.ts';
 
 export interface BatcherOptions<Item, Answer> {

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import { COMMIT_BYTES_MAX } from './commit-batch.ts';
 import { GroupCommit } from './group-commit.ts';

@@ -1,4 +1,4 @@
-import type { RecordKey } from '@meridian/core/ids';
+import type { RecordKey } from '@meridian/core/base/ids';
 import { type Commit, type Decide, StoreFailedError, StoreFullError } from '../ports/store.ts';
 import type { Amendment } from './amendments.ts';
 import {

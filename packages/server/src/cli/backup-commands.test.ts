@@ -2,17 +2,17 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { dot, record, sibling } from '@meridian/core/causality/record.testing';
-import type { Sequence, StoreId } from '@meridian/core/ids';
-import { BACKUP_FORMAT, BACKUP_MARKER } from '@meridian/core/wire/backup-names';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import { BACKUP_FORMAT, BACKUP_MARKER } from '@meridian/core/protocol/backup-names';
+import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { CodedBackup } from '../adapters/backup/coded-backup.ts';
 import { openFolderTarget } from '../adapters/backup/folder-target.ts';
-import { writeSegment } from '../backup/segments.testing.ts';
 import { SegmentWriter } from '../node/backup/segment.ts';
 import { runCommand } from './command-line.testing.ts';
 import { freePort } from './demo/free-ports.ts';
+import { writeSegment } from './restore/segments.testing.ts';
 import { ServedNode } from './served-node.testing.ts';
 
 const AT_MS = Date.UTC(2026, 0, 2, 3, 4, 5, 678);

@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { BackupSource } from '../backup/read-backup.ts';
 import { readClusterFile } from '../config/cluster-file.ts';
 import { SettingError } from '../config/setting-error.ts';
 import { type Backup, type BackupAddress, BackupTargetError } from '../ports/backup-target.ts';
@@ -9,6 +8,7 @@ import { settingsFor } from './client.ts';
 import type { Dependencies } from './dependencies.ts';
 import { CommandFailure, EXIT } from './exit-codes.ts';
 import { lifetimeOf } from './lifetime.ts';
+import type { BackupSource } from './restore/read-backup.ts';
 
 export interface ReadingFlags {
   readonly keyFile?: readonly string[];

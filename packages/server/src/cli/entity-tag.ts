@@ -1,5 +1,5 @@
 import type { AnswerHead } from '@meridian/client/types';
-import { tagsIn, versionTagOf } from '@meridian/core/wire/entity-tags';
+import { tagsIn, versionTagOf } from '@meridian/core/base/entity-tags';
 
 /**
  * The entity tag of a version, without the quotes, which shells and JSON would have to escape, and without the suffix that

@@ -1,5 +1,5 @@
 import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
-import { escapeControls } from '@meridian/core/wire/control-characters';
+import { escapeControls } from '@meridian/core/base/control-characters';
 import { CommandFailure, exitCodeOf } from './exit-codes.ts';
 
 /** What a failed command writes to stderr: one line of text, or one of JSON. Empty if the error has no message. */

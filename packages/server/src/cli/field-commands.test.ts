@@ -1,11 +1,11 @@
 import { gzipSync } from 'node:zlib';
 import { MeridianClient } from '@meridian/client/client';
-import { COLLECTION_MEDIA } from '@meridian/core/wire/media-types';
+import { fieldsText } from '@meridian/client/reports/figures';
+import { COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { describe, expect, it } from 'vitest';
 import { makeFieldConflict } from '../http/field-conflict.testing.ts';
 import { TWO_REGIONS } from '../node/simulated-node.testing.ts';
 import { type CommandOptions, runCommand } from './command-line.testing.ts';
-import { fieldsText } from './output/figures.ts';
 import { ServedNode } from './served-node.testing.ts';
 
 const node = ServedNode.forEachTest();

@@ -1,5 +1,5 @@
 import type { Grant } from '@meridian/client/types';
-import { escapeControls } from '@meridian/core/wire/control-characters';
+import { escapeControls } from '@meridian/core/base/control-characters';
 import { InvalidArgumentError } from 'commander';
 
 /**

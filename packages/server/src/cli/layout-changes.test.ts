@@ -6,7 +6,13 @@ import { Writable } from 'node:stream';
 import type { LayoutChange, LayoutPlan } from '@meridian/client/types';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { layoutOf, optionsOf, type TestCluster } from '../node/cluster.testing.ts';
-import { beginChange, putAll, startNew, untilPhase, untilStable } from '../node/rebalance/changing-cluster.testing.ts';
+import {
+  beginChange,
+  putAll,
+  startNew,
+  untilPhase,
+  untilStable,
+} from '../node/layout/rebalance/changing-cluster.testing.ts';
 import { runCommand } from './command-line.testing.ts';
 import { planLines } from './output/layout-plan.ts';
 import { startLayoutProgress } from './output/layout-progress.ts';

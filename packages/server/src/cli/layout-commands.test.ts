@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { LayoutPlan } from '@meridian/client/types';
-import type { NodeName, StoreName } from '@meridian/core/ids';
+import type { NodeName, StoreName } from '@meridian/core/base/ids';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { optionsOf } from '../node/cluster.testing.ts';
 import { runCommand } from './command-line.testing.ts';

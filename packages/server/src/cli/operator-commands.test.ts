@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
-import type { NodeName, RegionName, StoreName } from '@meridian/core/ids';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { RegionStatus } from '../node/service/status.ts';
 import { runCommand } from './command-line.testing.ts';

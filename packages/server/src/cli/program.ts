@@ -1,4 +1,4 @@
-import { escapeControls } from '@meridian/core/wire/control-characters';
+import { escapeControls } from '@meridian/core/base/control-characters';
 import { Command, CommanderError } from 'commander';
 import { addRoleCommands, addTokenCommands } from './access-commands.ts';
 import { addBackupCommands } from './backup-commands.ts';

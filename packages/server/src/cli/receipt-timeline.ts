@@ -1,5 +1,5 @@
+import { durationText, plural } from '@meridian/client/reports/figures';
 import type { Hop, Receipt } from '@meridian/client/types';
-import { durationText, plural } from './output/figures.ts';
 import { printable } from './output/printable.ts';
 import type { Style } from './output/style.ts';
 import { pad, widthOf } from './output/table.ts';

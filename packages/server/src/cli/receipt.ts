@@ -1,7 +1,7 @@
+import { durationText, plural } from '@meridian/client/reports/figures';
 import type { Receipt } from '@meridian/client/types';
 import type { ClientFlags } from './client.ts';
 import type { Dependencies } from './dependencies.ts';
-import { durationText, plural } from './output/figures.ts';
 import { printLine, styles } from './output/print.ts';
 import { timelineLines } from './receipt-timeline.ts';
 

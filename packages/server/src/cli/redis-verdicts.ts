@@ -1,5 +1,5 @@
-import { COMMANDS, GROUPS } from '../resp/commands/table.ts';
-import { whyUnsupported } from '../resp/commands/unsupported.ts';
+import { COMMANDS, GROUPS } from '../redis/commands/table.ts';
+import { whyUnsupported } from '../redis/commands/unsupported.ts';
 
 /** A command that a Redis server has counted, and what Meridian would do with it. */
 export interface Use {

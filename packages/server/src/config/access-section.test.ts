@@ -1,4 +1,4 @@
-import { layoutFingerprint } from '@meridian/core/placement/layout';
+import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import { describe, expect, it } from 'vitest';
 import { parseClusterFile } from './cluster-file.ts';
 import { layoutOf } from './cluster-layout.ts';

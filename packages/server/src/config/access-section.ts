@@ -1,5 +1,5 @@
-import type { AccessRules } from '@meridian/core/access/access-rules';
-import { BUILT_IN_ROLES } from '@meridian/core/access/grants';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import { BUILT_IN_ROLES } from '@meridian/core/cluster/access/grants';
 import { type ClusterDocument, NAME_PATTERN } from './cluster-schema.ts';
 import { issuerRuleOf } from './issuer-rules.ts';
 import { hint } from './nearest.ts';

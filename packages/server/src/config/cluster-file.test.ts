@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { layoutFingerprint } from '@meridian/core/placement/layout';
+import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import { describe, expect, it } from 'vitest';
 import { type ClusterRegion, findNode, linkRttMs, parseClusterFile, readClusterFile } from './cluster-file.ts';
 import { layoutOf, nodesOfOtherCache } from './cluster-layout.ts';

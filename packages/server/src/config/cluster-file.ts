@@ -1,6 +1,6 @@
 import { dirname, resolve } from 'node:path';
-import type { AccessRules } from '@meridian/core/access/access-rules';
-import type { RateLimits } from '@meridian/core/access/rate-limits';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
 import { accessRulesOf } from './access-section.ts';
 import { type AlertReceivers, alertReceiversOf } from './alerts-section.ts';
 import { backupPlacesOf, backupTargetsOf, type ClusterBackupTarget } from './backup-section.ts';

@@ -1,5 +1,5 @@
-import type { NodeName, RegionName, StoreName } from '@meridian/core/ids';
-import type { Layout, LayoutRegion, LayoutStore } from '@meridian/core/placement/layout';
+import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
+import type { Layout, LayoutRegion, LayoutStore } from '@meridian/core/cluster/placement/layout';
 import type { ClusterFile, ClusterNode, ClusterRegion } from './cluster-file.ts';
 import { parseRedisUrl } from './redis-url.ts';
 

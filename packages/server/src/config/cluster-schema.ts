@@ -1,6 +1,6 @@
-import { ACCESS_MODES, JWT_ALGORITHMS } from '@meridian/core/access/access-rules';
-import { NAMESPACE_PATTERN, VERBS } from '@meridian/core/access/grants';
-import { NAME_PATTERN } from '@meridian/core/ids';
+import { NAME_PATTERN } from '@meridian/core/base/ids';
+import { ACCESS_MODES, JWT_ALGORITHMS } from '@meridian/core/cluster/access/access-rules';
+import { NAMESPACE_PATTERN, VERBS } from '@meridian/core/cluster/access/grants';
 import Type, { type Static } from 'typebox';
 
 export { NAME_PATTERN };

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import type { IssuerRule } from '@meridian/core/access/access-rules';
+import type { IssuerRule } from '@meridian/core/cluster/access/access-rules';
 import type { ClusterDocument } from './cluster-schema.ts';
 
 type WrittenIssuer = NonNullable<NonNullable<ClusterDocument['access']>['issuers']>[number];

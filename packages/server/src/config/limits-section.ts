@@ -1,4 +1,4 @@
-import type { Rate, RateLimits } from '@meridian/core/access/rate-limits';
+import type { Rate, RateLimits } from '@meridian/core/cluster/access/rate-limits';
 import type { ClusterDocument } from './cluster-schema.ts';
 import type { Complain } from './setting-error.ts';
 

@@ -1,4 +1,4 @@
-import { NAMESPACE_PATTERN } from '@meridian/core/access/grants';
+import { NAMESPACE_PATTERN } from '@meridian/core/cluster/access/grants';
 import type { TObject, TSchema } from 'typebox';
 import Value from 'typebox/value';
 import {

@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { isBearerToken } from '@meridian/core/wire/bearer-token';
+import { isBearerToken } from '@meridian/core/base/bearer-token';
 import { sharedFileWarnings } from './private-file.ts';
 import { readNamedFile } from './read-file.ts';
 import { SettingError } from './setting-error.ts';

@@ -1,4 +1,4 @@
-import type { AccessRules } from '@meridian/core/access/access-rules';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { sha256 } from '../adapters/system/sha256.ts';
 import { type Opened, openHttp } from './http.testing.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
-import type { AccessRules } from '@meridian/core/access/access-rules';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { Authority } from '../../../../test/support/certificates.ts';
 import { sha256 } from '../adapters/system/sha256.ts';

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { ERRORS, MeridianError } from '@meridian/core/wire/errors';
+import { ERRORS, MeridianError } from '@meridian/core/base/errors';
 import { closeWithin } from './connection/closing.ts';
 import { STATUS_CODES } from './connection/node-http.ts';
 import { currentResponse, incompleteRequest, onTurn } from './connection/node-internals.ts';

@@ -1,5 +1,5 @@
-import { MeridianError } from '@meridian/core/wire/errors';
-import { isCompressedType } from '@meridian/core/wire/media-types';
+import { MeridianError } from '@meridian/core/base/errors';
+import { isCompressedType } from '@meridian/core/base/media-types';
 import type { Coding } from '../ports/compressor.ts';
 
 /** Shorter answers are sent sooner than they are compressed. gzip takes ten times as long as zstd. */

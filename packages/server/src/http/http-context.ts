@@ -6,8 +6,8 @@ import type {
   RawRequestDefaultExpression,
   RawServerDefault,
 } from 'fastify';
-import type { Pauses } from '../front/pauses.ts';
-import type { TlsHandshakes } from '../front/tls-connections.ts';
+import type { Pauses } from '../admission/pauses.ts';
+import type { TlsHandshakes } from '../admission/tls-connections.ts';
 import type { RequestLimits } from '../node/service/request-limits.ts';
 import type { ServiceAccess } from '../node/service/service.ts';
 import type { ClientCertificates } from '../ports/client-certificates.ts';

@@ -1,4 +1,4 @@
-import { isErrorCode } from '@meridian/core/wire/errors';
+import { isErrorCode } from '@meridian/core/base/errors';
 import fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { type Opened, openHttp } from './http.testing.ts';

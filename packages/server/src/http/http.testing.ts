@@ -1,5 +1,5 @@
-import type { AccessRules } from '@meridian/core/access/access-rules';
-import type { RateLimits } from '@meridian/core/access/rate-limits';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
 import type { LightMyRequestResponse } from 'fastify';
 import { ThreadedCompressor } from '../adapters/compression/threaded-compressor.ts';
 import { jwtVerifier } from '../adapters/jwt/jwt-verifier.ts';
@@ -7,7 +7,7 @@ import { sha256 } from '../adapters/system/sha256.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
 import type { TlsPort } from '../adapters/tls/tls-port.ts';
 import { ClosedAccess, openAccess } from '../node/access/closed-access.ts';
-import { RequestLimits } from '../node/access/request-limits.ts';
+import { RequestLimits } from '../node/rate-limits/request-limits.ts';
 import type { Service, ServiceAccess } from '../node/service/service.ts';
 import { type NodeSetup, SimulatedNode } from '../node/simulated-node.testing.ts';
 import type { WanChange, WanLab } from './http-context.ts';

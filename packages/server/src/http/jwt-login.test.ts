@@ -1,4 +1,4 @@
-import type { AccessRules } from '@meridian/core/access/access-rules';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { ISSUER, type IssuerKey, KeyServer, newKey, ruleWith, sign } from '../adapters/jwt/issuer.testing.ts';
 import { type Opened, openHttp } from './http.testing.ts';

@@ -1,7 +1,7 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { MeridianError } from '@meridian/core/wire/errors';
-import { takeTls } from '../front/tls-connections.ts';
+import { MeridianError } from '@meridian/core/base/errors';
+import { takeTls } from '../admission/tls-connections.ts';
 import { answerClientError, answerConnect, answerWithoutTls } from './client-errors.ts';
 import { closeUnlessAnswered, closeWhenSent } from './connection/closing.ts';
 import { allowHalfOpen } from './connection/node-internals.ts';

@@ -1,5 +1,5 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
-import { overloaded, RequestQueue } from '../front/request-queue.ts';
+import { overloaded, RequestQueue } from '../admission/request-queue.ts';
 import type { HttpContext } from './http-context.ts';
 import { abort, refuse, writeAnswers } from './response/send.ts';
 

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { ConnectionLimits, LimitedConnection } from '../front/connection-limits.ts';
+import type { ConnectionLimits, LimitedConnection } from '../admission/connection-limits.ts';
 
 /**
  * Watches and waiting reads. The node limits their number itself, so their connections do not count for the limit of all others: watchers

@@ -1,5 +1,5 @@
 import type { IncomingMessage, RequestListener } from 'node:http';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { HttpContext } from './http-context.ts';
 import { isAllowedPage } from './response/cors.ts';
 import { refuse } from './response/send.ts';

@@ -1,5 +1,5 @@
-import type { AccessRules } from '@meridian/core/access/access-rules';
-import type { RateLimits } from '@meridian/core/access/rate-limits';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { sha256 } from '../adapters/system/sha256.ts';
 import { type Opened, openHttp } from './http.testing.ts';

@@ -1,21 +1,21 @@
-import type { LayoutDefinition } from '@meridian/core/definitions/layout-definition';
-import type { LayoutRegion } from '@meridian/core/placement/layout';
-import type { Namespace } from '@meridian/core/placement/namespace';
-import { isRegisterBytes } from '@meridian/core/wire/register-codec';
+import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import type { LayoutRegion } from '@meridian/core/cluster/placement/layout';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { CancelTimer, WallClock } from '../ports/clock.ts';
 import type { Commit } from '../ports/store.ts';
-import { type BackgroundTask, backgroundTasks } from './background-tasks.ts';
-import { shareCommits } from './cluster/shared-store-nodes.ts';
 import { VersionGate } from './cluster/version-gate.ts';
-import { connectParts, type NodeParts } from './connect-parts.ts';
-import { PING_MS } from './limits.ts';
-import type { NodeOptions } from './node-options.ts';
+import { PING_MS } from './runtime/limits.ts';
+import { inBackground } from './runtime/timing.ts';
 import type { RequestOptions } from './service/request.ts';
 import type { RequestLimits } from './service/request-limits.ts';
 import type { ServiceAccess } from './service/service.ts';
 import { isDamaged } from './store/readiness.ts';
+import { shareCommits } from './store/shared-store-nodes.ts';
 import { stalenessMs } from './store/staleness.ts';
-import { inBackground } from './timing.ts';
+import { type BackgroundTask, backgroundTasks } from './wiring/background-tasks.ts';
+import { connectParts, type NodeParts } from './wiring/connect-parts.ts';
+import type { NodeOptions } from './wiring/node-options.ts';
 
 /**
  * One node of the cluster. It starts its parts (components), drives their periodic work, and stops them.

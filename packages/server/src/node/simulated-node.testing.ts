@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { AccessRules } from '@meridian/core/access/access-rules';
-import { EPOCH_MS } from '../../../../test/simulation/virtual-time.ts';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import { EPOCH_MS } from '../../../../test/simulation/ports/virtual-time.ts';
 import { optionsOf, type Regions, TestCluster } from './cluster.testing.ts';
 import type { MeridianNode } from './node.ts';
 import type { Mutation } from './service/key-values.ts';

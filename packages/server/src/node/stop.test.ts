@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from './cluster.testing.ts';
-import { onStrongCluster } from './registers/strong-cluster.testing.ts';
+import { onStrongCluster } from './strong/registers/strong-cluster.testing.ts';
 
 const FOUR_REGIONS = { us: 1, eu: 1, sa: 1, ap: 1 };
 /** The keys of these namespaces are not held in ap: what is asked there is passed on. Any two regions are a majority. */

@@ -1,5 +1,5 @@
 import { writeSync } from 'node:fs';
-import { escapeControls } from '@meridian/core/wire/control-characters';
+import { escapeControls } from '@meridian/core/base/control-characters';
 import { type Logger, pino } from 'pino';
 import { LogOutput } from './log-output.ts';
 

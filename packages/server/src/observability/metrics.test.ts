@@ -1,4 +1,4 @@
-import type { NodeName } from '@meridian/core/ids';
+import type { NodeName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { cacheMetrics } from '../adapters/cache/metrics.ts';
 import { newCounters, postgresMetrics } from '../adapters/postgres/metrics.ts';

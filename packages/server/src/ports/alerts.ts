@@ -1,5 +1,5 @@
-import type { NodeName } from '@meridian/core/ids';
-import type { AnnouncedAlerts } from '@meridian/core/wire/extra-fields';
+import type { NodeName } from '@meridian/core/base/ids';
+import type { AnnouncedAlerts } from '@meridian/core/protocol/extra-fields';
 
 /** What the nodes tell each other about alerts, with their pings. */
 export interface AlertNews {

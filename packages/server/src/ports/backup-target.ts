@@ -1,4 +1,4 @@
-import type { StoreId } from '@meridian/core/ids';
+import type { StoreId } from '@meridian/core/base/ids';
 
 /** An object in a target. Its name is a path with `/`, of letters, digits, `.`, `-` and `_`. */
 export interface BackupObject {

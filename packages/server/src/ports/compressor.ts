@@ -1,4 +1,4 @@
-import type { Frame, Unpack } from '@meridian/core/wire/packed-value';
+import type { Frame, Unpack } from '@meridian/core/record/codec/compressed-value';
 
 /** As HTTP names them (RFC 9110, 8.4.1). */
 export type Coding = 'zstd' | 'gzip';

@@ -1,4 +1,4 @@
-import type { RecordKey, Sequence } from '@meridian/core/ids';
+import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import type { DeadPlace } from './store.ts';
 
 /** The sort key of `Store.deadRows`: the time from which a row is dead (deleted or expired), then its sequence. */

@@ -1,5 +1,5 @@
-import type { IssuerRule } from '@meridian/core/access/access-rules';
-import type { Claims } from '@meridian/core/access/claimed-roles';
+import type { IssuerRule } from '@meridian/core/cluster/access/access-rules';
+import type { Claims } from '@meridian/core/cluster/access/claimed-roles';
 
 export interface VerifiedJwt {
   /** The rule that the token fulfils. */

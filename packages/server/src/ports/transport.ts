@@ -1,5 +1,5 @@
-import type { NodeName, RegionName } from '@meridian/core/ids';
-import type { Message } from '@meridian/core/wire/messages';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
+import type { Message } from '@meridian/core/protocol/messages';
 
 /** A node that the transport connects to. */
 export interface TransportNode {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ProcessClock, VirtualTime } from '../../../../test/simulation/virtual-time.ts';
+import { ProcessClock, VirtualTime } from '../../../../test/simulation/ports/virtual-time.ts';
 import type { CertificateFiles } from '../adapters/tls/certificate-files.ts';
 import type { JwtVerifier } from '../ports/jwt-verifier.ts';
 import { adapterProblems } from './adapter-problems.ts';

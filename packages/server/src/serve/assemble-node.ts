@@ -1,5 +1,5 @@
-import type { NodeName, RegionName, StoreName } from '@meridian/core/ids';
-import { PlacementTable } from '@meridian/core/placement/placement-table';
+import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
+import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import { ThreadedCompressor } from '../adapters/compression/threaded-compressor.ts';
 import { deriveKey } from '../adapters/system/derive-key.ts';
 import { sealOfSecrets } from '../adapters/system/seal-of-secrets.ts';
@@ -100,7 +100,7 @@ async function startOnce(options: NodeStart): Promise<StartedNode> {
   return running;
 }
 
-/** Gives the node the adapters that its settings ask for, and its front doors. `node/connect-parts.ts` builds what is inside the node. */
+/** Gives the node the adapters that its settings ask for, and its front doors. `node/wiring/connect-parts.ts` builds what is inside the node. */
 async function assembleNode(options: NodeStart) {
   const { clusterFile, secrets, nodeName, settings, version, place, inFile, log, onStoreDamaged } = options;
   const node = nodeName as NodeName;

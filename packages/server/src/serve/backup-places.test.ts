@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { StoreId } from '@meridian/core/ids';
+import type { StoreId } from '@meridian/core/base/ids';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ensureAllowed } from '../adapters/backup/open-target.ts';
 import { parseClusterFile } from '../config/cluster-file.ts';

@@ -1,4 +1,4 @@
-import type { NodeName, RegionName } from '@meridian/core/ids';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { receiverAt } from '../adapters/alerts/call-receiver.ts';
 import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
 import type { ClusterFile } from '../config/cluster-file.ts';

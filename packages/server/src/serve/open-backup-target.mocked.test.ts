@@ -1,5 +1,5 @@
-import type { StoreId } from '@meridian/core/ids';
-import { BACKUP_MARKER } from '@meridian/core/wire/backup-names';
+import type { StoreId } from '@meridian/core/base/ids';
+import { BACKUP_MARKER } from '@meridian/core/protocol/backup-names';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { ClusterFile } from '../config/cluster-file.ts';
 import { type BackupPlace, type BackupTarget, BackupTargetError } from '../ports/backup-target.ts';

@@ -1,5 +1,10 @@
-import type { StoreId } from '@meridian/core/ids';
-import { BACKUP_FORMAT, BACKUP_MARKER, FIRST_BACKUP_FORMAT, parseSegmentName } from '@meridian/core/wire/backup-names';
+import type { StoreId } from '@meridian/core/base/ids';
+import {
+  BACKUP_FORMAT,
+  BACKUP_MARKER,
+  FIRST_BACKUP_FORMAT,
+  parseSegmentName,
+} from '@meridian/core/protocol/backup-names';
 import type { ClusterFile } from '../config/cluster-file.ts';
 import { databaseOf } from '../config/store-place.ts';
 import { clusterNumberOf, clusterNumbersIn, targetOfCluster } from '../node/backup/cluster-folders.ts';

@@ -1,4 +1,4 @@
-import type { IssuerRule } from '@meridian/core/access/access-rules';
+import type { IssuerRule } from '@meridian/core/cluster/access/access-rules';
 import type { Clock } from '../ports/clock.ts';
 import type { JwtVerifier } from '../ports/jwt-verifier.ts';
 import type { Log } from '../ports/log.ts';

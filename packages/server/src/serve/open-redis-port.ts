@@ -3,7 +3,7 @@ import { splitAddress } from '../adapters/tcp/address.ts';
 import type { MeridianNode } from '../node/node.ts';
 import type { FigureOfEach } from '../ports/adapter-figure.ts';
 import type { Log } from '../ports/log.ts';
-import type { RespSettings } from '../resp/limits.ts';
+import type { RespSettings } from '../redis/limits.ts';
 import type { OpenedTls } from './open-tls.ts';
 
 export interface RedisPort {
@@ -28,7 +28,7 @@ export async function openRedisPort(
   { meridian, tls, log, version }: Parts,
 ): Promise<RedisPort | undefined> {
   if (address === undefined || address === 'off') return undefined;
-  const { RespServer } = await import('../resp/server.ts');
+  const { RespServer } = await import('../redis/server.ts');
   const { ThreadedLua } = await import('../adapters/lua/threaded-lua.ts');
   const server = new RespServer({
     access: meridian.access,

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
-import type { StoreName } from '@meridian/core/ids';
+import type { StoreName } from '@meridian/core/base/ids';
 import type { ClusterNode } from '../config/cluster-file.ts';
 import type { RedisSettings } from '../config/redis-url.ts';
 import { SettingError } from '../config/setting-error.ts';

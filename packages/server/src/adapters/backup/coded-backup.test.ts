@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { Decrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { describe, expect, it } from 'vitest';
-import { SimulatedTarget } from '../../../../../test/simulation/simulated-target.ts';
+import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { CodedBackup } from './coded-backup.ts';
 
 const identity = await generateX25519Identity();

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import http, { type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { jitteredBackoffMs } from '@meridian/core/backoff';
+import { jitteredBackoffMs } from '@meridian/core/base/backoff';
 import { AwsV4Signer } from 'aws4fetch';
 import { BackupTargetError, type BackupTargetProblem } from '../../ports/backup-target.ts';
 import { systemRandom } from '../system/system-random.ts';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
-import { RECORD_BYTES_MAX } from '../../node/limits.ts';
+import { RECORD_BYTES_MAX } from '../../node/runtime/limits.ts';
 import type { BackupObject } from '../../ports/backup-target.ts';
 import { S3Target } from './s3-target.ts';
 

@@ -1,11 +1,11 @@
-import type { VersionVector } from '@meridian/core/causality/version-vector';
-import type { RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import { describe, expect, it } from 'vitest';
-import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
-import { SimulatedCache, SimulatedCacheServer } from '../../../../../test/simulation/simulated-cache.ts';
-import { SimulatedDisk } from '../../../../../test/simulation/simulated-store.ts';
-import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
+import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
+import { SimulatedCache, SimulatedCacheServer } from '../../../../../test/simulation/ports/simulated-cache.ts';
+import { SimulatedDisk } from '../../../../../test/simulation/ports/simulated-store.ts';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import type { Commit, RecentRecord, Shared, Store, StoredRow } from '../../ports/store.ts';
 import { HeldStore, keyOf } from './cached-store.testing.ts';
 import { BEHIND_MS_MAX, CachedStore } from './cached-store.ts';

@@ -1,4 +1,4 @@
-import type { Sequence, StoreId } from '@meridian/core/ids';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import type { CacheEntry } from '../../ports/cache.ts';
 import { StoreFailedError } from '../../ports/store.ts';

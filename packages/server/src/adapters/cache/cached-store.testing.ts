@@ -1,10 +1,10 @@
-import type { VersionVector } from '@meridian/core/causality/version-vector';
-import type { NamespaceId, RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/ids';
-import { recordKey } from '@meridian/core/ids';
-import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
-import { SimulatedCache, SimulatedCacheServer } from '../../../../../test/simulation/simulated-cache.ts';
-import { SimulatedDisk, SimulatedStore } from '../../../../../test/simulation/simulated-store.ts';
-import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
+import type { NamespaceId, RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
+import { recordKey } from '@meridian/core/base/ids';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
+import { SimulatedCache, SimulatedCacheServer } from '../../../../../test/simulation/ports/simulated-cache.ts';
+import { SimulatedDisk, SimulatedStore } from '../../../../../test/simulation/ports/simulated-store.ts';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import type { Log } from '../../ports/log.ts';
 import type { RecentRecord, Shared, Store, StoredRow } from '../../ports/store.ts';
 import { CachedStore } from './cached-store.ts';

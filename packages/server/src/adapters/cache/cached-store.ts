@@ -1,5 +1,5 @@
-import type { VersionVector } from '@meridian/core/causality/version-vector';
-import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/ids';
+import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { CacheEntry, CacheFigures, CacheLook } from '../../ports/cache.ts';
 import type { Clock } from '../../ports/clock.ts';

@@ -1,4 +1,4 @@
-import { type NamespaceId, type RecordKey, recordKey, type Sequence, type StoreId } from '@meridian/core/ids';
+import { type NamespaceId, type RecordKey, recordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import type { CacheEntry } from '../../ports/cache.ts';
 import { ChangedKeys } from './changed-keys.ts';

@@ -1,5 +1,5 @@
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
-import { hashOfKey } from '@meridian/core/key-map';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
+import { hashOfKey } from '@meridian/core/base/key-map';
 import type { CacheEntry } from '../../ports/cache.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { CircuitBreaker, FAILURES_TO_OPEN, PROBE_AFTER_MS } from './circuit-breaker.ts';
 
 interface Bed {

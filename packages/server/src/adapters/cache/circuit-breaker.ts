@@ -1,4 +1,4 @@
-import { backoffMs } from '@meridian/core/backoff';
+import { backoffMs } from '@meridian/core/base/backoff';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 
 /** The breaker opens after this many failures within the window: one lost answer is no outage. */

@@ -1,6 +1,6 @@
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { KeptLog } from '../../../../../test/conformance/transport-networks.ts';
-import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { type IssuerKey, newKey } from './issuer.testing.ts';
 import { IssuerKeys, KEYS_KEPT_MS, NoKeys } from './issuer-keys.ts';
 

@@ -1,6 +1,6 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { IssuerRule, JwtAlgorithm } from '@meridian/core/access/access-rules';
+import type { IssuerRule, JwtAlgorithm } from '@meridian/core/cluster/access/access-rules';
 import { type CryptoKey, exportJWK, generateKeyPair, type JWK, type JWTPayload, SignJWT } from 'jose';
 
 export const AUDIENCE = 'meridian';

@@ -1,4 +1,4 @@
-import type { IssuerRule } from '@meridian/core/access/access-rules';
+import type { IssuerRule } from '@meridian/core/cluster/access/access-rules';
 import { decodeJwt, errors, type JWTPayload, type JWTVerifyOptions, jwtVerify } from 'jose';
 import type { Clock } from '../../ports/clock.ts';
 import type { JwtVerifier, RefusedJwt, VerifiedJwt } from '../../ports/jwt-verifier.ts';

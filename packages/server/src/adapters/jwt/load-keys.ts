@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import type { IssuerRule } from '@meridian/core/access/access-rules';
+import type { IssuerRule } from '@meridian/core/cluster/access/access-rules';
 import { withTimeout } from '../system/with-timeout.ts';
 
 /** Key sets have a few KiB. */

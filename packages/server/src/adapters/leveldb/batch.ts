@@ -1,5 +1,5 @@
-import type { RecordKey, Sequence } from '@meridian/core/ids';
-import { deadFromMs } from '@meridian/core/wire/stored-record';
+import type { RecordKey, Sequence } from '@meridian/core/base/ids';
+import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { ClassicLevel } from 'classic-level';
 import type { StoreState } from '../commit-batch.ts';
 import type { PendingRow } from './pending-rows.ts';

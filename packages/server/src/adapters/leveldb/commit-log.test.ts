@@ -2,7 +2,7 @@ import { constants } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { CommitChanges, StoreState } from '../commit-batch.ts';
 import { CommitLog } from './commit-log.ts';

@@ -1,7 +1,7 @@
 import { constants, fdatasync, writeSync } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { invariant } from '@meridian/core/invariant';
+import { invariant } from '@meridian/core/base/invariant';
 import { StoreOpenError } from '../../ports/store.ts';
 import { DamageFound } from './damage/damaged-file.ts';
 import { isUnreadable } from './damage/table-file.ts';

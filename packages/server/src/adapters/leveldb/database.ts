@@ -1,4 +1,4 @@
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import { ClassicLevel, type Iterator } from 'classic-level';
 import type { DeadEntry, DeadOrder } from '../../ports/dead-place.ts';

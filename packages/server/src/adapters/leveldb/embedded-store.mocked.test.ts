@@ -3,7 +3,7 @@ import { cp, mkdtemp, readdir, rename, rm, truncate, unlink, writeFile } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RecordKey, Sequence, StoreName } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreName } from '@meridian/core/base/ids';
 import { ClassicLevel } from 'classic-level';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Store } from '../../ports/store.ts';

@@ -4,7 +4,7 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RecordKey, StoreId, StoreName } from '@meridian/core/ids';
+import type { RecordKey, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import { randomSource } from '@meridian/core/replication/stream-run.testing';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';

@@ -1,7 +1,7 @@
 import { appendFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { RecordKey, Sequence } from '@meridian/core/ids';
+import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Database } from './database.ts';
 

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { CommitChanges, StoreState } from '../commit-batch.ts';
 import { readSequence, SEQUENCE_BYTES, writeSequence, writeText } from './key-codec.ts';

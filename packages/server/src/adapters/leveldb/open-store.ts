@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type StoreId, storeIdFor, storeNameOf } from '@meridian/core/ids';
+import { type StoreId, storeIdFor, storeNameOf } from '@meridian/core/base/ids';
 import { type Store, StoreOpenError } from '../../ports/store.ts';
 import type { StoreState } from '../commit-batch.ts';
 import { lastWriteOf, ReleasedStore } from '../lmdb/released-store.ts';

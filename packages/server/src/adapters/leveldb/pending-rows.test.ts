@@ -1,4 +1,4 @@
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import type { CommittedRow, Row, StoreState } from '../commit-batch.ts';
 import { PendingRows } from './pending-rows.ts';

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { StoreName } from '@meridian/core/ids';
+import type { StoreName } from '@meridian/core/base/ids';
 import { expect, it, onTestFinished } from 'vitest';
 import { systemRandom } from '../system/system-random.ts';
 import { openEmbeddedStore } from './open-store.ts';

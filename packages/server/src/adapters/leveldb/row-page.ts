@@ -1,4 +1,4 @@
-import type { RecordKey } from '@meridian/core/ids';
+import type { RecordKey } from '@meridian/core/base/ids';
 import type { PageLimits, RowPage, StoredRow } from '../../ports/store.ts';
 
 /** Gathers the rows of a page until it is full. */

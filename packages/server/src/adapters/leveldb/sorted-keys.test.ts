@@ -1,4 +1,4 @@
-import { compareKeys, type RecordKey } from '@meridian/core/ids';
+import { compareKeys, type RecordKey } from '@meridian/core/base/ids';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SortedKeys } from './sorted-keys.ts';

@@ -1,4 +1,4 @@
-import { compareKeys, keyOrder, type RecordKey } from '@meridian/core/ids';
+import { compareKeys, keyOrder, type RecordKey } from '@meridian/core/base/ids';
 
 /** Keys are sorted in runs of this length. Sorting one takes a third of a millisecond, too short to delay requests noticeably. */
 const RUN_LENGTH = 512;

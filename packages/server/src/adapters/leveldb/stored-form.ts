@@ -1,5 +1,5 @@
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
-import { LIVES_SINCE } from '@meridian/core/wire/protocol';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
+import { LIVES_SINCE } from '@meridian/core/protocol/protocol';
 import { xxh32 } from '@node-rs/xxhash';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Row } from '../commit-batch.ts';

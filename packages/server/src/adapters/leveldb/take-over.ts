@@ -1,4 +1,4 @@
-import { NO_SEQUENCE, type StoreId } from '@meridian/core/ids';
+import { NO_SEQUENCE, type StoreId } from '@meridian/core/base/ids';
 import type { StoreState } from '../commit-batch.ts';
 import type { ReleasedStore } from '../lmdb/released-store.ts';
 import type { Database } from './database.ts';

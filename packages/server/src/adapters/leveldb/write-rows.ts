@@ -1,5 +1,5 @@
-import type { RecordKey } from '@meridian/core/ids';
-import { deadFromMs } from '@meridian/core/wire/stored-record';
+import type { RecordKey } from '@meridian/core/base/ids';
+import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { Batch } from './batch.ts';
 import type { Database } from './database.ts';
 import { bytesToWrite } from './disk-space.ts';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { BoundedMap } from '@meridian/core/bounded-map';
+import { BoundedMap } from '@meridian/core/base/bounded-map';
 import type { Script, ScriptEnd } from '../../ports/scripts.ts';
 import { type Image, type LuaHost, LuaModule, libraryReplyOf, OUT_OF_MEMORY } from './lua-module.ts';
 import { PRELUDE } from './prelude.ts';

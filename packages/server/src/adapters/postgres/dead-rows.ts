@@ -1,5 +1,5 @@
-import type { RecordKey, Sequence } from '@meridian/core/ids';
-import { deadFromMs } from '@meridian/core/wire/stored-record';
+import type { RecordKey, Sequence } from '@meridian/core/base/ids';
+import { deadFromMs } from '@meridian/core/replication/stored-record';
 import { type DeadOrder, deadPlaceOf, parseDeadPlace } from '../../ports/dead-place.ts';
 import type { DeadPage, DeadPlace, PageLimits, StoredRow } from '../../ports/store.ts';
 import { BackgroundSteps } from '../background-steps.ts';

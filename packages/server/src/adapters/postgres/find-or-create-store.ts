@@ -1,4 +1,4 @@
-import { type StoreId, type StoreName, storeIdFor } from '@meridian/core/ids';
+import { type StoreId, type StoreName, storeIdFor } from '@meridian/core/base/ids';
 import type { Random } from '../../ports/random.ts';
 import { StoreOpenError } from '../../ports/store.ts';
 import type { SharedState } from '../shared-store/shared-database.ts';

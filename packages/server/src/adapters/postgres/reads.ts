@@ -1,4 +1,4 @@
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { Pool, type PoolClient } from 'pg';
 import type { Clock } from '../../ports/clock.ts';
 import {

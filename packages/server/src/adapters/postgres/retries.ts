@@ -1,4 +1,4 @@
-import { jitteredBackoffMs } from '@meridian/core/backoff';
+import { jitteredBackoffMs } from '@meridian/core/base/backoff';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import { type FailureKind, PostgresFailure } from './failures.ts';

@@ -1,4 +1,4 @@
-import type { RecordKey, Sequence } from '@meridian/core/ids';
+import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import type { StoredRow } from '../../ports/store.ts';
 
 /** The cells of a row, converted as its statement says. */

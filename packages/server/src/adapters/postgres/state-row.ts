@@ -1,4 +1,4 @@
-import type { Sequence, StoreId } from '@meridian/core/ids';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { TransactionRef } from '../../ports/store.ts';
 import type { FoundState } from '../shared-store/shared-database.ts';

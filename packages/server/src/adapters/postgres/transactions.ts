@@ -1,4 +1,4 @@
-import type { RecordKey } from '@meridian/core/ids';
+import type { RecordKey } from '@meridian/core/base/ids';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import { type StoredRow, StoreFailedError, type TransactionRef } from '../../ports/store.ts';

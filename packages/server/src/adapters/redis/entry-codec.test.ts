@@ -1,4 +1,4 @@
-import { type NamespaceId, recordKey, type Sequence, type StoreId } from '@meridian/core/ids';
+import { type NamespaceId, recordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { CacheEntry } from '../../ports/cache.ts';

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
-import type { VersionVector } from '@meridian/core/causality/version-vector';
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
-import { ByteReader, ByteWriter, MalformedBytes } from '@meridian/core/wire/bytes';
+import { ByteReader, ByteWriter, MalformedBytes } from '@meridian/core/base/bytes';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { CacheEntry, CacheLease, CacheLook } from '../../ports/cache.ts';
 
 /*

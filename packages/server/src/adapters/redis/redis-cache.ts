@@ -1,4 +1,4 @@
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import {
   type Cache,
   CacheFailedError,

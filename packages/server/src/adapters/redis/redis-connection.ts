@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
-import { backoffMs } from '@meridian/core/backoff';
+import { backoffMs } from '@meridian/core/base/backoff';
 import { ClientClosedError, ClientOfflineError, createClient, createCluster, RESP_TYPES } from '@redis/client';
 import { CacheFailedError } from '../../ports/cache.ts';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';

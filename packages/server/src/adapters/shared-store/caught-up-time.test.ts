@@ -1,4 +1,4 @@
-import type { Sequence } from '@meridian/core/ids';
+import type { Sequence } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import { CaughtUpTime } from './caught-up-time.ts';
 

@@ -1,4 +1,4 @@
-import type { Sequence } from '@meridian/core/ids';
+import type { Sequence } from '@meridian/core/base/ids';
 
 interface Reached {
   readonly sequence: Sequence;

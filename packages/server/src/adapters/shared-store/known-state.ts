@@ -1,4 +1,4 @@
-import { NO_SEQUENCE, type Sequence } from '@meridian/core/ids';
+import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import type { TransactionRef } from '../../ports/store.ts';
 import type { FoundState, SharedRows, SharedState } from './shared-database.ts';
 

@@ -1,4 +1,4 @@
-import type { Sequence } from '@meridian/core/ids';
+import type { Sequence } from '@meridian/core/base/ids';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Commit } from '../../ports/store.ts';

@@ -1,4 +1,4 @@
-import { NO_SEQUENCE, type Sequence } from '@meridian/core/ids';
+import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import type { Commit } from '../../ports/store.ts';
 
 /** How many commits wait for an earlier one. Further ones are dropped, and read from the index later. */

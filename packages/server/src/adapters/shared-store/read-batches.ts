@@ -1,4 +1,4 @@
-import type { RecordKey } from '@meridian/core/ids';
+import type { RecordKey } from '@meridian/core/base/ids';
 import type { Clock } from '../../ports/clock.ts';
 import { type StoredRow, StoreFailedError, type TransactionRef } from '../../ports/store.ts';
 import { Batcher } from '../batcher.ts';

@@ -1,4 +1,4 @@
-import type { RecordKey } from '@meridian/core/ids';
+import type { RecordKey } from '@meridian/core/base/ids';
 import type { Store, StoredRow, TransactionRef } from '../../ports/store.ts';
 import type { CommitChanges, RowSource, StoreState } from '../commit-batch.ts';
 

@@ -1,12 +1,12 @@
-import type { RecordKey, Sequence, StoreName } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreName } from '@meridian/core/base/ids';
 import { describe, expect, it, vi } from 'vitest';
-import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
+import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
 import {
   type DatabaseBugs,
   type SimulatedDatabase,
   SimulatedServer,
-} from '../../../../../test/simulation/simulated-database.ts';
-import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
+} from '../../../../../test/simulation/ports/simulated-database.ts';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { type CommitNotice, type Store, StoreFailedError } from '../../ports/store.ts';
 import { SharedStore } from './shared-store.ts';
 

@@ -5,7 +5,7 @@ import {
   type StoreId,
   type StoreName,
   storeIdFor,
-} from '@meridian/core/ids';
+} from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';

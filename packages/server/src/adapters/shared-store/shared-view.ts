@@ -1,4 +1,4 @@
-import { NO_SEQUENCE, type Sequence } from '@meridian/core/ids';
+import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import {
   type Commit,

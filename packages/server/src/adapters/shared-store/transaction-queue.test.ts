@@ -1,4 +1,4 @@
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../ports/clock.ts';
 import { StoreFailedError, StoreFullError } from '../../ports/store.ts';

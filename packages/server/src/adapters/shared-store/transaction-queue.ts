@@ -1,4 +1,4 @@
-import type { RecordKey } from '@meridian/core/ids';
+import type { RecordKey } from '@meridian/core/base/ids';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { type Decide, StoreFailedError, type TransactionRef } from '../../ports/store.ts';
 import type { Amendment } from '../amendments.ts';

@@ -1,5 +1,5 @@
 import { constants, zstdCompressSync } from 'node:zlib';
-import type { NodeName, RegionName } from '@meridian/core/ids';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { Packr } from 'msgpackr';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { carrying, idOf } from '../../../../../test/conformance/transport.ts';

@@ -1,5 +1,5 @@
-import { jitteredBackoffMs } from '@meridian/core/backoff';
-import type { NodeName } from '@meridian/core/ids';
+import { jitteredBackoffMs } from '@meridian/core/base/backoff';
+import type { NodeName } from '@meridian/core/base/ids';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Refusal } from '../../ports/transport.ts';

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '@meridian/core/wire/bytes';
+import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
 import type { SpokenVersions } from '../../ports/transport.ts';
 
 /** A nonce has this many letters and digits, which is 201 bits. */

@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
-import type { NodeName } from '@meridian/core/ids';
-import { ByteReader, ByteWriter } from '@meridian/core/wire/bytes';
+import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
+import type { NodeName } from '@meridian/core/base/ids';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { deriveKey } from '../system/derive-key.ts';

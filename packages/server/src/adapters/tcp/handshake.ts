@@ -1,7 +1,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import type { NodeName } from '@meridian/core/ids';
-import { ByteWriter } from '@meridian/core/wire/bytes';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { ByteWriter } from '@meridian/core/base/bytes';
+import type { NodeName } from '@meridian/core/base/ids';
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { SpokenVersions } from '../../ports/transport.ts';
 import {
   decodeHandshakeFrame,

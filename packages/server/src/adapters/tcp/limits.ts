@@ -35,7 +35,7 @@ export interface TcpLimits {
   readonly unprovedMax: number;
   readonly backoffMinMs: number;
   /**
-   * Must be well below `FIRST_GREETING_MS` of node/limits.ts, the second that a restarted node waits for others. All
+   * Must be well below `FIRST_GREETING_MS` of node/runtime/limits.ts, the second that a restarted node waits for others. All
    * others may connect to it, and if none does in time, its store takes a new id.
    */
   readonly backoffMaxMs: number;
@@ -48,7 +48,7 @@ export interface TcpLimits {
   readonly settledMs: number;
 }
 
-/** Larger than the largest record (node/limits.ts) with its key, and much smaller than the largest buffer. */
+/** Larger than the largest record (node/runtime/limits.ts) with its key, and much smaller than the largest buffer. */
 export const FRAME_BYTES_MAX = 128 * MIB;
 
 export const TCP_LIMITS: TcpLimits = {

@@ -1,5 +1,5 @@
-import { MalformedBytes } from '@meridian/core/wire/bytes';
-import { ANSWER, type Message, UNFOLLOW } from '@meridian/core/wire/messages';
+import { MalformedBytes } from '@meridian/core/base/bytes';
+import { ANSWER, type Message, UNFOLLOW } from '@meridian/core/protocol/messages';
 import fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { describe, expect, it } from 'vitest';

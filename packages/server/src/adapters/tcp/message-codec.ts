@@ -1,5 +1,5 @@
-import { MalformedBytes } from '@meridian/core/wire/bytes';
-import { checkMessage, type Message } from '@meridian/core/wire/messages';
+import { MalformedBytes } from '@meridian/core/base/bytes';
+import { checkMessage, type Message } from '@meridian/core/protocol/messages';
 import { Packr, RESERVE_START_SPACE, RESET_BUFFER_MODE, Unpackr } from 'msgpackr';
 import { isPlainMessage } from './message-scan.ts';
 

@@ -1,4 +1,4 @@
-import type { NodeName } from '@meridian/core/ids';
+import type { NodeName } from '@meridian/core/base/ids';
 import type { AdapterFigure, FigureOfEach } from '../../ports/adapter-figure.ts';
 
 /** Why a connection was refused or closed, if the peer is at fault. */

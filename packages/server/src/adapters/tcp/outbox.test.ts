@@ -1,4 +1,4 @@
-import { ANSWER, type Message } from '@meridian/core/wire/messages';
+import { ANSWER, type Message } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../system/system-clock.ts';
 import { BlockWriter, openBlock } from './blocks.ts';

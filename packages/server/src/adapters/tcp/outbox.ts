@@ -1,4 +1,4 @@
-import type { Message } from '@meridian/core/wire/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import type { BlockWriter } from './blocks.ts';
 import { FRAME_HEADER_BYTES, packLarge, packSmall, SMALL_BYTES_MAX } from './message-codec.ts';
 import { type LinkFigures, noLink } from './metrics.ts';

@@ -1,4 +1,4 @@
-import { BoundedMap } from '@meridian/core/bounded-map';
+import { BoundedMap } from '@meridian/core/base/bounded-map';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 

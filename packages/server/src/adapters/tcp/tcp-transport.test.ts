@@ -1,6 +1,6 @@
 import { connect, createServer, type Socket } from 'node:net';
-import type { NodeName, RegionName } from '@meridian/core/ids';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { Packr } from 'msgpackr';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { carrying, idOf, Listener } from '../../../../../test/conformance/transport.ts';

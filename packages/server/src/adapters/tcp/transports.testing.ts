@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net';
-import type { NodeName } from '@meridian/core/ids';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import type { NodeName } from '@meridian/core/base/ids';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { expect } from 'vitest';
 import { Listener, realTime } from '../../../../../test/conformance/transport.ts';
 import { KeptLog, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';

@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
-import type { NodeName } from '@meridian/core/ids';
+import type { NodeName } from '@meridian/core/base/ids';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { KeptLog, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
 import { Authority, type Certificate } from '../../../../../test/support/certificates.ts';

@@ -1,4 +1,4 @@
-import type { Message } from '@meridian/core/wire/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { messageBytesAtMost } from '../tcp/message-size.ts';
 

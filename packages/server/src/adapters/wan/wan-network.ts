@@ -1,4 +1,4 @@
-import type { RegionName } from '@meridian/core/ids';
+import type { RegionName } from '@meridian/core/base/ids';
 
 /** Round trips by pair of regions, `a|b` in either order, in milliseconds. */
 export type RttTable = Readonly<Record<string, number>>;

@@ -1,5 +1,5 @@
-import type { NodeName, RegionName } from '@meridian/core/ids';
-import type { Message } from '@meridian/core/wire/messages';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
+import type { Message } from '@meridian/core/protocol/messages';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { carrying, idOf } from '../../../../../test/conformance/transport.ts';
 import type { Clock } from '../../ports/clock.ts';

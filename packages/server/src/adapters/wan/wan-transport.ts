@@ -1,6 +1,6 @@
-import type { NodeName, RegionName } from '@meridian/core/ids';
-import { changedLinks, EXTRA, extraOf, withExtras } from '@meridian/core/wire/extra-fields';
-import { type Message, PONG, type Pong } from '@meridian/core/wire/messages';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
+import { changedLinks, EXTRA, extraOf, withExtras } from '@meridian/core/protocol/extra-fields';
+import { type Message, PONG, type Pong } from '@meridian/core/protocol/messages';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';

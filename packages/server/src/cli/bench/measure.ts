@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
+import { countText } from '@meridian/client/reports/figures';
 import type { Output } from '../dependencies.ts';
-import { countText } from '../output/figures.ts';
 import { type ConnectionOptions, Connections } from './connections.ts';
 import { drive, type Load } from './drive.ts';
 import { type OperationOptions, Operations } from './operations.ts';

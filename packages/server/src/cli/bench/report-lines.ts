@@ -1,5 +1,5 @@
-import { escapeControls } from '@meridian/core/wire/control-characters';
-import { countText, durationText, plural } from '../output/figures.ts';
+import { countText, durationText, plural } from '@meridian/client/reports/figures';
+import { escapeControls } from '@meridian/core/base/control-characters';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
 import { placementText } from '../placement.ts';

@@ -1,5 +1,5 @@
+import { countText, durationText, plural } from '@meridian/client/reports/figures';
 import type { Level, NamespaceInfo } from '@meridian/client/types';
-import { countText, durationText, plural } from '../output/figures.ts';
 import { type Bin, Latencies } from './latencies.ts';
 import type { OwnLoad } from './own-load.ts';
 import type { CountedError, Tally } from './tally.ts';

@@ -1,10 +1,7 @@
 import { closeSync, fsyncSync, openSync, writeSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { bytesText, countText, durationText, plural } from '@meridian/client/reports/figures';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { listStores } from '../../backup/list-stores.ts';
-import { type Pruned, pruneBackup } from '../../backup/prune-backup.ts';
-import { type TakenBackup, takeBackup } from '../../backup/take-backup.ts';
-import { type DamagedCopy, verifyBackup } from '../../backup/verify-backup.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { REAL_TIME } from '../backup-cluster.ts';
 import { explained, printingObserver } from '../backup-reports.ts';
@@ -15,8 +12,11 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { lifetimeOf } from '../lifetime.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
-import { bytesText, countText, durationText, plural } from '../output/figures.ts';
 import { printNote } from '../output/print.ts';
+import { listStores } from '../restore/list-stores.ts';
+import { type Pruned, pruneBackup } from '../restore/prune-backup.ts';
+import { type TakenBackup, takeBackup } from '../restore/take-backup.ts';
+import { type DamagedCopy, verifyBackup } from '../restore/verify-backup.ts';
 
 interface CreateFlags extends ClientFlags {
   readonly publicKey?: string;

@@ -1,5 +1,6 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
+import { countText, plural } from '@meridian/client/reports/figures';
 import type { NamespaceSettings } from '@meridian/client/types';
 import { type Loading, loadRecords, untilArrived } from '../bench/load-records.ts';
 import { measure, type Target } from '../bench/measure.ts';
@@ -15,7 +16,6 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { failureText } from '../failure-text.ts';
 import { printOutcome } from '../output/answers.ts';
-import { countText, plural } from '../output/figures.ts';
 import { printNote, styles } from '../output/print.ts';
 import { onStopSignals } from '../stop-signals.ts';
 

@@ -1,11 +1,11 @@
 import type { MeridianClient } from '@meridian/client/client';
+import { countText } from '@meridian/client/reports/figures';
 import { type ClientFlags, withClient } from '../client.ts';
 import { type ConditionFlags, conditionsOf } from '../condition-flags.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printOutcome } from '../output/answers.ts';
-import { countText } from '../output/figures.ts';
 import { printLine } from '../output/print.ts';
 import { shownKey } from '../output/printable.ts';
 import { printReceipt } from '../receipt.ts';

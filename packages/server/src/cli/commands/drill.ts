@@ -1,7 +1,5 @@
 import { join } from 'node:path';
-import { compareReads } from '../../backup/compare-reads.ts';
-import { planRestore } from '../../backup/plan-restore.ts';
-import { restore } from '../../backup/restore.ts';
+import { durationText, plural } from '@meridian/client/reports/figures';
 import { readSecret } from '../../config/secret-file.ts';
 import { NODE_SETTINGS } from '../../config/settings.ts';
 import { withTokensOfFiles } from '../../config/tokens-of-files.ts';
@@ -15,7 +13,9 @@ import { TOKEN_FILES } from '../demo/protection.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printOutcome } from '../output/answers.ts';
-import { durationText, plural } from '../output/figures.ts';
+import { compareReads } from '../restore/compare-reads.ts';
+import { planRestore } from '../restore/plan-restore.ts';
+import { restore } from '../restore/restore.ts';
 import { inScratchFolder } from '../scratch-folder.ts';
 
 /** Restores everything into a new cluster of one node, and reads each key there. */

@@ -1,11 +1,11 @@
 import { parseExact } from '@meridian/client/exact-json';
+import { fieldsText } from '@meridian/client/reports/figures';
 import type { ReadEntry, Receipt } from '@meridian/client/types';
 import { collectionKindOf, textOf } from '@meridian/client/values';
 import { type ClientFlags, readOptionsOf, withClient } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { bareTag } from '../entity-tag.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { fieldsText } from '../output/figures.ts';
 import { print, printLine, styles } from '../output/print.ts';
 import { printable } from '../output/printable.ts';
 import { readableValue } from '../output/readable-value.ts';

@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import type { MeridianRequestError } from '@meridian/client/errors';
-import { type Stop, sendChunks } from '../../bulk/send-chunks.ts';
+import { countText, durationText, plural } from '@meridian/client/reports/figures';
 import { SettingError } from '../../config/setting-error.ts';
+import { type Stop, sendChunks } from '../bulk/send-chunks.ts';
 import { type ClientFlags, withClient } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
-import { countText, durationText, plural } from '../output/figures.ts';
 import { printLine, printNote } from '../output/print.ts';
 import { type Chunk, chunksOf } from '../transfer/chunks.ts';
 import { shellWord } from '../transfer/columns.ts';

@@ -1,11 +1,11 @@
+import { momentText } from '@meridian/client/reports/figures';
+import { healthChangeText } from '@meridian/client/reports/layout-change';
 import type { LayoutInfo } from '@meridian/client/types';
 import { type ClientFlags, clientOf } from '../client.ts';
 import type { ConfirmFlags } from '../confirm.ts';
 import { confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printOutcome } from '../output/answers.ts';
-import { momentText } from '../output/figures.ts';
-import { healthChangeText } from '../output/layout-change.ts';
 import { planLines } from '../output/layout-plan.ts';
 import { printLine, styles } from '../output/print.ts';
 import { type Column, table } from '../output/table.ts';

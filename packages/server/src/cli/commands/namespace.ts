@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
+import { bytesText, durationText, momentText } from '@meridian/client/reports/figures';
 import type { DroppedNamespace, NamespaceInfo, NamespaceSettings } from '@meridian/client/types';
 import { type ClientFlags, clientOf, endpointOf, findNamespace } from '../client.ts';
 import { confirmOnTerminal } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
-import { bytesText, durationText, momentText } from '../output/figures.ts';
 import { printLine, styles } from '../output/print.ts';
 import type { Column } from '../output/table.ts';
 import { localReadsOf, placementText } from '../placement.ts';

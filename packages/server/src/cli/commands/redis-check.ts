@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { countText } from '@meridian/client/reports/figures';
 import { createClient } from '@redis/client';
 import { parseRedisUrl, type RedisSettings } from '../../config/redis-url.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printAll } from '../output/answers.ts';
-import { countText } from '../output/figures.ts';
 import { printLine } from '../output/print.ts';
 import { isOfApplication, type Use, usesIn } from '../redis-verdicts.ts';
 

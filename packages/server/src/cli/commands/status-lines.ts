@@ -1,5 +1,3 @@
-import type { BackupStatus, Health, NodeStatus, RegionStatus, RingAnswer, Standing } from '@meridian/client/types';
-import { wanPlace } from '../../config/wan-places.ts';
 import {
   accessLines,
   attentionLines,
@@ -8,8 +6,10 @@ import {
   isWithoutStore,
   knownLagMs,
   problemsOf,
-} from '../output/attention.ts';
-import { bytesText, coordinatesText, countText, durationText } from '../output/figures.ts';
+} from '@meridian/client/reports/attention';
+import { bytesText, coordinatesText, countText, durationText } from '@meridian/client/reports/figures';
+import type { BackupStatus, Health, NodeStatus, RegionStatus, RingAnswer, Standing } from '@meridian/client/types';
+import { wanPlace } from '../../config/wan-places.ts';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
 

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
+import { attentionLines, type ClusterStatus, isWell } from '@meridian/client/reports/attention';
 import { type ClientFlags, withClient } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
-import { attentionLines, type ClusterStatus, isWell } from '../output/attention.ts';
 import { isOpen } from '../output/broken-outputs.ts';
 import { printLine, styles } from '../output/print.ts';
 import { onStopSignals } from '../stop-signals.ts';

@@ -1,11 +1,11 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { momentText } from '@meridian/client/reports/figures';
 import type { NewToken } from '@meridian/client/types';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { type ClientFlags, clientOf } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
-import { momentText } from '../output/figures.ts';
 import { printLine } from '../output/print.ts';
 import type { Column } from '../output/table.ts';
 

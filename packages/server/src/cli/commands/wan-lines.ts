@@ -1,5 +1,5 @@
+import { durationText } from '@meridian/client/reports/figures';
 import type { WanStatus } from '@meridian/client/types';
-import { durationText } from '../output/figures.ts';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
 

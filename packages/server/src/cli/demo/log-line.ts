@@ -1,4 +1,4 @@
-import { escapeControls } from '@meridian/core/wire/control-characters';
+import { escapeControls } from '@meridian/core/base/control-characters';
 import type { Style } from '../output/style.ts';
 
 /** pino's levels. Nodes log their names. */

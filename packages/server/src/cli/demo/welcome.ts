@@ -1,8 +1,8 @@
 import { relative } from 'node:path';
+import { durationText } from '@meridian/client/reports/figures';
 import { type ClusterFile, linkRttMs } from '../../config/cluster-file.ts';
 import { wanPlace } from '../../config/wan-places.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { durationText } from '../output/figures.ts';
 import { shellWord } from '../output/printable.ts';
 import type { Style } from '../output/style.ts';
 import { table } from '../output/table.ts';

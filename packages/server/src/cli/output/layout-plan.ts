@@ -1,5 +1,5 @@
+import { bytesText, countText, durationText, namesText, plural } from '@meridian/client/reports/figures';
 import type { LayoutPlan } from '@meridian/client/types';
-import { bytesText, countText, durationText, namesText, plural } from './figures.ts';
 import type { Style } from './style.ts';
 import { type Column, table } from './table.ts';
 

@@ -1,7 +1,7 @@
+import { durationText } from '@meridian/client/reports/figures';
+import { changeText, copiedShare, phaseText, waitingText } from '@meridian/client/reports/layout-change';
 import type { LayoutChange } from '@meridian/client/types';
 import type { Dependencies, Output, SignalSource } from '../dependencies.ts';
-import { durationText } from './figures.ts';
-import { changeText, copiedShare, phaseText, waitingText } from './layout-change.ts';
 import { progressBar } from './progress-bar.ts';
 
 export interface LayoutProgress {

@@ -1,4 +1,4 @@
-import { escapeControls } from '@meridian/core/wire/control-characters';
+import { escapeControls } from '@meridian/core/base/control-characters';
 import type { Dependencies, Output } from '../dependencies.ts';
 import { isOpen } from './broken-outputs.ts';
 import { type Style, styleFor, withOnlyColours } from './style.ts';

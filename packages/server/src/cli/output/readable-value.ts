@@ -1,7 +1,7 @@
+import { bytesText } from '@meridian/client/reports/figures';
 import type { ValueSeen } from '@meridian/client/types';
 import { textOf } from '@meridian/client/values';
-import { valueForm } from '@meridian/core/wire/media-types';
-import { bytesText } from './figures.ts';
+import { valueForm } from '@meridian/core/base/media-types';
 import { printable } from './printable.ts';
 
 /** A value for a terminal. JSON is indented, text is printed without control characters, and other bytes are described. */

@@ -1,5 +1,5 @@
 import { styleText } from 'node:util';
-import { escapeControls } from '@meridian/core/wire/control-characters';
+import { escapeControls } from '@meridian/core/base/control-characters';
 import type { Output } from '../dependencies.ts';
 
 type Look = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan';

@@ -1,4 +1,4 @@
-import { namesText } from '../output/figures.ts';
+import { namesText } from '@meridian/client/reports/figures';
 
 /** Which columns of a table, or fields of JSON objects, hold the parts of a row. */
 export interface Columns {

@@ -1,5 +1,5 @@
+import { countText, durationText } from '@meridian/client/reports/figures';
 import type { Dependencies, Output, SignalSource } from '../dependencies.ts';
-import { countText, durationText } from '../output/figures.ts';
 import { printNote } from '../output/print.ts';
 import { progressBar } from '../output/progress-bar.ts';
 

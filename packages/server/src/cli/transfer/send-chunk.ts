@@ -1,6 +1,6 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
-import { isLimit, isTemporary, isWorthRetrying, Patience, type Pause } from '../../bulk/patience.ts';
+import { isLimit, isTemporary, isWorthRetrying, Patience, type Pause } from '../bulk/retry-policy.ts';
 import { errorLine } from '../failure-text.ts';
 import type { PlacedRow } from './chunks.ts';
 

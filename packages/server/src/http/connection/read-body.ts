@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { ArrivingBodies } from './client-memory.ts';
 import { PlainRequest } from './plain/plain-request.ts';
 

@@ -1,4 +1,4 @@
-import { JSON_DEPTH_MAX, JsonError, PAUSE_BYTES } from '@meridian/core/json/scanner';
+import { JSON_DEPTH_MAX, JsonError, PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 import { describe, expect, it } from 'vitest';
 import { finish } from './finish.testing.ts';
 import { checkJson as checking } from './reader.ts';

@@ -1,4 +1,4 @@
-import { JsonError } from '@meridian/core/json/scanner';
+import { JsonError } from '@meridian/core/base/json/scanner';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { finish } from './finish.testing.ts';

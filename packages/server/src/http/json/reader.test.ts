@@ -1,4 +1,4 @@
-import { PAUSE_BYTES } from '@meridian/core/json/scanner';
+import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 import { describe, expect, it } from 'vitest';
 import { finish } from './finish.testing.ts';
 import { ALL, PartError, type Parts, readJson, type Shape } from './reader.ts';

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { JSON_DEPTH_MAX, JsonError, JsonScanner, PAUSE_BYTES } from '@meridian/core/json/scanner';
+import { JSON_DEPTH_MAX, JsonError, JsonScanner, PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 import { asBuffer } from './writer.ts';
 
 type Scanner = JsonScanner<Buffer>;

@@ -1,4 +1,4 @@
-import { PAUSE_BYTES } from '@meridian/core/json/scanner';
+import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;

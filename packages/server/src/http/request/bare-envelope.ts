@@ -1,6 +1,6 @@
-import { JsonError } from '@meridian/core/json/scanner';
-import { MeridianError } from '@meridian/core/wire/errors';
-import { essenceOf } from '@meridian/core/wire/media-types';
+import { MeridianError } from '@meridian/core/base/errors';
+import { JsonError } from '@meridian/core/base/json/scanner';
+import { essenceOf } from '@meridian/core/base/media-types';
 import { readJson, withoutByteOrderMark } from '../json/reader.ts';
 import { ENVELOPE } from './body-shapes.ts';
 import { ENVELOPE_FIELDS } from './envelope.ts';

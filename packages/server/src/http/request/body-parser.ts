@@ -1,8 +1,8 @@
-import { JsonError } from '@meridian/core/json/scanner';
-import { MeridianError } from '@meridian/core/wire/errors';
-import { essenceOf, isInUtf8, JSON_MEDIA } from '@meridian/core/wire/media-types';
+import { MeridianError } from '@meridian/core/base/errors';
+import { JsonError } from '@meridian/core/base/json/scanner';
+import { essenceOf, isInUtf8, JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { FastifyContextConfig, FastifyReply, FastifyRequest } from 'fastify';
-import { inTurns } from '../../front/turns.ts';
+import { inTurns } from '../../admission/time-slices.ts';
 import { codingOf } from '../codings.ts';
 import { PlainRequest } from '../connection/plain/plain-request.ts';
 import { readBody } from '../connection/read-body.ts';

@@ -1,9 +1,9 @@
 import type { ServerResponse } from 'node:http';
-import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
-import { MeridianError } from '@meridian/core/wire/errors';
-import { STALENESS, stalenessOf } from '@meridian/core/wire/staleness';
+import { MeridianError } from '@meridian/core/base/errors';
+import { STALENESS, stalenessOf } from '@meridian/core/base/staleness';
+import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import type { FastifyRequest } from 'fastify';
-import { checkKey, KEY_BYTES_MAX } from '../../front/check-key.ts';
+import { checkKey, KEY_BYTES_MAX } from '../../admission/check-key.ts';
 import type { Caller, Level, RequestOptions } from '../../node/service/request.ts';
 import type { Identity, Service } from '../../node/service/service.ts';
 import type { Reidentify } from '../../node/service/watch.ts';

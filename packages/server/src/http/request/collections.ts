@@ -1,6 +1,6 @@
-import { JsonError, JsonScanner } from '@meridian/core/json/scanner';
-import type { Collection } from '@meridian/core/objects/object-types';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
+import { JsonError, JsonScanner } from '@meridian/core/base/json/scanner';
+import type { Collection } from '@meridian/core/record/objects/object-types';
 import { checkJson } from '../json/reader.ts';
 
 const QUOTE = 0x22;

@@ -1,6 +1,6 @@
-import type { Edit } from '@meridian/core/edits/edit';
-import { MeridianError } from '@meridian/core/wire/errors';
-import { inTurns } from '../../front/turns.ts';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { Edit } from '@meridian/core/record/edits/edit';
+import { inTurns } from '../../admission/time-slices.ts';
 import { checkSteps, stepOf } from './steps.ts';
 
 const BRACE_OPEN = 0x7b;

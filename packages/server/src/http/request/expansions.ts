@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { Coding, Compressor, Expanded } from '../../ports/compressor.ts';
 import type { ArrivingBodies } from '../connection/client-memory.ts';
 import { connectionLost } from '../connection/read-body.ts';

@@ -1,5 +1,5 @@
-import { MeridianError } from '@meridian/core/wire/errors';
-import { essenceOf, JSON_MEDIA } from '@meridian/core/wire/media-types';
+import { MeridianError } from '@meridian/core/base/errors';
+import { essenceOf, JSON_MEDIA } from '@meridian/core/base/media-types';
 import { CONTENT_TYPE_LENGTH_MAX } from '../limits.ts';
 
 export const BYTES_MEDIA = 'application/octet-stream';

@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
-import type { AccessRules } from '@meridian/core/access/access-rules';
-import { VERBS } from '@meridian/core/access/grants';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import { VERBS } from '@meridian/core/cluster/access/grants';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { sha256 } from '../../adapters/system/sha256.ts';
 import { type Opened, openHttp } from '../http.testing.ts';

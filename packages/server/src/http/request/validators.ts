@@ -1,4 +1,4 @@
-import { type ErrorCode, MeridianError } from '@meridian/core/wire/errors';
+import { type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv';
 
 type HttpPart = 'body' | 'querystring' | 'headers' | 'params';

@@ -1,4 +1,4 @@
-import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
+import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { timeText } from './envelope.ts';

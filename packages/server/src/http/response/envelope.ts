@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
-import { PAUSE_BYTES } from '@meridian/core/json/scanner';
-import { MeridianError } from '@meridian/core/wire/errors';
-import { JSON_MEDIA, type ValueForm, valueForm } from '@meridian/core/wire/media-types';
+import { MeridianError } from '@meridian/core/base/errors';
+import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
+import { JSON_MEDIA, type ValueForm, valueForm } from '@meridian/core/base/media-types';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AnswerHead, ListItem, ReadAnswer, SeenValue, WriteAnswer } from '../../node/service/key-values.ts';
 import type { LedgerItem } from '../../node/service/namespaces.ts';

@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { Reidentify, Watch, WatchEvent, WatchSink } from '../../node/service/watch.ts';
 import type { HttpContext } from '../http-context.ts';
 import { binaryText } from '../json/writer.ts';

@@ -1,4 +1,4 @@
-import { completed } from '@meridian/core/steps';
+import { completed } from '@meridian/core/base/coroutine';
 import type { WatchEvent } from '../../node/service/watch.ts';
 import { asBuffer, JsonWriter, jsonString } from '../json/writer.ts';
 import { versionText, writeEnvelope } from './envelope.ts';

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify';
 import type { App, HttpContext } from '../http-context.ts';
 import { ACCEPT_PATCH, headerLine, sendFailure } from './send.ts';

@@ -1,4 +1,4 @@
-import { ERRORS, type ErrorCode, MeridianError } from '@meridian/core/wire/errors';
+import { ERRORS, type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import { TransactionFailed } from '../../node/service/transactions.ts';
 
 export const PROBLEM_TYPE = 'application/problem+json';

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { ERRORS, type ErrorCode, type MeridianError } from '@meridian/core/wire/errors';
-import { inTurns, TURN_WRITTEN_BYTES } from '../../front/turns.ts';
+import { ERRORS, type ErrorCode, type MeridianError } from '@meridian/core/base/errors';
+import { inTurns, TURN_WRITTEN_BYTES } from '../../admission/time-slices.ts';
 import type { Coding } from '../../ports/compressor.ts';
 import { codingFor, wantedCodings } from '../codings.ts';
 import { isFollowed } from '../connection/pipelining.ts';

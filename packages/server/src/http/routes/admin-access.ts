@@ -1,7 +1,7 @@
-import { type Grant, NAMESPACE_PATTERN, VERBS } from '@meridian/core/access/grants';
-import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
-import { NAME_PATTERN } from '@meridian/core/ids';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
+import { NAME_PATTERN } from '@meridian/core/base/ids';
+import { type Grant, NAMESPACE_PATTERN, VERBS } from '@meridian/core/cluster/access/grants';
+import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { type Static, Type } from 'typebox';
 import type { RoleInfo, TokenInfo } from '../../node/service/access.ts';
 import type { App, HttpContext } from '../http-context.ts';

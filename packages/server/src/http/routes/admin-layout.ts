@@ -1,5 +1,5 @@
-import type { LayoutStore } from '@meridian/core/placement/layout';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { LayoutStore } from '@meridian/core/cluster/placement/layout';
 import { type Static, Type } from 'typebox';
 import type { LayoutAnswer } from '../../node/service/layout.ts';
 import type { App, HttpContext } from '../http-context.ts';

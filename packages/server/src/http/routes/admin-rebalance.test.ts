@@ -1,6 +1,6 @@
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { layoutOf } from '../../node/cluster.testing.ts';
-import { startNew } from '../../node/rebalance/changing-cluster.testing.ts';
+import { startNew } from '../../node/layout/rebalance/changing-cluster.testing.ts';
 import { JSON_HEADERS, type Opened, openHttp } from '../http.testing.ts';
 
 let opened: Opened;

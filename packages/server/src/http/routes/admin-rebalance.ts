@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import { type Static, Type } from 'typebox';
 import type { LayoutPlanAnswer } from '../../node/service/layout.ts';
 import type { App, HttpContext } from '../http-context.ts';

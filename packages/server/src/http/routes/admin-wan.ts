@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import { Type } from 'typebox';
 import type { Caller } from '../../node/service/request.ts';
 import type { Service } from '../../node/service/service.ts';

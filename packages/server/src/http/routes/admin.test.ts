@@ -1,4 +1,4 @@
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { TWO_REGIONS } from '../../node/simulated-node.testing.ts';
 import { JSON_HEADERS, type Opened, openHttp } from '../http.testing.ts';

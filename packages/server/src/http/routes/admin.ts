@@ -1,6 +1,6 @@
-import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
+import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { Type } from 'typebox';
-import { checkKey } from '../../front/check-key.ts';
+import { checkKey } from '../../admission/check-key.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonHandler } from '../response/handler.ts';
 import { jsonAnswer, responses } from './responses.ts';

@@ -1,6 +1,6 @@
-import { NAME_PATTERN } from '@meridian/core/ids';
-import { CHANGE_PHASES } from '@meridian/core/placement/layout-phases';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
+import { NAME_PATTERN } from '@meridian/core/base/ids';
+import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
 import { type Static, Type } from 'typebox';
 import type { WantedRegion } from '../../node/service/layout.ts';
 import { model, nullable, oneOf, strictModel } from './schemas.ts';

@@ -1,8 +1,8 @@
-import { TIME_MS_MAX } from '@meridian/core/causality/hybrid-clock';
-import { LEDGER_ENTRIES_MAX } from '@meridian/core/causality/ledger';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
+import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
+import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/causality/ledger';
 import { Type } from 'typebox';
-import { checkKey } from '../../front/check-key.ts';
+import { checkKey } from '../../admission/check-key.ts';
 import type { PortableRecord } from '../../node/service/replication.ts';
 import { CONTENT_TYPE_LENGTH_MAX, RECORDS_MAX } from '../limits.ts';
 import { SIBLINGS_MAX, STORES_MAX } from '../request/body-shapes.ts';

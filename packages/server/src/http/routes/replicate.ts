@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { inTurns } from '../../front/turns.ts';
+import { inTurns } from '../../admission/time-slices.ts';
 import type { PortableRecord } from '../../node/service/replication.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { allowNoBody } from '../request/body-parser.ts';

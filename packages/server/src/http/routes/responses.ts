@@ -1,4 +1,4 @@
-import { ERRORS, type ErrorCode } from '@meridian/core/wire/errors';
+import { ERRORS, type ErrorCode } from '@meridian/core/base/errors';
 import { Type } from 'typebox';
 import { PROBLEM_TYPE } from '../response/problem.ts';
 import { Problem } from './schemas.ts';

@@ -1,6 +1,6 @@
-import { ERRORS } from '@meridian/core/wire/errors';
-import { COLLECTION_MEDIA } from '@meridian/core/wire/media-types';
-import { STALENESS } from '@meridian/core/wire/staleness';
+import { ERRORS } from '@meridian/core/base/errors';
+import { COLLECTION_MEDIA } from '@meridian/core/base/media-types';
+import { STALENESS } from '@meridian/core/base/staleness';
 import { type Static, type TObject, type TProperties, type TSchema, Type } from 'typebox';
 import { LEVELS } from '../../node/service/request.ts';
 import { OPERATION_TIMEOUT_MS_MAX, TTL_SECONDS_MAX } from '../limits.ts';

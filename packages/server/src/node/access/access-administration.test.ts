@@ -1,12 +1,12 @@
-import type { AccessRules } from '@meridian/core/access/access-rules';
-import type { NodeName } from '@meridian/core/ids';
-import type { MeridianError } from '@meridian/core/wire/errors';
-import { REQUEST } from '@meridian/core/wire/messages';
+import type { MeridianError } from '@meridian/core/base/errors';
+import type { NodeName } from '@meridian/core/base/ids';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import { REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { sha256 } from '../../adapters/system/sha256.ts';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { isAccept, isAnswer } from '../registers/register-messages.testing.ts';
 import type { Identity, Service } from '../service/service.ts';
+import { isAccept, isAnswer } from '../strong/registers/register-messages.testing.ts';
 
 const RULES: AccessRules = {
   mode: 'enforce',

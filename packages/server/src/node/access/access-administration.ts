@@ -1,19 +1,19 @@
-import type { AccessRules } from '@meridian/core/access/access-rules';
-import { ALL_GRANTS, BUILT_IN_ROLES, type Grant } from '@meridian/core/access/grants';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import { ALL_GRANTS, BUILT_IN_ROLES, type Grant } from '@meridian/core/cluster/access/grants';
 import {
   ACCESS_NAME,
   type AccessDefinition,
   NO_ACCESS_DEFINITION,
   type StoredToken,
-} from '@meridian/core/definitions/access-definition';
-import { MeridianError } from '@meridian/core/wire/errors';
+} from '@meridian/core/cluster/definitions/access-definition';
 import type { Sha256 } from '../../ports/digest.ts';
 import type { Random } from '../../ports/random.ts';
-import type { NodeContext } from '../context.ts';
-import { ROLES_MAX, TOKENS_MAX } from '../limits.ts';
 import { type DefinitionRegisters, isUnknown } from '../namespaces/definition-registers.ts';
+import { ROLES_MAX, TOKENS_MAX } from '../runtime/limits.ts';
 import type { AccessService, RoleInfo, TokenInfo } from '../service/access.ts';
 import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
 
 const ID_LENGTH = 10;
 /** The number of random 32-bit words in a token's secret. 256 bits cannot be guessed. */

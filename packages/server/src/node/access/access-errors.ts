@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { Wanted } from '../service/rights.ts';
 
 /** The error for missing or invalid credentials. It is the same for every cause, so that it reveals nothing about a guessed token. */

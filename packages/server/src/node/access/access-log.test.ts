@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { AccessLog } from './access-log.ts';
 
 interface Line {

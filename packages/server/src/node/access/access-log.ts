@@ -1,4 +1,4 @@
-import type { AccessMode } from '@meridian/core/access/access-rules';
+import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Caller } from '../service/request.ts';

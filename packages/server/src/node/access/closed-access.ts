@@ -1,14 +1,14 @@
-import type { AccessRules } from '@meridian/core/access/access-rules';
-import { claimedRoles } from '@meridian/core/access/claimed-roles';
-import { BUILT_IN_ROLES, type Grant } from '@meridian/core/access/grants';
-import { permissionsOf } from '@meridian/core/access/permissions';
-import { BoundedMap } from '@meridian/core/bounded-map';
+import { BoundedMap } from '@meridian/core/base/bounded-map';
+import type { MeridianError } from '@meridian/core/base/errors';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import { claimedRoles } from '@meridian/core/cluster/access/claimed-roles';
+import { BUILT_IN_ROLES, type Grant } from '@meridian/core/cluster/access/grants';
+import { permissionsOf } from '@meridian/core/cluster/access/permissions';
 import {
   type AccessDefinition,
   CREATED_TOKEN,
   NO_ACCESS_DEFINITION,
-} from '@meridian/core/definitions/access-definition';
-import type { MeridianError } from '@meridian/core/wire/errors';
+} from '@meridian/core/cluster/definitions/access-definition';
 import type { ClientCertificate } from '../../ports/client-certificates.ts';
 import type { Clock, WallClock } from '../../ports/clock.ts';
 import type { Sha256 } from '../../ports/digest.ts';

@@ -1,7 +1,7 @@
-import type { Verb } from '@meridian/core/access/grants';
-import { permissionsOf } from '@meridian/core/access/permissions';
+import type { Verb } from '@meridian/core/cluster/access/grants';
+import { permissionsOf } from '@meridian/core/cluster/access/permissions';
 import { describe, expect, it } from 'vitest';
-import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { codeOf, optionsOf } from '../cluster.testing.ts';
 import type { Service } from '../service/service.ts';
 import { SimulatedNode } from '../simulated-node.testing.ts';

@@ -1,13 +1,13 @@
-import type { AccessMode } from '@meridian/core/access/access-rules';
-import { ALL_GRANTS, type Grant } from '@meridian/core/access/grants';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
+import { ALL_GRANTS, type Grant } from '@meridian/core/cluster/access/grants';
 import {
   allows,
   allowsAnythingIn,
   allowsOnCluster,
   grantsOf,
   type Permissions,
-} from '@meridian/core/access/permissions';
-import { MeridianError } from '@meridian/core/wire/errors';
+} from '@meridian/core/cluster/access/permissions';
 import { ACCESS_RIGHTS } from '../service/access.ts';
 import { BACKUP_RIGHTS, RESTORE_RIGHTS } from '../service/backups.ts';
 import { CHANNEL_RIGHTS } from '../service/channels.ts';

@@ -1,6 +1,6 @@
-import { plainKeyOf } from '@meridian/core/ids';
+import { plainKeyOf } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { isWhole, pointAt } from '../../backup/restore-point.ts';
+import { isWhole, pointAt } from '../../cli/restore/restore-point.ts';
 import { onCluster, optionsOf } from '../cluster.testing.ts';
 import { listBackup } from './listing.ts';
 import { segmentRows } from './segment.ts';

@@ -1,7 +1,7 @@
-import { NO_SEQUENCE, type Sequence, type StoreId } from '@meridian/core/ids';
-import type { SegmentName } from '@meridian/core/wire/backup-names';
-import { BACKUP, type BackupCall, type BackupResult, backupResult } from '@meridian/core/wire/calls';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
+import { NO_SEQUENCE, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import type { SegmentName } from '@meridian/core/protocol/backup-names';
+import { BACKUP, type BackupCall, type BackupResult, backupResult } from '@meridian/core/protocol/calls';
 import {
   type Backup,
   type BackupPlace,
@@ -11,17 +11,16 @@ import {
   type OpenBackupTarget,
 } from '../../ports/backup-target.ts';
 import type { CancelTimer } from '../../ports/clock.ts';
-import type { NodeContext } from '../context.ts';
-import type { NodeOptions } from '../node-options.ts';
 import type { LinkOwner } from '../replication/link-owner.ts';
+import { isDoneWithin } from '../runtime/timing.ts';
 import type { BackupService, BackupStart, BackupStatus, StoreBackup } from '../service/backups.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { BackupHealth } from '../service/status.ts';
-import { isDoneWithin } from '../timing.ts';
+import type { NodeContext } from '../store/context.ts';
 import { isCovered } from './copy-notes.ts';
 import { type CopyProgress, copyStore, isUpToDate, type SegmentLimits } from './copy-store.ts';
 import { Cuts, type Readiness } from './cuts.ts';
-import { Tidying } from './tidying.ts';
+import { Tidying } from './maintenance.ts';
 
 /**
  * Of the nodes that share a store, `LinkOwner` picks one for each task name. Backups use the name of tombstone removal, so that the same
@@ -78,6 +77,12 @@ interface Copy {
   problem: string | null;
 }
 
+export interface BackupOptions {
+  readonly openBackupTarget: OpenBackupTarget;
+  readonly backupSchedules?: readonly BackupSchedule[];
+  readonly segmentLimits?: SegmentLimits;
+}
+
 /**
  * Backs up this node's store, on the schedules of the cluster file and on request. A request is passed on to all other nodes, since each
  * store is copied by one of its own nodes. At most one copy to each target runs at a time.
@@ -98,11 +103,7 @@ export class Backups implements BackupService {
   #isStopping = false;
   #isStopped = false;
 
-  constructor(
-    context: NodeContext,
-    linkOwner: LinkOwner,
-    options: Pick<NodeOptions, 'openBackupTarget' | 'backupSchedules' | 'segmentLimits'>,
-  ) {
+  constructor(context: NodeContext, linkOwner: LinkOwner, options: BackupOptions) {
     this.#context = context;
     this.#linkOwner = linkOwner;
     this.#open = options.openBackupTarget;

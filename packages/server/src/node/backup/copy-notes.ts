@@ -1,4 +1,4 @@
-import { folderOf, needlessSince, type SegmentName } from '@meridian/core/wire/backup-names';
+import { folderOf, needlessSince, type SegmentName } from '@meridian/core/protocol/backup-names';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { Listing } from './listing.ts';
 import { readIfThere } from './side-by-side.ts';

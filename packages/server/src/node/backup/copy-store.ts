@@ -1,5 +1,5 @@
-import { isInCatalog } from '@meridian/core/definitions/namespace-definition';
-import { NO_SEQUENCE, namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/ids';
+import { NO_SEQUENCE, namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
+import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import {
   backupFormatOf,
   firstMsOf,
@@ -7,12 +7,12 @@ import {
   type SegmentName,
   segmentName,
   segmentsOf,
-} from '@meridian/core/wire/backup-names';
+} from '@meridian/core/protocol/backup-names';
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import type { PageLimits } from '../../ports/store.ts';
-import type { NodeContext } from '../context.ts';
+import { sleep } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
 import { untracedRemovalMs } from '../store/removed-notes.ts';
-import { sleep } from '../timing.ts';
 import { type CopySettings, damageName, isCovered, noteSettings, settingsOf } from './copy-notes.ts';
 import { isChain, listBackup } from './listing.ts';
 import type { PackPeriods } from './pack-segments.ts';

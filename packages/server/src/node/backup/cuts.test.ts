@@ -1,8 +1,8 @@
-import { CUT } from '@meridian/core/wire/calls';
-import { REQUEST } from '@meridian/core/wire/messages';
+import { CUT } from '@meridian/core/protocol/calls';
+import { REQUEST } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
-import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
-import type { SimulatedTarget } from '../../../../../test/simulation/simulated-target.ts';
+import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
+import type { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { restored } from './cuts.testing.ts';
 import { listBackup } from './listing.ts';

@@ -1,5 +1,5 @@
-import type { NodeName } from '@meridian/core/ids';
-import type { CutCall, CutResult } from '@meridian/core/wire/calls';
+import type { NodeName } from '@meridian/core/base/ids';
+import type { CutCall, CutResult } from '@meridian/core/protocol/calls';
 
 /** How long the backup of a store may take to catch up before a cut. No writes are blocked during this step. */
 export const PREPARE_MS = 5_000;

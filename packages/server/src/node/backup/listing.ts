@@ -1,4 +1,4 @@
-import { covers, folderOf, parseSegmentName, type SegmentName } from '@meridian/core/wire/backup-names';
+import { covers, folderOf, parseSegmentName, type SegmentName } from '@meridian/core/protocol/backup-names';
 import type { BackupObject, BackupTarget } from '../../ports/backup-target.ts';
 
 export interface Segment extends SegmentName {

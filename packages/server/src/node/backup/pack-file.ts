@@ -1,4 +1,4 @@
-import { folderOf, parseSegmentName } from '@meridian/core/wire/backup-names';
+import { folderOf, parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { createTar } from 'nanotar';
 import type { Segment } from './listing.ts';
 

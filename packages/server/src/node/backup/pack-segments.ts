@@ -1,5 +1,5 @@
-import { firstMsOf, type SegmentName, segmentName } from '@meridian/core/wire/backup-names';
-import { sameBytes } from '@meridian/core/wire/bytes';
+import { sameBytes } from '@meridian/core/base/bytes';
+import { firstMsOf, type SegmentName, segmentName } from '@meridian/core/protocol/backup-names';
 import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 import { copiesOf, type Segment } from './listing.ts';
 import { blocksOf, bytesInPack, isIntact, packOf, segmentsOfPack } from './pack-file.ts';

@@ -1,8 +1,8 @@
-import type { RecordKey, Sequence } from '@meridian/core/ids';
+import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import type { PageLimits, RowPage, StoredRow } from '../../ports/store.ts';
-import type { NodeContext } from '../context.ts';
+import { restAfter, yieldToOthers } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
 import { above } from '../store/pages.ts';
-import { restAfter, yieldToOthers } from '../timing.ts';
 
 export interface PageToCopy {
   readonly rows: readonly StoredRow[];

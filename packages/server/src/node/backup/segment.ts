@@ -1,7 +1,7 @@
-import type { RecordKey } from '@meridian/core/ids';
-import { BACKUP_FORMAT, FIRST_BACKUP_FORMAT } from '@meridian/core/wire/backup-names';
-import { ByteReader, ByteWriter, MalformedBytes } from '@meridian/core/wire/bytes';
-import { isRegisterBytes, wasInTransaction } from '@meridian/core/wire/register-codec';
+import { ByteReader, ByteWriter, MalformedBytes } from '@meridian/core/base/bytes';
+import type { RecordKey } from '@meridian/core/base/ids';
+import { isRegisterBytes, wasInTransaction } from '@meridian/core/consensus/codec/register-codec';
+import { BACKUP_FORMAT, FIRST_BACKUP_FORMAT } from '@meridian/core/protocol/backup-names';
 
 export interface BackupRow {
   readonly key: RecordKey;

@@ -1,10 +1,10 @@
-import type { NodeName, RecordKey } from '@meridian/core/ids';
-import { type Call, CHANGE, FETCH, MERGE, STATUS, statusResult, WRITE } from '@meridian/core/wire/calls';
-import { MeridianError } from '@meridian/core/wire/errors';
-import { ANSWER, type Message, REQUEST, type Request } from '@meridian/core/wire/messages';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import { type Call, CHANGE, FETCH, MERGE, STATUS, statusResult, WRITE } from '@meridian/core/protocol/calls';
+import { ANSWER, type Message, REQUEST, type Request } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
-import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
-import { CALLS_PENDING_MAX } from '../limits.ts';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
+import { CALLS_PENDING_MAX } from '../runtime/limits.ts';
 import { CallFailed, type CallHandler, Calls } from './calls.ts';
 
 const PEER = 'peer' as NodeName;

@@ -1,12 +1,12 @@
-import type { NodeName } from '@meridian/core/ids';
-import { type Call, CHANGE, LATEST, MERGE, STATUS, TRANSACT, WRITE, WRITE_MANY } from '@meridian/core/wire/calls';
-import { type Figures, isErrorCode, MeridianError } from '@meridian/core/wire/errors';
-import { EXTRA, type Extras, withExtras } from '@meridian/core/wire/extra-fields';
-import { ANSWER, type Answer, type Failure, REQUEST, type Request } from '@meridian/core/wire/messages';
-import { ensure, type Shape } from '@meridian/core/wire/shape';
+import { type Figures, isErrorCode, MeridianError } from '@meridian/core/base/errors';
+import type { NodeName } from '@meridian/core/base/ids';
+import { ensure, type Shape } from '@meridian/core/base/shape';
+import { type Call, CHANGE, LATEST, MERGE, STATUS, TRANSACT, WRITE, WRITE_MANY } from '@meridian/core/protocol/calls';
+import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
+import { ANSWER, type Answer, type Failure, REQUEST, type Request } from '@meridian/core/protocol/messages';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Transport } from '../../ports/transport.ts';
-import { CALLS_PENDING_MAX } from '../limits.ts';
+import { CALLS_PENDING_MAX } from '../runtime/limits.ts';
 
 /** A call to a peer got no answer. `wasSent` is false only if the peer cannot have received the call, and so did not execute it. */
 export class CallFailed extends Error {

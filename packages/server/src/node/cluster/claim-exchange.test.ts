@@ -1,10 +1,10 @@
-import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
-import type { Sequence, StoreId } from '@meridian/core/ids';
-import { EXTRA, withExtras } from '@meridian/core/wire/extra-fields';
-import { PING, type Ping, PONG, type Pong } from '@meridian/core/wire/messages';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
+import { PING, type Ping, PONG, type Pong } from '@meridian/core/protocol/messages';
+import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
 import { onCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { PING_MS } from '../limits.ts';
+import { PING_MS } from '../runtime/limits.ts';
 import { ClaimExchange } from './claim-exchange.ts';
 import type { Peer } from './peer.ts';
 

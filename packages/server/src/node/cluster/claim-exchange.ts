@@ -1,8 +1,8 @@
-import type { VersionVector } from '@meridian/core/causality/version-vector';
-import { afterUpdate, type ClaimUpdate, type HeardClaims, ToldClaims } from '@meridian/core/replication/claim-updates';
-import { confirmedClaims, EXTRA, type Extras, extraOf, toldClaims } from '@meridian/core/wire/extra-fields';
-import type { Ping, Pong } from '@meridian/core/wire/messages';
-import { vectorSince } from '@meridian/core/wire/vector-entries';
+import { afterUpdate, type ClaimUpdate, type HeardClaims, ToldClaims } from '@meridian/core/protocol/claim-updates';
+import { confirmedClaims, EXTRA, type Extras, extraOf, toldClaims } from '@meridian/core/protocol/extra-fields';
+import type { Ping, Pong } from '@meridian/core/protocol/messages';
+import { vectorSince } from '@meridian/core/protocol/vector-entries';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer } from './peer.ts';
 
 /**

@@ -1,11 +1,17 @@
-import type { NodeContext } from '../context.ts';
+import type { Log } from '../../ports/log.ts';
+import type { ClusterClock } from './cluster-clock.ts';
+
+interface Dependencies {
+  readonly clusterClock: ClusterClock;
+  readonly log: Log;
+}
 
 /** Logs when this node's clock begins to differ from the cluster's, and when it agrees again. */
 export class ClockWatch {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   #isWrong = false;
 
-  constructor(context: NodeContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
   }
 

@@ -1,4 +1,4 @@
-import type { NodeName } from '@meridian/core/ids';
+import type { NodeName } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../ports/clock.ts';
 import { layoutOf } from '../cluster.testing.ts';

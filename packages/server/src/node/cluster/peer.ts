@@ -1,4 +1,3 @@
-import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import {
   NO_SEQUENCE,
   type NodeName,
@@ -6,10 +5,11 @@ import {
   type Sequence,
   type StoreId,
   type StoreName,
-} from '@meridian/core/ids';
-import type { LayoutNode } from '@meridian/core/placement/layout';
-import { NOTHING, type Size } from '@meridian/core/placement/plan/placement-groups';
-import type { Report } from '@meridian/core/replication/removal';
+} from '@meridian/core/base/ids';
+import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
+import { NOTHING, type Size } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { Report } from '@meridian/core/replication/gc';
 import type { Refusal } from '../../ports/transport.ts';
 
 /** What this node knows about one other node: its connection, its distance, and the state of its store as it last reported it. */

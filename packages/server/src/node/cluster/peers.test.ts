@@ -1,10 +1,10 @@
-import type { VersionVector } from '@meridian/core/causality/version-vector';
-import type { NodeName, RegionName, Sequence, StoreId, StoreName } from '@meridian/core/ids';
-import type { LayoutNode } from '@meridian/core/placement/layout';
-import { GREETING, PING } from '@meridian/core/wire/messages';
+import type { NodeName, RegionName, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
+import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
+import { GREETING, PING } from '@meridian/core/protocol/messages';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
-import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
-import { PING_MS, SUSPECT_MS } from '../limits.ts';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
+import { PING_MS, SUSPECT_MS } from '../runtime/limits.ts';
 import type { Peer } from './peer.ts';
 import { Peers } from './peers.ts';
 

@@ -1,4 +1,4 @@
-import type { NodeName } from '@meridian/core/ids';
+import type { NodeName } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import type { Refusal } from '../../ports/transport.ts';
 import { codeOf, onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';

@@ -1,5 +1,5 @@
-import { MERGE, READ, READ_MANY, WRITE, WRITE_MANY } from '@meridian/core/wire/calls';
-import { APPLIED, CHANGES, REQUEST } from '@meridian/core/wire/messages';
+import { MERGE, READ, READ_MANY, WRITE, WRITE_MANY } from '@meridian/core/protocol/calls';
+import { APPLIED, CHANGES, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 

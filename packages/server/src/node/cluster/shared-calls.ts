@@ -1,5 +1,6 @@
-import type { RecordKey } from '@meridian/core/ids';
-import { PendingBatch } from '@meridian/core/pending-batch';
+import type { RecordKey } from '@meridian/core/base/ids';
+import { PendingBatch } from '@meridian/core/base/pending-batch';
+import type { Shape } from '@meridian/core/base/shape';
 import {
   type Call,
   type EditedWriteResult,
@@ -13,11 +14,10 @@ import {
   WRITE_MANY,
   type WriteCall,
   writeManyResult,
-} from '@meridian/core/wire/calls';
-import type { Extras } from '@meridian/core/wire/extra-fields';
-import type { Shape } from '@meridian/core/wire/shape';
+} from '@meridian/core/protocol/calls';
+import type { Extras } from '@meridian/core/protocol/extra-fields';
 import type { Clock } from '../../ports/clock.ts';
-import { CALLS_PENDING_MAX } from '../limits.ts';
+import { CALLS_PENDING_MAX } from '../runtime/limits.ts';
 import { CallFailed, type Calls } from './calls.ts';
 import type { Peer } from './peer.ts';
 

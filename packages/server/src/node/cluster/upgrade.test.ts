@@ -1,6 +1,6 @@
-import { EXTRA } from '@meridian/core/wire/extra-fields';
-import { PING } from '@meridian/core/wire/messages';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { EXTRA } from '@meridian/core/protocol/extra-fields';
+import { PING } from '@meridian/core/protocol/messages';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 

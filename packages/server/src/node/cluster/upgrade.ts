@@ -1,16 +1,16 @@
-import { NO_SEQUENCE, type NodeName, type StoreName } from '@meridian/core/ids';
-import { MeridianError } from '@meridian/core/wire/errors';
-import type { AnnouncedVersions } from '@meridian/core/wire/extra-fields';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import { MeridianError } from '@meridian/core/base/errors';
+import { NO_SEQUENCE, type NodeName, type StoreName } from '@meridian/core/base/ids';
+import type { AnnouncedVersions } from '@meridian/core/protocol/extra-fields';
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Store } from '../../ports/store.ts';
 import type { Transport } from '../../ports/transport.ts';
-import { begin, Deadline, type RunningRequest } from '../deadline.ts';
-import { PING_MS } from '../limits.ts';
+import { begin, Deadline, type RunningRequest } from '../runtime/deadline.ts';
+import { PING_MS } from '../runtime/limits.ts';
+import { inBackground, isDoneWithin, sleep } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { UpgradeService, UpgradeStatus } from '../service/status.ts';
-import { inBackground, isDoneWithin, sleep } from '../timing.ts';
 import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 

@@ -1,7 +1,7 @@
-import type { NodeName } from '@meridian/core/ids';
-import { announcedVersions, EXTRA, extraOf } from '@meridian/core/wire/extra-fields';
-import { GREETING, type Message, PING } from '@meridian/core/wire/messages';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import type { NodeName } from '@meridian/core/base/ids';
+import { announcedVersions, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
+import { GREETING, type Message, PING } from '@meridian/core/protocol/messages';
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Log } from '../../ports/log.ts';
 import type { Refusal, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
 

@@ -1,15 +1,15 @@
-import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
-import { namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/ids';
-import { withoutRemoved } from '@meridian/core/replication/removal';
-import { ABSENT, type AbsentCall, absentResult } from '@meridian/core/wire/calls';
-import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
-import { decodeBallots, isRegisterBytes } from '@meridian/core/wire/register-codec';
-import { deadFromMs } from '@meridian/core/wire/stored-record';
-import { vectorEntries, vectorOf } from '@meridian/core/wire/vector-entries';
+import { namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
+import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { ABSENT, type AbsentCall, absentResult } from '@meridian/core/protocol/calls';
+import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { withoutRemoved } from '@meridian/core/replication/gc';
+import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
 import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
 import { isCounted } from '../store/readiness.ts';
 import { removedOf, untracedRemoval } from '../store/removed-notes.ts';
 

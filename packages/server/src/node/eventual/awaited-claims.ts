@@ -1,9 +1,9 @@
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
-import type { Replica } from '@meridian/core/placement/by-distance';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
-import { liveReplicas, patienceFor } from '../replicas/peer-reads.ts';
+import { liveReplicas, patienceFor } from '../routing/peer-reads.ts';
+import type { NodeContext } from '../store/context.ts';
 
 /** What a write needs of the streams that carry this store's changes. */
 export interface OwnStreams {

@@ -1,10 +1,10 @@
-import { hasNotes } from '@meridian/core/causality/record';
-import { namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
-import type { Edit } from '@meridian/core/edits/edit';
-import { recordKey } from '@meridian/core/ids';
-import { CONTEXT_TALLIES_MAX } from '@meridian/core/shown/contexts';
-import { LIVES_SINCE, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
-import { decodeRecord } from '@meridian/core/wire/record-codec';
+import { recordKey } from '@meridian/core/base/ids';
+import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
+import { LIVES_SINCE, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { hasNotes } from '@meridian/core/record/causality/record';
+import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import type { Edit } from '@meridian/core/record/edits/edit';
+import { CONTEXT_TALLIES_MAX } from '@meridian/core/record/view/contexts';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { onStrongCluster } from '../registers/strong-cluster.testing.ts';
+import { onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
 
 /** What an application has to wait for a node that has stopped: until it counts as away, and for the ping that notices it. */
 const SOON_MS = 2_600;

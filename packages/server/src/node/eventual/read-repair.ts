@@ -1,9 +1,9 @@
-import { type QuorumRead, staleReplicas } from '@meridian/core/coordination/read';
-import type { RecordKey } from '@meridian/core/ids';
-import { MERGE, mergeResult } from '@meridian/core/wire/calls';
-import { encodeRecord } from '@meridian/core/wire/record-codec';
-import type { NodeContext } from '../context.ts';
-import { REPAIR_WAIT_MS } from '../limits.ts';
+import type { RecordKey } from '@meridian/core/base/ids';
+import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { type QuorumRead, staleReplicas } from '@meridian/core/replication/quorums/read';
+import { REPAIR_WAIT_MS } from '../runtime/limits.ts';
+import type { NodeContext } from '../store/context.ts';
 
 /** Read repair: sends the merged record of a quorum read to the replicas that answered with stale data. It runs in the background. */
 export function repairReplicas(

@@ -1,7 +1,7 @@
-import { MERGE, READ } from '@meridian/core/wire/calls';
-import { ANSWER, CHANGES, REQUEST } from '@meridian/core/wire/messages';
+import { MERGE, READ } from '@meridian/core/protocol/calls';
+import { ANSWER, CHANGES, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
-import type { Member } from '../../../../../test/simulation/member.ts';
+import type { Member } from '../../../../../test/simulation/cluster/member.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
 type Process = Member['process'];

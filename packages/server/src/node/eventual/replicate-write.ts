@@ -1,3 +1,8 @@
+import type { MeridianError } from '@meridian/core/base/errors';
+import type { RecordKey, StoreName } from '@meridian/core/base/ids';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
+import { isEnough, type Quorum } from '@meridian/core/cluster/placement/quorum';
+import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
 import {
   addDurable,
   addWriteFailure,
@@ -5,23 +10,18 @@ import {
   isWriteImpossible,
   type QuorumWrite,
   startWrite,
-} from '@meridian/core/coordination/write';
-import type { RecordKey, StoreName } from '@meridian/core/ids';
-import type { Replica } from '@meridian/core/placement/by-distance';
-import { isEnough, type Quorum } from '@meridian/core/placement/quorum';
-import { MERGE, mergeResult } from '@meridian/core/wire/calls';
-import type { MeridianError } from '@meridian/core/wire/errors';
+} from '@meridian/core/replication/quorums/write';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Peers } from '../cluster/peers.ts';
-import type { NodeContext } from '../context.ts';
-import type { RunningRequest } from '../deadline.ts';
-import { outcomeUnknown, quorumUnavailable, regionsOf, requiredBeyond, whyMissing } from '../errors.ts';
-import type { Served } from '../replicas/outcomes.ts';
+import type { Served } from '../routing/outcomes.ts';
+import type { RunningRequest } from '../runtime/deadline.ts';
+import { outcomeUnknown, quorumUnavailable, regionsOf, requiredBeyond, whyMissing } from '../runtime/errors.ts';
+import { roundMs } from '../runtime/timing.ts';
 import type { Hop } from '../service/key-values.ts';
+import type { NodeContext } from '../store/context.ts';
 import type { LocalWriteResult } from '../store/next-record.ts';
 import { isReachable, storeWithin } from '../store/readiness.ts';
-import { roundMs } from '../timing.ts';
 import type { AwaitedClaims } from './awaited-claims.ts';
 
 export interface WriteToReplicate {

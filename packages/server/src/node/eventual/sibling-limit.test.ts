@@ -1,8 +1,8 @@
-import { LEDGER_ENTRIES_MAX } from '@meridian/core/causality/ledger';
-import { SIBLINGS_MAX } from '@meridian/core/causality/update';
+import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/causality/ledger';
+import { SIBLINGS_MAX } from '@meridian/core/record/causality/update';
 import { describe, expect, it } from 'vitest';
+import { GONE, portableRecord } from '../admin/portable-record.testing.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { GONE, portableRecord } from '../requests/portable-record.testing.ts';
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
 

@@ -1,9 +1,9 @@
-import { MERGE } from '@meridian/core/wire/calls';
-import { REQUEST } from '@meridian/core/wire/messages';
+import { MERGE } from '@meridian/core/protocol/calls';
+import { REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
-import { isChosenNotice } from '../registers/register-messages.testing.ts';
-import { inTurn, NODES, onStrongCluster } from '../registers/strong-cluster.testing.ts';
+import { isChosenNotice } from '../strong/registers/register-messages.testing.ts';
+import { inTurn, NODES, onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
 
 describe('the level strong in an eventual namespace', () => {
   const strong = { level: 'strong' } as const;

@@ -1,11 +1,11 @@
-import type { RunningLayout } from '@meridian/core/definitions/layout-definition';
-import type { NodeName, RegionName, StoreName } from '@meridian/core/ids';
-import type { Replica } from '@meridian/core/placement/by-distance';
-import { ChangingPlacement } from '@meridian/core/placement/changing-placement';
-import type { Layout, LayoutNode, LayoutRegion, LayoutStore, Placement } from '@meridian/core/placement/layout';
-import type { Hash64, Partition } from '@meridian/core/placement/partition';
-import { PlacementTable } from '@meridian/core/placement/placement-table';
-import type { Steps } from '@meridian/core/steps';
+import type { Steps } from '@meridian/core/base/coroutine';
+import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
+import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
+import { ChangingPlacement } from '@meridian/core/cluster/placement/changing-placement';
+import type { Layout, LayoutNode, LayoutRegion, LayoutStore, Placement } from '@meridian/core/cluster/placement/layout';
+import type { Hash64, Partition } from '@meridian/core/cluster/placement/partition';
+import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 
 const NO_RING = { stores: [], tokens: [] } as const;
 

@@ -1,9 +1,13 @@
-import { LAYOUT_NAME, type LayoutDefinition, withOnly } from '@meridian/core/definitions/layout-definition';
-import { definitionKey } from '@meridian/core/definitions/namespace-definition';
-import type { NodeName } from '@meridian/core/ids';
-import type { Layout } from '@meridian/core/placement/layout';
-import { decodeRegister, decodeRegisterValue, encodeRegisterValue } from '@meridian/core/wire/register-codec';
-import { decodeStored } from '@meridian/core/wire/stored-record';
+import type { NodeName } from '@meridian/core/base/ids';
+import { LAYOUT_NAME, type LayoutDefinition, withOnly } from '@meridian/core/cluster/definitions/layout-definition';
+import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import type { Layout } from '@meridian/core/cluster/placement/layout';
+import {
+  decodeRegister,
+  decodeRegisterValue,
+  encodeRegisterValue,
+} from '@meridian/core/consensus/codec/register-codec';
+import { decodeStored } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, Store } from '../../ports/store.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
 import { mayBeCopy } from '../store/disk-notes.ts';

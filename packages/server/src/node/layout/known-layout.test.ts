@@ -1,6 +1,6 @@
-import { KnownLayout } from '@meridian/core/definitions/known-layout';
-import { definitionOf, withRetired, withReturned } from '@meridian/core/definitions/layout-definition';
-import type { StoreId, StoreName } from '@meridian/core/ids';
+import type { StoreId, StoreName } from '@meridian/core/base/ids';
+import { KnownLayout } from '@meridian/core/cluster/definitions/known-layout';
+import { definitionOf, withRetired, withReturned } from '@meridian/core/cluster/definitions/layout-definition';
 import { describe, expect, it } from 'vitest';
 import { layoutOf } from '../cluster.testing.ts';
 

@@ -1,19 +1,19 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { NodeName } from '@meridian/core/base/ids';
 import {
   definitionOf,
   isSameLayout,
   LAYOUT_NAME,
   type LayoutDefinition,
-} from '@meridian/core/definitions/layout-definition';
-import type { NodeName } from '@meridian/core/ids';
-import { quorumOf } from '@meridian/core/placement/by-distance';
-import { layoutFingerprint, type PlacedRegion } from '@meridian/core/placement/layout';
-import { MeridianError } from '@meridian/core/wire/errors';
+} from '@meridian/core/cluster/definitions/layout-definition';
+import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { layoutFingerprint, type PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import type { Hashes } from '../../ports/hash.ts';
-import type { NodeContext } from '../context.ts';
-import { begin } from '../deadline.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
+import { begin } from '../runtime/deadline.ts';
+import { isDoneWithin } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
-import { isDoneWithin } from '../timing.ts';
+import type { NodeContext } from '../store/context.ts';
 
 const AGREE_TIMEOUT_MS = 5_000;
 const AGREE_AGAIN_MS = 5_000;

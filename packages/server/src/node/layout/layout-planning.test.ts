@@ -1,5 +1,5 @@
-import type { RegionName, StoreName } from '@meridian/core/ids';
-import type { PlacedRegion } from '@meridian/core/placement/layout';
+import type { RegionName, StoreName } from '@meridian/core/base/ids';
+import type { PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 

@@ -1,19 +1,23 @@
-import { endOfNamespace, type NamespaceId, recordKey, type StoreName } from '@meridian/core/ids';
-import { hasReplicas, type LayoutRegion, type PlacedRegion } from '@meridian/core/placement/layout';
-import type { PlacementTable } from '@meridian/core/placement/placement-table';
-import { continuedLayout } from '@meridian/core/placement/plan/continued-layout';
-import { evenedRegions } from '@meridian/core/placement/plan/even-out';
-import { planLayout } from '@meridian/core/placement/plan/layout-plan';
-import { problemsOfNewStores } from '@meridian/core/placement/plan/new-stores-check';
-import { type MeasuredNamespace, placementGroups, type Size } from '@meridian/core/placement/plan/placement-groups';
-import { problemOfRegions } from '@meridian/core/placement/plan/ring-history-check';
-import { completed } from '@meridian/core/steps';
-import { MeridianError } from '@meridian/core/wire/errors';
-import type { NodeContext } from '../context.ts';
-import { PLANNED_STORES_MAX } from '../limits.ts';
+import { completed } from '@meridian/core/base/coroutine';
+import { MeridianError } from '@meridian/core/base/errors';
+import { endOfNamespace, type NamespaceId, recordKey, type StoreName } from '@meridian/core/base/ids';
+import { hasReplicas, type LayoutRegion, type PlacedRegion } from '@meridian/core/cluster/placement/layout';
+import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { evenedRegions } from '@meridian/core/cluster/placement/plan/even-out';
+import { planLayout } from '@meridian/core/cluster/placement/plan/layout-plan';
+import { problemsOfNewStores } from '@meridian/core/cluster/placement/plan/new-stores-check';
+import {
+  type MeasuredNamespace,
+  placementGroups,
+  type Size,
+} from '@meridian/core/cluster/placement/plan/placement-groups';
+import { problemOfRegions } from '@meridian/core/cluster/placement/plan/ring-history-check';
+import { PLANNED_STORES_MAX } from '../runtime/limits.ts';
+import { inSteps } from '../runtime/timing.ts';
 import type { LayoutPlanAnswer } from '../service/layout.ts';
 import type { RequestOptions } from '../service/request.ts';
-import { inSteps } from '../timing.ts';
+import type { NodeContext } from '../store/context.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 import { refuseStranded } from './stranded-namespaces.ts';
 

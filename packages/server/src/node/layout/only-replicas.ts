@@ -1,7 +1,7 @@
-import type { StoreName } from '@meridian/core/ids';
-import type { Side } from '@meridian/core/placement/layout-phases';
-import type { Namespace } from '@meridian/core/placement/namespace';
-import { PARTITIONS, type Partition } from '@meridian/core/placement/partition';
+import type { StoreName } from '@meridian/core/base/ids';
+import type { Side } from '@meridian/core/cluster/placement/layout-phases';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
 import type { Catalog } from '../store/catalog.ts';
 
 /**

@@ -1,7 +1,7 @@
-import { namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
-import { namespaceIdOf, recordKey } from '@meridian/core/ids';
+import { namespaceIdOf, recordKey } from '@meridian/core/base/ids';
+import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { describe, expect, it } from 'vitest';
-import { damageDisk } from '../../../../../test/simulation/damaged-disk.ts';
+import { damageDisk } from '../../../../../test/simulation/faults/damaged-disk.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import type { RequestOptions } from '../service/request.ts';
 

@@ -1,9 +1,9 @@
-import { type LayoutDefinition, withRetired } from '@meridian/core/definitions/layout-definition';
-import { type NodeName, type StoreId, type StoreName, storeNameOf } from '@meridian/core/ids';
-import { MeridianError } from '@meridian/core/wire/errors';
-import type { NodeContext } from '../context.ts';
-import type { KnownStores } from '../registers/known-stores.ts';
+import { MeridianError } from '@meridian/core/base/errors';
+import { type NodeName, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { type LayoutDefinition, withRetired } from '@meridian/core/cluster/definitions/layout-definition';
 import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { KnownStores } from '../strong/registers/known-stores.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 import { namespacesLostWith } from './only-replicas.ts';
 

@@ -1,9 +1,9 @@
-import { type RetiredStore, retirementOf, withReturned } from '@meridian/core/definitions/layout-definition';
-import type { StoreId } from '@meridian/core/ids';
-import type { NodeContext } from '../context.ts';
+import type { StoreId } from '@meridian/core/base/ids';
+import { type RetiredStore, retirementOf, withReturned } from '@meridian/core/cluster/definitions/layout-definition';
 import type { LinkOwner } from '../replication/link-owner.ts';
+import { inBackground } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity.ts';
-import { inBackground } from '../timing.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 
 /**

@@ -1,11 +1,15 @@
-import type { RegisterValue } from '@meridian/core/coordination/paxos/register';
-import { placedIn, type RunningLayout } from '@meridian/core/definitions/layout-definition';
-import { type Definition, isNamespaceKey, namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
-import { type NamespaceId, plainKeyOf, type RecordKey } from '@meridian/core/ids';
-import { hasReplicas, type Placement } from '@meridian/core/placement/layout';
-import type { LayoutPhase } from '@meridian/core/placement/layout-phases';
-import type { Namespace } from '@meridian/core/placement/namespace';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
+import { type NamespaceId, plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
+import { placedIn, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import {
+  type Definition,
+  isNamespaceKey,
+  namespaceIdFor,
+} from '@meridian/core/cluster/definitions/namespace-definition';
+import { hasReplicas, type Placement } from '@meridian/core/cluster/placement/layout';
+import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
 import type { Catalog } from '../store/catalog.ts';
 
 /** The phases of a change in which only the replicas of the new layout form quorums. */

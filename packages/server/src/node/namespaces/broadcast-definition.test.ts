@@ -1,5 +1,5 @@
-import { MERGE } from '@meridian/core/wire/calls';
-import { REQUEST } from '@meridian/core/wire/messages';
+import { MERGE } from '@meridian/core/protocol/calls';
+import { REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 

@@ -1,10 +1,10 @@
-import { type ErrorCode, MeridianError } from '@meridian/core/wire/errors';
+import { type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import type { Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
-import type { Deadline, RunningRequest } from '../deadline.ts';
+import type { Deadline, RunningRequest } from '../runtime/deadline.ts';
+import { sleep } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
 import type { RowToMerge } from '../store/merge-rows.ts';
 import { sendRows } from '../store/send-rows.ts';
-import { sleep } from '../timing.ts';
 
 /**
  * The longest wait for a node to confirm a new definition. After it the node is treated as cut off even if it still sends pings, so that

@@ -1,14 +1,14 @@
-import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
-import { ZERO_BALLOT } from '@meridian/core/coordination/paxos/ballot';
-import type { ChangeRequest } from '@meridian/core/coordination/paxos/change';
-import { type RegisterValue, registerRecord } from '@meridian/core/coordination/paxos/register';
-import { type Definition, definitionKey } from '@meridian/core/definitions/namespace-definition';
-import { MeridianError } from '@meridian/core/wire/errors';
-import type { NodeContext } from '../context.ts';
-import { begin } from '../deadline.ts';
-import type { Registers } from '../registers/registers.ts';
+import { MeridianError } from '@meridian/core/base/errors';
+import { type Definition, definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import { ZERO_BALLOT } from '@meridian/core/consensus/paxos/ballot';
+import type { ChangeRequest } from '@meridian/core/consensus/paxos/change';
+import { type RegisterValue, registerRecord } from '@meridian/core/consensus/paxos/register';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { begin } from '../runtime/deadline.ts';
 import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
 import { definitionBody, definitionIn } from '../store/stored-definition.ts';
+import type { Registers } from '../strong/registers/registers.ts';
 import { broadcastDefinition } from './broadcast-definition.ts';
 import { chosenRow } from './chosen-rows.ts';
 

@@ -1,4 +1,4 @@
-import { CHANGES, CHOSEN, PING } from '@meridian/core/wire/messages';
+import { CHANGES, CHOSEN, PING } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 

@@ -1,15 +1,15 @@
-import { dropped, droppedIn, restored, withoutExpired } from '@meridian/core/definitions/namespace-changes';
+import { dropped, droppedIn, restored, withoutExpired } from '@meridian/core/cluster/definitions/namespace-changes';
 import {
   type Definition,
   type DroppedNamespace,
   type KeptDrop,
   namespaceIdFor,
   namespaceOf,
-} from '@meridian/core/definitions/namespace-definition';
-import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/placement/namespace';
-import type { NodeContext } from '../context.ts';
+} from '@meridian/core/cluster/definitions/namespace-definition';
+import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { DropService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import {
   cannotDropDefault,

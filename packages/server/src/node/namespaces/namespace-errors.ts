@@ -1,6 +1,6 @@
-import type { DroppedNamespace } from '@meridian/core/definitions/namespace-definition';
-import { DEFAULT_NAMESPACE } from '@meridian/core/placement/namespace';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namespace-definition';
+import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 
 const NAME = /^[a-z0-9][a-z0-9_-]{0,62}$/;
 const NAME_RULE = 'A name is 1 to 63 of a-z, 0-9, "-" and "_", and begins with a letter or digit.';

@@ -1,8 +1,8 @@
-import type { Call } from '@meridian/core/wire/calls';
-import { ANSWER, CHANGES, REQUEST } from '@meridian/core/wire/messages';
+import type { Call } from '@meridian/core/protocol/calls';
+import { ANSWER, CHANGES, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
-import { asks } from '../registers/register-messages.testing.ts';
+import { asks } from '../strong/registers/register-messages.testing.ts';
 
 const NODES = ['us-1', 'eu-1', 'ap-1'] as const;
 

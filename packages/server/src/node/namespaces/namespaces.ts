@@ -1,20 +1,19 @@
-import { ACCESS_NAME } from '@meridian/core/definitions/access-definition';
-import { LAYOUT_NAME } from '@meridian/core/definitions/layout-definition';
-import { recreated } from '@meridian/core/definitions/namespace-changes';
+import { MeridianError } from '@meridian/core/base/errors';
+import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definition';
+import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { recreated } from '@meridian/core/cluster/definitions/namespace-changes';
 import {
   DEFAULT_DEFINITION,
   type Definition,
   namespaceNameOf,
   namespaceOf,
-} from '@meridian/core/definitions/namespace-definition';
-import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
-import { isSamePlacement, type Placement } from '@meridian/core/placement/layout';
-import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/placement/namespace';
-import { MeridianError } from '@meridian/core/wire/errors';
-
-import type { NodeContext } from '../context.ts';
+} from '@meridian/core/cluster/definitions/namespace-definition';
+import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
+import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { NamespaceChange, NamespaceService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';

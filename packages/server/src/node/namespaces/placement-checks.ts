@@ -1,7 +1,12 @@
-import { checkPlacement, hasReplicas, type LayoutRegion, type Placement } from '@meridian/core/placement/layout';
-import type { LocalReads } from '@meridian/core/placement/namespace';
-import { MeridianError } from '@meridian/core/wire/errors';
-import type { NodeContext } from '../context.ts';
+import { MeridianError } from '@meridian/core/base/errors';
+import {
+  checkPlacement,
+  hasReplicas,
+  type LayoutRegion,
+  type Placement,
+} from '@meridian/core/cluster/placement/layout';
+import type { LocalReads } from '@meridian/core/cluster/placement/namespace';
+import type { NodeContext } from '../store/context.ts';
 
 type Layouts = Pick<NodeContext, 'placement' | 'catalog'>;
 

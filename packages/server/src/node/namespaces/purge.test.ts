@@ -1,8 +1,8 @@
-import { type NamespaceId, recordKey, type StoreName } from '@meridian/core/ids';
+import { type NamespaceId, recordKey, type StoreName } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
-import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
-import { SimulatedDisk, SimulatedStore } from '../../../../../test/simulation/simulated-store.ts';
-import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
+import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
+import { SimulatedDisk, SimulatedStore } from '../../../../../test/simulation/ports/simulated-store.ts';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { Purge } from './purge.ts';
 
 const GONE = 'shop.1' as NamespaceId;

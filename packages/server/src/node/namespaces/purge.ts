@@ -1,6 +1,6 @@
-import type { NamespaceId } from '@meridian/core/ids';
+import type { NamespaceId } from '@meridian/core/base/ids';
 import type { CancelTimer } from '../../ports/clock.ts';
-import type { NodeContext } from '../context.ts';
+import type { NodeContext } from '../store/context.ts';
 import { pagesOf } from '../store/pages.ts';
 
 const PAGE = { rowsMax: 256, bytesMax: 1024 * 1024 };

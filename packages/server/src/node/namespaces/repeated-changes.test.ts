@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { isAccept, isAnswer } from '../registers/register-messages.testing.ts';
+import { isAccept, isAnswer } from '../strong/registers/register-messages.testing.ts';
 
 const RETENTION_MS = 3_600_000;
 

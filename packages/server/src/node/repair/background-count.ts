@@ -1,8 +1,8 @@
-import type { NamespaceId } from '@meridian/core/ids';
-import type { PlacedChunk } from '@meridian/core/repair/chunk-list';
+import type { NamespaceId } from '@meridian/core/base/ids';
+import type { PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
 import type { CancelTimer } from '../../ports/clock.ts';
-import type { NodeContext } from '../context.ts';
-import { SCRUB_EVERY_MS } from '../limits.ts';
+import { SCRUB_EVERY_MS } from '../runtime/limits.ts';
+import type { NodeContext } from '../store/context.ts';
 import type { DamagedRecords } from './damaged-records.ts';
 
 /**

@@ -1,7 +1,7 @@
-import { CHANGES, REQUEST } from '@meridian/core/wire/messages';
+import { CHANGES, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { changeTo } from '../rebalance/changing-cluster.testing.ts';
+import { changeTo } from '../layout/rebalance/changing-cluster.testing.ts';
 
 const MINUTE_MS = 60_000;
 

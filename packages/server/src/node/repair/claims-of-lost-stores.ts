@@ -1,10 +1,10 @@
-import { descends, EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/causality/version-vector';
-import { type Sequence, type StoreId, type StoreName, storeNameOf } from '@meridian/core/ids';
-import { placementsOf } from '@meridian/core/placement/namespace';
+import { type Sequence, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { placementsOf } from '@meridian/core/cluster/placement/namespace';
+import { descends, EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { Report } from '@meridian/core/replication/gc';
 import { inheritedClaims } from '@meridian/core/replication/inherited-claims';
-import type { Report } from '@meridian/core/replication/removal';
 import { claimsOf, type Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
+import type { NodeContext } from '../store/context.ts';
 import { changePositions } from '../store/positions.ts';
 
 /** What this store knows of another store at the start of an anti-entropy comparison with it. */

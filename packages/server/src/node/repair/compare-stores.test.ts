@@ -1,8 +1,8 @@
-import { MERGE } from '@meridian/core/wire/calls';
-import { ANSWER, REQUEST } from '@meridian/core/wire/messages';
+import { MERGE } from '@meridian/core/protocol/calls';
+import { ANSWER, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
+import { GONE, portableRecord as record } from '../admin/portable-record.testing.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { GONE, portableRecord as record } from '../requests/portable-record.testing.ts';
 
 /** Gives one store writes of a lost store, which no other store has. */
 async function leaveWith(cluster: TestCluster, node: string, added: readonly string[]): Promise<void> {

@@ -1,4 +1,5 @@
-import { CATALOG_NAMESPACE } from '@meridian/core/definitions/namespace-definition';
+import { sameBytes } from '@meridian/core/base/bytes';
+import { MeridianError } from '@meridian/core/base/errors';
 import {
   compareKeys,
   endOfNamespace,
@@ -8,21 +9,20 @@ import {
   type RegionName,
   recordKey,
   type StoreName,
-} from '@meridian/core/ids';
-import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/placement/partition';
-import type { KeyRange } from '@meridian/core/repair/range-digests';
-import { sameBytes } from '@meridian/core/wire/bytes';
-import { FETCH, fetchResult, SCAN, scanResult } from '@meridian/core/wire/calls';
-import { MeridianError } from '@meridian/core/wire/errors';
-import { isReadable } from '@meridian/core/wire/stored-record';
+} from '@meridian/core/base/ids';
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
+import { FETCH, fetchResult, SCAN, scanResult } from '@meridian/core/protocol/calls';
+import type { KeyRange } from '@meridian/core/replication/digests/range-digests';
+import { isReadable } from '@meridian/core/replication/stored-record';
 import type { Hashes } from '../../ports/hash.ts';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
 import type { AbsentRecords } from '../eventual/absent-records.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { ComparisonService, SyncAnswer } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
 import { above } from '../store/pages.ts';
 import { sendRows } from '../store/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';

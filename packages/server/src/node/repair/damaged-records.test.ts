@@ -1,7 +1,7 @@
-import { plainKeyOf } from '@meridian/core/ids';
+import { plainKeyOf } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { onStrongCluster } from '../registers/strong-cluster.testing.ts';
+import { onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
 
 /** Damages a record on the disk of eu-1. By default it cuts off the last byte. */
 async function damage(

@@ -1,10 +1,10 @@
-import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
-import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
-import { FETCH, fetchResult } from '@meridian/core/wire/calls';
-import { isRegisterBytes } from '@meridian/core/wire/register-codec';
-import { isReadable } from '@meridian/core/wire/stored-record';
+import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { isReadable } from '@meridian/core/replication/stored-record';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
-import type { NodeContext } from '../context.ts';
+import type { NodeContext } from '../store/context.ts';
 import { type MergeRules, mergeRows, type RowToMerge } from '../store/merge-rows.ts';
 
 /** The most damaged keys that are remembered for repair. Any further ones are found again when the background scan next reads them. */

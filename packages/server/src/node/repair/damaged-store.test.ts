@@ -1,11 +1,11 @@
-import { namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
-import { type RecordKey, recordKey } from '@meridian/core/ids';
+import { type RecordKey, recordKey } from '@meridian/core/base/ids';
+import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { describe, expect, it } from 'vitest';
-import { DAMAGED_FILE, damageDisk } from '../../../../../test/simulation/damaged-disk.ts';
-import type { SimulatedDisk } from '../../../../../test/simulation/simulated-store.ts';
+import { DAMAGED_FILE, damageDisk } from '../../../../../test/simulation/faults/damaged-disk.ts';
+import type { SimulatedDisk } from '../../../../../test/simulation/ports/simulated-store.ts';
 import { type KeySpan, StoreFailedError } from '../../ports/store.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { EXACT, NODES, onStrongCluster } from '../registers/strong-cluster.testing.ts';
+import { EXACT, NODES, onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
 
 const EVERYTHING = { from: '' as RecordKey, to: '\u{10ffff}' as RecordKey };
 const REPLACE_IT = 'its disk returns other bytes than were written: replace it soon';

@@ -1,6 +1,6 @@
 import { SALVAGE_NOTE, type Salvage } from '../../ports/store.ts';
-import type { NodeContext } from '../context.ts';
-import { inBackground } from '../timing.ts';
+import { inBackground } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
 
 /**
  * Recovers a store whose files are damaged. The store stops answering, and the node restarts with whatever data could be salvaged.

@@ -1,5 +1,6 @@
-import { compareKeys, type NodeName, namespaceIdOf, type StoreName } from '@meridian/core/ids';
-import type { Chunk } from '@meridian/core/repair/chunk-list';
+import { compareKeys, type NodeName, namespaceIdOf, type StoreName } from '@meridian/core/base/ids';
+import { DIGESTS, type DigestsCall, digestsResult } from '@meridian/core/protocol/calls';
+import type { Chunk } from '@meridian/core/replication/digests/chunk-list';
 import {
   decodeRanges,
   differingRanges,
@@ -7,13 +8,12 @@ import {
   type KeyRange,
   type Pair,
   rangesOf,
-} from '@meridian/core/repair/range-digests';
-import { DIGESTS, type DigestsCall, digestsResult } from '@meridian/core/wire/calls';
+} from '@meridian/core/replication/digests/range-digests';
 import type { Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
+import { sleep } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
 import { asMeridianError } from '../store/store-errors.ts';
-import { sleep } from '../timing.ts';
 
 /**
  * How many chunks (ranges of adjacent keys) each digest covers in the first step of an anti-entropy comparison. Stores with equal data then

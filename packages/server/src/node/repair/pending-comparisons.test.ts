@@ -1,7 +1,7 @@
-import { CHANGES, REQUEST } from '@meridian/core/wire/messages';
+import { CHANGES, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { onStrongCluster } from '../registers/strong-cluster.testing.ts';
+import { onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
 
 const MINUTES_MS = 60_000;
 

@@ -1,10 +1,10 @@
-import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/ids';
-import type { LayoutStore } from '@meridian/core/placement/layout';
+import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import type { LayoutStore } from '@meridian/core/cluster/placement/layout';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Store } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
-import { inBackground } from '../timing.ts';
+import { inBackground } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
 import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import type { StoreComparison } from './compare-stores.ts';
 import type { RegularComparisons } from './regular-comparisons.ts';

@@ -1,5 +1,5 @@
-import { DIGESTS, SCAN } from '@meridian/core/wire/calls';
-import { REQUEST } from '@meridian/core/wire/messages';
+import { DIGESTS, SCAN } from '@meridian/core/protocol/calls';
+import { REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 

@@ -1,6 +1,6 @@
-import type { StoreName } from '@meridian/core/ids';
-import type { NodeContext } from '../context.ts';
+import type { StoreName } from '@meridian/core/base/ids';
 import type { LinkOwner } from '../replication/link-owner.ts';
+import type { NodeContext } from '../store/context.ts';
 
 /**
  * A store that was unreachable for this long gets an anti-entropy comparison ahead of the regular interval. After a shorter absence, the

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { codeOf, optionsOf, type TestCluster } from '../cluster.testing.ts';
-import { EXACT, onStrongCluster, type StrongClients } from '../registers/strong-cluster.testing.ts';
+import { EXACT, onStrongCluster, type StrongClients } from '../strong/registers/strong-cluster.testing.ts';
 
 const KEYS = Array.from({ length: 20 }, (_none, at) => `key-${at}`);
 const filled = (cluster: TestCluster, ...nodes: readonly string[]): readonly boolean[] =>

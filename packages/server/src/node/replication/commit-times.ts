@@ -1,4 +1,4 @@
-import type { Sequence } from '@meridian/core/ids';
+import type { Sequence } from '@meridian/core/base/ids';
 
 const CHECKPOINTS_MAX = 2048;
 

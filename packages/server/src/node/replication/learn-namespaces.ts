@@ -1,10 +1,10 @@
-import { definitionKey, namespaceNameOf } from '@meridian/core/definitions/namespace-definition';
-import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/ids';
-import { FETCH, fetchResult } from '@meridian/core/wire/calls';
-import type { RowEntries } from '@meridian/core/wire/message-fields';
+import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { definitionKey, namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
+import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
+import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import { CallFailed } from '../cluster/calls.ts';
-import type { NodeContext } from '../context.ts';
-import { STREAM_STALL_MS } from '../limits.ts';
+import { STREAM_STALL_MS } from '../runtime/limits.ts';
+import type { NodeContext } from '../store/context.ts';
 import type { RowToMerge } from '../store/merge-rows.ts';
 
 /**

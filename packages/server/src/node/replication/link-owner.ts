@@ -1,7 +1,7 @@
-import { compareKeys, type NodeName, type StoreName } from '@meridian/core/ids';
+import { compareKeys, type NodeName, type StoreName } from '@meridian/core/base/ids';
 import { START_POSITION } from '@meridian/core/replication/change-stream';
 import type { Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
+import type { NodeContext } from '../store/context.ts';
 
 /**
  * How long replication from a peer may stall before all nodes that share this store step in. Normally only one of them replicates from that

@@ -1,6 +1,6 @@
-import type { Sequence, StoreId } from '@meridian/core/ids';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import { CHANGES, type Changes } from '@meridian/core/protocol/messages';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import { CHANGES, type Changes } from '@meridian/core/wire/messages';
 import { describe, expect, it } from 'vitest';
 import { mergeChanges } from './merge-changes.ts';
 

@@ -1,9 +1,9 @@
-import type { AddChosen } from '@meridian/core/coordination/paxos/merge-register';
-import type { RecordKey, Sequence, StoreId } from '@meridian/core/ids';
-import { invariant } from '@meridian/core/invariant';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
+import { invariant } from '@meridian/core/base/invariant';
+import type { AddChosen } from '@meridian/core/consensus/paxos/merge-register';
+import type { Changes } from '@meridian/core/protocol/messages';
+import type { Unpack } from '@meridian/core/record/codec/compressed-value';
 import { joinsOn, positionAfter, START_POSITION, type StreamPosition } from '@meridian/core/replication/change-stream';
-import type { Changes } from '@meridian/core/wire/messages';
-import type { Unpack } from '@meridian/core/wire/packed-value';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
 import { mergeRows, type RowToMerge } from '../store/merge-rows.ts';
 

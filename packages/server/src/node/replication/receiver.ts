@@ -1,4 +1,3 @@
-import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
 import {
   NO_SEQUENCE,
   type NodeName,
@@ -6,20 +5,21 @@ import {
   type Sequence,
   type StoreId,
   storeNameOf,
-} from '@meridian/core/ids';
-import { placementsOf } from '@meridian/core/placement/namespace';
+} from '@meridian/core/base/ids';
+import { placementsOf } from '@meridian/core/cluster/placement/namespace';
+import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
+import { bytesOfRows } from '@meridian/core/protocol/message-fields';
+import { APPLIED, type Changes, FOLLOW, type Follow, rowsOf, UNFOLLOW } from '@meridian/core/protocol/messages';
+import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { START_POSITION } from '@meridian/core/replication/change-stream';
 import { inheritedClaims } from '@meridian/core/replication/inherited-claims';
-import { EXTRA, withExtras } from '@meridian/core/wire/extra-fields';
-import { bytesOfRows } from '@meridian/core/wire/message-fields';
-import { APPLIED, type Changes, FOLLOW, type Follow, rowsOf, UNFOLLOW } from '@meridian/core/wire/messages';
 import type { Transport } from '../../ports/transport.ts';
 import type { Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
-import { STREAM_STALL_MS, type StreamLimits } from '../limits.ts';
+import { STREAM_STALL_MS, type StreamLimits } from '../runtime/limits.ts';
+import { inBackground } from '../runtime/timing.ts';
+import { noteSource, readAgain, wasReadUnfilled } from '../store/bootstrap/sources.ts';
+import type { NodeContext } from '../store/context.ts';
 import type { RowToMerge } from '../store/merge-rows.ts';
-import { inBackground } from '../timing.ts';
-import { noteSource, readAgain, wasReadUnfilled } from './fill-sources.ts';
 import { learnNamespaces } from './learn-namespaces.ts';
 import type { LinkOwner } from './link-owner.ts';
 import { type MergedChanges, mergeChanges } from './merge-changes.ts';

@@ -1,11 +1,11 @@
-import type { NodeName, RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/ids';
-import { CHANGES, type Changes, FOLLOW, type Message } from '@meridian/core/wire/messages';
-import { encodeRecord } from '@meridian/core/wire/record-codec';
+import type { NodeName, RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
+import { CHANGES, type Changes, FOLLOW, type Message } from '@meridian/core/protocol/messages';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { describe, expect, it } from 'vitest';
-import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import type { ChangesPage, StoredRow } from '../../ports/store.ts';
 import type { Transport } from '../../ports/transport.ts';
-import type { NodeContext } from '../context.ts';
+import type { NodeContext } from '../store/context.ts';
 import { StreamSender } from './sender.ts';
 
 const ORIGIN = 'eu-1.here' as StoreId;

@@ -1,4 +1,3 @@
-import { proposerStoreOf } from '@meridian/core/coordination/paxos/ballot';
 import {
   NO_SEQUENCE,
   type NodeName,
@@ -6,17 +5,18 @@ import {
   type StoreId,
   type StoreName,
   storeNameOf,
-} from '@meridian/core/ids';
+} from '@meridian/core/base/ids';
+import { decodeBallots, isRegisterBytes, isSettledRegister } from '@meridian/core/consensus/codec/register-codec';
+import { proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
+import { bytesOfRows, type RowEntries } from '@meridian/core/protocol/message-fields';
+import { APPLIED, type Applied, CHANGES, type Follow, type Unfollow } from '@meridian/core/protocol/messages';
+import { decodeVector } from '@meridian/core/record/codec/record-codec';
 import { isWanted, type StreamBatch } from '@meridian/core/replication/change-stream';
-import { bytesOfRows, type RowEntries } from '@meridian/core/wire/message-fields';
-import { APPLIED, type Applied, CHANGES, type Follow, type Unfollow } from '@meridian/core/wire/messages';
-import { decodeVector } from '@meridian/core/wire/record-codec';
-import { decodeBallots, isRegisterBytes, isSettledRegister } from '@meridian/core/wire/register-codec';
 import type { Commit, StoredRow } from '../../ports/store.ts';
 import type { Transport } from '../../ports/transport.ts';
 import type { Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
-import type { StreamLimits } from '../limits.ts';
+import type { StreamLimits } from '../runtime/limits.ts';
+import type { NodeContext } from '../store/context.ts';
 import { heldAtStart } from '../store/disk-notes.ts';
 import { CommitTimes } from './commit-times.ts';
 

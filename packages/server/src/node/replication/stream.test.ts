@@ -1,5 +1,5 @@
-import type { StoreId } from '@meridian/core/ids';
-import { APPLIED, CHANGES, FOLLOW, type Message, REQUEST } from '@meridian/core/wire/messages';
+import type { StoreId } from '@meridian/core/base/ids';
+import { APPLIED, CHANGES, FOLLOW, type Message, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import type { Store } from '../../ports/store.ts';
 import {
@@ -10,7 +10,7 @@ import {
   type TestCluster,
   THREE_REGIONS,
 } from '../cluster.testing.ts';
-import { STREAM_STALL_MS } from '../limits.ts';
+import { STREAM_STALL_MS } from '../runtime/limits.ts';
 
 const keys = Array.from({ length: 60 }, (_none, at) => `key-${at}`);
 const lagOf = (cluster: Parameters<Parameters<typeof onCluster>[1]>[0], from: string, to: string) =>

@@ -1,5 +1,5 @@
-import type { Grant } from '@meridian/core/access/grants';
-import type { AccessDefinition } from '@meridian/core/definitions/access-definition';
+import type { Grant } from '@meridian/core/cluster/access/grants';
+import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
 import type { Caller, RequestOptions } from './request.ts';
 import { onAccess, type Rights } from './rights.ts';
 

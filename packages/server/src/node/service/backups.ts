@@ -1,7 +1,7 @@
-import type { VersionVector } from '@meridian/core/causality/version-vector';
-import type { RegisterPast } from '@meridian/core/coordination/paxos/restored-requests';
-import type { Former } from '@meridian/core/definitions/namespace-changes';
-import type { NamespaceId, NodeName, RegionName, StoreName } from '@meridian/core/ids';
+import type { NamespaceId, NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
+import type { Former } from '@meridian/core/cluster/definitions/namespace-changes';
+import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { BackupPlace } from '../../ports/backup-target.ts';
 import type { NamespaceChange } from './namespaces.ts';
 import type { RequestOptions } from './request.ts';

@@ -1,8 +1,8 @@
-import type { NodeName, StoreId, StoreName } from '@meridian/core/ids';
-import type { LayoutNode, PlacedRegion } from '@meridian/core/placement/layout';
-import type { LayoutPhase } from '@meridian/core/placement/layout-phases';
-import type { LayoutPlan } from '@meridian/core/placement/plan/layout-plan';
-import type { Size } from '@meridian/core/placement/plan/placement-groups';
+import type { NodeName, StoreId, StoreName } from '@meridian/core/base/ids';
+import type { LayoutNode, PlacedRegion } from '@meridian/core/cluster/placement/layout';
+import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
+import type { LayoutPlan } from '@meridian/core/cluster/placement/plan/layout-plan';
+import type { Size } from '@meridian/core/cluster/placement/plan/placement-groups';
 import type { Caller, RequestOptions } from './request.ts';
 import { onCluster, type Rights } from './rights.ts';
 

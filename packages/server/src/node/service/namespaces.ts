@@ -1,6 +1,6 @@
-import type { DroppedNamespace } from '@meridian/core/definitions/namespace-definition';
-import type { Placement } from '@meridian/core/placement/layout';
-import type { ConflictRule, LocalReads, Namespace, NamespaceMode } from '@meridian/core/placement/namespace';
+import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namespace-definition';
+import type { Placement } from '@meridian/core/cluster/placement/layout';
+import type { ConflictRule, LocalReads, Namespace, NamespaceMode } from '@meridian/core/cluster/placement/namespace';
 import type { SeenValue, WriteAnswer } from './key-values.ts';
 import type { RequestOptions } from './request.ts';
 import { ofSeenNamespaces, onKey, onNamespace, type Rights } from './rights.ts';

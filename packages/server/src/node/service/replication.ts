@@ -1,4 +1,4 @@
-import type { StoreId } from '@meridian/core/ids';
+import type { StoreId } from '@meridian/core/base/ids';
 import type { Caller, RequestOptions } from './request.ts';
 import { onCluster, type Rights } from './rights.ts';
 

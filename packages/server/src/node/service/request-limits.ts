@@ -1,4 +1,4 @@
-import type { MeridianError } from '@meridian/core/wire/errors';
+import type { MeridianError } from '@meridian/core/base/errors';
 import type { Caller } from './request.ts';
 import type { ClientIdentity } from './service.ts';
 

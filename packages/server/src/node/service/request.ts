@@ -1,4 +1,4 @@
-import type { Sequence, StoreId } from '@meridian/core/ids';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
 
 export const LEVELS = ['eventual', 'session', 'quorum', 'strong'] as const;
 export type Level = (typeof LEVELS)[number];

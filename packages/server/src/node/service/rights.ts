@@ -1,5 +1,5 @@
-import type { AccessMode } from '@meridian/core/access/access-rules';
-import type { Grant, Verb } from '@meridian/core/access/grants';
+import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
+import type { Grant, Verb } from '@meridian/core/cluster/access/grants';
 import type { Caller } from './request.ts';
 
 /** The access rule of one call of the service: the permission that it needs, and what the audit log says about it. */

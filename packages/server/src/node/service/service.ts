@@ -1,5 +1,5 @@
-import type { NodeName, RegionName } from '@meridian/core/ids';
-import type { MeridianError } from '@meridian/core/wire/errors';
+import type { MeridianError } from '@meridian/core/base/errors';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import type { ClientCertificate } from '../../ports/client-certificates.ts';
 import type { AccessService } from './access.ts';
 import type { BackupService, RestoreService } from './backups.ts';

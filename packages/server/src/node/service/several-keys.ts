@@ -1,5 +1,5 @@
-import type { Namespace } from '@meridian/core/placement/namespace';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { type OperationAnswer, type ReadAnswer, type UpdateChange, type Updated, verbsFor } from './key-values.ts';
 import type { Outcome } from './outcome.ts';
 import type { RequestOptions } from './request.ts';

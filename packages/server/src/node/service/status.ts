@@ -1,7 +1,7 @@
-import type { AccessMode } from '@meridian/core/access/access-rules';
-import { allows, permissionsOf } from '@meridian/core/access/permissions';
-import type { NodeName, RegionName, StoreId, StoreName } from '@meridian/core/ids';
-import type { Placement } from '@meridian/core/placement/layout';
+import type { NodeName, RegionName, StoreId, StoreName } from '@meridian/core/base/ids';
+import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
+import { allows, permissionsOf } from '@meridian/core/cluster/access/permissions';
+import type { Placement } from '@meridian/core/cluster/placement/layout';
 import type { Hop } from './key-values.ts';
 import type { LayoutChangeStatus } from './layout.ts';
 import type { Caller, Level, RequestOptions } from './request.ts';

@@ -1,4 +1,4 @@
-import { type Figures, MeridianError } from '@meridian/core/wire/errors';
+import { type Figures, MeridianError } from '@meridian/core/base/errors';
 import { type KeyOperation, type OperationAnswer, verbsFor } from './key-values.ts';
 import type { RequestOptions } from './request.ts';
 import type { Rights } from './rights.ts';

@@ -1,5 +1,5 @@
-import type { ResetReason } from '@meridian/core/watch/position';
-import type { Scope } from '@meridian/core/watch/scope';
+import type { ResetReason } from '@meridian/core/replication/watch/position';
+import type { Scope } from '@meridian/core/replication/watch/scope';
 import type { ReadAnswer, SeenValue } from './key-values.ts';
 import type { RequestOptions } from './request.ts';
 import { onKey, type Rights, type Wanted } from './rights.ts';

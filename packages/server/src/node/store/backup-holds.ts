@@ -1,12 +1,12 @@
-import { sameBallot } from '@meridian/core/coordination/paxos/ballot';
-import type { RecordKey } from '@meridian/core/ids';
+import type { RecordKey } from '@meridian/core/base/ids';
 import {
   decodeBallots,
   decodeRegister,
   hasTracesInRegister,
   isRegisterBytes,
-} from '@meridian/core/wire/register-codec';
-import { isReadable } from '@meridian/core/wire/stored-record';
+} from '@meridian/core/consensus/codec/register-codec';
+import { sameBallot } from '@meridian/core/consensus/paxos/ballot';
+import { isReadable } from '@meridian/core/replication/stored-record';
 import type { WallClock } from '../../ports/clock.ts';
 import type { Store, UpdateDecision, UpdateView } from '../../ports/store.ts';
 

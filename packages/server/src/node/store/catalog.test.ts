@@ -1,15 +1,15 @@
-import { EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
-import { proposerIdFor } from '@meridian/core/coordination/paxos/ballot';
-import { type RegisterState, type RegisterValue, registerRecord } from '@meridian/core/coordination/paxos/register';
+import { recordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import {
   DEFAULT_DEFINITION,
   type Definition,
   definitionKey,
   namespaceIdFor,
-} from '@meridian/core/definitions/namespace-definition';
-import { recordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/ids';
-import { PlacementTable } from '@meridian/core/placement/placement-table';
-import { encodeRegister } from '@meridian/core/wire/register-codec';
+} from '@meridian/core/cluster/definitions/namespace-definition';
+import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
+import { type RegisterState, type RegisterValue, registerRecord } from '@meridian/core/consensus/paxos/register';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';

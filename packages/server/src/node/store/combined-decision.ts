@@ -1,4 +1,4 @@
-import type { Sequence } from '@meridian/core/ids';
+import type { Sequence } from '@meridian/core/base/ids';
 import type { RecordWrite, UpdateDecision, UpdateView } from '../../ports/store.ts';
 
 /** Puts the decisions about several keys together, as that of one update. */

@@ -1,10 +1,11 @@
-import type { VersionVector } from '@meridian/core/causality/version-vector';
-import { namespaceIdFor } from '@meridian/core/definitions/namespace-definition';
-import { type NodeName, recordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/ids';
-import { PlacementTable } from '@meridian/core/placement/placement-table';
-import { CHANGES } from '@meridian/core/wire/messages';
+import { type NodeName, recordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
+import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
+import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import { CHANGES } from '@meridian/core/protocol/messages';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
+import { portableRecord as record } from '../admin/portable-record.testing.ts';
 import { Peers } from '../cluster/peers.ts';
 import {
   codeOf,
@@ -15,7 +16,6 @@ import {
   THREE_REGIONS,
   valuesOf,
 } from '../cluster.testing.ts';
-import { portableRecord as record } from '../requests/portable-record.testing.ts';
 import { Catalog } from './catalog.ts';
 import { Coverage } from './coverage.ts';
 import { onStore, type StoreAlone } from './store.testing.ts';

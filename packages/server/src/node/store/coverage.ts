@@ -1,5 +1,3 @@
-import { sequenceIn, type VersionVector } from '@meridian/core/causality/version-vector';
-import { coversSession, type SessionToken } from '@meridian/core/coordination/session';
 import {
   NO_SEQUENCE,
   type RecordKey,
@@ -7,7 +5,9 @@ import {
   type StoreId,
   type StoreName,
   storeNameOf,
-} from '@meridian/core/ids';
+} from '@meridian/core/base/ids';
+import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { coversSession, type SessionToken } from '@meridian/core/replication/quorums/session';
 import type { Clock } from '../../ports/clock.ts';
 import type { Store } from '../../ports/store.ts';
 import type { Peers } from '../cluster/peers.ts';

@@ -1,4 +1,4 @@
-import type { Sequence } from '@meridian/core/ids';
+import type { Sequence } from '@meridian/core/base/ids';
 import type { Store } from '../../ports/store.ts';
 
 /** The metadata entries (*notes*) by which a store detects, at its next start, that its disk is a copy or was rolled back. */

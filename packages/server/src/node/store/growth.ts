@@ -1,6 +1,6 @@
-import { namespaceIdOf, type RecordKey } from '@meridian/core/ids';
-import { bytesOfRow } from '@meridian/core/repair/chunk-count';
-import { unseenFromMs } from '@meridian/core/wire/stored-record';
+import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { bytesOfRow } from '@meridian/core/replication/digests/chunk-count';
+import { unseenFromMs } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateView } from '../../ports/store.ts';
 import type { Catalog } from './catalog.ts';
 

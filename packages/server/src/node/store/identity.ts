@@ -1,10 +1,10 @@
-import { EMPTY_VECTOR, sequenceIn } from '@meridian/core/causality/version-vector';
-import { NO_SEQUENCE, type Sequence, type StoreId, storeNameOf } from '@meridian/core/ids';
+import { NO_SEQUENCE, type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
+import { EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { CancelTimer } from '../../ports/clock.ts';
 import { claimsOf, type Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
-import { FIRST_GREETING_MS, GREETINGS_OF_COPY_MS } from '../limits.ts';
-import { inBackground } from '../timing.ts';
+import { FIRST_GREETING_MS, GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
+import { inBackground } from '../runtime/timing.ts';
+import type { NodeContext } from './context.ts';
 import { forgetHeldAtStart, heldAtStart, mayBeCopy, noteFile, noteHeldAtStart } from './disk-notes.ts';
 import { changePositions } from './positions.ts';
 import type { WriteGate } from './write-gate.ts';

@@ -1,13 +1,17 @@
-import type { VersionedRecord } from '@meridian/core/causality/record';
-import { ACCESS_NAME, type AccessDefinition, NO_ACCESS_DEFINITION } from '@meridian/core/definitions/access-definition';
-import { KnownLayout } from '@meridian/core/definitions/known-layout';
+import { type NamespaceId, namespaceIdOf, plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
+import {
+  ACCESS_NAME,
+  type AccessDefinition,
+  NO_ACCESS_DEFINITION,
+} from '@meridian/core/cluster/definitions/access-definition';
+import { KnownLayout } from '@meridian/core/cluster/definitions/known-layout';
 import {
   LAYOUT_NAME,
   type LayoutDefinition,
   placedIn,
   type RunningLayout,
-} from '@meridian/core/definitions/layout-definition';
-import { droppedIn } from '@meridian/core/definitions/namespace-changes';
+} from '@meridian/core/cluster/definitions/layout-definition';
+import { droppedIn } from '@meridian/core/cluster/definitions/namespace-changes';
 import {
   CATALOG_NAMESPACE,
   DEFAULT_DEFINITION,
@@ -17,11 +21,11 @@ import {
   lastGenerationOf,
   namespaceIdFor,
   namespaceOf,
-} from '@meridian/core/definitions/namespace-definition';
-import { type NamespaceId, namespaceIdOf, plainKeyOf, type RecordKey } from '@meridian/core/ids';
-import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/placement/namespace';
-import type { RowEntries } from '@meridian/core/wire/message-fields';
-import { decodeStored } from '@meridian/core/wire/stored-record';
+} from '@meridian/core/cluster/definitions/namespace-definition';
+import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import type { VersionedRecord } from '@meridian/core/record/causality/record';
+import { decodeStored } from '@meridian/core/replication/stored-record';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Store, StoredRow } from '../../ports/store.ts';
 import { pagesOf } from './pages.ts';

@@ -1,6 +1,6 @@
-import { compareKeys, endOfNamespace, type RecordKey, type RegionName, recordKey } from '@meridian/core/ids';
-import type { Namespace } from '@meridian/core/placement/namespace';
-import type { PlacementTable } from '@meridian/core/placement/placement-table';
+import { compareKeys, endOfNamespace, type RecordKey, type RegionName, recordKey } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import { type KeySpan, SALVAGE_NOTE, type Salvage, type Store, salvageIn } from '../../ports/store.ts';
 import { type Catalog, replicasPerRegion } from './catalog.ts';
 import { lostWithDamage } from './store-errors.ts';

@@ -1,15 +1,15 @@
-import { mergeRecords } from '@meridian/core/causality/merge';
-import type { VersionedRecord } from '@meridian/core/causality/record';
-import { descends, EMPTY_VECTOR } from '@meridian/core/causality/version-vector';
-import { type AddChosen, mergeRegister } from '@meridian/core/coordination/paxos/merge-register';
-import type { RecordKey, Sequence } from '@meridian/core/ids';
-import { invariant } from '@meridian/core/invariant';
-import { KeyParts } from '@meridian/core/shown/key-parts';
-import { isNewConflict } from '@meridian/core/shown/new-conflict';
-import type { Unpack } from '@meridian/core/wire/packed-value';
-import { decodeRecord, encodeRecord } from '@meridian/core/wire/record-codec';
-import { isRegisterBytes } from '@meridian/core/wire/register-codec';
-import { isReadable } from '@meridian/core/wire/stored-record';
+import type { RecordKey, Sequence } from '@meridian/core/base/ids';
+import { invariant } from '@meridian/core/base/invariant';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { type AddChosen, mergeRegister } from '@meridian/core/consensus/paxos/merge-register';
+import { mergeRecords } from '@meridian/core/record/causality/merge';
+import type { VersionedRecord } from '@meridian/core/record/causality/record';
+import { descends, EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import type { Unpack } from '@meridian/core/record/codec/compressed-value';
+import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { KeyParts } from '@meridian/core/record/view/key-parts';
+import { isNewConflict } from '@meridian/core/record/view/new-conflict';
+import { isReadable } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateView } from '../../ports/store.ts';
 import { floorOf } from './register-floors.ts';
 

@@ -1,7 +1,7 @@
-import { endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '@meridian/core/ids';
+import { endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import type { Clock } from '../../ports/clock.ts';
 import type { PageLimits, Store, StoredRow } from '../../ports/store.ts';
-import { restAfter } from '../timing.ts';
+import { restAfter } from '../runtime/timing.ts';
 
 /** The smallest key above this one. */
 export function above(key: RecordKey): RecordKey {

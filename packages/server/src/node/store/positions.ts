@@ -1,4 +1,4 @@
-import type { StoreId } from '@meridian/core/ids';
+import type { StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { Store, UpdateView } from '../../ports/store.ts';
 

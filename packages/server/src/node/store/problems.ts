@@ -1,4 +1,4 @@
-import type { NodeContext } from '../context.ts';
+import type { NodeContext } from './context.ts';
 import { whyOutside } from './readiness.ts';
 
 /**

@@ -1,4 +1,4 @@
-import type { Sequence, StoreId } from '@meridian/core/ids';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { type ExpiryPromise, NO_PROMISE } from '@meridian/core/replication/expiry-promise';
 import type { UpdateView } from '../../ports/store.ts';
 

@@ -1,8 +1,8 @@
-import type { StoreName } from '@meridian/core/ids';
-import type { NodeContext } from '../context.ts';
-import type { Deadline } from '../deadline.ts';
-import { notInLayout, storeTooSlow } from '../errors.ts';
-import { within } from '../timing.ts';
+import type { StoreName } from '@meridian/core/base/ids';
+import type { Deadline } from '../runtime/deadline.ts';
+import { notInLayout, storeTooSlow } from '../runtime/errors.ts';
+import { within } from '../runtime/timing.ts';
+import type { NodeContext } from './context.ts';
 
 /**
  * Whether this store counts toward a quorum: it has finished its bootstrap, and is known to have lost no writes. Keep `writesBlocked` last:

@@ -1,5 +1,5 @@
-import { type Floor, highestFloor, NO_FLOOR } from '@meridian/core/coordination/paxos/floor';
-import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/ids';
+import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { type Floor, highestFloor, NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
 import type { UpdateView } from '../../ports/store.ts';
 
 type Notes = Pick<UpdateView, 'note'>;

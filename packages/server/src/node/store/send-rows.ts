@@ -1,6 +1,6 @@
-import type { NodeName } from '@meridian/core/ids';
-import { MERGE, mergeResult } from '@meridian/core/wire/calls';
-import type { RowEntries } from '@meridian/core/wire/message-fields';
+import type { NodeName } from '@meridian/core/base/ids';
+import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
+import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import type { Calls } from '../cluster/calls.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { RowToMerge } from './merge-rows.ts';

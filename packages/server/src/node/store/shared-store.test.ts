@@ -1,7 +1,7 @@
-import { CHANGES, COMMITTED, GREETING, type Message } from '@meridian/core/wire/messages';
+import { CHANGES, COMMITTED, GREETING, type Message } from '@meridian/core/protocol/messages';
 import { describe, expect, it, vi } from 'vitest';
-import type { Process } from '../../../../../test/simulation/member.ts';
-import { SimulatedServer } from '../../../../../test/simulation/simulated-database.ts';
+import type { Process } from '../../../../../test/simulation/cluster/member.ts';
+import { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
 import type { Shared } from '../../ports/store.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
 import type { RequestOptions } from '../service/request.ts';

@@ -1,9 +1,9 @@
-import type { NamespaceId } from '@meridian/core/ids';
-import type { Namespace } from '@meridian/core/placement/namespace';
+import type { NamespaceId } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
-import { UNFLAGGED_MS } from '../limits.ts';
+import { UNFLAGGED_MS } from '../runtime/limits.ts';
 import { replicasPerRegion } from './catalog.ts';
+import type { NodeContext } from './context.ts';
 
 /**
  * An upper bound on this store's replication lag: how long ago it was last known to hold everything that the namespace's other replicas

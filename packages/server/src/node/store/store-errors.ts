@@ -1,5 +1,5 @@
-import { plainKeyOf, type RecordKey } from '@meridian/core/ids';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
+import { plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
 import { StoreFailedError, StoreFullError } from '../../ports/store.ts';
 
 /** The message of an error's innermost cause, which is the most specific: for example, that a database is read-only. */

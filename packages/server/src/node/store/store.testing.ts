@@ -1,7 +1,7 @@
-import type { StoreName } from '@meridian/core/ids';
-import { SeededRandom } from '../../../../../test/simulation/seeded-random.ts';
-import { SimulatedDisk, SimulatedStore } from '../../../../../test/simulation/simulated-store.ts';
-import { ProcessClock, VirtualTime } from '../../../../../test/simulation/virtual-time.ts';
+import type { StoreName } from '@meridian/core/base/ids';
+import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
+import { SimulatedDisk, SimulatedStore } from '../../../../../test/simulation/ports/simulated-store.ts';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 
 /** A simulated store and what it stands on, without a node around it. */
 export interface StoreAlone {

@@ -1,4 +1,4 @@
-import { CHANGES } from '@meridian/core/wire/messages';
+import { CHANGES } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 
 /**
  * Blocks writes until the store is known not to have lost any, or has taken a new id. Otherwise two writes could get the same (store id,

@@ -1,6 +1,6 @@
-import { CHANGES } from '@meridian/core/wire/messages';
+import { CHANGES } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
-import { SimulatedServer } from '../../../../../test/simulation/simulated-database.ts';
+import { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
 const isWritable = (cluster: TestCluster, node: string): boolean => cluster.node(node).figures().isWritable;

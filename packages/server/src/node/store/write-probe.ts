@@ -1,5 +1,5 @@
-import type { NodeContext } from '../context.ts';
-import { inBackground } from '../timing.ts';
+import { inBackground } from '../runtime/timing.ts';
+import type { NodeContext } from './context.ts';
 
 /** How often a test write is made to a store that refused one, so that it recovers without waiting for a client. */
 const TRY_AGAIN_MS = 2_000;

@@ -1,10 +1,16 @@
-import type { StoreId } from '@meridian/core/ids';
-import { type Place, placeBefore } from '@meridian/core/watch/place';
-import { awaitsPartialExpiry, basisOf, isWalking, type ResetReason, stepFrom } from '@meridian/core/watch/position';
-import { isInScope } from '@meridian/core/watch/scope';
-import { assertGoesOn } from '@meridian/core/watch/watch-invariants';
+import type { StoreId } from '@meridian/core/base/ids';
+import { type Place, placeBefore } from '@meridian/core/replication/watch/place';
+import {
+  awaitsPartialExpiry,
+  basisOf,
+  isWalking,
+  type ResetReason,
+  stepFrom,
+} from '@meridian/core/replication/watch/position';
+import { isInScope } from '@meridian/core/replication/watch/scope';
+import { assertGoesOn } from '@meridian/core/replication/watch/watch-invariants';
 import type { Clock } from '../../ports/clock.ts';
-import { yieldToOthers } from '../timing.ts';
+import { yieldToOthers } from '../runtime/timing.ts';
 import type { WantedKeys } from './page.ts';
 import { type Entry, type FetchedPage, type Pages, partsUntilMsOf } from './pages.ts';
 import { afterPage, placeIn, type Reading, readingAt, withPartsUntil, withPlace } from './reading.ts';

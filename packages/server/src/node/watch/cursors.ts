@@ -1,9 +1,9 @@
-import type { NamespaceId, Sequence, StoreId } from '@meridian/core/ids';
-import type { Place } from '@meridian/core/watch/place';
-import type { Position } from '@meridian/core/watch/position';
-import type { Scope } from '@meridian/core/watch/scope';
-import { ByteReader, ByteWriter } from '@meridian/core/wire/bytes';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
+import type { Place } from '@meridian/core/replication/watch/place';
+import type { Position } from '@meridian/core/replication/watch/position';
+import type { Scope } from '@meridian/core/replication/watch/scope';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Seal } from '../../ports/seal.ts';
 

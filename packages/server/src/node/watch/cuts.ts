@@ -1,11 +1,11 @@
-import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/causality/version-vector';
-import type { Sequence, StoreId } from '@meridian/core/ids';
-import { invariant } from '@meridian/core/invariant';
-import type { Namespace } from '@meridian/core/placement/namespace';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import { invariant } from '@meridian/core/base/invariant';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer, Unstreamed } from '../cluster/peer.ts';
-import type { NodeContext } from '../context.ts';
-import { PING_MS, UNFLAGGED_MS } from '../limits.ts';
+import { PING_MS, UNFLAGGED_MS } from '../runtime/limits.ts';
 import { replicasPerRegion } from '../store/catalog.ts';
+import type { NodeContext } from '../store/context.ts';
 import { type NamespaceKind, stalenessMsIn } from '../store/staleness.ts';
 
 /** More than are taken while one of them waits for `UNFLAGGED_MS`. */

@@ -1,10 +1,10 @@
-import type { VersionVector } from '@meridian/core/causality/version-vector';
-import type { NamespaceId, StoreId } from '@meridian/core/ids';
-import type { Place, RowPlace } from '@meridian/core/watch/place';
-import type { ResetReason } from '@meridian/core/watch/position';
-import { type Scope, ScopeIndex } from '@meridian/core/watch/scope';
-import { WATCH, type WatchCall, type WatchPlace, type WatchResult } from '@meridian/core/wire/calls';
-import { vectorEntries, vectorOf } from '@meridian/core/wire/vector-entries';
+import type { NamespaceId, StoreId } from '@meridian/core/base/ids';
+import { WATCH, type WatchCall, type WatchPlace, type WatchResult } from '@meridian/core/protocol/calls';
+import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { Place, RowPlace } from '@meridian/core/replication/watch/place';
+import type { ResetReason } from '@meridian/core/replication/watch/position';
+import { type Scope, ScopeIndex } from '@meridian/core/replication/watch/scope';
 
 /** The keys that a page is read for. `scopes` may cover more keys than `has` accepts. */
 export interface WantedKeys {

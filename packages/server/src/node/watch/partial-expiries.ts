@@ -1,10 +1,10 @@
-import type { VersionedRecord } from '@meridian/core/causality/record';
-import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/ids';
-import { endsIn } from '@meridian/core/shown/key-parts';
-import { EXPIRED, type RowPlace } from '@meridian/core/watch/place';
-import { decodeRecord } from '@meridian/core/wire/record-codec';
-import { isRegisterBytes } from '@meridian/core/wire/register-codec';
-import { deadFromMs } from '@meridian/core/wire/stored-record';
+import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import type { VersionedRecord } from '@meridian/core/record/causality/record';
+import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import { endsIn } from '@meridian/core/record/view/key-parts';
+import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { EXPIRED, type RowPlace } from '@meridian/core/replication/watch/place';
 import type { StoredRow } from '../../ports/store.ts';
 
 /** The times at which a part of a record expires while the rest stays: one of several concurrent values, or a value beside a ledger. */

@@ -1,6 +1,6 @@
-import type { Namespace } from '@meridian/core/placement/namespace';
-import type { NodeContext } from '../context.ts';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { replicasPerRegion } from '../store/catalog.ts';
+import type { NodeContext } from '../store/context.ts';
 
 /**
  * The share of a namespace's replicas that this node reaches, from 0 to 1, with three decimals. A region counts by its replicas of each

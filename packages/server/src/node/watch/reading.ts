@@ -1,7 +1,7 @@
-import type { StoreId } from '@meridian/core/ids';
-import { invariant } from '@meridian/core/invariant';
-import { isAtOrBefore, laterOf, type Place } from '@meridian/core/watch/place';
-import { type Cut, commonCut, isWalking, type Position } from '@meridian/core/watch/position';
+import type { StoreId } from '@meridian/core/base/ids';
+import { invariant } from '@meridian/core/base/invariant';
+import { isAtOrBefore, laterOf, type Place } from '@meridian/core/replication/watch/place';
+import { type Cut, commonCut, isWalking, type Position } from '@meridian/core/replication/watch/position';
 import type { FetchedPage } from './pages.ts';
 
 /** What a source has vouched for with its last complete page. */

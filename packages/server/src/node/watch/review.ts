@@ -1,5 +1,5 @@
-import type { StoreId } from '@meridian/core/ids';
-import type { Place } from '@meridian/core/watch/place';
+import type { StoreId } from '@meridian/core/base/ids';
+import type { Place } from '@meridian/core/replication/watch/place';
 import type { WantedKeys } from './page.ts';
 import { type Pages, partsUntilMsOf } from './pages.ts';
 import type { NamespaceView } from './views.ts';

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { Watch } from '../service/watch.ts';
 import type { Watcher } from './watcher.ts';
 

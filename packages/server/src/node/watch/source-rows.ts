@@ -1,9 +1,16 @@
-import { beyondReceipts, isReceiptKey } from '@meridian/core/coordination/transactions/receipts';
-import { endOfNamespace, NO_SEQUENCE, namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/ids';
-import { endOfPrefix } from '@meridian/core/placement/key-range';
-import { EXISTING, EXPIRED, isBeyond, type Place, WRITTEN } from '@meridian/core/watch/place';
-import type { Scope } from '@meridian/core/watch/scope';
-import { deadFromMs, unseenFromMs } from '@meridian/core/wire/stored-record';
+import {
+  endOfNamespace,
+  NO_SEQUENCE,
+  namespaceIdOf,
+  plainKeyOf,
+  type RecordKey,
+  recordKey,
+} from '@meridian/core/base/ids';
+import { endOfPrefix } from '@meridian/core/cluster/placement/key-range';
+import { beyondReceipts, isReceiptKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import { deadFromMs, unseenFromMs } from '@meridian/core/replication/stored-record';
+import { EXISTING, EXPIRED, isBeyond, type Place, WRITTEN } from '@meridian/core/replication/watch/place';
+import type { Scope } from '@meridian/core/replication/watch/scope';
 import { deadPlaceOf, parseDeadPlace } from '../../ports/dead-place.ts';
 import type { PageLimits, Store, StoredRow } from '../../ports/store.ts';
 import { above } from '../store/pages.ts';

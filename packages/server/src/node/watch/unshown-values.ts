@@ -1,13 +1,13 @@
-import { compareBallots } from '@meridian/core/coordination/paxos/ballot';
-import type { RegisterState } from '@meridian/core/coordination/paxos/register';
-import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/ids';
-import { decodeRegister } from '@meridian/core/wire/register-codec';
-import type { NodeContext } from '../context.ts';
-import type { ChosenFlags } from '../registers/chosen/chosen-flags.ts';
-import type { UnfinishedProposals } from '../registers/chosen/unfinished-proposals.ts';
+import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
+import type { RegisterState } from '@meridian/core/consensus/paxos/register';
+import { inBackground } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
 import { stalenessMs } from '../store/staleness.ts';
-import { inBackground } from '../timing.ts';
-import type { TraceSweep } from '../transactions/trace-sweep.ts';
+import type { ChosenFlags } from '../strong/registers/chosen/chosen-flags.ts';
+import type { UnfinishedProposals } from '../strong/registers/chosen/unfinished-proposals.ts';
+import type { TraceSweep } from '../strong/transactions/trace-sweep.ts';
 import type { PageRequest } from './page.ts';
 import { isWanted } from './source-rows.ts';
 

@@ -1,12 +1,12 @@
-import { type RecordKey, type RegionName, type StoreId, type StoreName, storeNameOf } from '@meridian/core/ids';
-import { PHASE_RULES } from '@meridian/core/placement/layout-phases';
-import type { Namespace } from '@meridian/core/placement/namespace';
-import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/placement/partition';
-import type { View } from '@meridian/core/watch/position';
-import { MeridianError } from '@meridian/core/wire/errors';
-import type { NodeContext } from '../context.ts';
+import { MeridianError } from '@meridian/core/base/errors';
+import { type RecordKey, type RegionName, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { PHASE_RULES } from '@meridian/core/cluster/placement/layout-phases';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
+import type { View } from '@meridian/core/replication/watch/position';
 import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import { replicasPerRegion } from '../store/catalog.ts';
+import type { NodeContext } from '../store/context.ts';
 import { refuseOutside } from '../store/readiness.ts';
 
 /** A store that has given no page for this long is passed over for a while, although its node seems to be well. */

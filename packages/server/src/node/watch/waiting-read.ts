@@ -1,8 +1,8 @@
-import { backoffMs } from '@meridian/core/backoff';
-import { lacksWriteOf, showsExpiredOf } from '@meridian/core/watch/tag-order';
-import { MeridianError } from '@meridian/core/wire/errors';
+import { backoffMs } from '@meridian/core/base/backoff';
+import { MeridianError } from '@meridian/core/base/errors';
+import { lacksWriteOf, showsExpiredOf } from '@meridian/core/replication/watch/tag-order';
 import type { Clock } from '../../ports/clock.ts';
-import { Deadline } from '../deadline.ts';
+import { Deadline } from '../runtime/deadline.ts';
 import type { ReadAnswer } from '../service/key-values.ts';
 import type { Level } from '../service/request.ts';
 import type { RightsCheck, WaitedAnswer, Waiting, Watch, WatchSink } from '../service/watch.ts';

@@ -1,5 +1,5 @@
-import { invariant } from '@meridian/core/invariant';
-import { isWalking, type Position, type ResetReason } from '@meridian/core/watch/position';
+import { invariant } from '@meridian/core/base/invariant';
+import { isWalking, type Position, type ResetReason } from '@meridian/core/replication/watch/position';
 import type { Clock } from '../../ports/clock.ts';
 import type { RequestOptions } from '../service/request.ts';
 import {

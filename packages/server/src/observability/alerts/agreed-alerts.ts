@@ -1,4 +1,4 @@
-import type { NodeName, RegionName } from '@meridian/core/ids';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { type Alert, idOf, ruleOf } from './alert.ts';
 
 /** What a node has said. */

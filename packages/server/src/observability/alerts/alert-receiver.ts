@@ -1,4 +1,4 @@
-import { backoffMs } from '@meridian/core/backoff';
+import { backoffMs } from '@meridian/core/base/backoff';
 import type { CallReceiver } from '../../ports/alerts.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { layoutOf, onCluster, type Regions, type TestCluster, THREE_REGIONS } from '../../node/cluster.testing.ts';
-import { changeTo, startNew } from '../../node/rebalance/changing-cluster.testing.ts';
+import { changeTo, startNew } from '../../node/layout/rebalance/changing-cluster.testing.ts';
 import type { alertMessage } from './alert-message.ts';
 import { ClusterAlerts } from './cluster-alerts.ts';
 

@@ -1,5 +1,5 @@
-import type { NodeName, RegionName } from '@meridian/core/ids';
-import { ALERTS_TOLD_MAX, type AnnouncedAlerts } from '@meridian/core/wire/extra-fields';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
+import { ALERTS_TOLD_MAX, type AnnouncedAlerts } from '@meridian/core/protocol/extra-fields';
 import type { AlertNews, CallReceiver } from '../../ports/alerts.ts';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Hashes } from '../../ports/hash.ts';

@@ -1,4 +1,4 @@
-import type { NodeName, RegionName } from '@meridian/core/ids';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { type AlertFigures, FigureMemory, type FiguresSeen } from './figure-memory.ts';
 

@@ -1,4 +1,4 @@
-import type { NodeName, RegionName } from '@meridian/core/ids';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import type { MeridianNode } from '../../node/node.ts';
 import { COUNTED_FROM_START } from '../operation-times.ts';
 

@@ -1,4 +1,4 @@
-import { ERRORS } from '@meridian/core/wire/errors';
+import { ERRORS } from '@meridian/core/base/errors';
 import type { HistoryPeriod } from '../../ports/history.ts';
 import { BUCKETS_MS } from '../operation-times.ts';
 

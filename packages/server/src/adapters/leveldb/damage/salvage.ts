@@ -1,6 +1,6 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/ids';
+import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { type KeySpan, SALVAGE_NOTE, type Salvage, salvageIn } from '../../../ports/store.ts';
 import type { StoreState } from '../../commit-batch.ts';
 import { CommitLog, entriesLeftIn, SEGMENT_FILES } from '../commit-log.ts';

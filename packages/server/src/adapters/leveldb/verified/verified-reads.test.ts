@@ -1,8 +1,8 @@
 import { cp, mkdtemp, open as openFile, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { RecordKey, Sequence, StoreName } from '@meridian/core/ids';
-import { LIVES_SINCE, PROTOCOL_VERSION_MIN } from '@meridian/core/wire/protocol';
+import type { RecordKey, Sequence, StoreName } from '@meridian/core/base/ids';
+import { LIVES_SINCE, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { SALVAGE_NOTE, type Store, type StoredRow, StoreFailedError, salvageIn } from '../../../ports/store.ts';

@@ -1,4 +1,4 @@
-import { plural } from '../../output/figures.ts';
+import { plural } from '@meridian/client/reports/figures';
 import { withoutStart } from '../lines.ts';
 import { type ParsedRow, type ReadRow, rowOf } from '../row.ts';
 import { rowLifetime } from '../row-lifetime.ts';

@@ -1,10 +1,10 @@
-import { DELETE } from '@meridian/core/change';
-import type { Edit } from '@meridian/core/edits/edit';
-import { PAUSE_BYTES } from '@meridian/core/json/scanner';
-import { KeyMap } from '@meridian/core/key-map';
-import { MeridianError } from '@meridian/core/wire/errors';
-import { checkKey } from '../../../front/check-key.ts';
-import { inTurns } from '../../../front/turns.ts';
+import { MeridianError } from '@meridian/core/base/errors';
+import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
+import { KeyMap } from '@meridian/core/base/key-map';
+import type { Edit } from '@meridian/core/record/edits/edit';
+import { DELETE } from '@meridian/core/record/mutation';
+import { checkKey } from '../../../admission/check-key.ts';
+import { inTurns } from '../../../admission/time-slices.ts';
 import type { Mutation, PutValue, WithSession, WriteAnswer } from '../../../node/service/key-values.ts';
 import type { Outcome } from '../../../node/service/outcome.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';

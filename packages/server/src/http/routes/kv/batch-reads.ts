@@ -1,6 +1,6 @@
-import { STEP_LENGTH, type Steps } from '@meridian/core/steps';
-import { valueForm } from '@meridian/core/wire/media-types';
-import { WorkQueue } from '../../../front/turns.ts';
+import { STEP_LENGTH, type Steps } from '@meridian/core/base/coroutine';
+import { valueForm } from '@meridian/core/base/media-types';
+import { WorkQueue } from '../../../admission/time-slices.ts';
 import type { ReadAnswer, SeenValue } from '../../../node/service/key-values.ts';
 import { jsonStringLength } from '../../json/text.ts';
 

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { AnswerHead, Mutation, WithSession, WriteAnswer } from '../../../node/service/key-values.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { HttpContext } from '../../http-context.ts';

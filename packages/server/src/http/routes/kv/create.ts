@@ -1,7 +1,7 @@
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
-import { checkKey } from '../../../front/check-key.ts';
+import { checkKey } from '../../../admission/check-key.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { contextOf, namespaceOf, serviceOf, writeOptionsOf } from '../../request/call.ts';
 import { type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';

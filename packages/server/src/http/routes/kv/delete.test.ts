@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type Opened, openHttp } from '../../http.testing.ts';
 

@@ -1,4 +1,4 @@
-import { COLLECTION_MEDIA } from '@meridian/core/wire/media-types';
+import { COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { TWO_REGIONS } from '../../../node/simulated-node.testing.ts';
 import { makeFieldConflict } from '../../field-conflict.testing.ts';

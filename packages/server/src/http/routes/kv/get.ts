@@ -1,6 +1,6 @@
-import { namesTag, namesVersion, rawTag, tagsIn, versionTagOf } from '@meridian/core/wire/entity-tags';
-import { MeridianError } from '@meridian/core/wire/errors';
-import { JSON_MEDIA } from '@meridian/core/wire/media-types';
+import { namesTag, namesVersion, rawTag, tagsIn, versionTagOf } from '@meridian/core/base/entity-tags';
+import { MeridianError } from '@meridian/core/base/errors';
+import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import type { AnswerHead, ReadAnswer, SeenValue } from '../../../node/service/key-values.ts';

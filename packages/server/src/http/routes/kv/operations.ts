@@ -1,6 +1,6 @@
 // The operations that batches and transactions share.
 
-import type { Edit } from '@meridian/core/edits/edit';
+import type { Edit } from '@meridian/core/record/edits/edit';
 import { type TProperties, Type } from 'typebox';
 import { JsonWriter } from '../../json/writer.ts';
 import { editOf, type SentEdit } from '../../request/edit.ts';

@@ -1,6 +1,6 @@
-import type { Edit } from '@meridian/core/edits/edit';
-import { MeridianError } from '@meridian/core/wire/errors';
-import { JSON_MEDIA } from '@meridian/core/wire/media-types';
+import { MeridianError } from '@meridian/core/base/errors';
+import { JSON_MEDIA } from '@meridian/core/base/media-types';
+import type { Edit } from '@meridian/core/record/edits/edit';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../../http-context.ts';

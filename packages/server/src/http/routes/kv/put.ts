@@ -1,5 +1,5 @@
-import { MeridianError } from '@meridian/core/wire/errors';
-import { JSON_MEDIA } from '@meridian/core/wire/media-types';
+import { MeridianError } from '@meridian/core/base/errors';
+import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import type { PutValue } from '../../../node/service/key-values.ts';

@@ -1,13 +1,13 @@
-import { DELETE } from '@meridian/core/change';
+import { MeridianError } from '@meridian/core/base/errors';
 import {
   TRANSACTION_BYTES_MAX,
   TRANSACTION_KEYS_MAX,
   TRANSACTION_OPERATIONS_MAX,
-} from '@meridian/core/coordination/transactions/transaction';
-import { MeridianError } from '@meridian/core/wire/errors';
+} from '@meridian/core/consensus/transactions/transaction';
+import { DELETE } from '@meridian/core/record/mutation';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
-import { checkKey } from '../../../front/check-key.ts';
+import { checkKey } from '../../../admission/check-key.ts';
 import type { KeyOperation, OperationAnswer } from '../../../node/service/key-values.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { JsonWriter } from '../../json/writer.ts';

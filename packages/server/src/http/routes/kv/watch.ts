@@ -1,7 +1,7 @@
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type Static, Type } from 'typebox';
-import { checkKey } from '../../../front/check-key.ts';
+import { checkKey } from '../../../admission/check-key.ts';
 import type { WatchRequest } from '../../../node/service/watch.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { PROGRESS_MS } from '../../limits.ts';

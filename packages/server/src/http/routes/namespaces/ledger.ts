@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { checkKey } from '../../../front/check-key.ts';
+import { checkKey } from '../../../admission/check-key.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
 import { renderLedger, sendWritten, sessionHeader } from '../../response/envelope.ts';

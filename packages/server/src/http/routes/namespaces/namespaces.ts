@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/wire/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyRequest } from 'fastify';
 import { type Static, Type } from 'typebox';
 import type { NamespaceChange } from '../../../node/service/namespaces.ts';

@@ -1,5 +1,5 @@
-import type { DroppedNamespace as Dropped } from '@meridian/core/definitions/namespace-definition';
-import { KEEP_DELETED_SECONDS_DEFAULT, type Namespace } from '@meridian/core/placement/namespace';
+import type { DroppedNamespace as Dropped } from '@meridian/core/cluster/definitions/namespace-definition';
+import { KEEP_DELETED_SECONDS_DEFAULT, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import { Type } from 'typebox';
 import { TTL_SECONDS_MAX } from '../../limits.ts';
 import { timeText } from '../../response/envelope.ts';

@@ -1,0 +1,61 @@
+import type { Health, LayoutChange } from '../types.ts';
+import { bytesText, countText, namesText } from './figures.ts';
+
+/** What the cluster does in each phase, for people. */
+const PHASE_TEXTS: Readonly<Record<string, string>> = {
+  announced: 'connecting the new nodes',
+  copying: 'copying data to its new stores',
+  both: 'old and new stores answer together',
+  rewriting: 'confirming strong values at the new stores',
+  switched: 'the new stores take over',
+  cleaning: 'deleting what has moved',
+};
+
+/** Where the way back differs: the new stores are the former ones then. */
+const BACK_TEXTS: Readonly<Record<string, string>> = {
+  switched: 'the former stores take over',
+  cleaning: 'deleting what was copied',
+};
+
+type ChangeState = Pick<LayoutChange, 'phase' | 'isPaused' | 'isCancelled' | 'waitingFor'> &
+  Partial<Pick<LayoutChange, 'copied' | 'planned'>>;
+
+export function phaseText(change: ChangeState): string {
+  const { phase, isPaused, isCancelled } = change;
+  const text = (isCancelled ? BACK_TEXTS[phase] : undefined) ?? PHASE_TEXTS[phase] ?? phase;
+  const copied = phase === 'copying' ? copiedText(change) : '';
+  return `${isPaused ? 'paused while ' : ''}${isCancelled ? 'going back: ' : ''}${text}${copied}`;
+}
+
+/** ` (1,200 of about 50,000 keys, 1.2 MiB)`. Clients write meanwhile, so there may be more in the end. */
+function copiedText({ copied, planned }: ChangeState): string {
+  if (!copied || (copied.keys === 0 && !planned?.keys)) return '';
+  const total = planned ? ` of about ${countText(Math.max(planned.keys, copied.keys))}` : '';
+  return ` (${countText(copied.keys)}${total} keys, ${bytesText(copied.bytes)})`;
+}
+
+/** From 0 to 1. */
+export function copiedShare({ copied, planned }: ChangeState): number {
+  return copied && planned && planned.keys > 0 ? Math.min(1, copied.keys / planned.keys) : 0;
+}
+
+/** The stores that hold up the phase; those that are down first, because somebody must start them. Empty if there are none. */
+export function waitingText({ waitingFor }: ChangeState): string {
+  if (waitingFor.length === 0) return '';
+  const down = waitingFor.filter(({ reachable }) => !reachable).map(({ store }) => `${store} (down)`);
+  const up = waitingFor.filter(({ reachable }) => reachable).map(({ store }) => store);
+  return `waits for ${namesText([...down, ...up], NAMES_MAX)}`;
+}
+
+const NAMES_MAX = 4;
+
+/** `step 2 of 6: copying data to its new stores, waits for eu-1 (down)` */
+export function changeText(change: ChangeState & Pick<LayoutChange, 'step' | 'steps'>): string {
+  const waiting = waitingText(change);
+  return `step ${change.step} of ${change.steps}: ${phaseText(change)}${waiting && `, ${waiting}`}`;
+}
+
+/** The same from the health of a node. Empty if no change is under way, or the node is of a release that knows none. */
+export function healthChangeText({ layout }: Partial<Health>): string {
+  return layout?.phase === undefined || layout.phase === 'stable' ? '' : changeText(layout);
+}

@@ -1,0 +1,300 @@
+import { unitAt } from './key-map.ts';
+
+/** Thrown when bytes cannot be decoded. Its message has none of the bytes, because they may be secret. */
+export class MalformedBytes extends Error {
+  override readonly name = 'MalformedBytes';
+}
+
+export function sameBytes(left: Uint8Array, right: Uint8Array): boolean {
+  if (left.length !== right.length) return false;
+  return firstDifference(left, right) === left.length;
+}
+
+/** Orders byte strings by length, and those of one length by their first byte that differs. */
+export function compareBytes(left: Uint8Array, right: Uint8Array): number {
+  if (left.length !== right.length) return left.length - right.length;
+  const at = firstDifference(left, right);
+  return (left[at] ?? 0) - (right[at] ?? 0);
+}
+
+/** From this length on, comparing four bytes at a time pays for the views that it needs. */
+const COMPARED_BY_WORDS_FROM = 256;
+
+/** The offset of the first byte that differs in two byte strings of one length, or that length if they are equal. */
+function firstDifference(left: Uint8Array, right: Uint8Array): number {
+  const { length } = left;
+  let at = 0;
+  if (length >= COMPARED_BY_WORDS_FROM) {
+    const one = new DataView(left.buffer, left.byteOffset, length);
+    const other = new DataView(right.buffer, right.byteOffset, length);
+    while (at + 4 <= length && one.getInt32(at, true) === other.getInt32(at, true)) at += 4;
+  }
+  while (at < length && left[at] === right[at]) at++;
+  return at;
+}
+
+const VARINT_BYTES_MAX = 8;
+/** The longest text that `shortText` can write, because its length is stored in one byte. */
+const SHORT_TEXT_LENGTH_MAX = 255;
+
+/** The smallest size to which a buffer grows. Small encodings share a buffer, because allocating one takes longer than filling it. */
+const SHARED_BYTES = 16 * 1024;
+const SMALL_BYTES_MAX = 1024;
+/** The largest buffer that a writer keeps for reuse. Larger ones are released, because a writer lives as long as the process. */
+const WRITER_BYTES_KEPT = 64 * 1024;
+
+/**
+ * Encodes values into a buffer that grows as needed. `take` returns what was written and starts the next encoding, so one writer
+ * can be reused. Anything that `ByteReader` could not read is refused with a `RangeError`, so that no unreadable bytes reach a
+ * disk.
+ */
+export class ByteWriter {
+  #bytes: Uint8Array;
+  /** The buffer of `#bytes`, which is kept because asking a view for its buffer is slow. */
+  #buffer: ArrayBufferLike | undefined;
+  /** The offset at which the current encoding begins. The bytes before it were handed out by `take`, and must never change. */
+  #start = 0;
+  #end = 0;
+
+  constructor(expectedBytes = 1024) {
+    this.#bytes = new Uint8Array(expectedBytes);
+  }
+
+  /** Drops what was written since the last `take`, and throws. @throws RangeError */
+  refuse(reason: string): never {
+    this.#end = this.#start;
+    throw new RangeError(reason);
+  }
+
+  /** Moves this encoding to a new buffer, with room for `more` bytes after it. */
+  #grow(more: number): void {
+    const written = this.view();
+    // Discard the current encoding first, so that none of it is left if the allocation below fails for lack of memory.
+    this.#end = this.#start;
+    this.#bytes = new Uint8Array(Math.max(SHARED_BYTES, 2 * written.length + more));
+    this.#buffer = undefined;
+    this.#bytes.set(written);
+    this.#start = 0;
+    this.#end = written.length;
+  }
+
+  uint8(value: number): void {
+    if (this.#end === this.#bytes.length) this.#grow(1);
+    this.#bytes[this.#end++] = value;
+  }
+
+  /** Writes a whole number from 0 to 2^53 - 1 with seven bits in each byte, the lowest first. @throws RangeError for others */
+  varint(value: number): void {
+    if (!Number.isSafeInteger(value) || value < 0) this.refuse('a number is not whole or out of range');
+    if (this.#end + VARINT_BYTES_MAX > this.#bytes.length) this.#grow(VARINT_BYTES_MAX);
+    while (value >= 0x80) {
+      // `&` takes the lowest 32 bits of any safe integer. `%` would be a slow division of floating-point numbers.
+      this.#bytes[this.#end++] = (value & 0x7f) | 0x80;
+      value = Math.floor(value / 0x80);
+    }
+    this.#bytes[this.#end++] = value;
+  }
+
+  /** Writes up to 255 characters of printable ASCII. @throws RangeError for other text */
+  shortText(text: string): void {
+    const { length } = text;
+    if (length > SHORT_TEXT_LENGTH_MAX) this.refuse('a text is too long');
+    this.uint8(length);
+    if (this.#end + length > this.#bytes.length) this.#grow(length);
+    const bytes = this.#bytes;
+    const from = this.#end;
+    for (let at = 0; at < length; at++) {
+      const code = unitAt(text, at);
+      if (!isPrintable(code)) this.refuse('a text has characters other than printable ASCII');
+      bytes[from + at] = code;
+    }
+    this.#end = from + length;
+  }
+
+  blob(bytes: Uint8Array): void {
+    this.varint(bytes.length);
+    this.raw(bytes);
+  }
+
+  /** Writes bytes without their length. */
+  raw(bytes: Uint8Array): void {
+    // Leave room for the fields after a large value, so that writing them does not make the buffer grow again.
+    if (this.#end + bytes.length > this.#bytes.length) this.#grow(bytes.length + SMALL_BYTES_MAX);
+    this.#bytes.set(bytes, this.#end);
+    this.#end += bytes.length;
+  }
+
+  /** Returns what was written as a view, not a copy. Use it only if the writer is not used again. */
+  view(): Uint8Array {
+    return this.#bytes.subarray(this.#start, this.#end);
+  }
+
+  take(): Uint8Array {
+    const bytes = this.#bytes;
+    const start = this.#start;
+    const end = this.#end;
+    const isKept = bytes.length <= WRITER_BYTES_KEPT;
+    if (isKept && end - start <= SMALL_BYTES_MAX) {
+      this.#start = end;
+      this.#buffer ??= bytes.buffer;
+      return new Uint8Array(this.#buffer, start, end - start);
+    }
+    this.#end = start;
+    if (!isKept) {
+      this.#bytes = new Uint8Array(SMALL_BYTES_MAX);
+      this.#buffer = undefined;
+      this.#start = 0;
+      this.#end = 0;
+    }
+    return bytes.slice(start, end);
+  }
+}
+
+/** Reads what `ByteWriter` has written. Throws `MalformedBytes` for anything else. */
+export class ByteReader {
+  readonly #bytes: Uint8Array;
+  #at = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  get isAtEnd(): boolean {
+    return this.#at === this.#bytes.length;
+  }
+
+  uint8(): number {
+    const value = this.#bytes[this.#at++];
+    if (value === undefined) throw new MalformedBytes('the bytes end too early');
+    return value;
+  }
+
+  varint(): number {
+    let value = this.uint8();
+    if (value < 0x80) return value;
+    value &= 0x7f;
+    let factor = 0x80;
+    for (let count = 1; count < VARINT_BYTES_MAX; count++) {
+      const byte = this.uint8();
+      value += (byte & 0x7f) * factor;
+      if (byte < 0x80) {
+        if (byte === 0 || value > Number.MAX_SAFE_INTEGER) break;
+        return value;
+      }
+      factor *= 0x80;
+    }
+    throw new MalformedBytes('a number is out of range or not in its shortest form');
+  }
+
+  /**
+   * Reads the number of items that follow. Each takes at least one byte, so a count above the number of bytes left is
+   * refused.
+   */
+  count(): number {
+    const count = this.varint();
+    if (count > this.#bytes.length - this.#at)
+      throw new MalformedBytes('a count is higher than the number of bytes left');
+    return count;
+  }
+
+  shortText(): string {
+    const length = this.uint8();
+    const end = this.#at + length;
+    if (end > this.#bytes.length) throw new MalformedBytes('the bytes end too early');
+    const text = internText(this.#bytes, this.#at, length);
+    this.#at = end;
+    return text;
+  }
+
+  /** Checks and skips a text without building a string. Returns its length. */
+  skipText(): number {
+    const length = this.uint8();
+    const end = this.#at + length;
+    if (end > this.#bytes.length) throw new MalformedBytes('the bytes end too early');
+    const bytes = this.#bytes;
+    for (let at = this.#at; at < end; at++) {
+      if (!isPrintable(bytes[at] as number))
+        throw new MalformedBytes('a text has characters other than printable ASCII');
+    }
+    this.#at = end;
+    return length;
+  }
+
+  /** Whether the texts at these two offsets are the same. Both must have been read or skipped before. */
+  isSameText(at: number, other: number): boolean {
+    const end = at + 1 + (this.#bytes[at] as number);
+    while (at < end && this.#bytes[at] === this.#bytes[other]) {
+      at++;
+      other++;
+    }
+    return at === end;
+  }
+
+  /** Skips a text without any check. If it is cut off, the next call throws. */
+  passText(): void {
+    this.#at += 1 + (this.#bytes[this.#at] ?? 0);
+  }
+
+  /** Skips a blob. */
+  skipBlob(): void {
+    const length = this.count();
+    this.#at += length;
+  }
+
+  /** The current offset, for `bytesSince` and `rewind`. */
+  get at(): number {
+    return this.#at;
+  }
+
+  /** The bytes that were read since offset `at`, as a view, not a copy. */
+  bytesSince(at: number): Uint8Array {
+    return this.#bytes.subarray(at, this.#at);
+  }
+
+  /** Continues to read from offset `at`. */
+  rewind(at: number): void {
+    this.#at = at;
+  }
+
+  /** Reads a blob as a view, not a copy. */
+  blob(): Uint8Array {
+    const length = this.count();
+    this.#at += length;
+    return this.#bytes.subarray(this.#at - length, this.#at);
+  }
+}
+
+function isPrintable(code: number): boolean {
+  return code >= 0x20 && code <= 0x7e;
+}
+
+/**
+ * A cache of strings that were read before, so that equal bytes return the same string without building it again. It pays because every
+ * record has store ids and content types, and there are few different ones. A new string evicts the one with the same hash slot.
+ */
+const INTERNED = new Array<{ readonly bytes: Uint8Array; readonly text: string } | undefined>(512);
+
+/** How many bytes of a text are hashed to find its slot. They are the last ones, because similar ids begin alike. */
+const HASHED_BYTES = 8;
+
+function internText(bytes: Uint8Array, from: number, length: number): string {
+  let hash = length;
+  for (let at = Math.max(0, length - HASHED_BYTES); at < length; at++)
+    hash = (Math.imul(hash, 31) + (bytes[from + at] as number)) | 0;
+  const slot = hash & 511;
+  const known = INTERNED[slot];
+  if (known && known.bytes.length === length) {
+    let at = 0;
+    while (at < length && known.bytes[at] === bytes[from + at]) at++;
+    if (at === length) return known.text;
+  }
+  for (let at = 0; at < length; at++) {
+    if (!isPrintable(bytes[from + at] as number))
+      throw new MalformedBytes('a text has characters other than printable ASCII');
+  }
+  const own = bytes.slice(from, from + length);
+  // One call is faster than adding characters one by one, which makes a chain of strings that must be joined later.
+  const text = String.fromCharCode.apply(null, own as unknown as number[]);
+  INTERNED[slot] = { bytes: own, text };
+  return text;
+}

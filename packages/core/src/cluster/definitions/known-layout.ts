@@ -1,0 +1,80 @@
+import type { StoreId, StoreName } from '../../base/ids.ts';
+import { type LayoutDefinition, type RetiredStore, type RunningLayout, retirementOf } from './layout-definition.ts';
+
+/**
+ * The cluster's layout as this node knows it, in two versions: the latest that it has heard of, and the latest on its own disk.
+ *
+ * The two may disagree about whether a store is retired (declared lost). A restart takes the node back to the version on disk, so the more
+ * cautious answer is given:
+ * - Tombstone removal waits for a store until both versions say that it is retired.
+ * - A store that came back is treated as retired until both versions say that it is back.
+ */
+export class KnownLayout {
+  #latest: LayoutDefinition | undefined;
+  #saved: LayoutDefinition | undefined;
+
+  get latest(): LayoutDefinition | undefined {
+    return this.#latest;
+  }
+
+  /** How many rows of this node's store hold the layout: 1 once it is saved, otherwise 0. Counts of users' keys subtract this number. */
+  get rows(): number {
+    return this.#saved ? 1 : 0;
+  }
+
+  /**
+   * The number of the current phase, counted over all online changes of the layout. It is 0 until the first such change, while the node
+   * still takes its layout from its cluster file.
+   */
+  get epoch(): number {
+    return this.#latest?.running?.epoch ?? 0;
+  }
+
+  /** Whether one layout is replacing another. */
+  get isChanging(): boolean {
+    return (this.#latest?.running?.phase ?? 'stable') !== 'stable';
+  }
+
+  /** The layout and phase of the latest online change, as saved on this node's disk. `undefined` if no such change was saved. */
+  get savedRunning(): RunningLayout | undefined {
+    return this.#saved?.running;
+  }
+
+  learn(definition: LayoutDefinition | undefined): void {
+    if (definition && definition.version > (this.#latest?.version ?? 0)) this.#latest = definition;
+  }
+
+  /** Notes that this definition is now on this node's disk. */
+  saved(definition: LayoutDefinition | undefined): void {
+    this.learn(definition);
+    if (definition && definition.version > (this.#saved?.version ?? 0)) this.#saved = definition;
+  }
+
+  /** Whether any store was ever retired. */
+  get hasRetired(): boolean {
+    return (this.#latest?.retired.length ?? 0) > 0 || (this.#saved?.retired.length ?? 0) > 0;
+  }
+
+  /**
+   * Whether the store with this id is retired (declared lost), so that the other stores must treat it as down. A retired store may have
+   * missed deletes whose tombstones the others have since removed. If it took part again, it would serve deleted data. After merging the
+   * others' changes, it would also wrongly report that it has seen those deletes.
+   */
+  isRetired(id: StoreId): boolean {
+    return retirementOf(this.#latest, id) !== undefined || retirementOf(this.#saved, id) !== undefined;
+  }
+
+  /** Whether the store is retired and has not come back, so that tombstones are removed without waiting for it to see them. */
+  isWithout(store: StoreName): boolean {
+    return isAway(this.#latest, store) && isAway(this.#saved, store);
+  }
+
+  /** The retired stores that have not come back. */
+  away(): readonly RetiredStore[] {
+    return this.#latest?.retired.filter(({ returnedAs }) => returnedAs === undefined) ?? [];
+  }
+}
+
+function isAway(definition: LayoutDefinition | undefined, store: StoreName): boolean {
+  return definition?.retired.some((entry) => entry.store === store && entry.returnedAs === undefined) ?? false;
+}

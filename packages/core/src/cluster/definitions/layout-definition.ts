@@ -1,0 +1,226 @@
+import { type NamespaceId, type StoreId, type StoreName, storeNameOf } from '../../base/ids.ts';
+import {
+  isSamePlacement,
+  type Layout,
+  type LayoutRegion,
+  layoutFingerprint,
+  type PlacedRegion,
+  type Placement,
+} from '../placement/layout.ts';
+import { type LayoutPhase, phaseAfter, phaseAfterCancel } from '../placement/layout-phases.ts';
+import type { Placed } from '../placement/namespace.ts';
+import type { Size } from '../placement/plan/placement-groups.ts';
+
+/**
+ * The key of the `LayoutDefinition` in the catalog (the internal namespace for metadata). No namespace's name begins with "_", so the key
+ * cannot collide with that of a namespace's definition.
+ */
+export const LAYOUT_NAME = '_layout';
+
+/**
+ * The layout (regions and stores) that the nodes agreed on, and the stores that were retired (declared lost). Both are stored under one key
+ * of the catalog, so that a node that was cut off learns all changes with one read.
+ */
+export interface LayoutDefinition {
+  /** The version of this definition. It rises with each change, and is never below the version in the cluster file. */
+  readonly version: number;
+  /** Always `stable`. The phase of a change that is under way is in `running`. */
+  readonly phase: 'stable';
+  readonly regions: readonly PlacedRegion[];
+  /** The stores that were ever retired, with one entry for each store name. */
+  readonly retired: readonly RetiredStore[];
+  /**
+   * Missing until the layout is first changed online. From then on, nodes take the layout from this field, not from their cluster files.
+   */
+  readonly running?: RunningLayout | undefined;
+}
+
+/** The layout of a running cluster. During a change there are two: data moves from `before` to `after`, phase by phase. */
+export interface RunningLayout {
+  /** The number of the current phase. It rises by one with each phase, and is not reset when a new change of the layout begins. */
+  readonly epoch: number;
+  readonly phase: LayoutPhase;
+  /** The regions of the old layout, including their nodes and addresses. `after` has those of the new one. */
+  readonly before: readonly LayoutRegion[];
+  readonly after: readonly LayoutRegion[];
+  /**
+   * The namespaces that were given another placement after their creation, each with its old and its new placement. These override the
+   * placement in the namespace's own definition. They are kept in the layout so that one atomic write changes both a placement and the
+   * phase. The field is missing until the first such change.
+   */
+  readonly placements?: { readonly before: Placements; readonly after: Placements } | undefined;
+  /** The `epoch` (phase number) in which the latest change of the layout began. It also serves as the id of that change. */
+  readonly since: number;
+  /** How many keys and bytes the change is planned to move. Missing if there was no plan, and after the change was cancelled. */
+  readonly planned?: Size | undefined;
+  /** Whether the change is paused: the next phase does not begin until an operator resumes it. */
+  readonly isPaused?: boolean;
+  /** Whether the change was cancelled and is being rolled back. The layouts are then swapped: `after` is the original one. */
+  readonly isCancelled?: boolean;
+  /** Why the change was cancelled, if the cluster did that by itself. */
+  readonly reason?: string | undefined;
+}
+
+export type Placements = Readonly<Record<NamespaceId, Placement>>;
+
+/** A store that was lost for good. The others remove deleted data without waiting for it. */
+export interface RetiredStore {
+  readonly store: StoreName;
+  /** The version of the layout in which the store was retired. */
+  readonly since: number;
+  /** The store ids that the retired store is known to have had. If it comes back, it must use an id that is not in this list. */
+  readonly ids: readonly StoreId[];
+  /** When the store was retired, by the cluster's clock. */
+  readonly retiredAtMs: number;
+  /** The id with which the store came back, if it did. */
+  readonly returnedAs?: StoreId;
+}
+
+/**
+ * Builds the `LayoutDefinition` for the layout of a cluster file. The result has a higher version than the previous definition, `before`,
+ * and keeps that definition's list of retired stores.
+ */
+export function definitionOf({ version, regions }: Layout, before: LayoutDefinition | undefined): LayoutDefinition {
+  return {
+    version: Math.max(version, (before?.version ?? 0) + 1),
+    phase: 'stable',
+    regions: placedOf(regions),
+    retired: before?.retired ?? [],
+  };
+}
+
+/** Whether a layout and a definition place every key on the same stores. */
+export function isSameLayout(one: Pick<Layout, 'regions'>, { regions }: LayoutDefinition): boolean {
+  return layoutFingerprint(one) === layoutFingerprint({ regions });
+}
+
+export function withRetired(
+  definition: LayoutDefinition,
+  store: StoreName,
+  ids: Iterable<StoreId>,
+  retiredAtMs: number,
+): LayoutDefinition {
+  const version = definition.version + 1;
+  const before = definition.retired.find((entry) => entry.store === store);
+  const entry = { store, since: version, ids: [...new Set([...idsOf(before), ...ids])], retiredAtMs };
+  return { ...definition, version, retired: [...definition.retired.filter((other) => other !== before), entry] };
+}
+
+/** Records that a retired store has come back under `id`. Returns `undefined` if that is recorded already, or it was not retired. */
+export function withReturned(definition: LayoutDefinition, id: StoreId): LayoutDefinition | undefined {
+  const entry = definition.retired.find(({ store }) => store === storeNameOf(id));
+  if (!entry || entry.returnedAs === id) return undefined;
+  const returned = { ...entry, ids: idsOf(entry), returnedAs: id };
+  const retired = definition.retired.map((other) => (other === entry ? returned : other));
+  return { ...definition, version: definition.version + 1, retired };
+}
+
+function idsOf(entry: RetiredStore | undefined): readonly StoreId[] {
+  return [...(entry?.ids ?? []), ...(entry?.returnedAs === undefined ? [] : [entry.returnedAs])];
+}
+
+/**
+ * Checks whether `id` is barred from the cluster because its store was retired (declared lost). Returns that store's entry, or `undefined`
+ * if the id may be used.
+ *
+ * While the store is away, every id with its name is barred, because it may have taken an id that no other node has seen. Once it is back,
+ * only its recorded earlier ids are barred.
+ */
+export function retirementOf(definition: LayoutDefinition | undefined, id: StoreId): RetiredStore | undefined {
+  if (!definition || definition.retired.length === 0) return undefined;
+  const name = storeNameOf(id);
+  const entry = definition.retired.find(({ store }) => store === name);
+  return entry && (entry.returnedAs === undefined || entry.ids.includes(id)) ? entry : undefined;
+}
+
+interface ChangeDetails {
+  /** The new placements of the namespaces that this change moves. */
+  readonly moved?: Placements;
+  /** Whether the data of a namespace was removed, so that its placement can be forgotten. */
+  readonly isRemoved?: (id: NamespaceId) => boolean;
+  /** How many keys and bytes the change is planned to move. */
+  readonly planned?: Size | undefined;
+}
+
+/** Begins a change from the layout `before` to `after`: returns the definition for its first phase, `announced`. */
+export function withChange(
+  definition: LayoutDefinition,
+  before: readonly LayoutRegion[],
+  after: readonly LayoutRegion[],
+  { moved = {}, isRemoved = () => false, planned }: ChangeDetails = {},
+): LayoutDefinition {
+  const { running } = definition;
+  const epoch = (running?.epoch ?? 0) + 1;
+  const known = Object.entries(running?.placements?.after ?? {}) as [NamespaceId, Placement][];
+  const present: Placements = Object.fromEntries(known.filter(([id]) => !isRemoved(id)));
+  const placements = { before: present, after: { ...present, ...moved } };
+  const hasPlacements = Object.keys(placements.after).length > 0;
+  return {
+    ...definition,
+    version: definition.version + 1,
+    running: {
+      epoch,
+      phase: 'announced',
+      before,
+      after,
+      since: epoch,
+      ...(hasPlacements ? { placements } : {}),
+      ...(planned ? { planned } : {}),
+    },
+  };
+}
+
+/**
+ * The placement of a namespace in the running layout, and its old placement too while it is being moved. `defined` is the
+ * placement in the namespace's definition, which applies unless the layout overrides it.
+ */
+export function placedIn({ placements, phase }: RunningLayout, id: NamespaceId, defined: Placement): Placed {
+  const placement = placements?.after[id] ?? defined;
+  const movingFrom = placements?.before[id] ?? defined;
+  return phase === 'stable' || isSamePlacement(movingFrom, placement) ? { placement } : { placement, movingFrom };
+}
+
+/**
+ * Returns the definition with `regions` as its only layout, and no change under way. Namespaces that were moved to another placement keep
+ * their new placement.
+ */
+export function withOnly(definition: LayoutDefinition, regions: readonly LayoutRegion[]): LayoutDefinition {
+  const { epoch = 1, since = 1, placements } = definition.running ?? {};
+  const kept = placements && { before: placements.after, after: placements.after };
+  return {
+    ...definition,
+    regions: placedOf(regions),
+    running: { epoch, phase: 'stable', before: regions, after: regions, placements: kept, since },
+  };
+}
+
+/** Advances a change to its next phase. Returns `undefined` if no change is under way, or if it is no longer at `epoch`. */
+export function withNextPhase(definition: LayoutDefinition, epoch: number): LayoutDefinition | undefined {
+  const { running } = definition;
+  if (running?.epoch !== epoch || running.phase === 'stable') return undefined;
+  const phase = phaseAfter(running.phase);
+  const regions = phase === 'stable' ? placedOf(running.after) : definition.regions;
+  return { ...definition, version: definition.version + 1, regions, running: { ...running, epoch: epoch + 1, phase } };
+}
+
+/** Pauses or resumes a change. Returns `undefined` if no change is under way, or if it is already in the requested state. */
+export function withPause(definition: LayoutDefinition, isPaused: boolean): LayoutDefinition | undefined {
+  const { running } = definition;
+  if (!running || running.phase === 'stable' || (running.isPaused ?? false) === isPaused) return undefined;
+  return { ...definition, version: definition.version + 1, running: { ...running, isPaused } };
+}
+
+/** Cancels a change by swapping its two layouts. Returns `undefined` if it is too late for that, or the change is already cancelled. */
+export function withCancel(definition: LayoutDefinition, reason?: string): LayoutDefinition | undefined {
+  const { running } = definition;
+  const phase = running && !running.isCancelled ? phaseAfterCancel(running.phase) : undefined;
+  if (!running || !phase) return undefined;
+  const { epoch, before, after, since } = running;
+  const placements = running.placements && { before: running.placements.after, after: running.placements.before };
+  const back = { epoch: epoch + 1, phase, before: after, after: before, placements, since, isCancelled: true, reason };
+  return { ...definition, version: definition.version + 1, running: back };
+}
+
+function placedOf(regions: readonly PlacedRegion[]): readonly PlacedRegion[] {
+  return regions.map(({ name, stores, formerStores = [] }) => ({ name, stores, formerStores }));
+}

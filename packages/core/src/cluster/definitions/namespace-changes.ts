@@ -1,0 +1,140 @@
+import type { NamespaceId } from '../../base/ids.ts';
+import type { LocalReads } from '../placement/namespace.ts';
+import {
+  DEFAULT_DEFINITION,
+  type Definition,
+  type DroppedNamespace,
+  type KeptDrop,
+  lastGenerationOf,
+  namespaceIdFor,
+  settingsOf,
+} from './namespace-definition.ts';
+
+/**
+ * Computes how a namespace's definition changes when the namespace is dropped, is restored, or reaches the end of its retention.
+ *
+ * A restore must find either all of a dropped namespace's data, or no namespace to restore. So no store deletes that data by its own clock.
+ * Stores keep and replicate it for as long as the definition lists it, and consensus orders all changes of the definition.
+ */
+
+/** The most dropped namespaces of one name that are kept for restoring. Older ones are removed, so that a definition stays small. */
+const KEPT_MAX = 50;
+/** No key changes this often in a millisecond. Times in this unit are exact as numbers until the year 2255. */
+const VERSIONS_PER_MS = 1_000;
+/** If the clock is behind a known base, the next one is this far above it: a day at ten thousand changes a second. */
+const BASE_STEP = 1_000_000_000;
+
+/** What a backup says of the namespace that it has. */
+export interface Former {
+  /** The highest generation that its name had. */
+  readonly generation: number;
+  readonly versionBase?: number | undefined;
+  /** Its id comes last, after those of the namespaces that it was restored from. */
+  readonly ids?: readonly NamespaceId[] | undefined;
+}
+
+/** A number above every version that was given out before this time. */
+export function versionByClock(nowMs: number): number {
+  return Math.floor(nowMs) * VERSIONS_PER_MS;
+}
+
+/**
+ * A number above all versions that keys under this name have had, for holders of locks pass versions on as fencing tokens. It comes from
+ * the time, because the cluster that knew the newest versions may be gone.
+ */
+function nextVersionBase(others: readonly Pick<Former, 'versionBase'>[], nowMs: number): number {
+  const highest = Math.max(...others.map(({ versionBase = 0 }) => versionBase));
+  const byClock = versionByClock(nowMs);
+  return byClock > highest ? byClock : highest + BASE_STEP;
+}
+
+/** The definition after its namespace is dropped. The data can be restored for `keepMs`; with 0 it is removed at once. */
+export function dropped(definition: Definition, nowMs: number, keepMs: number): Definition {
+  if (keepMs <= 0) return { ...definition, isDropped: true };
+  const { generation } = definition;
+  const drop: KeptDrop = { generation, ...settingsOf(definition), droppedAtMs: nowMs, keptUntilMs: nowMs + keepMs };
+  return { ...definition, isDropped: true, kept: [...(definition.kept ?? []), drop].slice(-KEPT_MAX) };
+}
+
+/**
+ * Prepares a restore from a backup, by adding a hidden namespace of this name for the restore to fill. It is listed in `kept`, as dropped
+ * namespaces are, so stores hold its data but no client sees it.
+ *
+ * It gets a higher generation and higher versions than the namespace in the backup, so that no ETag of that one satisfies an `If-Match`.
+ */
+export function withFilling(
+  definition: Definition | undefined,
+  settings: {
+    readonly [Name in keyof Omit<Definition, 'quotaBytes' | 'localReads'>]?: Definition[Name] | undefined;
+  } & {
+    /** `null` means no quota, and `undefined` keeps the quota of the existing definition. */
+    readonly quotaBytes?: number | null | undefined;
+    readonly localReads?: LocalReads | 'none' | undefined;
+  },
+  inBackup: Former,
+  nowMs: number,
+  keepMs: number,
+): Definition {
+  const former = definition ?? { ...DEFAULT_DEFINITION, generation: 0, isDropped: true };
+  const {
+    mode = former.mode,
+    conflict = former.conflict,
+    placement = former.placement,
+    defaultTtlSeconds = former.defaultTtlSeconds,
+    ledgerKeepSeconds = former.ledgerKeepSeconds,
+    quotaBytes = former.quotaBytes,
+    localReads = former.localReads,
+    keepDeletedSeconds = former.keepDeletedSeconds,
+  } = settings;
+  const generation = Math.max(lastGenerationOf(former), inBackup.generation) + 1;
+  const filling: KeptDrop = {
+    generation,
+    mode,
+    conflict,
+    placement,
+    defaultTtlSeconds,
+    ledgerKeepSeconds,
+    quotaBytes: quotaBytes ?? undefined,
+    keepDeletedSeconds,
+    droppedAtMs: nowMs,
+    keptUntilMs: nowMs + keepMs,
+    isFilling: true,
+    localReads: localReads === 'none' || mode !== 'strong' ? undefined : localReads,
+    versionBase: nextVersionBase([inBackup, former, ...(former.kept ?? [])], nowMs),
+    formerIds: mode === 'strong' ? inBackup.ids : undefined,
+  };
+  return { ...former, kept: [...(former.kept ?? []), filling], lastGeneration: generation };
+}
+
+/** The definition after a dropped namespace becomes the live one again. `drop` must be an element of `definition.kept`. */
+export function restored(definition: Definition, drop: KeptDrop, nowMs: number): Definition {
+  const { droppedAtMs: _, keptUntilMs: __, isFilling: ___, ...live } = drop;
+  const kept = definition.kept?.filter((other) => other !== drop) ?? [];
+  // If another namespace has had the name meanwhile, it has given out versions too.
+  const versionBase =
+    drop.generation === definition.generation
+      ? drop.versionBase
+      : Math.max(drop.versionBase ?? 0, nextVersionBase([definition, ...kept], nowMs));
+  return { ...live, versionBase, isDropped: false, kept, lastGeneration: lastGenerationOf(definition) };
+}
+
+/** The definition of a new namespace with the name of a dropped one. */
+export function recreated(former: Definition): Definition {
+  return { ...DEFAULT_DEFINITION, generation: lastGenerationOf(former) + 1, kept: former.kept ?? [] };
+}
+
+/** Removes the dropped namespaces whose retention has ended from a definition. Returns `undefined` if there are none. */
+export function withoutExpired(definition: Definition, nowMs: number): Definition | undefined {
+  const kept = definition.kept?.filter(({ keptUntilMs }) => keptUntilMs > nowMs) ?? [];
+  return kept.length === (definition.kept?.length ?? 0) ? undefined : { ...definition, kept };
+}
+
+export function droppedIn(name: string, { kept = [] }: Definition): readonly DroppedNamespace[] {
+  return kept.map(({ generation, droppedAtMs, keptUntilMs, isFilling }) => ({
+    id: namespaceIdFor(name, generation),
+    name,
+    droppedAtMs,
+    keptUntilMs,
+    ...(isFilling ? { isFilling } : {}),
+  }));
+}

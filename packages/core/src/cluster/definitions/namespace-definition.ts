@@ -1,0 +1,107 @@
+import { type NamespaceId, namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '../../base/ids.ts';
+import { LEDGER_KEEP_SECONDS_DEFAULT, type Namespace } from '../placement/namespace.ts';
+
+/**
+ * The catalog: an internal namespace that every store holds. Its registers have the definitions of all namespaces, the tokens and
+ * roles, and the layout. Names of user namespaces do not begin with "_".
+ */
+export const CATALOG_NAMESPACE = '_catalog.1' as NamespaceId;
+
+type Settings = Omit<Namespace, 'id' | 'name'>;
+
+/**
+ * The catalog's entry for one namespace name. Each namespace that is created under the name gets a higher `generation` number, and the
+ * entry stays after a drop so that no number is reused. Nodes of earlier releases do not know the fields `kept` and `lastGeneration`, and
+ * remove a dropped namespace at once.
+ */
+export interface Definition extends Settings {
+  readonly generation: number;
+  readonly isDropped: boolean;
+  /** The hidden namespaces of this name, oldest first: dropped ones that can be restored, and those that a restore is filling. */
+  readonly kept?: readonly KeptDrop[];
+  /**
+   * The highest generation number ever given to a namespace of this name. It is above `generation` if, for example, an earlier namespace of
+   * the name was restored.
+   */
+  readonly lastGeneration?: number;
+}
+
+export interface KeptDrop extends Settings {
+  readonly generation: number;
+  /** When the namespace was dropped. Like `keptUntilMs`, it is by the cluster's clock. */
+  readonly droppedAtMs: number;
+  readonly keptUntilMs: number;
+  /** Set if this namespace is hidden because a restore is still filling it from a backup. Otherwise it is a dropped one. */
+  readonly isFilling?: boolean;
+}
+
+export const DEFAULT_DEFINITION: Definition = {
+  generation: 1,
+  isDropped: false,
+  mode: 'eventual',
+  conflict: 'siblings',
+  placement: 'all',
+  defaultTtlSeconds: null,
+  ledgerKeepSeconds: LEDGER_KEEP_SECONDS_DEFAULT,
+};
+
+export function isInCatalog(key: RecordKey): boolean {
+  return namespaceIdOf(key) === CATALOG_NAMESPACE;
+}
+
+/** Whether the key holds a namespace's definition. The catalog's other keys, for access rights and the layout, begin with "_". */
+export function isNamespaceKey(key: RecordKey): boolean {
+  return isInCatalog(key) && !plainKeyOf(key).startsWith('_');
+}
+
+export function definitionKey(name: string): RecordKey {
+  return recordKey(CATALOG_NAMESPACE, name);
+}
+
+export function namespaceIdFor(name: string, generation: number): NamespaceId {
+  return `${name}.${generation.toString(36)}` as NamespaceId;
+}
+
+/** Extracts the namespace's name from an id made by `namespaceIdFor`. */
+export function namespaceNameOf(id: NamespaceId): string {
+  return id.slice(0, id.lastIndexOf('.'));
+}
+
+/** Builds the `Namespace` object from the stored settings of a live namespace, or of a dropped one that can still be restored. */
+export function namespaceOf(name: string, definition: Definition | KeptDrop): Namespace {
+  return { id: namespaceIdFor(name, definition.generation), name, ...settingsOf(definition) };
+}
+
+/** Takes the settings of a namespace from an object that has other fields too. */
+export function settingsOf(of: Settings): Settings {
+  const { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds } = of;
+  const { quotaBytes, localReads, keepDeletedSeconds, versionBase, formerIds } = of;
+  return {
+    mode,
+    conflict,
+    placement,
+    defaultTtlSeconds,
+    ledgerKeepSeconds,
+    quotaBytes,
+    localReads,
+    keepDeletedSeconds,
+    versionBase,
+    formerIds,
+  };
+}
+
+export function lastGenerationOf({ generation, lastGeneration = 0 }: Definition): number {
+  return Math.max(generation, lastGeneration);
+}
+
+/** A dropped namespace that can be restored. */
+export interface DroppedNamespace {
+  /** The id tells this namespace from others that have had the same name. */
+  readonly id: NamespaceId;
+  readonly name: string;
+  readonly droppedAtMs: number;
+  /** The time, by the cluster's clock, after which the namespace's data is removed. */
+  readonly keptUntilMs: number;
+  /** Set if this namespace is hidden because a restore is still filling it from a backup. Otherwise it is a dropped one. */
+  readonly isFilling?: boolean;
+}

@@ -1,0 +1,43 @@
+import { compareKeys, type RegionName, type StoreName } from '../../base/ids.ts';
+
+/** A store that holds a copy of a key. */
+export interface Replica {
+  readonly store: StoreName;
+  readonly region: RegionName;
+}
+
+/**
+ * Sorts the replicas of a key by their distance from a node: its own store, its own region, then other regions by
+ * round-trip time. Ties are sorted by store name, so that all nodes of a region choose the same replica. A round-trip
+ * time that is not a number counts as infinite.
+ */
+export function preferenceList(
+  replicas: readonly Replica[],
+  from: Replica,
+  rttMs: (region: RegionName) => number,
+): readonly Replica[] {
+  const distance = (replica: Replica): number => {
+    if (replica.store === from.store) return -2;
+    if (replica.region === from.region) return -1;
+    const ms = rttMs(replica.region);
+    return ms >= 0 ? ms : Infinity;
+  };
+  return replicas
+    .map((replica) => ({ replica, distance: distance(replica) }))
+    .sort(
+      (left, right) =>
+        compareDistances(left.distance, right.distance) || compareKeys(left.replica.store, right.replica.store),
+    )
+    .map(({ replica }) => replica);
+}
+
+/** Compares without subtracting, because distances can be infinite, and Infinity - Infinity is NaN. */
+function compareDistances(left: number, right: number): number {
+  if (left === right) return 0;
+  return left < right ? -1 : 1;
+}
+
+/** The smallest majority of `count` replicas. Any two majorities have a replica in common. */
+export function quorumOf(count: number): number {
+  return Math.floor(count / 2) + 1;
+}

@@ -1,0 +1,149 @@
+import type { StoreName } from '../../base/ids.ts';
+import type { Replica } from './by-distance.ts';
+import type { Layout } from './layout.ts';
+import { type LayoutPhase, PHASE_RULES, type Side } from './layout-phases.ts';
+import type { Placed } from './namespace.ts';
+import type { Partition } from './partition.ts';
+import type { PlacementTable } from './placement-table.ts';
+import { haveSameStores, majorityOf, majorityOfBoth, type Quorum } from './quorum.ts';
+
+/**
+ * Finds the replicas of partitions while the cluster moves from one layout to another, or a namespace to another placement. The
+ * phase of the change decides whether the old replicas, the new ones or both get writes and form quorums (`PHASE_RULES`). An
+ * instance describes one phase.
+ */
+export class ChangingPlacement {
+  readonly phase: LayoutPhase;
+  readonly #before: PlacementTable;
+  readonly #after: PlacementTable;
+  /** Caches the union of an old and a new list of replicas, so that the same two lists always give the same array object. */
+  readonly #unions = new WeakMap<readonly Replica[], WeakMap<readonly Replica[], readonly Replica[]>>();
+  readonly #quorums = new WeakMap<readonly Replica[], Quorum>();
+  readonly #everyStore: { readonly before: readonly Replica[]; readonly after: readonly Replica[] };
+  /**
+   * Which of the two layouts is the original one (`#first`), and which the operator asked for (`#wanted`). Normally they are `before` and
+   * `after`. Cancelling the change swaps them.
+   */
+  readonly #first: 'before' | 'after';
+  readonly #wanted: 'before' | 'after';
+
+  /** `isCancelled` means that the change of the layout is being rolled back, so that `after` is the original layout. */
+  constructor(before: PlacementTable, after: PlacementTable, phase: LayoutPhase, isCancelled = false) {
+    this.phase = phase;
+    this.#first = isCancelled ? 'after' : 'before';
+    this.#wanted = isCancelled ? 'before' : 'after';
+    this.#before = before;
+    this.#after = after;
+    this.#everyStore = { before: storesOf(before), after: storesOf(after) };
+  }
+
+  /** The replicas that serve the partition in this phase, and form its quorums. Pass `side` to get those of one particular layout. */
+  replicas(placed: Placed, partition: Partition, side = PHASE_RULES[this.phase].deciding): readonly Replica[] {
+    return this.#find(side, placed, partition);
+  }
+
+  /** The replicas that get every write of the partition in this phase, whether or not they serve it. */
+  holders(placed: Placed, partition: Partition): readonly Replica[] {
+    return this.#find(PHASE_RULES[this.phase].stored, placed, partition);
+  }
+
+  hosts(store: StoreName, placed: Placed, partition: Partition): boolean {
+    return this.holders(placed, partition).some((replica) => replica.store === store);
+  }
+
+  /**
+   * The replicas of the catalog (the cluster's metadata, which every store holds) in this phase. `deciding` selects the stores that form
+   * its quorums, and `stored` the stores that get its writes.
+   */
+  everyStore(of: 'deciding' | 'stored'): readonly Replica[] {
+    return this.#select(PHASE_RULES[this.phase][of], this.#everyStore.before, this.#everyStore.after);
+  }
+
+  /**
+   * The replicas that serve the partition, all from one layout. In a phase in which both layouts serve it, the old layout is chosen if
+   * `store` is one of the old replicas, and otherwise the new layout.
+   */
+  replicasBeside(store: StoreName, placed: Placed, partition: Partition): readonly Replica[] {
+    const { deciding } = PHASE_RULES[this.phase];
+    const side =
+      deciding === 'both' ? (this.#hosts('before', store, placed, partition) ? 'before' : 'after') : deciding;
+    return this.#find(side, placed, partition);
+  }
+
+  /** The old layout and the new one, in that order. */
+  get layouts(): readonly Layout[] {
+    return [this.#before.layout, this.#after.layout];
+  }
+
+  /** The stores of the original layout. Between them, they held all data when the change of the layout began. */
+  storesAtFirst(): readonly StoreName[] {
+    return this.#everyStore[this.#first].map(({ store }) => store);
+  }
+
+  /** Whether the store was added by this change. That stays true if the change is cancelled. */
+  isNew(store: StoreName): boolean {
+    return !has(this.#everyStore[this.#first], store);
+  }
+
+  /** Whether the change gives the store a partition that it did not hold before. It may lack some of those rows until the change ends. */
+  isGained(store: StoreName, placed: Placed, partition: Partition): boolean {
+    return !this.#hosts(this.#first, store, placed, partition) && this.#hosts(this.#wanted, store, placed, partition);
+  }
+
+  /** Whether the two layouts have different replicas for this partition. */
+  isMoved(placed: Placed, partition: Partition): boolean {
+    return !haveSameStores(this.#find('before', placed, partition), this.#find('after', placed, partition));
+  }
+
+  /** Whether the two layouts have different stores, so that the catalog, which every store holds, changes its replicas. */
+  get isCatalogMoved(): boolean {
+    return !haveSameStores(this.#everyStore.before, this.#everyStore.after);
+  }
+
+  /**
+   * The quorum for a list of replicas that this object returned. If the list combines old and new replicas, a quorum needs a majority of
+   * the old ones and a majority of the new ones (a joint quorum). It therefore overlaps every quorum of the previous and of the next phase.
+   */
+  quorum(replicas: readonly Replica[]): Quorum {
+    return this.#quorums.get(replicas) ?? majorityOf(replicas.length);
+  }
+
+  #hosts(side: Side, store: StoreName, placed: Placed, partition: Partition): boolean {
+    return has(this.#find(side, placed, partition), store);
+  }
+
+  #find(side: Side, { placement, movingFrom = placement }: Placed, partition: Partition): readonly Replica[] {
+    if (side === 'after') return this.#after.replicas(placement, partition);
+    const before = this.#before.replicas(movingFrom, partition);
+    return side === 'before' ? before : this.#unionOf(before, this.#after.replicas(placement, partition));
+  }
+
+  #select(side: Side, before: readonly Replica[], after: readonly Replica[]): readonly Replica[] {
+    if (side === 'both') return this.#unionOf(before, after);
+    return side === 'before' ? before : after;
+  }
+
+  #unionOf(before: readonly Replica[], after: readonly Replica[]): readonly Replica[] {
+    let unions = this.#unions.get(before);
+    if (!unions) {
+      unions = new WeakMap();
+      this.#unions.set(before, unions);
+    }
+    let union = unions.get(after);
+    if (!union) {
+      union = haveSameStores(before, after) ? after : [...before, ...after.filter(({ store }) => !has(before, store))];
+      if (union !== after) this.#quorums.set(union, majorityOfBoth(before, after));
+      unions.set(after, union);
+    }
+    return union;
+  }
+}
+
+/** All stores of a layout as a list of replicas, for data that every store holds. */
+export function storesOf(table: PlacementTable): readonly Replica[] {
+  return table.allStores().map(({ name, region }) => ({ store: name, region }));
+}
+
+function has(replicas: readonly Replica[], store: StoreName): boolean {
+  return replicas.some((replica) => replica.store === store);
+}

@@ -1,0 +1,143 @@
+import { completed, type Steps } from '../../base/coroutine.ts';
+import type { NodeName, RegionName, StoreName } from '../../base/ids.ts';
+import type { Replica } from './by-distance.ts';
+import type { Layout, LayoutNode, LayoutRegion, LayoutStore, Placement } from './layout.ts';
+import { type Hash64, PARTITIONS, type Partition } from './partition.ts';
+import { type Ring, replicasOn } from './ring.ts';
+import { continueRing, replayRing } from './ring-history.ts';
+
+type ReplicasByPartition = (readonly Replica[] | undefined)[];
+
+/**
+ * Finds the replicas of partitions for one layout. Requires that names of regions, stores and nodes are unique in the
+ * cluster, that capacities are above 0, and that a node is in the region of its store.
+ *
+ * The constructor computes the rings, which takes some milliseconds for each region and each change of its stores.
+ * After the first call, finding the replicas of a partition is one look-up, if the caller passes the same placement
+ * object. Placement objects must not be changed.
+ */
+export class PlacementTable {
+  readonly #layout: Layout;
+  readonly #rings: ReadonlyMap<RegionName, Ring>;
+  readonly #regions: ReadonlyMap<RegionName, LayoutRegion>;
+  readonly #nodes: ReadonlyMap<NodeName, LayoutNode>;
+  readonly #regionByStore: ReadonlyMap<StoreName, RegionName>;
+  readonly #regionByFormerStore: ReadonlyMap<StoreName, RegionName>;
+  readonly #nodesByStore: ReadonlyMap<StoreName, readonly LayoutNode[]>;
+  readonly #stores: readonly LayoutStore[];
+  /** Interns lists of replicas, keyed by the names of their stores. Many partitions have the same list. */
+  readonly #lists = new Map<string, readonly Replica[]>();
+  readonly #replicasEverywhere = emptyPartitions();
+  readonly #replicasByPlacement = new WeakMap<Exclude<Placement, 'all'>, ReplicasByPartition>();
+
+  constructor(
+    layout: Layout,
+    hash: Hash64,
+    ringOf: (region: LayoutRegion) => Ring = (region) => completed(replayRing(region, hash)),
+  ) {
+    const nodes = layout.regions.flatMap((region) => region.nodes);
+    this.#layout = layout;
+    this.#stores = layout.regions.flatMap((region) => region.stores);
+    this.#rings = new Map(layout.regions.map((region) => [region.name, ringOf(region)]));
+    this.#regions = new Map(layout.regions.map((region) => [region.name, region]));
+    this.#nodes = new Map(nodes.map((node) => [node.name, node]));
+    this.#regionByStore = new Map(this.#stores.map((store) => [store.name, store.region]));
+    this.#regionByFormerStore = new Map(
+      layout.regions.flatMap(({ name, formerStores = [] }) => formerStores.map((store) => [store.name, name] as const)),
+    );
+    this.#nodesByStore = Map.groupBy(nodes, (node) => node.store);
+  }
+
+  get layout(): Layout {
+    return this.#layout;
+  }
+
+  /**
+   * Builds the table for `layout`, which must be this table's layout or one change of stores later. It derives the new hash rings from the
+   * present ones, which is much faster than replaying every past change of the stores.
+   */
+  *continuedBy(layout: Layout, hash: Hash64): Steps<PlacementTable> {
+    const rings = new Map<RegionName, Ring>();
+    for (const region of layout.regions) {
+      const [before, ring] = [this.#regions.get(region.name), this.#rings.get(region.name)];
+      const next = before && ring ? continueRing(ring, before, region, hash) : replayRing(region, hash);
+      rings.set(region.name, yield* next);
+    }
+    return new PlacementTable(layout, hash, ({ name }) => rings.get(name)!);
+  }
+
+  /**
+   * Returns the replicas, with regions in the order of the layout and stores in the order of their ring. Equal lists
+   * are the same array object, so that callers can cache results by list.
+   */
+  replicas(placement: Placement, partition: Partition): readonly Replica[] {
+    const known = this.#replicasFor(placement);
+    const replicas = known[partition] ?? this.#findReplicas(placement, partition);
+    known[partition] = replicas;
+    return replicas;
+  }
+
+  hosts(store: StoreName, placement: Placement, partition: Partition): boolean {
+    return this.replicas(placement, partition).some((replica) => replica.store === store);
+  }
+
+  region(name: RegionName): LayoutRegion | undefined {
+    return this.#regions.get(name);
+  }
+
+  node(name: NodeName): LayoutNode | undefined {
+    return this.#nodes.get(name);
+  }
+
+  /** The nodes that serve a store, in the order of the layout. */
+  nodesOf(store: StoreName): readonly LayoutNode[] {
+    return this.#nodesByStore.get(store) ?? [];
+  }
+
+  storesOf(region: RegionName): readonly LayoutStore[] {
+    return this.#regions.get(region)?.stores ?? [];
+  }
+
+  allStores(): readonly LayoutStore[] {
+    return this.#stores;
+  }
+
+  /** The region of a store. Unlike `regionOfStore`, it also knows removed stores, because their past writes still belong to that region. */
+  regionOfWriter(store: StoreName): RegionName | undefined {
+    return this.#regionByStore.get(store) ?? this.#regionByFormerStore.get(store);
+  }
+
+  /** The region of a store. `undefined` if the store is not in the layout or was removed. */
+  regionOfStore(store: StoreName): RegionName | undefined {
+    return this.#regionByStore.get(store);
+  }
+
+  #replicasFor(placement: Placement): ReplicasByPartition {
+    if (placement === 'all') return this.#replicasEverywhere;
+    let known = this.#replicasByPlacement.get(placement);
+    if (!known) {
+      known = emptyPartitions();
+      this.#replicasByPlacement.set(placement, known);
+    }
+    return known;
+  }
+
+  #findReplicas(placement: Placement, partition: Partition): readonly Replica[] {
+    const found = [...this.#rings].flatMap(([region, ring]) =>
+      replicasOn(ring, partition, replicasIn(placement, region)).map((store) => ({ store, region })),
+    );
+    const name = found.map(({ store }) => store).join(' ');
+    const known = this.#lists.get(name) ?? found;
+    this.#lists.set(name, known);
+    return known;
+  }
+}
+
+function emptyPartitions(): ReplicasByPartition {
+  return new Array<readonly Replica[] | undefined>(PARTITIONS).fill(undefined);
+}
+
+function replicasIn(placement: Placement, region: RegionName): number {
+  if (placement === 'all') return 1;
+  return Object.hasOwn(placement, region) ? (placement[region] ?? 0) : 0;
+}

@@ -1,0 +1,79 @@
+import type { Steps } from '../../../base/coroutine.ts';
+import type { RegionName } from '../../../base/ids.ts';
+import type { LayoutRegion } from '../layout.ts';
+import type { Hash64 } from '../partition.ts';
+import type { PlacementTable } from '../placement-table.ts';
+import { continuedLayout } from './continued-layout.ts';
+import type { PlacementGroup } from './placement-groups.ts';
+import { balanceOf, type RegionBalance } from './store-balance.ts';
+
+/** A region counts as even if each store's data is within this fraction of its share by capacity. */
+export const EVEN_WITHIN = 0.05;
+/** The most rounds of adjusting the stores' capacities. A region that can be balanced at all needs one to ten rounds. */
+const ROUNDS_MAX = 16;
+/** Each round corrects only half of a store's deviation, so that no more partitions move than necessary. */
+const STEP = 0.5;
+
+interface Attempt {
+  readonly region: LayoutRegion;
+  /** For each store, the bytes that it holds divided by its fair share by capacity. 1 is perfectly balanced. */
+  readonly fullness: readonly number[];
+  readonly off: number;
+}
+
+/**
+ * Balances the data in each region. It sets each store's `correction`, a factor on its capacity, so that the store's data is within 5% of
+ * its share by capacity. If no factors achieve that, the best ones found are used. Regions that are already balanced stay as they are.
+ *
+ * The factors have to be found by trial, because the hash ring balances only the first replica of each partition. Which stores get the
+ * further replicas depends on the order of the tokens on the ring.
+ */
+export function* evenedRegions(
+  table: PlacementTable,
+  groups: readonly PlacementGroup[],
+  hash: Hash64,
+): Steps<readonly LayoutRegion[]> {
+  const present = table.layout.regions;
+  let last = attemptsOf(present, yield* balanceOf(table, groups));
+  const best = new Map<RegionName, Attempt>(last.map((one) => [one.region.name, one]));
+  for (let round = 0; round < ROUNDS_MAX && [...best.values()].some(({ off }) => off > EVEN_WITHIN); round++) {
+    const regions = last.map((one) => {
+      const found = best.get(one.region.name);
+      return found && found.off <= EVEN_WITHIN ? found.region : corrected(one);
+    });
+    const tried = yield* table.continuedBy({ ...table.layout, regions: continuedLayout(present, regions) }, hash);
+    last = attemptsOf(regions, yield* balanceOf(tried, groups));
+    for (const one of last) if (one.off < (best.get(one.region.name)?.off ?? 0)) best.set(one.region.name, one);
+  }
+  return continuedLayout(
+    present,
+    present.map((region) => best.get(region.name)?.region ?? region),
+  );
+}
+
+function attemptsOf(
+  regions: readonly LayoutRegion[],
+  balances: ReadonlyMap<RegionName, RegionBalance>,
+): readonly Attempt[] {
+  return regions.map((region) => {
+    const fullness = fullnessOf(region, balances.get(region.name));
+    return { region, fullness, off: Math.max(0, ...fullness.map((full) => Math.abs(full - 1))) };
+  });
+}
+
+function fullnessOf({ stores }: LayoutRegion, balance?: RegionBalance): readonly number[] {
+  const capacities = stores.reduce((sum, store) => sum + store.capacity, 0);
+  const held = new Map(balance?.stores.map(({ name, bytes }) => [name, bytes]));
+  const total = [...held.values()].reduce((sum, bytes) => sum + bytes, 0);
+  return stores.map(({ name, capacity }) =>
+    total === 0 ? 1 : ((held.get(name) ?? 0) * capacities) / (total * capacity),
+  );
+}
+
+function corrected({ region, fullness }: Attempt): LayoutRegion {
+  const stores = region.stores.map((store, at) => {
+    const correction = (store.correction ?? 1) / Math.max(0.1, fullness[at]!) ** STEP;
+    return { ...store, correction: Math.round(correction * 1_000) / 1_000 };
+  });
+  return { ...region, stores };
+}

@@ -1,0 +1,224 @@
+import type { Steps } from '../../../base/coroutine.ts';
+import type { RegionName, StoreName } from '../../../base/ids.ts';
+import type { Replica } from '../by-distance.ts';
+import { layoutFingerprint } from '../layout.ts';
+import { PARTITIONS, type Partition } from '../partition.ts';
+import type { PlacementTable } from '../placement-table.ts';
+import {
+  addSize,
+  type MeasuredNamespace,
+  NOTHING,
+  type PlacementGroup,
+  placementGroups,
+  plus,
+  rounded,
+  type Size,
+} from './placement-groups.ts';
+import { balanceOf, type RegionBalance } from './store-balance.ts';
+
+/**
+ * How many keys a second a store is assumed to take in, for estimating the duration of a change. It is about a quarter of what
+ * the benchmark `catch-up` measures with small values, because disks and links may be slower.
+ */
+export const FILL_KEYS_PER_SECOND = 20_000;
+/**
+ * How many bytes a second a store is assumed to take in: a link of 100 Mbit/s. With large values, this rate decides the estimated duration
+ * of a change.
+ */
+export const FILL_BYTES_PER_SECOND = 12_500_000;
+
+export interface LayoutChange {
+  readonly before: PlacementTable;
+  readonly after: PlacementTable;
+  readonly namespaces: readonly MeasuredNamespace[];
+  /** The store in which the namespaces were measured. */
+  readonly measuredAt: StoreName;
+  /** Whether a store's data is lost, so that it cannot be the source of a move. */
+  readonly isLost: (store: StoreName) => boolean;
+}
+
+/** The data that the replica `to` must receive, and a replica `from` that has it. */
+export interface Move extends Size {
+  readonly from: Replica;
+  readonly to: Replica;
+  readonly partitions: number;
+}
+
+/** A group of partitions that have fewer replicas after the change. During the change, all old replicas are kept. */
+export interface ThinnerRedundancy {
+  readonly namespaces: readonly string[];
+  readonly partitions: number;
+  readonly replicasBefore: number;
+  readonly replicasAfter: number;
+}
+
+/** What a change of the layout would move, and how balanced the stores would be. All sizes are estimates. */
+export interface LayoutPlan {
+  readonly moves: readonly Move[];
+  /**
+   * The total traffic of the change. It can exceed the sum of `moves`, because a store reads the data that it gains from every old replica,
+   * not just from one. `seconds` is the time until the slowest store has all its data, assuming that no store takes in more than
+   * `keysPerSecond` and `bytesPerSecond`.
+   */
+  readonly refill: Size & {
+    readonly seconds: number;
+    readonly keysPerSecond: number;
+    readonly bytesPerSecond: number;
+  };
+  readonly thinner: readonly ThinnerRedundancy[];
+  readonly regions: readonly {
+    readonly name: RegionName;
+    /** The region's balance before the change. `undefined` if the region is new. */
+    readonly before: RegionBalance | undefined;
+    /** The region's balance after the change. `undefined` if the new layout leaves the region out. */
+    readonly after: RegionBalance | undefined;
+  }[];
+  /** The namespaces whose size is unknown. The plan's numbers of keys and bytes do not include them. */
+  readonly uncounted: readonly string[];
+}
+
+/** Computes what a change of the layout moves. For a change that would lose data, `problem` says why. */
+export function* planLayout(change: LayoutChange): Steps<{ readonly plan: LayoutPlan } | { readonly problem: string }> {
+  const { before, after, namespaces, measuredAt, isLost } = change;
+  const { groups, uncounted } = yield* placementGroups(namespaces, before, measuredAt);
+  const changes: PartitionChange[] = [];
+  for (const group of groups) {
+    changes.push(...partitionChanges(before, after, group, isLost));
+    yield;
+  }
+  const problem = problemOfReplicas(before, after, groups) ?? problemOfOnlyCopies(changes);
+  if (problem !== undefined) return { problem };
+  const isSame = layoutFingerprint(before.layout) === layoutFingerprint(after.layout);
+  const [balanceBefore, balanceAfter] = [yield* balanceOf(before, groups), yield* balanceOf(after, groups)];
+  const names = new Set([...balanceBefore.keys(), ...balanceAfter.keys()]);
+  const plan = {
+    moves: movesOf(changes),
+    refill: refillOf(isSame ? [] : changes),
+    thinner: thinnerOf(changes),
+    regions: [...names].map((name) => ({ name, before: balanceBefore.get(name), after: balanceAfter.get(name) })),
+    uncounted,
+  };
+  return { plan };
+}
+
+/** The old and new replicas of one partition, for a group of namespaces that have the same placement. */
+interface PartitionChange {
+  readonly group: PlacementGroup;
+  readonly partition: Partition;
+  /** The partition's replicas before the change, without stores whose data is lost. */
+  readonly before: readonly Replica[];
+  readonly after: readonly Replica[];
+}
+
+/** Lists the partitions whose replicas differ between the two layouts, for one group of namespaces with the same placement. */
+function partitionChanges(
+  before: PlacementTable,
+  after: PlacementTable,
+  group: PlacementGroup,
+  isLost: (store: Replica['store']) => boolean,
+): readonly PartitionChange[] {
+  const changes: PartitionChange[] = [];
+  for (let at = 0; at < PARTITIONS; at++) {
+    const partition = at as Partition;
+    const present = before.replicas(group.placement, partition).filter(({ store }) => !isLost(store));
+    const next = after.replicas(group.placement, partition);
+    const isSame =
+      present.length === next.length && next.every((to) => present.some(({ store }) => store === to.store));
+    if (!isSame) changes.push({ group, partition, before: present, after: next });
+  }
+  return changes;
+}
+
+/**
+ * Finds a namespace that needs more replicas in a region than the region would have stores left, and describes the problem.
+ * Leaving a region out entirely passes this check, because the other regions keep their replicas.
+ */
+function problemOfReplicas(
+  before: PlacementTable,
+  after: PlacementTable,
+  groups: readonly PlacementGroup[],
+): string | undefined {
+  for (const { placement, names } of groups) {
+    if (placement === 'all') continue;
+    for (const [region, wanted] of Object.entries(placement)) {
+      const stores = after.storesOf(region as RegionName).length;
+      if (stores === 0 || stores >= wanted || stores >= before.storesOf(region as RegionName).length) continue;
+      return `${listOf(names)} must have ${wanted} replicas in ${region}, and only ${stores} of its stores would be left.`;
+    }
+  }
+  return undefined;
+}
+
+function problemOfOnlyCopies(changes: readonly PartitionChange[]): string | undefined {
+  const lost = changes.filter(({ before, after }) => before.length > 0 && after.length === 0);
+  if (lost.length === 0) return undefined;
+  const names = [...new Set(lost.flatMap(({ group }) => group.names))];
+  const holders = new Map(lost.flatMap(({ before }) => before.map(({ store, region }) => [store, region] as const)));
+  const regions = [...new Set(holders.values())];
+  return `The only copy of keys in ${listOf(names)} is on stores that the new layout leaves out: ${listOf([...holders.keys()])} in ${listOf(regions)}.`;
+}
+
+function movesOf(changes: readonly PartitionChange[]): readonly Move[] {
+  const moves = new Map<string, { from: Replica; to: Replica; partitions: Set<number>; size: Size }>();
+  for (const { group, partition, before, after } of changes)
+    for (const to of after) {
+      if (before.length === 0 || before.some(({ store }) => store === to.store)) continue;
+      const near = before.filter(({ region }) => region === to.region);
+      const from = pick(near.length > 0 ? near : before, partition);
+      const link = `${from.store} ${to.store}`;
+      const move = moves.get(link) ?? { from, to, partitions: new Set(), size: NOTHING };
+      move.partitions.add(partition);
+      move.size = plus(move.size, group.partition);
+      moves.set(link, move);
+    }
+  return [...moves.values()]
+    .map(({ from, to, partitions, size }) => ({ from, to, partitions: partitions.size, ...rounded(size) }))
+    .sort((one, other) => other.bytes - one.bytes || other.partitions - one.partitions);
+}
+
+/** Chooses the source of a partition's move, so that the load is spread over all replicas that have it. */
+function pick(sources: readonly Replica[], partition: number): Replica {
+  return sources[partition % sources.length]!;
+}
+
+function refillOf(changes: readonly PartitionChange[]): LayoutPlan['refill'] {
+  const received = new Map<StoreName, Size>();
+  for (const { group, before, after } of changes)
+    for (const { store } of after)
+      if (!before.some((replica) => replica.store === store))
+        for (const _source of before) addSize(received, store, group.partition);
+  const sizes = [...received.values()];
+  const seconds = sizes.map(({ keys, bytes }) => Math.max(keys / FILL_KEYS_PER_SECOND, bytes / FILL_BYTES_PER_SECOND));
+  const total = sizes.reduce(plus, NOTHING);
+  return {
+    ...rounded(total),
+    seconds: Math.ceil(Math.max(0, ...seconds)),
+    keysPerSecond: FILL_KEYS_PER_SECOND,
+    bytesPerSecond: FILL_BYTES_PER_SECOND,
+  };
+}
+
+function thinnerOf(changes: readonly PartitionChange[]): readonly ThinnerRedundancy[] {
+  const thinner = changes.filter(({ before, after }) => after.length < before.length);
+  const alike = Map.groupBy(thinner, ({ group, before, after }) =>
+    JSON.stringify([group.placement, before.length, after.length]),
+  );
+  return [...alike.values()]
+    .map((members) => {
+      const { group, before, after } = members[0]!;
+      return {
+        namespaces: group.names,
+        partitions: members.length,
+        replicasBefore: before.length,
+        replicasAfter: after.length,
+      };
+    })
+    .sort((one, other) => one.replicasAfter - other.replicasAfter);
+}
+
+const NAMES_LISTED = 5;
+
+function listOf(names: readonly string[]): string {
+  const rest = names.length - NAMES_LISTED;
+  return rest > 0 ? `${names.slice(0, NAMES_LISTED).join(', ')} and ${rest} more` : names.join(', ');
+}

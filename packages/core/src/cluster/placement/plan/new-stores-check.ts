@@ -1,0 +1,33 @@
+import type { StoreName } from '../../../base/ids.ts';
+import type { PlacedRegion } from '../layout.ts';
+import { nextVersion } from './continued-layout.ts';
+
+/**
+ * Checks the stores that a change of the layout adds, and returns a sentence for each mistake.
+ * - At least one existing store must stay. New nodes have to learn the cluster's layout from an existing node, and their cluster files name
+ *   only the nodes of the new layout.
+ * - A new store must have a "joined" version above 1. That tells it to wait for the existing cluster, instead of starting a cluster of its
+ *   own with the other new stores.
+ * - A new store must not have the name of a `retired` (lost) store that has not come back. A change does not wait for retired stores, so
+ *   the new store would serve requests before it has the data.
+ */
+export function problemsOfNewStores(
+  before: readonly PlacedRegion[],
+  after: readonly PlacedRegion[],
+  retired: readonly StoreName[],
+): readonly string[] {
+  const known = new Set(before.flatMap(({ stores }) => stores.map(({ name }) => name)));
+  const stores = after.flatMap((region) => region.stores);
+  if (!stores.some(({ name }) => known.has(name)))
+    return ['The new layout keeps none of the present stores. Replace them in two steps.'];
+  const next = nextVersion([...before, ...after]);
+  return stores
+    .filter(({ name }) => !known.has(name))
+    .flatMap(({ name, joined = 1 }) => {
+      if (retired.includes(name)) return [`A store called ${name} was retired. Give the new one another name.`];
+      if (joined > 1) return [];
+      return [
+        `The store ${name} is new: give it "joined: ${next}" in the cluster file, so that it waits for the cluster.`,
+      ];
+    });
+}

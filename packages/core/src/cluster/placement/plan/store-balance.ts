@@ -1,0 +1,44 @@
+import type { Steps } from '../../../base/coroutine.ts';
+import type { RegionName, StoreName } from '../../../base/ids.ts';
+import { PARTITIONS, type Partition } from '../partition.ts';
+import type { PlacementTable } from '../placement-table.ts';
+import { addSize, NOTHING, type PlacementGroup, rounded, type Size } from './placement-groups.ts';
+
+export interface StoreLoad extends Size {
+  readonly name: StoreName;
+}
+
+export interface RegionBalance {
+  readonly stores: readonly StoreLoad[];
+  /** How far the fullest store is above its share by capacity: 0.05 is 5%. 0 if there is no data. */
+  readonly aboveShare: number;
+}
+
+/** Estimates how each region's data is spread over its stores. Leftover copies of partitions that a store gave away are not counted. */
+export function* balanceOf(
+  table: PlacementTable,
+  groups: readonly PlacementGroup[],
+): Steps<ReadonlyMap<RegionName, RegionBalance>> {
+  const loads = new Map<StoreName, Size>();
+  for (const { placement, partition: size } of groups) {
+    for (let partition = 0; partition < PARTITIONS; partition++)
+      for (const { store } of table.replicas(placement, partition as Partition)) addSize(loads, store, size);
+    yield;
+  }
+  const loadOf = (store: StoreName): Size => loads.get(store) ?? NOTHING;
+  return new Map(
+    table.layout.regions.map(({ name: region, stores }) => {
+      const capacity = stores.reduce((sum, store) => sum + store.capacity, 0);
+      const total = stores.reduce((sum, { name }) => sum + loadOf(name).bytes, 0);
+      const above = stores.map((store) => {
+        const share = (total * store.capacity) / capacity;
+        return share === 0 ? 0 : loadOf(store.name).bytes / share - 1;
+      });
+      const balance = {
+        stores: stores.map(({ name }) => ({ name, ...rounded(loadOf(name)) })),
+        aboveShare: Math.max(0, ...above),
+      };
+      return [region, balance];
+    }),
+  );
+}

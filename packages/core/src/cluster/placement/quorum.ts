@@ -1,0 +1,56 @@
+import type { StoreName } from '../../base/ids.ts';
+import { quorumOf, type Replica } from './by-distance.ts';
+
+/**
+ * Says which sets of a key's replicas are a quorum: normally any majority, and in some phases of a layout change a majority of
+ * the old replicas together with a majority of the new ones.
+ */
+export interface Quorum {
+  /** The size of the smallest quorum. If `layouts` is set, not every set of this size is one. */
+  readonly required: number;
+  /** The old and the new replicas, if a majority of each is needed. Missing if there is one layout, or both have the same replicas. */
+  readonly layouts?: readonly (readonly Replica[])[];
+}
+
+/** A set of distinct replicas: a `Set` of their store names, or a `Map` keyed by them. */
+export interface Stores {
+  readonly size: number;
+  has(store: StoreName): boolean;
+}
+
+const MAJORITIES: Quorum[] = [];
+
+/** The quorum that is a simple majority of `count` replicas. */
+export function majorityOf(count: number): Quorum {
+  MAJORITIES[count] ??= { required: quorumOf(count) };
+  return MAJORITIES[count];
+}
+
+/**
+ * The joint quorum that needs a majority of the old replicas and a majority of the new ones. If one of the two lists is empty, a majority
+ * of the other is enough.
+ */
+export function majorityOfBoth(before: readonly Replica[], after: readonly Replica[]): Quorum {
+  if (before.length === 0 || after.length === 0) return majorityOf(before.length + after.length);
+  const shared = before.filter(({ store }) => after.some((replica) => replica.store === store)).length;
+  const [first, second] = [quorumOf(before.length), quorumOf(after.length)];
+  // Replicas in both layouts count for both majorities.
+  return { required: first + second - Math.min(shared, first, second), layouts: [before, after] };
+}
+
+/** Whether every set of replicas that satisfies the first quorum also satisfies the second. Both must be quorums of the same replicas. */
+export function isAsStrict({ layouts: one }: Quorum, { layouts: other }: Quorum): boolean {
+  return !other || (one?.every((replicas, at) => haveSameStores(replicas, other[at] ?? [])) ?? false);
+}
+
+export function haveSameStores(one: readonly Replica[], other: readonly Replica[]): boolean {
+  if (one === other) return true;
+  return one.length === other.length && one.every(({ store }) => other.some((replica) => replica.store === store));
+}
+
+export function isEnough({ required, layouts }: Quorum, stores: Stores): boolean {
+  if (!layouts) return stores.size >= required;
+  return layouts.every(
+    (replicas) => replicas.filter(({ store }) => stores.has(store)).length >= quorumOf(replicas.length),
+  );
+}

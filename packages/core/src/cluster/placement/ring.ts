@@ -1,0 +1,60 @@
+import type { Steps } from '../../base/coroutine.ts';
+import { compareKeys, type StoreName } from '../../base/ids.ts';
+import type { LayoutStore } from './layout.ts';
+import { type Hash64, PARTITIONS, type Partition } from './partition.ts';
+import { allocateTokens, reallocateTokens } from './token-allocation.ts';
+
+/**
+ * The consistent-hash ring of one region. Each partition has one token (virtual node), which belongs to a store. The
+ * number of a store's tokens follows its capacity.
+ */
+export interface Ring {
+  /** The stores on the ring, sorted by name. */
+  readonly stores: readonly StoreName[];
+  /** The owner of each partition's token, which is the partition's first replica. Empty if there are no stores. */
+  readonly tokens: readonly StoreName[];
+}
+
+/**
+ * Builds a ring from the names and capacities of its stores. Their order does not matter, so all nodes with the same
+ * layout compute the same ring. The tokens of each store are within 5% of its capacity share, or within one token.
+ */
+export function buildRing(stores: readonly LayoutStore[], hash: Hash64): Steps<Ring> {
+  return ringOf(stores, (byName) => allocateTokens(byName, hash));
+}
+
+/**
+ * Changes a ring after stores were added or removed, or got other capacities. The result is as balanced as a new ring,
+ * and as few tokens as possible move: a new store takes its share from the others, and a removed one gives its tokens
+ * away. The order of stores does not matter.
+ */
+export function changeRing(before: Ring, stores: readonly LayoutStore[], hash: Hash64): Steps<Ring> {
+  if (before.stores.length === 0) return buildRing(stores, hash);
+  const tokens = new Map(before.stores.map((store): [StoreName, number[]] => [store, []]));
+  before.tokens.forEach((store, token) => {
+    tokens.get(store)?.push(token);
+  });
+  return ringOf(stores, (byName) => reallocateTokens(byName, tokens, hash));
+}
+
+function* ringOf(
+  stores: readonly LayoutStore[],
+  allocate: (byName: readonly LayoutStore[]) => Steps<Uint16Array>,
+): Steps<Ring> {
+  if (stores.length === 0) return { stores: [], tokens: [] };
+  const byName = stores.toSorted((left, right) => compareKeys(left.name, right.name));
+  const names = byName.map((store) => store.name);
+  return { stores: names, tokens: Array.from(yield* allocate(byName), (owner) => names[owner]!) };
+}
+
+/** The first `count` distinct stores clockwise from the partition, or all stores if there are fewer. */
+export function replicasOn(ring: Ring, partition: Partition, count: number): readonly StoreName[] {
+  const wanted = Math.min(count, ring.stores.length);
+  const found = new Set<StoreName>();
+  for (let step = 0; step < PARTITIONS && found.size < wanted; step++) {
+    found.add(ring.tokens[(partition + step) % PARTITIONS]!);
+  }
+  // A store with a tiny capacity may have no token. Such stores come last, if more replicas are needed.
+  for (const store of ring.stores) if (found.size < wanted) found.add(store);
+  return [...found];
+}

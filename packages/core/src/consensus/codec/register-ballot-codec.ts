@@ -1,0 +1,22 @@
+import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
+import { type Ballot, type ProposerId, ROUND_MAX, ZERO_BALLOT } from '../paxos/ballot.ts';
+
+/**
+ * Writes a ballot. Its proposer id is left out if it equals `before`, an id that the reader already knows.
+ * @throws RangeError if the ballot is not valid
+ */
+export function writeBallot(writer: ByteWriter, { round, proposer }: Ballot, before: string): void {
+  if (round > ROUND_MAX || (round === 0) !== (proposer === '')) writer.refuse('a ballot is out of range');
+  writer.varint(round);
+  if (round > 0) writer.shortText(proposer === before ? '' : proposer);
+}
+
+/** Reads what `writeBallot` has written. @throws MalformedBytes */
+export function readBallot(reader: ByteReader, before: string): Ballot {
+  const round = reader.varint();
+  if (round > ROUND_MAX) throw new MalformedBytes('a ballot is out of range');
+  if (round === 0) return ZERO_BALLOT;
+  const text = reader.shortText();
+  if (text === before) throw new MalformedBytes('a ballot has no proposer, or repeats the one before');
+  return { round, proposer: (text === '' ? before : text) as ProposerId };
+}

@@ -1,0 +1,283 @@
+import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
+import type { Sequence, StoreId } from '../../base/ids.ts';
+import { rememberedUntilMs } from '../paxos/applied-requests.ts';
+import { type Ballot, compareBallots, sameBallot } from '../paxos/ballot.ts';
+import type { Proposal, RegisterState, RegisterValue } from '../paxos/register.ts';
+import { hasTraces } from '../transactions/traces.ts';
+import { readBallot, writeBallot } from './register-ballot-codec.ts';
+import {
+  addSessionOfValue,
+  EncodedValue,
+  hasIntentNext,
+  hasTracesNext,
+  isAbsentNext,
+  isLastingNext,
+  isTransactedNext,
+  readEncodedValue,
+  readIntended,
+  readValue,
+  type ShownValue,
+  skipValue,
+  writeValue,
+} from './register-value-codec.ts';
+
+/**
+ * The first byte of an encoded register. It differs from that of a record (record-codec.ts). Disk and network use the same bytes,
+ * and the encoding is canonical: equal states have equal bytes.
+ */
+const REGISTER_FORMAT = 2;
+
+/** The second byte says what follows the promised ballot. */
+const NOTHING_ACCEPTED = 0;
+const ACCEPTED = 1;
+const ACCEPTED_AND_COMMITTED = 2;
+const ACCEPTED_ABOVE_COMMITTED = 3;
+const HEARSAY = 4;
+const HEARSAY_ABOVE_COMMITTED = 5;
+const NOTHING_ACCEPTED_BUT_MISSED = 6;
+
+const writer = new ByteWriter();
+
+/** Whether a stored row is a register and not a record. */
+export function isRegisterBytes(bytes: Uint8Array): boolean {
+  return bytes[0] === REGISTER_FORMAT;
+}
+
+/** Whether the last accepted value of a register is known to be chosen. Does not decode the register. */
+export function isSettledRegister(bytes: Uint8Array): boolean {
+  return bytes[1] === ACCEPTED_AND_COMMITTED;
+}
+
+/**
+ * Whether the last accepted value says that the key is absent (`isAbsent`). Reads only the beginning of the row, because listings ask
+ * this of every row that they pass. @throws MalformedBytes
+ */
+export function isAbsentInRegister(bytes: Uint8Array): boolean {
+  const reader = readerOfAccepted(bytes);
+  return reader !== undefined && isAbsentNext(reader);
+}
+
+/** Whether the last accepted value has an intent or a note. Reads only the beginning of the row. @throws MalformedBytes */
+export function hasTracesInRegister(bytes: Uint8Array): boolean {
+  const reader = readerOfAccepted(bytes);
+  return reader !== undefined && hasTracesNext(reader);
+}
+
+/** Whether the last accepted value has an intent. @throws MalformedBytes */
+export function hasIntentInRegister(bytes: Uint8Array): boolean {
+  const reader = readerOfAccepted(bytes);
+  return reader !== undefined && hasIntentNext(reader);
+}
+
+/** What a key that has been in a transaction will show if its intent commits. `undefined` for other keys. @throws MalformedBytes */
+export function intendedInRegister(bytes: Uint8Array): ShownValue | undefined {
+  return wasInTransaction(bytes) ? readIntended(readerOfAccepted(bytes) as ByteReader) : undefined;
+}
+
+/** Whether the key has been in a transaction, by its last accepted value. @throws MalformedBytes */
+export function wasInTransaction(bytes: Uint8Array): boolean {
+  const reader = readerOfAccepted(bytes);
+  return reader !== undefined && isTransactedNext(reader);
+}
+
+/** Joins into `seen` the session token that is stored with the register's last accepted value. @throws MalformedBytes */
+export function addRegisterSession(seen: Map<StoreId, Sequence>, bytes: Uint8Array): void {
+  const reader = readerOfAccepted(bytes);
+  if (reader) addSessionOfValue(seen, reader);
+}
+
+/** A reader that is positioned at the register's last accepted value. `undefined` if nothing was accepted. */
+function readerOfAccepted(bytes: Uint8Array): ByteReader | undefined {
+  const reader = new ByteReader(bytes);
+  const kind = readKind(reader);
+  if (kind === NOTHING_ACCEPTED || kind === NOTHING_ACCEPTED_BUT_MISSED) return undefined;
+  // Skip the promised ballot and the accepted one. Neither is the zero ballot here, so each has a round and a proposer.
+  for (let ballots = 2; ballots > 0; ballots--) {
+    reader.varint();
+    reader.passText();
+  }
+  return reader;
+}
+
+/** @throws RangeError if `decodeRegister` would refuse the state, so that no unreadable bytes get to a disk */
+export function encodeRegister(state: RegisterState): Uint8Array {
+  const { promised, accepted, committed, missed } = state;
+  if (committed && (!accepted || compareBallots(committed.ballot, accepted.ballot) > 0))
+    writer.refuse('the committed ballot is above the accepted one');
+  if (accepted && compareBallots(accepted.ballot, promised) > 0)
+    writer.refuse('the accepted ballot is above the promised one');
+  const kind = kindOf(state);
+  writer.uint8(REGISTER_FORMAT);
+  writer.uint8(kind);
+  writeBallot(writer, promised, '');
+  if (missed) writeBallot(writer, missed, promised.proposer);
+  if (!accepted) return writer.take();
+  writeProposal(accepted, promised.proposer);
+  if (committed && kind !== ACCEPTED_AND_COMMITTED) writeProposal(committed, accepted.ballot.proposer);
+  return writer.take();
+}
+
+function kindOf({ accepted, committed, isHearsay, missed }: RegisterState): number {
+  if (missed && (accepted || isHearsay || missed.round === 0))
+    writer.refuse('a value is missed only where none is accepted');
+  if (missed) return NOTHING_ACCEPTED_BUT_MISSED;
+  if (accepted && !committed) return isHearsay ? HEARSAY : ACCEPTED;
+  if (accepted && committed && compareBallots(committed.ballot, accepted.ballot) < 0)
+    return isHearsay ? HEARSAY_ABOVE_COMMITTED : ACCEPTED_ABOVE_COMMITTED;
+  if (isHearsay) writer.refuse('hearsay needs an accepted value that is not known to be chosen');
+  return accepted ? ACCEPTED_AND_COMMITTED : NOTHING_ACCEPTED;
+}
+
+function writeProposal({ ballot, value }: Proposal, proposerBefore: string): void {
+  if (ballot.round === 0) writer.refuse('a proposal has no ballot');
+  writeBallot(writer, ballot, proposerBefore);
+  writeValue(writer, value);
+}
+
+/** Encodes only a value. @throws RangeError if `decodeRegisterValue` would refuse it */
+export function encodeRegisterValue(value: RegisterValue | null): Uint8Array {
+  if (value instanceof EncodedValue) return value.bytes;
+  writeValue(writer, value);
+  return writer.take();
+}
+
+/**
+ * Encodes a value once, so that all messages and rows can reuse the bytes. @throws RangeError if `decodeRegisterValue` would
+ * refuse it
+ */
+export function withBytes(value: RegisterValue): EncodedValue {
+  return value instanceof EncodedValue ? value : new EncodedValue(encodeRegisterValue(value), value);
+}
+
+/**
+ * Reads and checks a state. Its values are views on `bytes`, and are decoded when one of their fields is first read.
+ * @throws MalformedBytes unless `encodeRegister` could have written `bytes`
+ */
+export function decodeRegister(bytes: Uint8Array): RegisterState {
+  const reader = new ByteReader(bytes);
+  const kind = readKind(reader);
+  const promised = readBallot(reader, '');
+  if (kind === NOTHING_ACCEPTED)
+    return atEnd(reader, { promised, accepted: undefined, committed: undefined, isHearsay: false });
+  if (kind === NOTHING_ACCEPTED_BUT_MISSED) {
+    const missed = readMissed(reader, promised);
+    return atEnd(reader, { promised, accepted: undefined, committed: undefined, isHearsay: false, missed });
+  }
+  const accepted = readProposal(reader, promised);
+  if (compareBallots(accepted.ballot, promised) > 0)
+    throw new MalformedBytes('the accepted ballot is above the promised one');
+  const isHearsay = kind === HEARSAY || kind === HEARSAY_ABOVE_COMMITTED;
+  if (kind === ACCEPTED || kind === HEARSAY)
+    return atEnd(reader, { promised, accepted, committed: undefined, isHearsay });
+  if (kind === ACCEPTED_AND_COMMITTED) return atEnd(reader, { promised, accepted, committed: accepted, isHearsay });
+  const committed = readProposal(reader, accepted.ballot);
+  if (compareBallots(committed.ballot, accepted.ballot) >= 0)
+    throw new MalformedBytes('the committed ballot is above the accepted one');
+  return atEnd(reader, { promised, accepted, committed, isHearsay });
+}
+
+function readKind(reader: ByteReader): number {
+  if (reader.uint8() !== REGISTER_FORMAT) throw new MalformedBytes('the register has an unknown format');
+  const kind = reader.uint8();
+  if (kind > NOTHING_ACCEPTED_BUT_MISSED) throw new MalformedBytes('the register has an unknown kind');
+  return kind;
+}
+
+/** The ballots of a register. If the last accepted proposal is known to be chosen, `accepted` and `committed` are the same object. */
+export interface RegisterBallots {
+  readonly accepted: Ballot | undefined;
+  readonly committed: Ballot | undefined;
+  readonly missed?: Ballot;
+}
+
+/** Reads only the ballots, in a third of the time of `decodeRegister`. @throws MalformedBytes */
+export function decodeBallots(bytes: Uint8Array): RegisterBallots {
+  const reader = new ByteReader(bytes);
+  const kind = readKind(reader);
+  const promised = readBallot(reader, '');
+  if (kind === NOTHING_ACCEPTED) return { accepted: undefined, committed: undefined };
+  if (kind === NOTHING_ACCEPTED_BUT_MISSED)
+    return { accepted: undefined, committed: undefined, missed: readMissed(reader, promised) };
+  const accepted = readBallot(reader, promised.proposer);
+  if (kind === ACCEPTED_AND_COMMITTED) return { accepted, committed: accepted };
+  if (kind === ACCEPTED || kind === HEARSAY) return { accepted, committed: undefined };
+  skipValue(reader);
+  return { accepted, committed: readBallot(reader, accepted.proposer) };
+}
+
+/**
+ * Marks the last accepted proposal of an encoded register as chosen, without decoding its value, and returns the new bytes. Returns
+ * `undefined` if nothing was accepted, if the proposal has another ballot, or if it is marked already. @throws MalformedBytes
+ */
+export function bytesOnceChosen(bytes: Uint8Array, ballot: Ballot): Uint8Array | undefined {
+  const reader = new ByteReader(bytes);
+  const kind = readKind(reader);
+  if (kind === NOTHING_ACCEPTED || kind === NOTHING_ACCEPTED_BUT_MISSED || kind === ACCEPTED_AND_COMMITTED)
+    return undefined;
+  const promised = readBallot(reader, '');
+  if (!sameBallot(readBallot(reader, promised.proposer), ballot)) return undefined;
+  skipValue(reader);
+  writer.uint8(REGISTER_FORMAT);
+  writer.uint8(ACCEPTED_AND_COMMITTED);
+  writer.raw(bytes.subarray(2, reader.at));
+  return writer.take();
+}
+
+/** Decodes only a value. @throws MalformedBytes unless `encodeRegisterValue` could have written `bytes` */
+export function decodeRegisterValue(bytes: Uint8Array): RegisterValue | null {
+  const reader = new ByteReader(bytes);
+  return atEnd(reader, readValue(reader));
+}
+
+/** Checks a value, and decodes it when one of its fields is first read. @throws MalformedBytes */
+export function decodeEncodedValue(bytes: Uint8Array): EncodedValue | null {
+  const reader = new ByteReader(bytes);
+  return atEnd(reader, readEncodedValue(reader));
+}
+
+function atEnd<Read>(reader: ByteReader, read: Read): Read {
+  if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the register');
+  return read;
+}
+
+function readMissed(reader: ByteReader, promised: Ballot): Ballot {
+  const missed = readBallot(reader, promised.proposer);
+  if (missed.round === 0) throw new MalformedBytes('the missed value has no ballot');
+  return missed;
+}
+
+function readProposal(reader: ByteReader, before: Ballot): Proposal {
+  const ballot = readBallot(reader, before.proposer);
+  if (ballot.round === 0) throw new MalformedBytes('a proposal has no ballot');
+  return { ballot, value: readEncodedValue(reader) };
+}
+
+/**
+ * The time from which a register has no readable value: the later expiry of its last chosen and its last accepted value, or 0 if it has no
+ * value.
+ *
+ * Returns `undefined` if one of those values never expires. It also does so while this replica may lack a chosen value that another replica
+ * has reported, because the key must not be removed until that is settled.
+ * @throws MalformedBytes
+ */
+export function registerDeadFromMs(bytes: Uint8Array): number | undefined {
+  // Stores call this for every row that they write, so the usual case, a value that never expires, is answered without decoding.
+  const reader = readerOfAccepted(bytes);
+  if (reader && isLastingNext(reader)) return undefined;
+  const { accepted, committed, missed } = decodeRegister(bytes);
+  if (missed) return undefined;
+  let deadFromMs = 0;
+  for (const value of [accepted?.value, committed?.value]) {
+    if (!value || value.body === null) continue;
+    if (value.expiresAtMs === null) return undefined;
+    deadFromMs = Math.max(deadFromMs, value.expiresAtMs);
+  }
+  // A tombstone with traces of a transaction is still needed. A value that expires is listed all the same, for watchers.
+  return deadFromMs === 0 && hasTraces(accepted?.value ?? null) ? undefined : deadFromMs;
+}
+
+/** Until when a register remembers idempotency keys of clients; 0 if it has none. @throws MalformedBytes */
+export function registerRemembersUntilMs(bytes: Uint8Array): number {
+  const value = decodeRegister(bytes).accepted?.value;
+  return value ? rememberedUntilMs(value) : 0;
+}

@@ -1,0 +1,481 @@
+import { ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
+import type { Sequence, StoreId } from '../../base/ids.ts';
+import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
+import { checkPacked, PACKED } from '../../record/codec/compressed-value.ts';
+import { addVector } from '../../record/codec/record-codec.ts';
+import { readTime, readVector, writeTime, writeVector } from '../../record/codec/vector-codec.ts';
+import { OWN_REQUEST_VERSIONS, REQUEST_ID_LENGTH_MAX, REQUESTS_MAX } from '../paxos/applied-requests.ts';
+import type { AppliedRequest, RegisterValue, Traces } from '../paxos/register.ts';
+import { hasTraces, NO_TRACES } from '../transactions/traces.ts';
+import { beginsWithIntent, readTraces, skipToIntended, skipTraces, writeTraces } from './traces-codec.ts';
+
+/**
+ * Encodes the value of a register, alone or as part of the register's state. The format number in register-codec.ts covers values too.
+ *
+ * A value lists the recent requests that were applied to it, so that retries are recognized. In values from earlier releases, these
+ * requests lack the id of the proposing store. Such values can still be read.
+ */
+
+const VALUE_NONE = 0;
+const VALUE = 1;
+const FLAG_TOMBSTONE = 2;
+const FLAG_EXPIRES = 4;
+const FLAG_SESSION = 8;
+const FLAG_REQUESTS = 16;
+/** Set if the value is packed (compressed). Its type is then written as an empty text. */
+const FLAG_PACKED = 32;
+/** Set if an intent or notes follow the body. */
+const FLAG_TRACES = 64;
+/** Set once the key has been in a transaction. */
+const FLAG_TRANSACTED = 128;
+
+const REQUEST_HAS_KEY = 1;
+const REQUEST_EXISTED = 2;
+/**
+ * A value lists recent write requests, to recognize retries. This flag marks the request that wrote the value itself. That request's
+ * version, time, expiry and writer equal those of the value, so they are not encoded again.
+ */
+const REQUEST_OF_VALUE = 4;
+const REQUEST_EXPIRES = 8;
+const REQUEST_WRITER = 16;
+/** Set if the request was an increment, whose result follows its id. */
+const REQUEST_COUNTED = 32;
+/** Set in the receipt of a transaction, whose results follow the id. */
+const REQUEST_ANSWERED = 64;
+/** The flags for a request's own expiry and writer. The request that wrote the current value must not have them: it uses the value's. */
+const REQUEST_NOT_OF_VALUE = REQUEST_EXPIRES | REQUEST_WRITER;
+const REQUEST_FLAGS =
+  REQUEST_HAS_KEY |
+  REQUEST_EXISTED |
+  REQUEST_OF_VALUE |
+  REQUEST_EXPIRES |
+  REQUEST_WRITER |
+  REQUEST_COUNTED |
+  REQUEST_ANSWERED;
+
+/** Up to this many requests are checked for duplicate ids by comparing every pair, which needs no decoding. */
+const FEW_REQUESTS = 4;
+/** Scratch space for `skipRequests`: the offsets of the request ids that it has passed, to find duplicates. */
+const skippedNames = new Array<number>(FEW_REQUESTS).fill(0);
+
+/** A register's value without its list of recently applied requests. Only writes need that list, to recognize retries. */
+export type ShownValue = Omit<RegisterValue, 'requests' | 'traces'>;
+
+/**
+ * A value that is decoded when one of its fields is first read. An acceptor stores and sends values, but compares only their
+ * ballots, so it never has to decode them.
+ */
+export class EncodedValue implements RegisterValue {
+  /** The encoded value, as `writeValue` writes it. These bytes have already been validated. */
+  readonly bytes: Uint8Array;
+  #decoded: RegisterValue | undefined;
+  #shown: ShownValue | undefined;
+
+  constructor(bytes: Uint8Array, decoded?: RegisterValue) {
+    this.bytes = bytes;
+    this.#decoded = decoded;
+  }
+
+  /** The value as a plain object. */
+  get decoded(): RegisterValue {
+    this.#decoded ??= readValue(new ByteReader(this.bytes)) as RegisterValue;
+    return this.#decoded;
+  }
+
+  get #fields(): ShownValue {
+    this.#shown ??= this.#decoded ?? readShown(new ByteReader(this.bytes));
+    return this.#shown;
+  }
+
+  get version(): number {
+    return this.#fields.version;
+  }
+
+  get writer(): StoreId {
+    return this.#fields.writer;
+  }
+
+  get timeMs(): number {
+    return this.#fields.timeMs;
+  }
+
+  get body(): Uint8Array | null {
+    return this.#fields.body;
+  }
+
+  get contentType(): string {
+    return this.#fields.contentType;
+  }
+
+  get expiresAtMs(): number | null {
+    return this.#fields.expiresAtMs;
+  }
+
+  get session(): VersionVector {
+    return this.#fields.session;
+  }
+
+  get requests(): readonly AppliedRequest[] {
+    return this.decoded.requests;
+  }
+
+  get traces(): Traces | undefined {
+    const flags = this.bytes[0] as number;
+    if (flags & FLAG_TRACES) return this.decoded.traces;
+    return flags & FLAG_TRANSACTED ? NO_TRACES : undefined;
+  }
+}
+
+/** @throws RangeError if `readValue` would refuse the value */
+export function writeValue(writer: ByteWriter, value: RegisterValue | null): void {
+  if (value === null) {
+    writer.uint8(VALUE_NONE);
+    return;
+  }
+  if (value instanceof EncodedValue) {
+    writer.raw(value.bytes);
+    return;
+  }
+  const { version, timeMs, body, contentType, expiresAtMs, session, requests, traces } = value;
+  const flags =
+    VALUE |
+    (body === null ? FLAG_TOMBSTONE : 0) |
+    (expiresAtMs === null ? 0 : FLAG_EXPIRES) |
+    (session.size === 0 ? 0 : FLAG_SESSION) |
+    (requests.length === 0 ? 0 : FLAG_REQUESTS) |
+    (contentType === PACKED ? FLAG_PACKED : 0) |
+    (traces ? FLAG_TRANSACTED : 0) |
+    (hasTraces(value) ? FLAG_TRACES : 0);
+  if (!isNamed(flags, version, value.writer.length)) writer.refuse('a value has no version or no writer');
+  writer.uint8(flags);
+  writer.varint(version);
+  writer.shortText(value.writer);
+  writeTime(writer, timeMs);
+  writer.shortText(contentType === PACKED ? '' : contentType);
+  if (expiresAtMs !== null) writeTime(writer, expiresAtMs);
+  if (session.size > 0) writeVector(writer, session);
+  if (requests.length > 0) writeRequests(writer, value);
+  if (body !== null) writer.blob(body);
+  if (flags & FLAG_TRACES) writeTraces(writer, traces as Traces, writeNext);
+}
+
+function writeNext(writer: ByteWriter, next: RegisterValue): void {
+  if (next.traces) writer.refuse('the value in an intent has traces');
+  writeValue(writer, next);
+}
+
+function readNext(reader: ByteReader): RegisterValue {
+  checkKindOfNext(reader);
+  return readValue(reader) as RegisterValue;
+}
+
+function skipNext(reader: ByteReader): void {
+  checkKindOfNext(reader);
+  skipOrReadValue(reader);
+}
+
+function checkKindOfNext(reader: ByteReader): void {
+  const from = reader.at;
+  const flags = reader.uint8();
+  if (flags === VALUE_NONE || flags >= FLAG_TRACES)
+    throw new MalformedBytes('the value in an intent has an unknown kind');
+  reader.rewind(from);
+}
+
+function isKnownKind(flags: number): boolean {
+  return (flags & VALUE) !== 0 && (flags & (FLAG_TRACES | FLAG_TRANSACTED)) !== FLAG_TRACES;
+}
+
+/** Every value has a version and a writer, except for the tombstone that stands for none (`blank`). */
+function isNamed(flags: number, version: number, writerLength: number): boolean {
+  if (writerLength > 0) return version > 0;
+  return (flags & ~FLAG_TRACES) === (VALUE | FLAG_TOMBSTONE | FLAG_TRANSACTED);
+}
+
+function writeRequests(writer: ByteWriter, value: RegisterValue): void {
+  const { requests } = value;
+  const wrong = wrongRequests(value);
+  if (wrong) writer.refuse(wrong);
+  writer.varint(requests.length);
+  let writerBefore = value.writer;
+  for (const request of requests) {
+    const { id, hasIdempotencyKey, version, timeMs, expiresAtMs, existed, writer: requestsWriter, counter } = request;
+    const isOfValue = version === value.version;
+    writer.uint8(
+      (hasIdempotencyKey ? REQUEST_HAS_KEY : 0) |
+        (existed ? REQUEST_EXISTED : 0) |
+        (isOfValue ? REQUEST_OF_VALUE : 0) |
+        (isOfValue || expiresAtMs === null ? 0 : REQUEST_EXPIRES) |
+        (isOfValue || requestsWriter === null ? 0 : REQUEST_WRITER) |
+        (counter === undefined ? 0 : REQUEST_COUNTED) |
+        (request.answer ? REQUEST_ANSWERED : 0),
+    );
+    writer.shortText(id);
+    if (counter !== undefined) writer.shortText(counter);
+    if (request.answer) writer.blob(request.answer);
+    if (isOfValue) continue;
+    writer.varint(version);
+    writeTime(writer, timeMs);
+    if (expiresAtMs !== null) writeTime(writer, expiresAtMs);
+    if (requestsWriter === null) continue;
+    // Most requests were proposed by the same store as the previous one. An empty text then stands for that store.
+    writer.shortText(requestsWriter === writerBefore ? '' : requestsWriter);
+    writerBefore = requestsWriter;
+  }
+}
+
+/** Why a value's list of recently applied requests is not valid, or `undefined` if it is valid. */
+function wrongRequests({ requests, version, writer, timeMs, expiresAtMs }: RegisterValue): string | undefined {
+  if (requests.length > REQUESTS_MAX + OWN_REQUEST_VERSIONS) return 'a value has too many requests';
+  let last = 0;
+  for (const request of requests) {
+    const { id } = request;
+    if (id === '' || id.length > REQUEST_ID_LENGTH_MAX) return 'the id of a request is empty or too long';
+    if (request.version <= last || request.version > version) return 'the requests are not sorted';
+    if (request.version === version && (request.timeMs !== timeMs || request.expiresAtMs !== expiresAtMs))
+      return 'the request of a value has another time or expiry';
+    if (request.writer === '' || (request.writer !== null && !request.hasIdempotencyKey))
+      return 'a request has an invalid writer';
+    if (request.counter === '' || (request.counter !== undefined && !request.hasIdempotencyKey))
+      return 'a request has an invalid counter';
+    if (request.version === version && request.hasIdempotencyKey && request.writer !== writer)
+      return 'the request of a value has another writer';
+    last = request.version;
+  }
+  return isNamedTwice(requests) ? 'two requests have the same id' : undefined;
+}
+
+function isNamedTwice(requests: readonly AppliedRequest[]): boolean {
+  if (requests.length > FEW_REQUESTS) return new Set(requests.map(({ id }) => id)).size < requests.length;
+  for (let at = 1; at < requests.length; at++) {
+    const { id } = requests[at] as AppliedRequest;
+    for (let before = 0; before < at; before++) if ((requests[before] as AppliedRequest).id === id) return true;
+  }
+  return false;
+}
+
+/** @throws MalformedBytes unless `writeValue` could have written the bytes */
+export function readValue(reader: ByteReader): RegisterValue | null {
+  const flags = reader.uint8();
+  if (flags === VALUE_NONE) return null;
+  if (!isKnownKind(flags)) throw new MalformedBytes('a value has an unknown kind');
+  const head = readHead(reader, flags);
+  const requests = flags & FLAG_REQUESTS ? readRequests(reader, head) : [];
+  const value = { ...head, requests, body: readBody(reader, flags) };
+  checkPacked(value);
+  const wrong = flags & FLAG_REQUESTS ? wrongRequests(value) : undefined;
+  if (wrong) throw new MalformedBytes(wrong);
+  if (!(flags & FLAG_TRANSACTED)) return value;
+  return { ...value, traces: flags & FLAG_TRACES ? readTraces(reader, readNext) : NO_TRACES };
+}
+
+/** Reads a value without its list of recently applied requests. The bytes must have been validated before. */
+function readShown(reader: ByteReader): ShownValue {
+  const flags = reader.uint8();
+  const head = readHead(reader, flags);
+  const from = reader.at;
+  if (flags & FLAG_REQUESTS && !skipRequests(reader, head.version)) {
+    reader.rewind(from);
+    readRequests(reader, head);
+  }
+  return { ...head, body: readBody(reader, flags) };
+}
+
+function readHead(reader: ByteReader, flags: number): Omit<ShownValue, 'body'> {
+  const version = reader.varint();
+  const writer = reader.shortText() as StoreId;
+  if (!isNamed(flags, version, writer.length)) throw new MalformedBytes('a value has no version or no writer');
+  const timeMs = readTime(reader);
+  const type = reader.shortText();
+  if (flags & FLAG_PACKED && type !== '') throw new MalformedBytes('a packed value has a type');
+  const contentType = flags & FLAG_PACKED ? PACKED : type;
+  const expiresAtMs = flags & FLAG_EXPIRES ? readTime(reader) : null;
+  const session = flags & FLAG_SESSION ? readVector(reader) : EMPTY_VECTOR;
+  if (flags & FLAG_SESSION && session.size === 0) throw new MalformedBytes('a session is missing');
+  return { version, writer, timeMs, contentType, expiresAtMs, session };
+}
+
+function readBody(reader: ByteReader, flags: number): Uint8Array | null {
+  return flags & FLAG_TOMBSTONE ? null : reader.blob();
+}
+
+/** Reads and checks a value without decoding it. @throws MalformedBytes */
+export function readEncodedValue(reader: ByteReader): EncodedValue | null {
+  const from = reader.at;
+  if (reader.uint8() === VALUE_NONE) return null;
+  reader.rewind(from);
+  const decoded = skipOrReadValue(reader);
+  return new EncodedValue(reader.bytesSince(from), decoded);
+}
+
+/** Whether the next value is `null`, or a tombstone without traces. Reads only its first byte. @throws MalformedBytes */
+export function isAbsentNext(reader: ByteReader): boolean {
+  const flags = reader.uint8();
+  return flags === VALUE_NONE || (flags & (FLAG_TOMBSTONE | FLAG_TRACES)) === FLAG_TOMBSTONE;
+}
+
+/** Whether the next value has an intent or a note. Reads only its first byte. @throws MalformedBytes */
+export function hasTracesNext(reader: ByteReader): boolean {
+  return (reader.uint8() & FLAG_TRACES) !== 0;
+}
+
+/** Whether the next value has an intent. Does not decode its traces. @throws MalformedBytes */
+export function hasIntentNext(reader: ByteReader): boolean {
+  const from = reader.at;
+  if (!hasTracesNext(reader)) return false;
+  reader.rewind(from);
+  readShown(reader);
+  return beginsWithIntent(reader);
+}
+
+/** What the next value, which is not `null`, will show if its intent commits. Does not decode its traces. @throws MalformedBytes */
+export function readIntended(reader: ByteReader): ShownValue {
+  const from = reader.at;
+  const isTraced = hasTracesNext(reader);
+  reader.rewind(from);
+  const shown = readShown(reader);
+  return isTraced && skipToIntended(reader) ? readShown(reader) : shown;
+}
+
+/** Whether the next value is of a key that has been in a transaction. Reads only its first byte. @throws MalformedBytes */
+export function isTransactedNext(reader: ByteReader): boolean {
+  return (reader.uint8() & FLAG_TRANSACTED) !== 0;
+}
+
+/** Whether the next value is one that never expires. Reads only its first byte. @throws MalformedBytes */
+export function isLastingNext(reader: ByteReader): boolean {
+  return (reader.uint8() & (VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES)) === VALUE;
+}
+
+/** Joins into `seen` the session token that is stored with the next value in `reader`. @throws MalformedBytes */
+export function addSessionOfValue(seen: Map<StoreId, Sequence>, reader: ByteReader): void {
+  const flags = reader.uint8();
+  if (!(flags & FLAG_SESSION)) return;
+  reader.varint(); // version
+  reader.passText(); // writer
+  reader.varint(); // time
+  reader.passText(); // content type
+  if (flags & FLAG_EXPIRES) reader.varint();
+  addVector(seen, reader);
+}
+
+/** Checks and skips a value. @throws MalformedBytes */
+export function skipValue(reader: ByteReader): void {
+  const from = reader.at;
+  if (reader.uint8() === VALUE_NONE) return;
+  reader.rewind(from);
+  skipOrReadValue(reader);
+}
+
+/** Checks and skips a value. Returns it if the check had to decode it. */
+function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
+  const from = reader.at;
+  const flags = reader.uint8();
+  if (!isKnownKind(flags)) throw new MalformedBytes('a value has an unknown kind');
+  const version = reader.varint();
+  if (!isNamed(flags, version, reader.skipText())) throw new MalformedBytes('a value has no version or no writer');
+  readTime(reader);
+  reader.skipText();
+  if (flags & FLAG_EXPIRES) readTime(reader);
+  if (flags & FLAG_SESSION && readVector(reader).size === 0) throw new MalformedBytes('a session is missing');
+  if (flags & FLAG_PACKED || (flags & FLAG_REQUESTS && !skipRequests(reader, version))) {
+    reader.rewind(from);
+    return readValue(reader) as RegisterValue;
+  }
+  if (!(flags & FLAG_TOMBSTONE)) reader.skipBlob();
+  if (flags & FLAG_TRACES) skipTraces(reader, skipNext);
+  return undefined;
+}
+
+/**
+ * Validates and skips a value's list of recent requests without decoding it. This fast path handles only short lists of plain requests. It
+ * returns `false` if the list is long or invalid, or if a request stores its proposing store or the result of an increment. The caller must
+ * then rewind and use `readRequests`.
+ *
+ * @throws MalformedBytes
+ */
+function skipRequests(reader: ByteReader, valuesVersion: number): boolean {
+  const count = reader.varint();
+  if (count === 0 || count > FEW_REQUESTS) return false;
+  let last = 0;
+  for (let index = 0; index < count; index++) {
+    const flags = reader.uint8();
+    const isOfValue = (flags & REQUEST_OF_VALUE) !== 0;
+    if (
+      flags > REQUEST_FLAGS ||
+      flags & (REQUEST_WRITER | REQUEST_COUNTED | REQUEST_ANSWERED) ||
+      (isOfValue && flags & REQUEST_NOT_OF_VALUE)
+    )
+      return false;
+    if (!skipName(reader, index)) return false;
+    const version = isOfValue ? valuesVersion : reader.varint();
+    if (version <= last || version > valuesVersion || (version === valuesVersion && !isOfValue)) return false;
+    last = version;
+    if (isOfValue) continue;
+    readTime(reader);
+    if (flags & REQUEST_EXPIRES) readTime(reader);
+  }
+  return true;
+}
+
+/** Skips the id of the request at `index`. Returns whether it is valid and differs from those before. */
+function skipName(reader: ByteReader, index: number): boolean {
+  const at = reader.at;
+  const length = reader.skipText();
+  if (length === 0 || length > REQUEST_ID_LENGTH_MAX) return false;
+  for (let before = 0; before < index; before++)
+    if (reader.isSameText(skippedNames[before] as number, at)) return false;
+  skippedNames[index] = at;
+  return true;
+}
+
+function readRequests(
+  reader: ByteReader,
+  value: Pick<RegisterValue, 'version' | 'writer' | 'timeMs' | 'expiresAtMs'>,
+): readonly AppliedRequest[] {
+  const count = reader.count();
+  if (count === 0) throw new MalformedBytes('the requests are missing');
+  const requests: AppliedRequest[] = [];
+  let writerBefore = value.writer;
+  for (let left = count; left > 0; left--) {
+    const flags = reader.uint8();
+    const isOfValue = (flags & REQUEST_OF_VALUE) !== 0;
+    if (flags > REQUEST_FLAGS || (isOfValue && flags & REQUEST_NOT_OF_VALUE))
+      throw new MalformedBytes('a request has an unknown kind');
+    const id = reader.shortText();
+    const hasIdempotencyKey = (flags & REQUEST_HAS_KEY) !== 0;
+    const existed = (flags & REQUEST_EXISTED) !== 0;
+    const counter = flags & REQUEST_COUNTED ? reader.shortText() : undefined;
+    const answer = flags & REQUEST_ANSWERED ? reader.blob() : undefined;
+    if (isOfValue) {
+      const { version, timeMs, expiresAtMs } = value;
+      requests.push({
+        id,
+        hasIdempotencyKey,
+        version,
+        timeMs,
+        expiresAtMs,
+        existed,
+        writer: hasIdempotencyKey ? value.writer : null,
+        counter,
+        answer,
+      });
+      continue;
+    }
+    const version = reader.varint();
+    if (version === value.version) throw new MalformedBytes('a request repeats the version of its value');
+    const timeMs = readTime(reader);
+    const expiresAtMs = flags & REQUEST_EXPIRES ? readTime(reader) : null;
+    const writer = flags & REQUEST_WRITER ? readWriter(reader, writerBefore) : null;
+    writerBefore = writer ?? writerBefore;
+    requests.push({ id, hasIdempotencyKey, version, timeMs, expiresAtMs, existed, writer, counter, answer });
+  }
+  return requests;
+}
+
+/** Reads the store that proposed a request. An empty text means the same store as `before`. */
+function readWriter(reader: ByteReader, before: StoreId): StoreId {
+  const text = reader.shortText();
+  if (text === before) throw new MalformedBytes('a request repeats the writer before');
+  return text === '' ? before : (text as StoreId);
+}

@@ -1,0 +1,54 @@
+import { describe, expect, it } from 'vitest';
+import { MalformedBytes } from '../../base/bytes.ts';
+import { applied, ballot, P, state, value } from '../paxos/register.testing.ts';
+import type { RegisterValue, Traces } from '../paxos/register.ts';
+import {
+  decodeEncodedValue,
+  decodeRegisterValue,
+  encodeRegister,
+  encodeRegisterValue,
+  hasIntentInRegister,
+  intendedInRegister,
+} from './register-codec.ts';
+
+const attempt = { id: 'life/9', proposer: P, keys: ['a', 'größe'], rounds: [7, 300] };
+const next = value(4, { requests: [applied('life/9', 4, { hasIdempotencyKey: false, writer: null })] });
+const traced = (traces: Traces | undefined): RegisterValue => value(3, { traces });
+const WRITING = traced({ intent: { attempt, next }, notes: [attempt] });
+const READING = traced({ intent: { attempt, next: undefined }, notes: [] });
+const NOTED = traced({ intent: undefined, notes: [attempt] });
+
+function isRefused(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): boolean {
+  try {
+    decode(bytes);
+    return false;
+  } catch (error) {
+    if (error instanceof MalformedBytes) return true;
+    throw error;
+  }
+}
+
+describe('traces that are not decoded', () => {
+  it('are refused exactly if decoding would refuse them', () => {
+    for (const one of [WRITING, READING, NOTED]) {
+      const bytes = encodeRegisterValue(one);
+      expect(decodeEncodedValue(bytes)?.traces).toEqual(one.traces);
+      const damaged = [...bytes.keys()].flatMap((at) => [
+        bytes.subarray(0, at),
+        ...[0, 1, 2, 3, 0x41, 0x81, 0xc1, 0xff].map((byte) => bytes.with(at, byte)),
+      ]);
+      const differing = damaged.filter(
+        (some) => isRefused(decodeEncodedValue, some) !== isRefused(decodeRegisterValue, some),
+      );
+      expect(differing).toEqual([]);
+    }
+  });
+
+  it('show whether they have an intent, and its value', () => {
+    const rows = [WRITING, READING, NOTED, traced({ intent: undefined, notes: [] }), traced(undefined)].map((one) =>
+      encodeRegister(state(ballot(1), { ballot: ballot(1), value: one })),
+    );
+    expect(rows.map(hasIntentInRegister)).toEqual([true, true, false, false, false]);
+    expect(rows.map((row) => intendedInRegister(row)?.version)).toEqual([4, 3, 3, 3, undefined]);
+  });
+});

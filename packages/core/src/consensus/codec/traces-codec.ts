@@ -1,0 +1,112 @@
+import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
+import { textIfUtf8, utf8BytesOf } from '../../base/texts.ts';
+import type { ProposerId } from '../paxos/ballot.ts';
+import type { RegisterValue, Traces, TransactionAttempt } from '../paxos/register.ts';
+
+const NO_INTENT = 0;
+const READING_INTENT = 1;
+const WRITING_INTENT = 2;
+
+/** Writes the intent and the notes that follow the body of a register's value. `writeNext` writes the value in an intent. */
+export function writeTraces(
+  writer: ByteWriter,
+  { intent, notes }: Traces,
+  writeNext: (writer: ByteWriter, value: RegisterValue) => void,
+): void {
+  writer.uint8(!intent ? NO_INTENT : intent.next ? WRITING_INTENT : READING_INTENT);
+  if (intent) writeAttempt(writer, intent.attempt);
+  if (intent?.next) writeNext(writer, intent.next);
+  writer.varint(notes.length);
+  for (const note of notes) writeAttempt(writer, note);
+}
+
+function writeAttempt(writer: ByteWriter, { id, proposer, keys, rounds }: TransactionAttempt): void {
+  writer.shortText(id);
+  writer.shortText(proposer);
+  writer.varint(keys.length);
+  keys.forEach((key, at) => {
+    writer.blob(utf8BytesOf(key));
+    writer.varint(rounds[at] as number);
+  });
+}
+
+/** @throws MalformedBytes */
+export function readTraces(reader: ByteReader, readNext: (reader: ByteReader) => RegisterValue): Traces {
+  const kind = readKind(reader);
+  const intent =
+    kind === NO_INTENT
+      ? undefined
+      : { attempt: readAttempt(reader), next: kind === WRITING_INTENT ? readNext(reader) : undefined };
+  const notes: TransactionAttempt[] = [];
+  for (let left = reader.count(); left > 0; left--) notes.push(readAttempt(reader));
+  if (!intent && notes.length === 0) throw new MalformedBytes('the traces are missing');
+  return { intent, notes };
+}
+
+function readAttempt(reader: ByteReader): TransactionAttempt {
+  const id = reader.shortText();
+  const proposer = reader.shortText() as ProposerId;
+  const keys: string[] = [];
+  const rounds: number[] = [];
+  for (let left = reader.count(); left > 0; left--) {
+    keys.push(readKey(reader));
+    rounds.push(reader.varint());
+  }
+  return { id, proposer, keys, rounds };
+}
+
+function readKind(reader: ByteReader): number {
+  const kind = reader.uint8();
+  if (kind > WRITING_INTENT) throw new MalformedBytes('an intent has an unknown kind');
+  return kind;
+}
+
+function readKey(reader: ByteReader): string {
+  const key = textIfUtf8(reader.blob());
+  if (key === undefined) throw new MalformedBytes('a key is not UTF-8');
+  return key;
+}
+
+/** Checks and skips what `readTraces` would read. @throws MalformedBytes */
+export function skipTraces(reader: ByteReader, skipNext: (reader: ByteReader) => void): void {
+  const kind = readKind(reader);
+  if (kind !== NO_INTENT) skipAttempt(reader);
+  if (kind === WRITING_INTENT) skipNext(reader);
+  const notes = reader.count();
+  if (kind === NO_INTENT && notes === 0) throw new MalformedBytes('the traces are missing');
+  for (let left = notes; left > 0; left--) skipAttempt(reader);
+}
+
+/** Whether the next traces have an intent. Reads only their first byte. @throws MalformedBytes */
+export function beginsWithIntent(reader: ByteReader): boolean {
+  return readKind(reader) !== NO_INTENT;
+}
+
+/**
+ * Advances the reader from the start of the traces to the next value that their intent holds. Returns `false` if there is no such value.
+ * @throws MalformedBytes
+ */
+export function skipToIntended(reader: ByteReader): boolean {
+  if (readKind(reader) !== WRITING_INTENT) return false;
+  skipAttempt(reader);
+  return true;
+}
+
+function skipAttempt(reader: ByteReader): void {
+  reader.skipText(); // id
+  reader.skipText(); // proposer
+  for (let left = reader.count(); left > 0; left--) {
+    skipKey(reader);
+    reader.varint(); // round
+  }
+}
+
+/** Skips a key, and checks that it is valid UTF-8. An ASCII key is always valid, so only other keys are decoded. */
+function skipKey(reader: ByteReader): void {
+  const from = reader.at;
+  let bits = 0;
+  for (let left = reader.count(); left > 0; left--) bits |= reader.uint8();
+  if (bits < 0x80) return;
+  reader.rewind(from);
+  readKey(reader);
+}

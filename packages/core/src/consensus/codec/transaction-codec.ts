@@ -1,0 +1,37 @@
+import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
+import { textOfUtf8, utf8BytesOf } from '../../base/texts.ts';
+import type { StepResult } from '../transactions/transaction.ts';
+import { readValue, writeValue } from './register-value-codec.ts';
+
+const EXISTED = 1;
+const COUNTED = 2;
+
+const writer = new ByteWriter();
+
+/** Encodes the results of a transaction's steps. They are stored in its receipt, or sent back to the node that forwarded it. */
+export function encodeResults(results: readonly StepResult[]): Uint8Array {
+  writer.varint(results.length);
+  for (const { value, existed, counter } of results) {
+    writer.uint8((existed ? EXISTED : 0) | (counter === undefined ? 0 : COUNTED));
+    writeValue(writer, value);
+    if (counter !== undefined) writer.blob(utf8BytesOf(counter));
+  }
+  return writer.take();
+}
+
+/** @throws MalformedBytes */
+export function decodeResults(bytes: Uint8Array): readonly StepResult[] {
+  const reader = new ByteReader(bytes);
+  const results = Array.from({ length: reader.count() }, (): StepResult => {
+    const flags = reader.uint8();
+    if (flags > (EXISTED | COUNTED)) throw new MalformedBytes('a result has an unknown kind');
+    const value = readValue(reader);
+    return {
+      value,
+      existed: (flags & EXISTED) !== 0,
+      counter: flags & COUNTED ? textOfUtf8(reader.blob()) : undefined,
+    };
+  });
+  if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the results');
+  return results;
+}

@@ -1,0 +1,178 @@
+// The acceptor of CASPaxos (Rystsov, *CASPaxos: Replicated State Machines without logs*, 2018), for one register. Each function takes
+// the register's state and a message, and returns the new state and the reply. It keeps the invariants of `RegisterState`.
+//
+// A state of `undefined` means that this store has no row for the register. The key may have been deleted and its row removed. So the
+// acceptor then acts as if it had promised `floor`, an upper bound on the ballots of all removed rows (floor.ts).
+
+import type { StoreId, StoreName } from '../../base/ids.ts';
+import { type Ballot, compareBallots, higherBallot, sameBallot } from './ballot.ts';
+import { type Floor, floorBallot, NO_FLOOR, stateAbove } from './floor.ts';
+import type {
+  Accept,
+  AcceptReply,
+  Commit,
+  Member,
+  Members,
+  Prepare,
+  PrepareReply,
+  Query,
+  QueryReply,
+} from './messages.ts';
+import { EMPTY_REGISTER, type Proposal, type RegisterState } from './register.ts';
+
+/** The result of handling one message. If `changed` is true, `state` must be on disk before `reply` is sent. */
+export interface AcceptorStep<Reply> {
+  readonly state: RegisterState;
+  readonly reply: Reply;
+  readonly changed: boolean;
+}
+
+/** Looks up the current id of a replica by its name, as far as this store knows it. `undefined` if it knows none. */
+export type KnownId = (name: StoreName) => StoreId | undefined;
+
+/** Phase 1 of Paxos: promises the ballot unless a higher one is promised, and reports the proposal that was accepted last. */
+export function prepare(
+  before: RegisterState | undefined,
+  { ballot, members }: Prepare,
+  knownId: KnownId,
+  wallMs: number,
+  floor = NO_FLOOR,
+): AcceptorStep<PrepareReply> {
+  const state = stateAbove(floor, before);
+  const stale = staleMember(members, knownId);
+  if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
+  // A ballot equal to the promised one is not refused, because replication may have copied the promise from another replica's row
+  // before this prepare arrived.
+  const order = compareBallots(ballot, state.promised);
+  if (order < 0) return unchanged(state, refusal(ballot, state));
+  const { accepted, isHearsay } = state;
+  const committed = committedBallot(state, floor);
+  const reply: PrepareReply = { kind: 'promised', ballot, accepted, isHearsay, committed, wallMs };
+  return order === 0 ? unchanged(state, reply) : { state: { ...state, promised: ballot }, reply, changed: true };
+}
+
+/** Phase 2 of Paxos: accepts a proposal unless a higher ballot is promised. A duplicate of an accepted message gets the same reply. */
+export function accept(
+  before: RegisterState | undefined,
+  { ballot, value, next, members, chosen }: Accept,
+  knownId: KnownId,
+  floor = NO_FLOOR,
+): AcceptorStep<AcceptReply> {
+  const state = stateAbove(floor, before);
+  const stale = staleMember(members, knownId);
+  if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
+  const isRepeat = sameBallot(state.accepted?.ballot, ballot) && !state.isHearsay;
+  if (!isRepeat && compareBallots(ballot, state.promised) < 0) return unchanged(state, refusal(ballot, state));
+  const known = chosen ? flaggedAsChosen(state, chosen) : state;
+  const promised = higherBallot(state.promised, next ?? ballot);
+  const reply: AcceptReply = { kind: 'accepted', ballot, promised };
+  if (isRepeat && promised === state.promised) return { state: known, reply, changed: known !== state };
+  const accepted = isRepeat ? known.accepted : { ballot, value };
+  return { state: { promised, accepted, committed: known.committed, isHearsay: false }, reply, changed: true };
+}
+
+/** Answers a read with the register's state. Promises nothing and changes nothing. */
+export function query(
+  before: RegisterState | undefined,
+  { members }: Query,
+  knownId: KnownId,
+  wallMs: number,
+  floor = NO_FLOOR,
+): AcceptorStep<QueryReply> {
+  const state = stateAbove(floor, before);
+  const stale = staleMember(members, knownId);
+  if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
+  const { accepted, promised, isHearsay } = state;
+  const committed = committedBallot(state, floor);
+  return unchanged(state, { kind: 'held', accepted, isHearsay, promised, committed, wallMs });
+}
+
+/** Flags the accepted proposal as chosen, if it has the ballot that the message names. */
+export function commit(before: RegisterState | undefined, { ballot }: Commit): AcceptorStep<undefined> {
+  const state = before ?? EMPTY_REGISTER;
+  const after = flaggedAsChosen(state, ballot);
+  return { state: after, reply: undefined, changed: after !== state };
+}
+
+/**
+ * Merges another replica's state of a register into the local state, to catch up on missed messages. The other replica's accepted
+ * proposal is taken only if no higher ballot is promised here, exactly as if the accept message had arrived late. A proposal that the
+ * other replica knows to be chosen (`committed`) is taken regardless of promises, because it is already decided.
+ */
+export function replay(before: RegisterState | undefined, other: RegisterState): AcceptorStep<undefined> {
+  const state = before ?? EMPTY_REGISTER;
+  const { accepted } = other;
+  const isRepeat = sameBallot(accepted?.ballot, state.accepted?.ballot) && !state.isHearsay;
+  const isTaken = accepted !== undefined && !isRepeat && compareBallots(accepted.ballot, state.promised) >= 0;
+  return isTaken ? combined(state, other, accepted, false) : combined(state, other, state.accepted, state.isHearsay);
+}
+
+/**
+ * Merges another replica's state of a register into a new store that replaces a lost disk. The new store must know everything that the
+ * lost disk may have promised or accepted, so it takes the highest ballots of both states, regardless of promises.
+ *
+ * The new store answers no proposer until it has merged from enough replicas to overlap every majority: n + 1 - majority, of n replicas.
+ * Each of those replicas saves the new store's id before it sends anything.
+ */
+export function recover(before: RegisterState | undefined, other: RegisterState): AcceptorStep<undefined> {
+  const state = before ?? EMPTY_REGISTER;
+  const taken = later(state.accepted, other.accepted);
+  return combined(state, other, taken, taken !== state.accepted || state.isHearsay);
+}
+
+function combined(
+  state: RegisterState,
+  other: RegisterState,
+  taken: Proposal | undefined,
+  isTakenHearsay: boolean,
+): AcceptorStep<undefined> {
+  const committed = later(state.committed, other.committed);
+  const accepted = later(committed, taken);
+  const promised = higherBallot(state.promised, other.promised);
+  const isSame = accepted === undefined || sameBallot(committed?.ballot, accepted.ballot);
+  const after: RegisterState = {
+    promised,
+    accepted,
+    committed: isSame ? accepted : committed,
+    isHearsay: !isSame && isTakenHearsay,
+    missed: accepted ? undefined : state.missed,
+  };
+  const changed =
+    after.committed !== state.committed ||
+    accepted !== state.accepted ||
+    after.isHearsay !== state.isHearsay ||
+    compareBallots(promised, state.promised) > 0;
+  return changed ? { state: after, reply: undefined, changed } : unchanged(state, undefined);
+}
+
+function later(left: Proposal | undefined, right: Proposal | undefined): Proposal | undefined {
+  if (!left || !right) return left ?? right;
+  return compareBallots(left.ballot, right.ballot) >= 0 ? left : right;
+}
+
+function flaggedAsChosen(state: RegisterState, ballot: Ballot): RegisterState {
+  const { accepted, committed } = state;
+  if (!sameBallot(accepted?.ballot, ballot) || accepted === committed) return state;
+  return { ...state, committed: accepted, isHearsay: false };
+}
+
+function staleMember(members: Members, knownId: KnownId): Member | undefined {
+  for (const { name, id } of members) {
+    const known = knownId(name);
+    if (known !== undefined && known !== id) return { name, id: known };
+  }
+  return undefined;
+}
+
+function committedBallot({ accepted, committed }: RegisterState, floor: Floor): Ballot | null {
+  if (!accepted && floor.round > 0) return floorBallot(floor);
+  return committed?.ballot ?? null;
+}
+
+function refusal(ballot: Ballot, { promised }: RegisterState): { kind: 'refused'; ballot: Ballot; promised: Ballot } {
+  return { kind: 'refused', ballot, promised };
+}
+
+function unchanged<Reply>(state: RegisterState, reply: Reply): AcceptorStep<Reply> {
+  return { state, reply, changed: false };
+}

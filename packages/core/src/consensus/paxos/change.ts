@@ -1,0 +1,321 @@
+// Applies a client's change to the value of a register: recognizes retries, checks the condition, and builds the next version.
+// The result is only a proposal. Its verdict, the answer for the client, may be sent only once the value is known to be chosen.
+
+import type { StoreId } from '../../base/ids.ts';
+import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
+import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
+import type { Packing } from '../../record/codec/compressed-value.ts';
+import { amountIn, amountText } from '../../record/edits/amount.ts';
+import type { EditRefusal } from '../../record/edits/edit-refusals.ts';
+import { editValue, endOf, type PlainValue } from '../../record/edits/edit-value.ts';
+import type { Change } from '../../record/mutation.ts';
+import { unlessBlank } from '../transactions/traces.ts';
+import { appliedUnderKey, keptRequests, mayBeSame, REQUESTS_MAX, versionBefore } from './applied-requests.ts';
+import { type ProposerId, proposerStoreOf } from './ballot.ts';
+import type { Floor } from './floor.ts';
+import { type AppliedRequest, isAbsent, type RegisterValue } from './register.ts';
+import { type RegisterPast, restoredBase, withRestored } from './restored-requests.ts';
+
+export type Condition =
+  | { readonly kind: 'always' }
+  /**
+   * The key must have no live value (`If-None-Match: *`, `POST`). If `seen` is given, the register must also still have that version.
+   * With `orRemoved`, a register whose row has been removed passes too.
+   */
+  | { readonly kind: 'absent'; readonly seen?: number; readonly orRemoved?: boolean }
+  /** The key must have a live value (`If-Match: *`). */
+  | { readonly kind: 'present' }
+  /** The key must have a live value with one of these versions (`If-Match`). */
+  | { readonly kind: 'versions'; readonly versions: readonly number[] }
+  /**
+   * The register must still have the version that the client has read; 0 means never written. If the client read a tombstone, `orRemoved`
+   * is set, and the condition also holds once the tombstone's row has been removed.
+   */
+  | { readonly kind: 'seen'; readonly version: number; readonly orRemoved?: boolean };
+
+/**
+ * A condition that always fails. It is for a request that may only be answered as a retry, and must never be applied anew. If the request
+ * was applied earlier, it gets its original answer, because retries are recognized before the condition is checked.
+ */
+export const ONLY_AS_REPEAT: Condition = { kind: 'versions', versions: [] };
+
+/** A change of a register as it is proposed: with its condition, and with the ids by which a repeat of it is recognized. */
+export interface ChangeRequest {
+  /**
+   * The write to apply. The caller must already have filled in the namespace's default time to live, also for an edit such as an
+   * increment. A create is applied like a put, because its `condition` already requires the key to be absent.
+   */
+  readonly change: Change;
+  readonly condition: Condition;
+  /** What the writer's session had seen. It is stored with the value. */
+  readonly session: VersionVector;
+  /** Identifies retries: a hash of the client's idempotency key, followed by a hash of the request. `null` without an idempotency key. */
+  readonly idempotencyId: string | null;
+  /**
+   * Other ids under which the same request may be stored. Before `LASTING_IDS_SINCE`, an id depends on the cluster's secret and on the id
+   * of the namespace, and both can change.
+   */
+  readonly otherIds?: readonly string[] | undefined;
+  /** The new version is above this: see `Namespace.versionBase`. */
+  readonly versionBase?: number | undefined;
+  /** Set by a restore. With it, a delete of an absent key leaves a tombstone if there are idempotency keys to bring back. */
+  readonly past?: RegisterPast | undefined;
+}
+
+export interface ChangeSetting {
+  readonly proposer: ProposerId;
+  /** The id under which the register remembers the request if it has no idempotency key: see `ownRequestId`. */
+  readonly ownId: string;
+  /** The time by the proposer's clock. */
+  readonly wallMs: number;
+  /** Whether the current value has expired by the clocks of most replicas that replied. */
+  readonly isExpired: boolean;
+  /** The median of the replicas' clocks, which decides when idempotency keys are forgotten. If it is `null`, none is forgotten. */
+  readonly agreedMs: number | null;
+  /**
+   * An upper bound on the versions of deleted registers whose rows were removed. A register without a value may be one of them, so its
+   * next version must be above this bound, because versions must not be reused.
+   */
+  readonly floor: Floor;
+  readonly packing: Packing;
+}
+
+export type VerdictKind =
+  /** The change was applied, and made a new version. */
+  | 'changed'
+  /** A delete found no live value. */
+  | 'unchanged'
+  | 'condition-failed'
+  /** A create found a live value. */
+  | 'exists'
+  /** The same request was applied before. */
+  | 'repeated'
+  /** Another request was applied with the same idempotency key. */
+  | 'key-reused'
+  | 'too-many-requests'
+  | EditRefusal;
+
+export interface Verdict {
+  readonly kind: VerdictKind;
+  /** The new version, or the current one if the request changed nothing; 0 for a register that was never written. */
+  readonly version: number;
+  readonly timeMs: number;
+  readonly expiresAtMs: number | null;
+  /** Whether there was a live value before. */
+  readonly existed: boolean;
+  /** The store that made this version; `null` for a register never written. */
+  readonly writer: StoreId | null;
+  /**
+   * The session token stored with the current value, if that value caused the write to be refused (by a failed condition, say). The
+   * client's session must merge this token, because the refusal reveals the value just as a read does.
+   */
+  readonly seen: VersionVector;
+  /** The numbers after an increment (`Edited.counter`). If the increment was refused as out of bounds, the unchanged number. */
+  readonly counter?: string | undefined;
+}
+
+export interface ChangeOutcome {
+  readonly verdict: Verdict;
+  /** The value to propose. If the request changes nothing, this is the current value, or a tombstone if the current value has expired. */
+  readonly value: RegisterValue | null;
+}
+
+export interface ChangesOutcome {
+  /** The verdict of each request, in the order of the requests. */
+  readonly verdicts: readonly Verdict[];
+  readonly value: RegisterValue | null;
+}
+
+/**
+ * Applies a batch of requests in order. Each change gets its own version number, because otherwise one `ETag` would stand for two
+ * values.
+ */
+export function applyChanges(
+  current: RegisterValue | null,
+  requests: readonly ChangeRequest[],
+  setting: ChangeSetting,
+): ChangesOutcome {
+  const verdicts: Verdict[] = [];
+  let value = current;
+  for (const request of requests) {
+    const outcome = applyChange(value, request, value === current ? setting : { ...setting, isExpired: false });
+    verdicts.push(outcome.verdict);
+    value = outcome.value;
+  }
+  return { verdicts, value };
+}
+
+/** Applies a request to the value of a register. The client may get the answer (`verdict`) only once the returned value is chosen. */
+export function applyChange(
+  current: RegisterValue | null,
+  request: ChangeRequest,
+  setting: ChangeSetting,
+): ChangeOutcome {
+  const { idempotencyId, otherIds = [] } = request;
+  const ids = idempotencyId === null ? [] : [idempotencyId, ...otherIds];
+  const before = appliedUnderKey(current, ids);
+  if (before && !ids.some((id) => mayBeSame(before.id, id)))
+    return { verdict: foundVerdict('key-reused', current, !isAbsent(current)), value: current };
+  if (before && current) return { verdict: repeatedVerdict(before, current), value: current };
+  const live = isAbsent(current) || setting.isExpired ? null : current;
+  const refused = refusal(current, live, request);
+  if (refused) return withoutChange(refused, current, live, setting);
+  const next = nextValue(live, request, setting);
+  if (typeof next === 'string') return withoutChange(next, current, live, setting);
+  const kept = keptRequests(current, setting.proposer, setting.ownId, setting.agreedMs);
+  if (idempotencyId !== null && kept.filter(({ hasIdempotencyKey }) => hasIdempotencyKey).length >= REQUESTS_MAX)
+    return withoutChange('too-many-requests', current, live, setting);
+  const { past, versionBase = 0 } = request;
+  if (!past) return changed(current, request, next, setting, kept, live !== null);
+  const all = withRestored(kept, past, setting.wallMs);
+  const reached = Math.max(versionBase, versionBefore(current, setting.floor));
+  const base = Math.max(restoredBase(reached, past, setting.wallMs), all.at(-1)?.version ?? 0);
+  return changed(current, { ...request, versionBase: base }, next, setting, all, live !== null);
+}
+
+/** The verdict for a retry of a request that was already applied: the same answer as the first time. */
+function repeatedVerdict(request: AppliedRequest, current: RegisterValue): Verdict {
+  const { version, timeMs, expiresAtMs, existed, counter } = request;
+  const writer = request.writer ?? current.writer;
+  return { kind: 'repeated', version, timeMs, expiresAtMs, existed, writer, seen: EMPTY_VECTOR, counter };
+}
+
+function refusal(
+  current: RegisterValue | null,
+  live: RegisterValue | null,
+  { change, condition, past }: ChangeRequest,
+): VerdictKind | undefined {
+  const isNeedless = change.kind === 'delete' && !live && !past?.requests.length;
+  return conditionRefusal(current, live, condition) ?? (isNeedless ? 'unchanged' : undefined);
+}
+
+/** Why a condition does not hold, or `undefined` if it does. `live` is the register's value, unless that is deleted or expired. */
+export function conditionRefusal(
+  stored: RegisterValue | null,
+  live: RegisterValue | null,
+  condition: Condition,
+): 'exists' | 'condition-failed' | undefined {
+  const current = unlessBlank(stored);
+  if (condition.kind === 'absent' && live) return 'exists';
+  const seen = condition.kind === 'seen' ? condition.version : condition.kind === 'absent' ? condition.seen : undefined;
+  if (condition.kind === 'present' && !live) return 'condition-failed';
+  if (condition.kind === 'versions' && !(live && condition.versions.includes(live.version))) return 'condition-failed';
+  const mayBeRemoved = (condition.kind === 'seen' || condition.kind === 'absent') && condition.orRemoved;
+  const isSeen = current ? seen === current.version : seen === 0 || mayBeRemoved;
+  if (seen !== undefined && !isSeen) return 'condition-failed';
+  return undefined;
+}
+
+type NextValue = Pick<RegisterValue, 'body' | 'contentType' | 'expiresAtMs'> & Pick<Verdict, 'counter'>;
+
+const NO_VALUE: NextValue = { body: null, contentType: '', expiresAtMs: null };
+/** A register remembers the numbers of an increment for a retry only up to this length, which is what its encoding has room for. */
+const COUNTER_LENGTH_MAX = 255;
+
+function nextValue(
+  live: RegisterValue | null,
+  { change }: ChangeRequest,
+  { wallMs, packing }: ChangeSetting,
+): NextValue | EditRefusal {
+  if (change.kind === 'delete') return NO_VALUE;
+  if (change.kind === 'edit') {
+    const edited = editValue(live?.body ? (live as PlainValue) : undefined, change.edit, wallMs, packing);
+    return typeof edited === 'string' ? edited : { ...(edited.value ?? NO_VALUE), counter: edited.counter };
+  }
+  const { body, contentType, ttlMs, expiresAtMs } = change.value;
+  return {
+    body,
+    contentType,
+    expiresAtMs: expiresAtMs === undefined ? endOf(ttlMs, wallMs) : Math.min(expiresAtMs, TIME_MS_MAX),
+  };
+}
+
+/** The number in a body, in decimal digits. A missing body, or one that is not a number, counts as 0. */
+function numberIn(body: Uint8Array | null | undefined): string {
+  return amountText((body && amountIn(body)) ?? 0n);
+}
+
+function withoutChange(
+  kind: VerdictKind,
+  current: RegisterValue | null,
+  live: RegisterValue | null,
+  setting: ChangeSetting,
+): ChangeOutcome {
+  const value = current && setting.isExpired ? expireValue(current, setting.proposer, setting.wallMs) : current;
+  const verdict = foundVerdict(kind, value, live !== null);
+  return { verdict: kind === 'out-of-bounds' ? { ...verdict, counter: numberIn(live?.body) } : verdict, value };
+}
+
+function foundVerdict(kind: VerdictKind, value: RegisterValue | null, existed: boolean): Verdict {
+  const { version, timeMs, expiresAtMs, writer } = unlessBlank(value) ?? {
+    version: 0,
+    timeMs: 0,
+    expiresAtMs: null,
+    writer: null,
+  };
+  return { kind, version, timeMs, expiresAtMs, existed, writer, seen: value?.session ?? EMPTY_VECTOR };
+}
+
+function changed(
+  current: RegisterValue | null,
+  { idempotencyId, session, versionBase = 0 }: ChangeRequest,
+  { body, contentType, expiresAtMs, counter }: NextValue,
+  { proposer, ownId, wallMs, floor }: ChangeSetting,
+  kept: readonly AppliedRequest[],
+  existed: boolean,
+): ChangeOutcome {
+  const writer = proposerStoreOf(proposer);
+  const version = Math.max(versionBefore(current, floor), versionBase) + 1;
+  const timeMs = timeAfter(current, wallMs);
+  const remembered = counter && counter.length <= COUNTER_LENGTH_MAX ? counter : undefined;
+  const made: AppliedRequest =
+    idempotencyId === null
+      ? { id: ownId, hasIdempotencyKey: false, version, timeMs, expiresAtMs, existed, writer: null }
+      : {
+          id: idempotencyId,
+          hasIdempotencyKey: true,
+          version,
+          timeMs,
+          expiresAtMs,
+          existed,
+          writer,
+          counter: remembered,
+        };
+  // All changes of one proposal that have no idempotency key are remembered under the same id, so each replaces the previous entry.
+  const before = kept.filter(({ id }) => id !== made.id);
+  return {
+    verdict: { kind: 'changed', version, timeMs, expiresAtMs, existed, writer, seen: EMPTY_VECTOR, counter },
+    value: {
+      version,
+      writer,
+      timeMs,
+      body,
+      contentType,
+      expiresAtMs,
+      session,
+      requests: [...before, made],
+      traces: current?.traces,
+    },
+  };
+}
+
+/** The tombstone that replaces an expired value. */
+export function expireValue(value: RegisterValue, proposer: ProposerId, wallMs: number): RegisterValue {
+  const { version, session, requests, traces } = value;
+  return {
+    version: version + 1,
+    writer: proposerStoreOf(proposer),
+    timeMs: timeAfter(value, wallMs),
+    body: null,
+    contentType: '',
+    expiresAtMs: null,
+    session,
+    requests,
+    traces,
+  };
+}
+
+/** The timestamp of the next value: the wall clock, but at least 1 ms after the current value (causality/hybrid-clock.ts). */
+function timeAfter(current: RegisterValue | null, wallMs: number): number {
+  return Math.min(Math.max(0, Math.floor(wallMs), (current?.timeMs ?? -1) + 1), TIME_MS_MAX);
+}

@@ -1,0 +1,46 @@
+import type { RecordKey } from '../../base/ids.ts';
+import { decodeRegister, encodeRegister } from '../codec/register-codec.ts';
+import { recover, replay } from './acceptor.ts';
+import { type Floor, isBelowFloor, mayBeRemoved, stateAbove, withMissed } from './floor.ts';
+import type { RegisterState } from './register.ts';
+import { assertFollows } from './register-invariants.ts';
+
+/** Flags a register's accepted value as chosen, if the node knows that in memory and the stored row does not say so yet. */
+export type AddChosen = (key: RecordKey, state: RegisterState) => RegisterState;
+
+/**
+ * Merges another replica's row of a register into the local row. Returns the new bytes, or `undefined` if nothing changes.
+ *
+ * Normally the merge respects this store's promises (`replay`). While the store is bootstrapped to replace a lost disk (`isFill`), it
+ * takes the highest ballots regardless of promises (`recover`).
+ *
+ * A row that could bring back a deleted and removed value is not merged. Only its ballot is noted, for a later quorum read. A bootstrap
+ * or the repair of a damaged row skips this check (`takesAll`).
+ */
+export function mergeRegister(
+  key: RecordKey,
+  stored: Uint8Array | undefined,
+  incoming: Uint8Array,
+  isFill: boolean,
+  addChosen: AddChosen,
+  floor: Floor,
+  takesAll: boolean,
+): Uint8Array | undefined {
+  // First mark the local value as chosen, if the node knows that only in memory so far. Otherwise an incoming proposal that is never
+  // chosen could overwrite the value, and the row would lose the latest chosen one.
+  const local = stored && addChosen(key, decodeRegister(stored));
+  const other = decodeRegister(incoming);
+  const before = stateAbove(floor, local);
+  if (!takesAll && isBelowFloor(floor, local, other)) {
+    const noted = withMissed(before, other);
+    return noted && encodeRegister(noted);
+  }
+  const merge = isFill ? recover : replay;
+  const isDoubted = !takesAll && mayBeRemoved(floor, local, other);
+  const merged = merge(before, isDoubted ? { ...other, committed: undefined } : other);
+  const noted = isDoubted && !merged.state.accepted ? withMissed(merged.state, other) : undefined;
+  if (!merged.changed && !noted) return undefined;
+  const state = noted ?? merged.state;
+  assertFollows(local, state);
+  return encodeRegister(state);
+}

@@ -1,0 +1,133 @@
+// The messages between the proposer and the acceptors of a register. A *question* is a message that expects a reply: prepare and
+// accept are the two phases of Paxos, and a query reads without promising anything.
+
+import type { StoreId, StoreName } from '../../base/ids.ts';
+import type { Ballot } from './ballot.ts';
+import type { Proposal, RegisterValue } from './register.ts';
+
+/**
+ * A replica's name and its store id, which belongs to one disk. After a disk is replaced, the replica keeps its name but gets a new id,
+ * and counts as a different acceptor that has promised nothing.
+ */
+export interface Member {
+  readonly name: StoreName;
+  readonly id: StoreId;
+}
+
+/**
+ * The replicas of the key with their store ids, as the proposer knows them. The list keeps the votes of a lost disk out of quorums. Every
+ * prepare, accept and query carries it, and an acceptor refuses the message if it knows a different id for one of the replicas. An
+ * acceptor knows the new id at the latest when it helps to bootstrap the replacement disk (`recover`).
+ */
+export type Members = readonly Member[];
+
+export interface Prepare {
+  readonly kind: 'prepare';
+  readonly ballot: Ballot;
+  readonly members: Members;
+}
+
+export interface Accept {
+  readonly kind: 'accept';
+  readonly ballot: Ballot;
+  readonly value: RegisterValue | null;
+  /**
+   * A ballot for the replica to promise as it accepts, so that the proposer's next change can skip the prepare phase. It must be higher
+   * than `ballot`, and belong to the same proposer.
+   */
+  readonly next: Ballot | null;
+  readonly members: Members;
+  /** An earlier ballot that the proposer knows to be chosen. Sending it here saves a separate `Commit`. */
+  readonly chosen: Ballot | null;
+}
+
+export interface Query {
+  readonly kind: 'query';
+  readonly members: Members;
+}
+
+/** Tells a replica that the proposal with this ballot was chosen. It gets no reply. */
+export interface Commit {
+  readonly kind: 'commit';
+  readonly ballot: Ballot;
+}
+
+export type Question = Prepare | Accept | Query;
+
+/** Whether a question carries the note of a transaction. A backup holds such accepts back for a moment. */
+export function acceptsNotes(question: Question): boolean {
+  return question.kind === 'accept' && (question.value?.traces?.notes.length ?? 0) > 0;
+}
+
+export interface Fenced {
+  /**
+   * The stores to which the replying replica has granted a read lease. The reply counts toward a quorum only once those stores have
+   * accepted the value too, because they answer reads from their own rows (`readers.ts`).
+   */
+  readonly readers?: readonly StoreId[] | undefined;
+}
+
+/** What one acceptor holds of a register, as it reports to a proposer. */
+export interface Holding extends Fenced {
+  readonly accepted: Proposal | undefined;
+  /**
+   * Whether the replica only copied `accepted` from other replicas after losing its disk. Such a copy is not a vote, so it does not
+   * count toward the majority that makes the proposal chosen (`RegisterState.isHearsay`).
+   */
+  readonly isHearsay: boolean;
+  /**
+   * The last ballot that the replica knows to be chosen. If the replica has accepted nothing for the key, it may have removed the key's
+   * row after a delete. The field then holds an upper bound on the rounds and versions of the registers that it has removed, if any
+   * (`floorBallot`).
+   */
+  readonly committed: Ballot | null;
+  /** The time by the replica's clock. */
+  readonly wallMs: number;
+}
+
+export interface Promised extends Holding {
+  readonly kind: 'promised';
+  readonly ballot: Ballot;
+}
+
+export interface Accepted extends Fenced {
+  readonly kind: 'accepted';
+  readonly ballot: Ballot;
+  /** The ballot that the replica has promised after accepting. If the accept message asked for a promise of `next`, it is at least that. */
+  readonly promised: Ballot;
+}
+
+/** The reply to a prepare or accept whose `ballot` is below the one that the replica has `promised`. */
+export interface Refused {
+  readonly kind: 'refused';
+  readonly ballot: Ballot;
+  readonly promised: Ballot;
+}
+
+/** The reply to a query: what the replica holds of the register. */
+export interface Held extends Holding {
+  readonly kind: 'held';
+  readonly promised: Ballot;
+}
+
+/**
+ * A refusal because the proposer's message lists a replica under a different store id than the acceptor knows. That replica's disk was
+ * replaced, and either the proposer or the acceptor has not learned it yet.
+ */
+export interface StaleMember {
+  readonly kind: 'stale-member';
+  /** The replica for which the proposer and the acceptor know different store ids. It carries the id that the acceptor knows. */
+  readonly member: Member;
+}
+
+/** The answer of one replica to a question. */
+export interface Answer {
+  readonly member: Member;
+  /** `undefined` if the question could not be sent, or no reply will come. The replica may still have acted on the question. */
+  readonly reply: Reply | undefined;
+}
+
+export type PrepareReply = Promised | Refused | StaleMember;
+export type AcceptReply = Accepted | Refused | StaleMember;
+export type QueryReply = Held | StaleMember;
+export type Reply = PrepareReply | AcceptReply | QueryReply;

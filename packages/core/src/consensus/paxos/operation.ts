@@ -1,0 +1,214 @@
+// The state of one operation of a proposer on a register, and the steps by which it tells its caller what to do. An operation is
+// a read or a batch of changes. It makes one or more attempts, and each attempt has one or more rounds of messages.
+
+import type { StoreName } from '../../base/ids.ts';
+import type { Quorum } from '../../cluster/placement/quorum.ts';
+import type { Packing } from '../../record/codec/compressed-value.ts';
+import type { FateOf } from '../transactions/traces.ts';
+import type { Ballot, ProposerId } from './ballot.ts';
+import type { CacheEntry, Reservation } from './cache-entry.ts';
+import type { ChangeRequest, Verdict } from './change.ts';
+import type { Accept, AcceptReply, Members, Prepare, PrepareReply, Query, QueryReply, Reply } from './messages.ts';
+import type { Proposal, RegisterValue, TransactionAttempt } from './register.ts';
+import type { Tally } from './tally.ts';
+
+/** What the caller provides for each attempt. */
+export interface Attempt {
+  /** The round for this attempt's ballot. Get it from `Rounds.above`, passing the `aboveRound` of the last retry step, or 0 at first. */
+  readonly round: number;
+  /** The time by the proposer's clock. */
+  readonly wallMs: number;
+  /** The replicas of the key whose store ids are known now. Only these are asked. */
+  readonly members: Members;
+}
+
+export interface Proposer {
+  readonly id: ProposerId;
+  /** The quorum among all replicas of the key, including those whose ids are unknown. */
+  readonly quorum: Quorum;
+  readonly packing: Packing;
+  /** What this node knows of transactions. Each proposal resolves and drops the traces that this allows. */
+  readonly fateOf?: FateOf | undefined;
+}
+
+/** The changes that one attempt asked the replicas to accept. They may have taken effect even if the attempt failed. */
+export interface SentChanges {
+  /** The id under which the register remembers this attempt's changes (`ownRequestId`). */
+  readonly id: string;
+  /** The version that the first of these changes created. */
+  readonly version: number;
+  readonly verdicts: readonly Verdict[];
+}
+
+export type Phase =
+  | { readonly kind: 'query'; readonly queries: Tally<QueryReply> }
+  /** The write-back of a read: the replies disagreed, so the replicas are asked to accept the highest proposal seen. */
+  | {
+      readonly kind: 'settle';
+      readonly queries: Tally<QueryReply>;
+      readonly proposal: Proposal;
+      readonly accepts: Tally<AcceptReply>;
+    }
+  | { readonly kind: 'prepare'; readonly ballot: Ballot; readonly promises: Tally<PrepareReply> }
+  | {
+      readonly kind: 'accept';
+      readonly proposal: Proposal;
+      readonly next: Ballot;
+      readonly accepts: Tally<AcceptReply>;
+      /** The answers to the changes, once the proposal is chosen. */
+      readonly verdicts: readonly Verdict[];
+    }
+  | { readonly kind: 'over' };
+
+/** What an operation does for a transaction: see reservation.ts. */
+export type Errand = 'reserve' | 'propose' | 'look' | 'fence' | 'tidy';
+
+/** The state of a read, or of one or several changes that are made together. Immutable. */
+export interface Operation {
+  readonly proposer: Proposer;
+  /** The changes to apply, in order. Empty for a read. */
+  readonly changes: readonly ChangeRequest[];
+  readonly attempt: Attempt;
+  readonly attempts: number;
+  /** How many rounds of messages have begun. */
+  readonly rounds: number;
+  readonly phase: Phase;
+  /** Whether a read must run a full proposal instead of a query, for example to replace an expired value with a tombstone. */
+  readonly mustPrepare: boolean;
+  /** Whether to propose the current value again, even if it is known to be chosen: see `startIdentity`. */
+  readonly mustPropose: boolean;
+  readonly errand?: Errand | undefined;
+  /** The attempts so far that sent the changes for acceptance. Any of them may have taken effect. */
+  readonly sent: readonly SentChanges[];
+  /**
+   * Whether this operation may have completed an earlier try of the client's request. That try had left a value not known to be chosen,
+   * and this operation proposed the value again. So the request may take effect even if this operation fails.
+   */
+  readonly hasRevived: boolean;
+  /** The highest ballot round in any reply so far. */
+  readonly seenRound: number;
+}
+
+/** A message that the caller must send to the replicas in `to`. */
+export interface Outgoing {
+  readonly to: Members;
+  readonly message: Prepare | Accept | Query;
+  /** Fewer replies than this cannot decide anything, so the caller may collect them and pass them on together. */
+  readonly repliesNeeded: number;
+  /** Which round of messages of the operation this is, counted from 1. It is not the round of a ballot. */
+  readonly round: number;
+}
+
+export type OperationResult =
+  /** `ballot` is the one under which `value` is chosen. A register that was never written has none. */
+  | {
+      readonly kind: 'read';
+      readonly value: RegisterValue | null;
+      readonly rounds: number;
+      readonly ballot?: Ballot | undefined;
+    }
+  | { readonly kind: 'reserved'; readonly reservation: Reservation; readonly rounds: number }
+  | {
+      readonly kind: 'change';
+      /** The answer to each change, in the order of the changes. */
+      readonly verdicts: readonly Verdict[];
+      /** The value that is chosen, as far as this operation knows. */
+      readonly value: RegisterValue | null;
+      readonly rounds: number;
+    }
+  /** The outcome is unknown: the changes may have taken effect, or may still do so. */
+  | { readonly kind: 'unknown' };
+
+export type RetryReason =
+  /** A replica has promised a higher ballot. The caller should back off for a random time. */
+  | 'refused'
+  /** Too few replicas answered. */
+  | 'failed'
+  /** A replica's disk was replaced, and the proposer and an acceptor disagree about that replica's store id. */
+  | 'stale-member';
+
+/** The outcome of an operation. */
+export interface Done {
+  readonly result: OperationResult;
+  /** A ballot that is chosen, if some replicas may not know that yet. The caller should send them a `Commit`. */
+  readonly chosen: Ballot | null;
+  /** Replicas that have not accepted what a read found to be chosen. */
+  readonly behind: readonly StoreName[];
+  /** After a read, whether a quorum of replicas has accepted the value that was read, or a later one. */
+  readonly isSpread: boolean;
+  readonly cache: CacheEntry | undefined;
+  /** The replies on which a read is based. Set only if the read was decided without a prepare phase. */
+  readonly found?: Found | undefined;
+}
+
+/** The ballot that a read found to be chosen, and the replicas' replies. `ballot` is `undefined` if the register was never written. */
+export interface Found {
+  readonly ballot: Ballot | undefined;
+  readonly queries: Tally<QueryReply>;
+}
+
+export type Step =
+  | {
+      readonly kind: 'wait';
+      readonly operation: Operation;
+      /** The question to send now, if any. */
+      readonly send: Outgoing | undefined;
+      /**
+       * Whether a majority has replied to a read without agreeing on a value. The caller can then wait for more replies, or call
+       * `settleNow` to write the highest proposal back to the replicas.
+       */
+      readonly canSettle: boolean;
+    }
+  | {
+      readonly kind: 'retry';
+      readonly operation: Operation;
+      /** The round of the next attempt must be above this. */
+      readonly aboveRound: number;
+      readonly reason: RetryReason;
+    }
+  /** No change passes an intent. The caller must have its attempt decided, and then call `retry`. */
+  | { readonly kind: 'blocked'; readonly operation: Operation; readonly by: TransactionAttempt }
+  | ({ readonly kind: 'done'; readonly operation: Operation } & Done);
+
+export function waiting(operation: Operation, canSettle = false): Step {
+  return { kind: 'wait', operation, send: undefined, canSettle };
+}
+
+/** The step that begins a new round of messages: it moves the operation to `phase`, and has the caller send `message`. */
+export function sending(
+  operation: Operation,
+  phase: Phase,
+  to: Members,
+  message: Outgoing['message'],
+  repliesNeeded: number,
+): Step {
+  const round = operation.rounds + 1;
+  const send = { to, message, repliesNeeded, round };
+  return { kind: 'wait', operation: { ...operation, phase, rounds: round }, send, canSettle: false };
+}
+
+export function retrying(operation: Operation, replies: readonly Reply[]): Step {
+  let aboveRound = operation.seenRound;
+  let reason: RetryReason = 'failed';
+  for (const reply of replies) {
+    if (reply.kind === 'refused') aboveRound = Math.max(aboveRound, reply.promised.round);
+    if (reply.kind === 'stale-member') reason = 'stale-member';
+    else if (reply.kind === 'refused' && reason === 'failed') reason = 'refused';
+  }
+  const over: Operation = { ...operation, phase: { kind: 'over' }, seenRound: aboveRound };
+  return { kind: 'retry', operation: over, aboveRound, reason };
+}
+
+export interface Ending {
+  readonly chosen?: Ballot | null;
+  readonly behind?: readonly StoreName[];
+  readonly isSpread?: boolean;
+  readonly found?: Found;
+  readonly cache?: CacheEntry | undefined;
+}
+
+export function ended(operation: Operation, result: OperationResult, ending: Ending = {}): Step {
+  const { chosen = null, behind = [], isSpread = false, cache, found } = ending;
+  const over: Operation = { ...operation, phase: { kind: 'over' } };
+  return { kind: 'done', operation: over, result, chosen, behind, isSpread, cache, found };
+}

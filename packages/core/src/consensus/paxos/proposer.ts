@@ -1,0 +1,201 @@
+// The proposer of CASPaxos. Each function takes an event and returns the next step: what to send, or the outcome. Messages may be
+// lost, delayed, duplicated and reordered.
+//
+// The caller must keep two rules: it passes on only replies to this operation's own messages, and it runs the operations of one
+// proposer on one register one after another.
+
+import type { StoreId, StoreName } from '../../base/ids.ts';
+import { type Ballot, sameBallot } from './ballot.ts';
+import { type CacheEntry, isUsable, type Reservation } from './cache-entry.ts';
+import type { ChangeRequest } from './change.ts';
+import type { AcceptReply, Answer, PrepareReply, Reply } from './messages.ts';
+import type { Errand } from './operation.ts';
+import { type Attempt, type Operation, type Phase, type Proposer, type Step, waiting } from './operation.ts';
+import { afterAccept, afterPromise, startAccept, startCached, startPrepare } from './proposal-rounds.ts';
+import { type OpenLease, withLeaseOver } from './readers.ts';
+import { afterQuery, afterSettle, startQuery, startSettle } from './reading.ts';
+import type { RegisterValue } from './register.ts';
+import { isHolding } from './register-read.ts';
+import { chosenIn } from './reservation.ts';
+import { addFailure, addReply, isQuorum } from './tally.ts';
+
+/** Starts a linearizable read of a register. */
+export function startRead(proposer: Proposer, attempt: Attempt): Step {
+  return begin(proposer, [], attempt, undefined);
+}
+
+/**
+ * Starts an operation that proposes the register's current value again, unchanged, under a ballot of this proposer. That makes this
+ * proposer responsible for telling the replicas that the value is chosen. The operation returns the value, as a read does.
+ */
+export function startIdentity(proposer: Proposer, attempt: Attempt): Step {
+  const { operation } = begin(proposer, [], attempt, undefined);
+  return startPrepare({ ...operation, rounds: 0, mustPrepare: true, mustPropose: true });
+}
+
+/**
+ * Starts an operation for a transaction with the prepare phase. `reserve` ends there. `fence` has the current value accepted again, so that
+ * nothing with a lower ballot can still be chosen. `tidy` does that only if the value has traces that can go.
+ */
+export function startErrand(proposer: Proposer, attempt: Attempt, errand: Exclude<Errand, 'propose' | 'look'>): Step {
+  return startPrepare(errandOf(proposer, attempt, errand));
+}
+
+/** Starts a read for a transaction. It differs from `startRead` only in that the proposer's store need not be a replica. */
+export function startLook(proposer: Proposer, attempt: Attempt): Step {
+  return startQuery({ ...operationOf(proposer, [], attempt), errand: 'look' });
+}
+
+/** Proposes a value under a reserved ballot. The caller must not retry, because an intent counts only under this ballot. */
+export function startReserved(
+  proposer: Proposer,
+  attempt: Attempt,
+  reservation: Reservation,
+  value: RegisterValue,
+): Step {
+  const next: Ballot = { round: attempt.round, proposer: proposer.id };
+  const operation = errandOf(proposer, { ...attempt, members: reservation.members }, 'propose');
+  return startAccept(operation, { ballot: reservation.ballot, value }, next, chosenIn(reservation), []);
+}
+
+function errandOf(proposer: Proposer, attempt: Attempt, errand: Errand): Operation {
+  return { ...operationOf(proposer, [], attempt), mustPrepare: true, mustPropose: errand === 'fence', errand };
+}
+
+/**
+ * Starts an operation that applies up to `CHANGES_TOGETHER_MAX` changes in one proposal, each as a version of its own. The caller
+ * must have taken `cached` out of its cache: see `CacheEntry`.
+ */
+export function startChanges(
+  proposer: Proposer,
+  changes: readonly ChangeRequest[],
+  attempt: Attempt,
+  cached: CacheEntry | undefined,
+): Step {
+  return begin(proposer, changes, attempt, cached);
+}
+
+function begin(
+  proposer: Proposer,
+  changes: readonly ChangeRequest[],
+  attempt: Attempt,
+  cached: CacheEntry | undefined,
+): Step {
+  const operation = operationOf(proposer, changes, attempt);
+  if (changes.length === 0) return startQuery(operation);
+  const isCached = cached && isUsable(cached, proposer.id, attempt.members, attempt.round, attempt.wallMs);
+  return (isCached ? startCached(operation, cached) : undefined) ?? startPrepare(operation);
+}
+
+function operationOf(proposer: Proposer, changes: readonly ChangeRequest[], attempt: Attempt): Operation {
+  const phase = { kind: 'over' } as const;
+  return {
+    proposer,
+    changes,
+    attempt,
+    attempts: 1,
+    rounds: 0,
+    phase,
+    mustPrepare: false,
+    mustPropose: false,
+    sent: [],
+    hasRevived: false,
+    seenRound: 0,
+  };
+}
+
+/**
+ * Starts the next attempt after a `retry` step. Changes start again with the prepare phase. A read avoids that phase at first, because a
+ * new ballot makes concurrent proposers fail: its first retry only queries again, unless the read has to propose a value.
+ */
+export function retry(before: Operation, attempt: Attempt): Step {
+  const operation: Operation = { ...before, attempt, attempts: before.attempts + 1 };
+  if (operation.changes.length > 0 || operation.mustPrepare || operation.attempts > 2) return startPrepare(operation);
+  return startQuery(operation);
+}
+
+/** Takes in answers from replicas, and returns the next step. A reply counts only if it comes from a store id that was asked. */
+export function onAnswers(operation: Operation, answers: readonly Answer[]): Step {
+  let { phase } = operation;
+  for (const { member, reply } of answers)
+    phase =
+      reply && !refusesItsPromise(phase, reply) ? withReply(phase, member.id, reply) : withFailure(phase, member.name);
+  return phase === operation.phase ? waiting(operation) : next({ ...operation, phase });
+}
+
+/**
+ * Continues an operation that was waiting for an unresponsive lease holder (`openLeases`). Call it once the replica that granted the
+ * read lease has confirmed that the lease has expired.
+ */
+export function onLeaseOver(operation: Operation, lease: OpenLease): Step {
+  return next({ ...operation, phase: withLeaseOver(operation.phase, lease) });
+}
+
+/** Stops waiting for more replies to a read, if a majority has replied, and asks the replicas to accept the highest proposal seen. */
+export function settleNow(operation: Operation): Step {
+  const { phase } = operation;
+  if (phase.kind !== 'query' || !isQuorum(phase.queries, isHolding)) return waiting(operation);
+  return startSettle(operation, phase.queries);
+}
+
+/**
+ * The outcome to report for a change that has timed out. It is `unknown` if the change may still take effect: this operation has asked
+ * acceptors to accept it, or has proposed a value again that holds an earlier try of the same request. Otherwise it is `unavailable`.
+ */
+export function outcomeIfStopped({ sent, hasRevived }: Operation): 'unavailable' | 'unknown' {
+  return sent.length === 0 && !hasRevived ? 'unavailable' : 'unknown';
+}
+
+function next(operation: Operation): Step {
+  const { phase } = operation;
+  if (phase.kind === 'query') return afterQuery(operation, phase);
+  if (phase.kind === 'settle') return afterSettle(operation, phase);
+  if (phase.kind === 'prepare') return afterPromise(operation, phase);
+  return phase.kind === 'accept' ? afterAccept(operation, phase) : waiting(operation);
+}
+
+/** Adds a reply to the phase. Returns `phase` itself if the reply is to another question, from an unknown store, or a duplicate. */
+function withReply(phase: Phase, from: StoreId, reply: Reply): Phase {
+  if (phase.kind === 'settle' && reply.kind === 'stale-member') {
+    // A read in its write-back phase can await two replies from a replica: to the query, and to the accept. A refusal because of an
+    // outdated store id counts for both, because the replica would refuse both, and its second reply may never come.
+    const queries = addReply(phase.queries, from, reply);
+    const accepts = addReply(phase.accepts, from, reply);
+    return queries === phase.queries && accepts === phase.accepts ? phase : { ...phase, queries, accepts };
+  }
+  if ((phase.kind === 'query' || phase.kind === 'settle') && (reply.kind === 'held' || reply.kind === 'stale-member')) {
+    const queries = addReply(phase.queries, from, reply);
+    if (queries !== phase.queries) return { ...phase, queries };
+  }
+  if (reply.kind === 'held' || phase.kind === 'query' || phase.kind === 'over') return phase;
+  if (phase.kind === 'prepare') {
+    if (reply.kind === 'accepted' || !isAbout(phase.ballot, reply)) return phase;
+    const promises = addReply(phase.promises, from, reply);
+    return promises === phase.promises ? phase : { ...phase, promises };
+  }
+  if (reply.kind === 'promised' || !isAbout(phase.proposal.ballot, reply)) return phase;
+  const accepts = addReply(phase.accepts, from, reply);
+  return accepts === phase.accepts ? phase : { ...phase, accepts };
+}
+
+/**
+ * Whether a replica refuses a prepare for the very ballot that it has promised. Nodes of the previous release do that if replication
+ * brought them the promise before the prepare arrived. Such a refusal counts as a failure and not as a promise, because it does not say
+ * what the replica has accepted.
+ */
+function refusesItsPromise(phase: Phase, reply: Reply): boolean {
+  if (phase.kind !== 'prepare' || reply.kind !== 'refused') return false;
+  return sameBallot(reply.ballot, phase.ballot) && sameBallot(reply.promised, phase.ballot);
+}
+
+function isAbout(ballot: Ballot, reply: PrepareReply | AcceptReply): boolean {
+  return reply.kind === 'stale-member' || sameBallot(reply.ballot, ballot);
+}
+
+function withFailure(phase: Phase, name: StoreName): Phase {
+  if (phase.kind === 'query') return { ...phase, queries: addFailure(phase.queries, name) };
+  if (phase.kind === 'prepare') return { ...phase, promises: addFailure(phase.promises, name) };
+  if (phase.kind === 'accept') return { ...phase, accepts: addFailure(phase.accepts, name) };
+  if (phase.kind === 'over') return phase;
+  return { ...phase, queries: addFailure(phase.queries, name), accepts: addFailure(phase.accepts, name) };
+}

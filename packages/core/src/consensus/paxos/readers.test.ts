@@ -1,0 +1,38 @@
+import { describe, expect, it } from 'vitest';
+import { storeIdFor } from '../../base/ids.ts';
+import type { AcceptReply, Member } from './messages.ts';
+import type { Phase } from './operation.ts';
+import { isFenced, openLeases, withLeaseOver } from './readers.ts';
+import { A, ballot, C, MEMBERS, proposal } from './register.testing.ts';
+import { addFailure, addReply, startTally, type Tally } from './tally.ts';
+
+const [GRANTOR, , READER] = MEMBERS as [Member, Member, Member];
+const ACCEPTED = { kind: 'accepted', ballot: ballot(1) } as AcceptReply;
+const NAMED = addReply(startTally<AcceptReply>(MEMBERS, { required: 2 }), A, {
+  ...ACCEPTED,
+  readers: [C],
+} as AcceptReply);
+const phaseOf = (accepts: Tally<AcceptReply>) => ({ kind: 'accept', proposal: proposal(1), accepts }) as Phase;
+
+describe('a proposer asks for the end of a lease', () => {
+  it('if the call to its reader has failed, and until the grantor has said that it is over', () => {
+    const phase = phaseOf(addFailure(NAMED, READER.name));
+    const lease = { grantor: GRANTOR, reader: C };
+    expect(openLeases(phase)).toEqual([lease]);
+    expect(openLeases(withLeaseOver(phase, lease))).toEqual([]);
+  });
+
+  it.each([
+    ['may still answer', NAMED],
+    ['has accepted', addReply(NAMED, C, ACCEPTED)],
+    ['has refused, because a higher ballot reaches it', addReply(NAMED, C, { kind: 'refused' } as AcceptReply)],
+  ])('not if its reader %s', (_what, accepts) => {
+    expect(openLeases(phaseOf(accepts))).toEqual([]);
+  });
+});
+
+it('a new disk that has accepted does not stand for the reader that it replaces', () => {
+  const accepts = addReply(NAMED, C, ACCEPTED);
+  const former = storeIdFor(READER.name, 'former');
+  expect([C, former].map((reader) => isFenced({ readers: [reader] }, ballot(1), accepts))).toEqual([true, false]);
+});

@@ -1,0 +1,105 @@
+import type { StoreId } from '../../base/ids.ts';
+import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
+import type { AcceptReply, Fenced, Member, QueryReply, Reply } from './messages.ts';
+import type { Phase } from './operation.ts';
+import { isOpen, replyAt, type Tally } from './tally.ts';
+
+/**
+ * The proposer's side of read leases (docs/internals/registers.md). A *reader* is a replica that answers strong reads from its own row,
+ * because it holds leases from other replicas, its *grantors*. So a proposal counts as chosen only once every reader has accepted it or
+ * has lost its lease. Proposers learn who the readers are from the acceptors' replies, never from the settings of a namespace.
+ */
+
+/**
+ * A read lease that blocks an operation, because the lease holder (`reader`) has not accepted the proposal and no reply from it is
+ * expected.
+ */
+export interface OpenLease {
+  readonly grantor: Member;
+  readonly reader: StoreId;
+}
+
+const NONE: readonly never[] = [];
+
+export function withReaders(reply: Reply | undefined, readers: readonly StoreId[] | undefined): Reply | undefined {
+  return !readers || !reply || reply.kind === 'refused' || reply.kind === 'stale-member'
+    ? reply
+    : { ...reply, readers };
+}
+
+/** Whether every lease holder that a reply lists has accepted `ballot` or a later one. Only then does the reply count toward a quorum. */
+export function isFenced({ readers }: Fenced, ballot: Ballot, replies: Tally<Reply>, earlier?: Tally<Reply>): boolean {
+  return (
+    !readers || readers.every((id) => isInformed(replies, id, ballot) || (earlier && isInformed(earlier, id, ballot)))
+  );
+}
+
+function isInformed(replies: Tally<Reply>, reader: StoreId, ballot: Ballot): boolean {
+  const reply = replyAt(replies, placeOf(replies, reader));
+  if (reply?.kind === 'accepted') return sameBallot(reply.ballot, ballot);
+  if (reply?.kind !== 'held' && reply?.kind !== 'promised') return false;
+  return reply.accepted !== undefined && compareBallots(reply.accepted.ballot, ballot) >= 0;
+}
+
+function placeOf({ members }: Tally<Reply>, reader: StoreId): number {
+  return members.findIndex(({ id }) => id === reader);
+}
+
+/**
+ * Whether a reply to an accept can still count toward the quorum. An acceptance lists the stores that hold a read lease from the
+ * acceptor, and counts only once they have accepted too. So it can never count if one of those stores has refused the ballot.
+ */
+export function mayCount(reply: AcceptReply, accepts: Tally<AcceptReply>): boolean {
+  return reply.kind === 'accepted' && !reply.readers?.some((id) => hasRefused(accepts, id));
+}
+
+function hasRefused(accepts: Tally<AcceptReply>, reader: StoreId): boolean {
+  return replyAt(accepts, placeOf(accepts, reader))?.kind === 'refused';
+}
+
+/**
+ * The read leases that block the current phase, because their holders have not accepted the proposal and no reply from them is
+ * expected. The operation can continue once the replicas that granted the leases confirm that they have expired.
+ */
+export function openLeases(phase: Phase): readonly OpenLease[] {
+  if (phase.kind !== 'accept' && phase.kind !== 'settle') return NONE;
+  const { accepts, proposal } = phase;
+  const queries = phase.kind === 'settle' ? phase.queries : undefined;
+  const isLost = (id: StoreId): boolean =>
+    !isOpen(accepts, placeOf(accepts, id)) &&
+    !hasRefused(accepts, id) &&
+    !isFenced({ readers: [id] }, proposal.ballot, accepts, queries);
+  return accepts.members.flatMap((grantor, at): readonly OpenLease[] => {
+    const reply = replyAt(accepts, at);
+    const readers = reply?.kind === 'accepted' ? reply.readers : undefined;
+    return readers?.filter(isLost).map((reader) => ({ grantor, reader })) ?? NONE;
+  });
+}
+
+/**
+ * Records that a read lease has expired, so that the proposal no longer waits for the lease holder. The vote of the replica that granted
+ * the lease (`grantor`) can then count. The caller must have asked that replica to end the lease after its vote arrived, because the
+ * answer to an earlier request could be about an earlier lease.
+ */
+export function withLeaseOver(phase: Phase, { grantor, reader }: OpenLease): Phase {
+  if (phase.kind !== 'accept' && phase.kind !== 'settle') return phase;
+  const { accepts } = phase;
+  const at = placeOf(accepts, grantor.id);
+  const reply = replyAt(accepts, at);
+  if (reply?.kind !== 'accepted') return phase;
+  const readers = reply.readers?.filter((id) => id !== reader);
+  return { ...phase, accepts: { ...accepts, answers: accepts.answers.with(at, { ...reply, readers }) } };
+}
+
+/**
+ * After a quorum read, selects the replicas whose read leases can make later reads of the key local. These are the replicas that had
+ * accepted no ballot above `answer`, the ballot that the read returned. When one of them accepts a newer value, it tells the proposer
+ * about the lease holder, so the holder gets that value too.
+ */
+export function witnessesOf(queries: Tally<QueryReply>, answer: Ballot | undefined): readonly Member[] {
+  return queries.members.filter((_member, at) => {
+    const reply = replyAt(queries, at);
+    if (reply?.kind !== 'held') return false;
+    return !reply.accepted || (answer !== undefined && compareBallots(reply.accepted.ballot, answer) <= 0);
+  });
+}

@@ -1,0 +1,119 @@
+// The linearizable read of a register. It takes one round if a majority agrees. Otherwise a second round, called settling, writes
+// the highest proposal back to a majority.
+
+import type { StoreName } from '../../base/ids.ts';
+import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
+import type { AcceptReply, Held, Member, QueryReply } from './messages.ts';
+import { ended, type Operation, type Phase, retrying, type Step, sending, waiting } from './operation.ts';
+import { isAcceptance, startPrepare, whileUndecided } from './proposal-rounds.ts';
+import { isFenced } from './readers.ts';
+import type { Proposal, RegisterValue } from './register.ts';
+import { chosenBy, heldOf, highestAccepted, isExpiredBy, isHolding } from './register-read.ts';
+import { addReply, isImpossible, isQuorum, openCount, repliesOf, replyAt, startTally, type Tally } from './tally.ts';
+
+/** An empty list of replicas, shared so that reads need not allocate one. */
+const NOBODY: readonly StoreName[] = [];
+
+export function startQuery(operation: Operation): Step {
+  const { members } = operation.attempt;
+  const queries = startTally<QueryReply>(members, operation.proposer.quorum);
+  if (isImpossible(queries, isHolding)) return retrying(operation, []);
+  return sending(operation, { kind: 'query', queries }, members, { kind: 'query', members }, queries.quorum.required);
+}
+
+export function afterQuery(operation: Operation, phase: Phase & { kind: 'query' }): Step {
+  const { queries } = phase;
+  const chosen = chosenBy(queries);
+  if (chosen) return found(operation, queries, chosen.proposal);
+  if (!isQuorum(queries, isHolding)) {
+    return isImpossible(queries, isHolding) ? retrying(operation, repliesOf(queries)) : waiting(operation);
+  }
+  return openCount(queries) > 0 ? waiting(operation, true) : startSettle(operation, queries);
+}
+
+/**
+ * Starts the write-back of a read whose replies disagree. Replicas that lack the highest proposal seen are asked to accept it. Once it is
+ * chosen, it is the read's answer. No higher proposal can have been chosen before the read began, because a majority has replied and none
+ * of them reported one.
+ */
+export function startSettle(operation: Operation, queries: Tally<QueryReply>): Step {
+  const proposal = highestAccepted(heldOf(queries));
+  // Cannot happen: if no replica had accepted anything, the read would be decided.
+  if (!proposal) return retrying(operation, repliesOf(queries));
+  const { members } = operation.attempt;
+  let accepts = startTally<AcceptReply>(members, queries.quorum);
+  const lacking: Member[] = [];
+  for (const [at, member] of members.entries()) {
+    const reply = replyAt(queries, at);
+    const { ballot } = proposal;
+    if (reply?.kind === 'held' && !reply.isHearsay && sameBallot(reply.accepted?.ballot, ballot))
+      accepts = addReply(accepts, member.id, {
+        kind: 'accepted',
+        ballot,
+        promised: reply.promised,
+        readers: reply.readers,
+      });
+    else lacking.push(member);
+  }
+  const message = { kind: 'accept', ...proposal, next: null, members, chosen: null } as const;
+  return sending(operation, { kind: 'settle', queries, proposal, accepts }, lacking, message, 1);
+}
+
+export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle' }): Step {
+  const { queries, proposal, accepts } = phase;
+  const counts = (reply: AcceptReply): boolean =>
+    isAcceptance(reply) && isFenced(reply, proposal.ballot, accepts, queries);
+  if (isQuorum(accepts, counts)) return found(operation, queries, proposal);
+  const chosen = chosenBy(queries);
+  if (chosen) return found(operation, queries, chosen.proposal);
+  return whileUndecided(operation, accepts);
+}
+
+/**
+ * Ends a read with the chosen proposal. If the value has expired, the read instead goes on to propose a tombstone, because a key may be
+ * reported as absent only once its tombstone is chosen.
+ */
+function found(operation: Operation, queries: Tally<QueryReply>, proposal: Proposal | undefined): Step {
+  const held = heldOf(queries);
+  const value = proposal?.value ?? null;
+  if (value !== null && isGone(held, value)) {
+    const seenRound = Math.max(operation.seenRound, ...held.map(({ promised }) => promised.round));
+    const seen = { ...operation, seenRound, mustPrepare: true };
+    return seenRound < seen.attempt.round ? startPrepare(seen) : retrying(seen, []);
+  }
+  return ended(
+    operation,
+    { kind: 'read', value, rounds: operation.rounds, ballot: proposal?.ballot },
+    {
+      chosen: proposal && isNews(held, proposal.ballot) ? proposal.ballot : null,
+      found: { queries, ballot: proposal?.ballot },
+      behind: proposal ? behind(queries, proposal) : NOBODY,
+      isSpread:
+        !proposal || isQuorum(queries, (reply) => isHolding(reply) && isAtLeast(reply.accepted, proposal.ballot)),
+    },
+  );
+}
+
+/** A value with an intent does not expire, because its tombstone would pass the intent. */
+function isGone(held: readonly Held[], { body, expiresAtMs, traces }: RegisterValue): boolean {
+  return body !== null && isExpiredBy(held, expiresAtMs) && !traces?.intent;
+}
+
+/** Whether a replica that replied does not know yet that this ballot is chosen. */
+function isNews(held: readonly Held[], ballot: Ballot): boolean {
+  return held.some(({ committed }) => !sameBallot(committed, ballot));
+}
+
+function isAtLeast(accepted: Proposal | undefined, ballot: Ballot): boolean {
+  return accepted !== undefined && compareBallots(accepted.ballot, ballot) >= 0;
+}
+
+function behind(queries: Tally<QueryReply>, { ballot }: Proposal): readonly StoreName[] {
+  return queries.members
+    .filter((_member, at) => {
+      const reply = replyAt(queries, at);
+      if (reply?.kind !== 'held') return false;
+      return !isAtLeast(reply.accepted, ballot);
+    })
+    .map(({ name }) => name);
+}

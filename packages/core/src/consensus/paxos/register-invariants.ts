@@ -1,0 +1,21 @@
+import { invariant } from '../../base/invariant.ts';
+import { compareBallots, ZERO_BALLOT } from './ballot.ts';
+import { EMPTY_REGISTER, type RegisterState } from './register.ts';
+
+/** Checks a new state of a register before it is stored. A replica that broke one of these rules could let two values be chosen. */
+export function assertFollows(held: RegisterState | undefined, after: RegisterState): void {
+  const before = held ?? EMPTY_REGISTER;
+  const accepted = after.accepted?.ballot ?? ZERO_BALLOT;
+  const committed = after.committed?.ballot ?? ZERO_BALLOT;
+  invariant(compareBallots(after.promised, before.promised) >= 0, 'the promised ballot of a register never falls');
+  invariant(
+    compareBallots(accepted, before.accepted?.ballot ?? ZERO_BALLOT) >= 0,
+    'the accepted ballot of a register never falls',
+  );
+  invariant(
+    compareBallots(committed, before.committed?.ballot ?? ZERO_BALLOT) >= 0,
+    'a replica never forgets that a value was chosen',
+  );
+  invariant(compareBallots(committed, accepted) <= 0, 'a replica has accepted every value that it knows to be chosen');
+  invariant(compareBallots(accepted, after.promised) <= 0, 'a replica has promised every ballot that it has accepted');
+}

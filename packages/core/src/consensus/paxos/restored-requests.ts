@@ -1,0 +1,62 @@
+// A restore writes each value anew. What keeps a register's requests from being applied twice, and its versions from falling, comes with
+// the value as its *past*.
+
+import { versionByClock } from '../../cluster/definitions/namespace-changes.ts';
+import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
+import { IDEMPOTENCY_KEY_LENGTH, isOutdated, REQUEST_KEEP_MS, REQUESTS_MAX } from './applied-requests.ts';
+import { type AppliedRequest, isBlank, type RegisterValue } from './register.ts';
+
+/**
+ * The version of a register in a backup, and the requests with idempotency keys that it remembered. It has the form of a tombstone, so that
+ * it is encoded and checked like any value.
+ */
+export type RegisterPast = RegisterValue;
+
+/** The past of a value that was copied at `atMs`. `undefined` if the key had never been written. */
+export function pastOf(value: RegisterValue | null, atMs: number): RegisterPast | undefined {
+  if (!value || isBlank(value)) return undefined;
+  const { version, writer, timeMs, expiresAtMs } = value;
+  const requests = value.requests.filter((request) => request.hasIdempotencyKey && !isOutdated(request, atMs));
+  return { version, writer, timeMs, expiresAtMs, requests, body: null, contentType: '', session: EMPTY_VECTOR };
+}
+
+/** The requests of the past that are not among those kept. A receipt stands for one transaction, so it takes no second one. */
+function missingRequests(kept: readonly AppliedRequest[], past: RegisterPast): readonly AppliedRequest[] {
+  if (kept.some(({ answer }) => answer)) return [];
+  const keyOf = ({ id }: AppliedRequest): string => id.slice(0, IDEMPOTENCY_KEY_LENGTH);
+  const known = new Set(kept.map(keyOf));
+  return past.requests.filter((request) => request.hasIdempotencyKey && !known.has(keyOf(request)));
+}
+
+/**
+ * Adds restored requests to those that a register keeps, the newest ones if there is no room for all. However old the backup is, each is
+ * remembered for `REQUEST_KEEP_MS` from now on, because applications repeat their requests after the restore.
+ */
+export function withRestored(
+  kept: readonly AppliedRequest[],
+  past: RegisterPast,
+  wallMs: number,
+): readonly AppliedRequest[] {
+  const missing = missingRequests(kept, past);
+  const room = REQUESTS_MAX - kept.filter(({ hasIdempotencyKey }) => hasIdempotencyKey).length;
+  const earliestMs = Math.floor(wallMs) - REQUEST_KEEP_MS;
+  const added = missing
+    .slice(Math.max(0, missing.length - room))
+    .map((request) => ({ ...request, timeMs: Math.max(request.timeMs, earliestMs) }));
+  let version = 0;
+  // No two requests may have one version. They can if the namespace was created anew, and has counted from 1 again.
+  return [...kept, ...added]
+    .sort((left, right) => left.version - right.version)
+    .map((request) => {
+      version = Math.max(request.version, version + 1);
+      return { ...request, version };
+    });
+}
+
+/**
+ * The version that a restored value must be above, if the register has reached `reached`. One that is behind its own past belongs to a
+ * namespace that was created anew. The former one may have given out more versions than its backup shows, so the clock has to tell.
+ */
+export function restoredBase(reached: number, past: RegisterPast, wallMs: number): number {
+  return reached >= past.version ? reached : Math.max(past.version, versionByClock(wallMs));
+}

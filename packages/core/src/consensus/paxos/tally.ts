@@ -1,0 +1,99 @@
+import type { StoreId, StoreName } from '../../base/ids.ts';
+import { isEnough, type Quorum } from '../../cluster/placement/quorum.ts';
+import type { Members } from './messages.ts';
+
+const FAILED = Symbol('failed');
+
+/**
+ * The answers of the replicas to one Paxos message. Invariant: each store counts at most once, and only under the id by which it
+ * was asked. Immutable.
+ */
+export interface Tally<Reply> {
+  /** The replicas that were asked. */
+  readonly members: Members;
+  /** The quorum among all replicas of the key, including those that could not be asked because their ids are unknown. */
+  readonly quorum: Quorum;
+  /** The answer of each of `members`, in the same order. `undefined` while the replica has not answered. */
+  readonly answers: readonly (Reply | typeof FAILED | undefined)[];
+}
+
+export function startTally<Reply>(members: Members, quorum: Quorum): Tally<Reply> {
+  return { members, quorum, answers: members.map(() => undefined) };
+}
+
+/**
+ * Counts a reply, if `from` is the id of a store that was asked. Only a store's first reply counts, so that a quorum always consists of
+ * distinct stores. A late reply still counts if the store was already noted as failed.
+ */
+export function addReply<Reply>(tally: Tally<Reply>, from: StoreId, reply: Reply): Tally<Reply> {
+  const at = tally.members.findIndex(({ id }) => id === from);
+  if (at < 0 || isReply(tally.answers[at])) return tally;
+  return withAnswer(tally, at, reply);
+}
+
+/** Notes that a replica failed to answer. It may still have acted on the message: a failure never proves that nothing happened. */
+export function addFailure<Reply>(tally: Tally<Reply>, name: StoreName): Tally<Reply> {
+  const at = tally.members.findIndex((member) => member.name === name);
+  if (at < 0 || tally.answers[at] !== undefined) return tally;
+  return withAnswer(tally, at, FAILED);
+}
+
+function withAnswer<Reply>(tally: Tally<Reply>, at: number, answer: Reply | typeof FAILED): Tally<Reply> {
+  const answers = tally.answers.slice();
+  answers[at] = answer;
+  return { members: tally.members, quorum: tally.quorum, answers };
+}
+
+function isReply<Reply>(answer: Reply | typeof FAILED | undefined): answer is Reply {
+  return answer !== undefined && answer !== FAILED;
+}
+
+export function repliesOf<Reply>({ answers }: Tally<Reply>): readonly Reply[] {
+  return answers.filter(isReply);
+}
+
+/** The reply of the member at this index. */
+export function replyAt<Reply>({ answers }: Tally<Reply>, at: number): Reply | undefined {
+  const answer = answers[at];
+  return isReply(answer) ? answer : undefined;
+}
+
+/** Whether there is a member at this index, and it has neither replied nor failed. */
+export function isOpen<Reply>({ answers }: Tally<Reply>, at: number): boolean {
+  return at >= 0 && answers[at] === undefined;
+}
+
+/** How many replicas have neither replied nor failed. */
+export function openCount<Reply>({ answers }: Tally<Reply>): number {
+  let count = 0;
+  for (const answer of answers) if (answer === undefined) count += 1;
+  return count;
+}
+
+/** Whether the replicas whose replies pass the test form a quorum. */
+export function isQuorum<Reply>(tally: Tally<Reply>, passes: (reply: Reply) => boolean): boolean {
+  const { quorum, answers } = tally;
+  if (quorum.layouts) return areEnough(tally, (answer) => isReply(answer) && passes(answer));
+  return countOf(answers, passes) >= quorum.required;
+}
+
+/** Whether a quorum of replies that pass the test is out of reach, even if all outstanding replies pass it. */
+export function isImpossible<Reply>(tally: Tally<Reply>, passes: (reply: Reply) => boolean): boolean {
+  const { quorum, answers } = tally;
+  if (quorum.layouts) return !areEnough(tally, (answer) => answer === undefined || (isReply(answer) && passes(answer)));
+  return countOf(answers, passes) + openCount(tally) < quorum.required;
+}
+
+function countOf<Reply>(answers: Tally<Reply>['answers'], passes: (reply: Reply) => boolean): number {
+  let count = 0;
+  for (const answer of answers) if (isReply(answer) && passes(answer)) count += 1;
+  return count;
+}
+
+function areEnough<Reply>(
+  { members, quorum, answers }: Tally<Reply>,
+  counts: (answer: Reply | typeof FAILED | undefined) => boolean,
+): boolean {
+  const counted = members.filter((_member, at) => counts(answers[at]));
+  return isEnough(quorum, new Set(counted.map(({ name }) => name)));
+}

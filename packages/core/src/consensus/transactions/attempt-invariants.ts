@@ -1,0 +1,38 @@
+import { invariant } from '../../base/invariant.ts';
+import { type Ballot, compareBallots } from '../paxos/ballot.ts';
+import type { TransactionAttempt } from '../paxos/register.ts';
+import type { Values } from './evaluate.ts';
+import { ballotOf } from './traces.ts';
+
+/**
+ * Checks an attempt before its first intent is sent, because afterwards any node may commit it. `ballots` are those under which the intents
+ * will be proposed, in the order of the attempt's keys. The rules are those of docs/internals/transactions.md.
+ */
+export function assertProposable(
+  attempt: TransactionAttempt,
+  ballots: readonly Ballot[],
+  before: Values,
+  written: Values,
+): void {
+  invariant(
+    ballots.length === attempt.keys.length && before.size === attempt.keys.length,
+    'rule 2 of transactions: an attempt lists every key that it has read, and has a ballot for each',
+  );
+  invariant(
+    ballots.every((ballot, at) => compareBallots(ballot, ballotOf(attempt, at)) === 0),
+    'rule 1 of transactions: an intent is proposed under the ballot that its attempt lists',
+  );
+  for (const [key, value] of before) {
+    invariant(!value.traces?.intent, 'rule 3 of transactions: no attempt builds on a value that has an intent');
+    const next = written.get(key);
+    if (!next) continue;
+    invariant(
+      next.traces?.notes.length === value.traces?.notes.length,
+      'rule 5 of transactions: a write keeps the notes of its key',
+    );
+    invariant(
+      next.version > value.version,
+      'rule 7 of transactions: a write raises the version that snapshots compare',
+    );
+  }
+}

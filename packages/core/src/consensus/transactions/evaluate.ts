@@ -1,0 +1,137 @@
+// Computes the outcomes and the writes of transactions from the values of their keys. The result is tentative. A client may be given an
+// outcome only once the attempt is committed or, if nothing is written, once the values are known to form a consistent snapshot.
+
+import { invariant } from '../../base/invariant.ts';
+import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
+import { plainBytesOf } from '../../record/codec/compressed-value.ts';
+import { decodeResults, encodeResults } from '../codec/transaction-codec.ts';
+import { proposerStoreOf } from '../paxos/ballot.ts';
+import { applyChange, type ChangeSetting, conditionRefusal } from '../paxos/change.ts';
+import { NO_FLOOR } from '../paxos/floor.ts';
+import { isAbsent, type RegisterValue } from '../paxos/register.ts';
+import { unlessBlank, withTraces } from './traces.ts';
+import {
+  isReadOnly,
+  namedKeys,
+  type ReceiptPlace,
+  type StepResult,
+  TRANSACTION_BYTES_MAX,
+  type Transaction,
+  type TransactionOutcome,
+} from './transaction.ts';
+
+/** Receipts do not count towards any quota, so a receipt keeps the values that its transaction read only if they fit in this size. */
+export const RECEIPT_VALUE_BYTES_MAX = 64 * 1024;
+
+/** The values by key, none of which has an intent. A key without a row has a blank value, and an expired key has a tombstone. */
+export type Values = ReadonlyMap<string, RegisterValue>;
+
+export interface Setting extends Pick<ChangeSetting, 'proposer' | 'ownId' | 'wallMs' | 'packing'> {
+  readonly versionBase: number;
+}
+
+export interface Evaluated {
+  readonly outcomes: readonly TransactionOutcome[];
+  /** The next value of each key that is written. */
+  readonly written: Values;
+}
+
+/** Applies the transactions in order. Each is atomic, and sees the writes of the transactions before it. */
+export function evaluate(transactions: readonly Transaction[], before: Values, setting: Setting): Evaluated {
+  const written = new Map<string, RegisterValue>();
+  const valueOfKey = (key: string): RegisterValue => {
+    const value = written.get(key) ?? before.get(key);
+    invariant(value !== undefined, 'rule 2 of transactions: a transaction uses only the keys that were read for it');
+    return value;
+  };
+  const outcomes = transactions.map((transaction) => {
+    const receipt = isReadOnly(transaction) ? undefined : transaction.receipt;
+    const earlier = receipt && earlierOutcome(valueOfKey(receipt.key), receipt);
+    if (earlier) return earlier;
+    if (transaction.isOnlyRepeat) return { kind: 'no-repeat' } as const;
+    const own = new Map<string, RegisterValue>();
+    const outcome = applySteps(transaction, (key) => own.get(key) ?? valueOfKey(key), own, setting);
+    if (outcome.kind !== 'applied') return outcome;
+    if (receipt) own.set(receipt.key, receiptAfter(valueOfKey(receipt.key), receipt, outcome.results, setting));
+    for (const [key, value] of own) written.set(key, value);
+    return outcome;
+  });
+  return { outcomes, written };
+}
+
+function applySteps(
+  transaction: Transaction,
+  valueOfKey: (key: string) => RegisterValue,
+  written: Map<string, RegisterValue>,
+  setting: Setting,
+): TransactionOutcome {
+  const { steps, session } = transaction;
+  const changeSetting = { ...setting, isExpired: false, agreedMs: null, floor: NO_FLOOR };
+  const results: StepResult[] = [];
+  let valueBytes = namedKeys(transaction).reduce((sum, key) => sum + plainBytesOf(valueOfKey(key)), 0);
+  let answerBytes = 0;
+  for (const [at, { key, action, condition }] of steps.entries()) {
+    const current = valueOfKey(key);
+    const existed = !isAbsent(current);
+    if (typeof action === 'string') {
+      const reason = conditionRefusal(current, existed ? current : null, condition);
+      if (reason) return { kind: 'failed', at, reason, result: resultOf(current, existed) };
+      if (action === 'get') answerBytes += plainBytesOf(current);
+      results.push(resultOf(current, existed, undefined, action === 'get'));
+    } else {
+      const request = { change: action, condition, session, idempotencyId: null, versionBase: setting.versionBase };
+      const { verdict, value } = applyChange(current, request, changeSetting);
+      const result = resultOf(value, existed, verdict.counter);
+      if (verdict.kind === 'changed') {
+        written.set(key, value as RegisterValue);
+        valueBytes += plainBytesOf(value as RegisterValue);
+      } else if (verdict.kind !== 'unchanged') return { kind: 'failed', at, reason: verdict.kind, result };
+      results.push(result);
+    }
+    if (valueBytes > TRANSACTION_BYTES_MAX) return { kind: 'too-large' };
+    if (answerBytes > TRANSACTION_BYTES_MAX) return { kind: 'reads-too-large' };
+  }
+  return { kind: 'applied', results };
+}
+
+function resultOf(stored: RegisterValue | null, existed: boolean, counter?: string, withBody = false): StepResult {
+  const value = unlessBlank(stored);
+  if (!value) return { value, existed, counter };
+  const shown = { ...withTraces(value, undefined), requests: [] };
+  return { value: withBody ? shown : withoutBody(shown), existed, counter };
+}
+
+function withoutBody(value: RegisterValue): RegisterValue {
+  return { ...value, body: null, contentType: '' };
+}
+
+function earlierOutcome({ requests }: RegisterValue, { id }: ReceiptPlace): TransactionOutcome | undefined {
+  const request = requests.find(({ answer }) => answer);
+  if (!request?.answer) return undefined;
+  return request.id === id ? { kind: 'repeated', results: decodeResults(request.answer) } : { kind: 'key-reused' };
+}
+
+function receiptAfter(
+  before: RegisterValue,
+  { id }: ReceiptPlace,
+  results: readonly StepResult[],
+  { proposer, wallMs }: Setting,
+): RegisterValue {
+  invariant(
+    !before.requests.some(({ answer }) => answer),
+    'rule 9 of transactions: a transaction whose receipt exists is not applied again',
+  );
+  const bytes = results.reduce((sum, { value }) => sum + (value?.body?.length ?? 0), 0);
+  const kept =
+    bytes <= RECEIPT_VALUE_BYTES_MAX
+      ? results
+      : results.map((result) => ({ ...result, value: result.value && withoutBody(result.value) }));
+  const made = {
+    version: before.version + 1,
+    writer: proposerStoreOf(proposer),
+    timeMs: Math.max(0, Math.floor(wallMs)),
+    expiresAtMs: null,
+  };
+  const request = { ...made, id, hasIdempotencyKey: true, existed: false, answer: encodeResults(kept) };
+  return { ...made, body: null, contentType: '', session: EMPTY_VECTOR, requests: [request], traces: before.traces };
+}

@@ -1,0 +1,90 @@
+// Traces are the intents and notes that transactions leave in the values of registers. docs/internals/transactions.md defines these words,
+// and has the numbered rules that the comments cite.
+
+import type { StoreId } from '../../base/ids.ts';
+import { invariant } from '../../base/invariant.ts';
+import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
+import type { Ballot } from '../paxos/ballot.ts';
+import type { RegisterValue } from '../paxos/register.ts';
+import { isBlank, type Traces, type TransactionAttempt } from '../paxos/register.ts';
+
+export const NO_TRACES: Traces = { intent: undefined, notes: [] };
+
+/**
+ * The known outcome of an attempt. `resolved` means that the attempt is committed, and that no key has its intent any more. `dropped` means
+ * only that its intents may be discarded. It does not prove an abort, because a committed attempt whose traces are all gone looks the same.
+ */
+export const FATES = ['dropped', 'committed', 'resolved'] as const;
+export type Fate = (typeof FATES)[number];
+export type FateOf = (id: string) => Fate | undefined;
+
+export function isCommitted(fate: Fate | undefined): boolean {
+  return fate === 'committed' || fate === 'resolved';
+}
+
+export function ballotOf({ proposer, rounds }: TransactionAttempt, at: number): Ballot {
+  return { round: rounds[at] as number, proposer };
+}
+
+export function hasNote(value: RegisterValue | null, id: string): boolean {
+  return value?.traces?.notes.some((note) => note.id === id) ?? false;
+}
+
+export function hasIntent(value: RegisterValue | null, id: string): boolean {
+  return value?.traces?.intent?.attempt.id === id;
+}
+
+export function hasTrace(value: RegisterValue | null, id: string): boolean {
+  return hasIntent(value, id) || hasNote(value, id);
+}
+
+export function hasTraces(value: RegisterValue | null): boolean {
+  const traces = value?.traces;
+  return traces !== undefined && (traces.intent !== undefined || traces.notes.length > 0);
+}
+
+/** Copies field by field, because a value that was read from bytes has getters, which a spread would leave out. */
+export function withTraces(value: RegisterValue, traces: Traces | undefined): RegisterValue {
+  const { version, writer, timeMs, body, contentType, expiresAtMs, session, requests } = value;
+  return { version, writer, timeMs, body, contentType, expiresAtMs, session, requests, traces };
+}
+
+/**
+ * Makes a placeholder tombstone for a key without a value, so that an intent or a fence can be stored there. To clients, the key looks as
+ * if it had never been written. `version` preserves the version floor, which replicas stop reporting once they have accepted a value for
+ * the key.
+ */
+export function blank(version: number): RegisterValue {
+  const nothing = { timeMs: 0, body: null, contentType: '', expiresAtMs: null, session: EMPTY_VECTOR, requests: [] };
+  return { version, writer: '' as StoreId, ...nothing, traces: NO_TRACES };
+}
+
+export function unlessBlank(value: RegisterValue | null): RegisterValue | null {
+  return isBlank(value) ? null : value;
+}
+
+/** Applies a committed intent: the intent's next value, if it has one, replaces the value, and the intent becomes a note. */
+export function resolved(value: RegisterValue): RegisterValue {
+  const { intent, notes } = value.traces ?? NO_TRACES;
+  invariant(
+    !intent?.next || intent.next.version > value.version,
+    'rule 3 of transactions: a key does not change while it has an intent',
+  );
+  return intent ? withTraces(intent.next ?? value, { intent: undefined, notes: [...notes, intent.attempt] }) : value;
+}
+
+/**
+ * Cleans up a value that is about to be proposed (rule 5): applies a committed intent, discards a dropped one, and removes the notes of
+ * resolved attempts. Returns the same object if nothing changes.
+ */
+export function tidied(stored: RegisterValue | null, fateOf: FateOf | undefined): RegisterValue | null {
+  if (!stored?.traces || !fateOf) return stored;
+  const { intent, notes } = stored.traces;
+  const fate = intent && fateOf(intent.attempt.id);
+  let value = stored;
+  if (isCommitted(fate)) value = resolved(stored);
+  else if (fate === 'dropped') value = withTraces(stored, { intent: undefined, notes });
+  const traces = value.traces as Traces;
+  const needed = traces.notes.filter(({ id }) => fateOf(id) !== 'resolved');
+  return needed.length === traces.notes.length ? value : withTraces(value, { intent: traces.intent, notes: needed });
+}

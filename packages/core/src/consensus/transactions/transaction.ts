@@ -1,0 +1,73 @@
+import type { VersionVector } from '../../record/causality/version-vector.ts';
+import { addedBytesMax } from '../../record/edits/edit-value.ts';
+import { type Change, editsOf, valueIn } from '../../record/mutation.ts';
+import type { Condition, VerdictKind } from '../paxos/change.ts';
+import type { RegisterValue } from '../paxos/register.ts';
+
+export const TRANSACTION_KEYS_MAX = 100;
+export const TRANSACTION_OPERATIONS_MAX = 1_000;
+/** Limits the total length of the keys. Every intent lists all keys of its attempt, so storage grows quadratically with their number. */
+export const TRANSACTION_NAME_BYTES_MAX = 16 * 1024;
+/** Limits the total size of a transaction's old and new values. The same limit applies separately to the values in its answer. */
+export const TRANSACTION_BYTES_MAX = 4 * 1024 * 1024;
+
+export interface TransactionStep {
+  /** The key, without the id of its namespace. */
+  readonly key: string;
+  readonly action: 'get' | 'check' | Change;
+  readonly condition: Condition;
+}
+
+/** `key` is the key under which the transaction's receipt is stored, and `id` is a hash of the request. */
+export interface ReceiptPlace {
+  readonly key: string;
+  readonly id: string;
+}
+
+export interface Transaction {
+  readonly steps: readonly TransactionStep[];
+  readonly session: VersionVector;
+  /** Set if the client has sent an idempotency key. A transaction that only reads leaves no receipt. */
+  readonly receipt: ReceiptPlace | undefined;
+  /** Set for a read that is followed by a commit of the same keys. */
+  readonly isForUpdate: boolean;
+  /** Set if the transaction may only be answered from an existing receipt, and must not be applied, for example as the quota is full. */
+  readonly isOnlyRepeat: boolean;
+}
+
+export interface StepResult {
+  /** The key's value after the step; `null` if it never had one. Only a `get` is given the body. */
+  readonly value: RegisterValue | null;
+  /** Whether the key had a live value before the step. */
+  readonly existed: boolean;
+  readonly counter: string | undefined;
+}
+
+export type TransactionOutcome =
+  | { readonly kind: 'applied' | 'repeated'; readonly results: readonly StepResult[] }
+  /** The step with the index `at` was refused. `result` describes the key as that step found it. */
+  | { readonly kind: 'failed'; readonly at: number; readonly reason: VerdictKind; readonly result: StepResult }
+  /** `too-large` means that the old and new values exceed the size limit, and `reads-too-large` that the values in the answer do. */
+  | { readonly kind: 'key-reused' | 'no-repeat' | 'too-large' | 'reads-too-large' };
+
+export function isReadOnly({ steps }: Pick<Transaction, 'steps'>): boolean {
+  return steps.every(({ action }) => typeof action === 'string');
+}
+
+/** The distinct keys that the steps name. */
+export function namedKeys({ steps }: { readonly steps: readonly { readonly key: string }[] }): readonly string[] {
+  return [...new Set(steps.map(({ key }) => key))];
+}
+
+/** The keys that the steps name, plus the key of the receipt if the transaction writes or reads for update. */
+export function keysOf(transaction: Transaction): readonly string[] {
+  const { receipt, isForUpdate } = transaction;
+  const named = namedKeys(transaction);
+  return receipt && (isForUpdate || !isReadOnly(transaction)) ? [...named, receipt.key] : named;
+}
+
+/** An upper bound on the bytes that a step writes: the size of its value, plus what its edits can add. */
+export function bytesOfStep({ action }: { readonly action: string | Change<{ readonly body: Uint8Array }> }): number {
+  if (typeof action === 'string') return 0;
+  return editsOf(action, undefined).reduce((sum, edit) => sum + addedBytesMax(edit), valueIn(action)?.body.length ?? 0);
+}

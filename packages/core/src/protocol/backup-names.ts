@@ -1,0 +1,135 @@
+import { type Sequence, type StoreId, storeNameOf } from '../base/ids.ts';
+import { LIVES_SINCE } from './protocol.ts';
+
+/**
+ * The version of the backup format. A backup consists of immutable objects, called segments, each with rows of one store. A segment's name
+ * says which rows it has, so a list of the names is enough to know what can be restored:
+ *
+ * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time>-<end | part | keys | cut.<id>>`
+ *
+ * A pack is a tar file of consecutive segments of the kinds `end` and `cut`. It stands in the list like one long segment:
+ *
+ * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time of the last>-<time of the first>-<number of segments>.tar`
+ */
+export const BACKUP_FORMAT = 3;
+
+export const FIRST_BACKUP_FORMAT = 1;
+
+/**
+ * The format of the segments of a store. Formats differ only in what their rows may have: changes in place from 2 on, and notes from 3 on.
+ * An earlier release would take such rows for damaged, and restore the rest. Each segment has its own format, so a backup that was begun
+ * before an upgrade goes on after it.
+ */
+export function backupFormatOf(store: { isRequired(protocol: number): boolean }): number {
+  return store.isRequired(LIVES_SINCE) ? BACKUP_FORMAT : 2;
+}
+
+/** The name of the object that identifies a folder or bucket as a place for backups. */
+export const BACKUP_MARKER = 'meridian-backup.json';
+
+export interface SegmentName {
+  readonly store: StoreId;
+  /**
+   * Identifies the copy that this segment belongs to, by the time when the copy began. A copy is a full backup of the store,
+   * followed by incremental segments.
+   */
+  readonly copy: number;
+  /**
+   * The layout's epoch when the full backup began. It shows whether the layout has changed since. A layout change can remove records
+   * without leaving tombstones, which incremental segments would miss, so a new full backup is needed once the change is over.
+   */
+  readonly epoch: number;
+  /** The segment has the rows with sequences above `after`, up to `upTo`. */
+  readonly after: Sequence;
+  readonly upTo: Sequence;
+  /** The cluster's time when the rows were read. */
+  readonly atMs: number;
+  /** Whether the backup had caught up with the store at the end of this segment, so that the store's state at `atMs` can be restored. */
+  readonly isEnd: boolean;
+  /**
+   * Set if the segment's rows were read in key order, as at the start of a full backup. Such a segment covers no range of sequences, so its
+   * `upTo` is only a serial number. The backup first covers a range of sequences with the next segment that is read in sequence order: it
+   * then has all rows up to that segment's `upTo`.
+   */
+  readonly isByKey?: true;
+  /** Set if this end belongs to a cut: the ends with the same id, of several stores, together show no transaction in part. */
+  readonly cut?: string;
+  /** Set if this is a pack. `fromMs` is the time of its first segment, and `atMs` that of its last. */
+  readonly pack?: { readonly fromMs: number; readonly segments: number };
+}
+
+const SEQUENCE_DIGITS = 16;
+
+const sequenceText = (sequence: number): string => String(sequence).padStart(SEQUENCE_DIGITS, '0');
+
+export function segmentsOf(store: StoreId): string {
+  return `stores/${store}/`;
+}
+
+/** The folder that has the objects of one copy, with a slash at its end. */
+export function folderOf({ store, copy, epoch }: Pick<SegmentName, 'store' | 'copy' | 'epoch'>): string {
+  return `${segmentsOf(store)}${copy}.${epoch}/`;
+}
+
+export function segmentName(segment: SegmentName): string {
+  const { after, upTo, atMs, isEnd, isByKey, cut, pack } = segment;
+  const end = cut === undefined ? 'end' : `cut.${cut}`;
+  const kind = pack ? `${pack.fromMs}-${pack.segments}.tar` : isEnd ? end : isByKey ? 'keys' : 'part';
+  return `${folderOf(segment)}${sequenceText(after)}-${sequenceText(upTo)}-${atMs}-${kind}`;
+}
+
+/** The time of the first segment of a pack, or that of a single segment. */
+export const firstMsOf = ({ pack, atMs }: SegmentName): number => pack?.fromMs ?? atMs;
+
+/** Whether all that `inner` has lies within the sequences and times of `outer`, which is of the same copy. */
+export function covers(outer: SegmentName, inner: SegmentName): boolean {
+  const hasSequences = outer.after <= inner.after && inner.upTo <= outer.upTo;
+  return hasSequences && firstMsOf(outer) <= firstMsOf(inner) && inner.atMs <= outer.atMs;
+}
+
+/** Matches a time in milliseconds since 1970. With 13 digits, names sort by time until the year 2286. */
+const TIME = '(\\d{13})';
+const NAME = new RegExp(
+  `^stores/([^/]+)/${TIME}\\.(\\d+)/(\\d{16})-(\\d{16})-${TIME}-(end|part|keys|${TIME}-(\\d+)\\.tar|cut\\.([0-9a-z]+))$`,
+);
+
+/** Parses a name made by `segmentName`. Returns `undefined` if the object is not a segment. */
+export function parseSegmentName(name: string): SegmentName | undefined {
+  const [, store, copy, epoch, after, upTo, at, kind, from, segments, cut] = NAME.exec(name) ?? [];
+  if (store === undefined || copy === undefined || at === undefined) return undefined;
+  return {
+    store: store as StoreId,
+    copy: Number(copy),
+    epoch: Number(epoch),
+    after: Number(after) as Sequence,
+    upTo: Number(upTo) as Sequence,
+    atMs: Number(at),
+    isEnd: kind === 'end' || from !== undefined || cut !== undefined,
+    ...(cut !== undefined && { cut }),
+    ...(kind === 'keys' && { isByKey: true }),
+    ...(from !== undefined && { pack: { fromMs: Number(from), segments: Number(segments) } }),
+  };
+}
+
+/**
+ * The backup segments that are not needed to restore any moment since `fromMs`. Delete them in the order returned, which is last first, so
+ * that an interrupted deletion leaves no gap in the remaining segments of a backup.
+ */
+export function needlessSince<Segment extends SegmentName>(
+  segments: readonly Segment[],
+  fromMs: number,
+): readonly Segment[] {
+  const needed = new Set<string>();
+  const copyOf = ({ store, copy }: SegmentName): string => `${store}/${copy}`;
+  for (const name of new Set(segments.map(({ store }) => storeNameOf(store)))) {
+    const ofStore = segments.filter(({ store }) => storeNameOf(store) === name);
+    const ends = ofStore.filter(({ isEnd }) => isEnd).sort((a, b) => a.atMs - b.atMs);
+    const first = ends.findLast(({ atMs }) => atMs <= fromMs);
+    if (first) needed.add(copyOf(first));
+    // Keep every backup that has a segment newer than `fromMs`, because a node may still be adding to it. Several backups of one store can
+    // grow at once, if nodes share a database but cannot reach each other.
+    for (const segment of ofStore) if (segment.atMs > fromMs) needed.add(copyOf(segment));
+    needed.add(copyOf(ofStore.reduce((one, other) => (other.copy > one.copy ? other : one))));
+  }
+  return segments.filter((segment) => !needed.has(copyOf(segment))).reverse();
+}

@@ -1,0 +1,93 @@
+import type { Sequence, StoreId } from '../base/ids.ts';
+import { EMPTY_VECTOR, type VersionVector } from '../record/causality/version-vector.ts';
+import type { VectorEntries } from './message-fields.ts';
+import { vectorSince } from './vector-entries.ts';
+
+/**
+ * The message in which a store regularly tells a peer its claims. It is a delta, because there can be hundreds of claims and most are
+ * unchanged. Once the peer has confirmed an update, it gets only the claims that have changed since. Each is identified by its index in the
+ * last full list, because a store id takes far more bytes than a sequence.
+ */
+export interface ClaimUpdate {
+  /** The version of the sender's claims, which rises whenever one changes. Two updates with the same number describe the same claims. */
+  readonly number: number;
+  /** The number of the earlier update to which `changes` apply. 0 means a full update, with every claim in `all`. */
+  readonly since: number;
+  readonly all: VectorEntries;
+  /** The changed claims as a flat list of pairs: index in the last full list, then the new sequence. */
+  readonly changes: readonly number[];
+}
+
+/** The sender's side of `ClaimUpdate`: tracks when each claim of this store last changed, and builds the update for each receiver. */
+export class ToldClaims {
+  #number = 0;
+  /**
+   * The number of the update in which the list of store ids last changed. A receiver that has confirmed only an earlier update needs the
+   * full list again, because deltas refer to store ids by their index.
+   */
+  #listedIn = 0;
+  #claims: VectorEntries = [];
+  /** For each claim, the number of the update in which it changed last. */
+  #changedIn: number[] = [];
+
+  /** Records the store's current claims. Call it before `updateSince`. */
+  take(claims: VersionVector): void {
+    const number = this.#number + 1;
+    const isSameList = claims.size === this.#claims.length && this.#claims.every(([id]) => claims.has(id));
+    if (this.#number === 0 || !isSameList) {
+      this.#number = number;
+      this.#listedIn = number;
+      this.#claims = [...claims];
+      this.#changedIn = this.#claims.map(() => number);
+      return;
+    }
+    this.#claims = this.#claims.map((before, at) => {
+      const [id, sequence] = before;
+      const now = claims.get(id) as Sequence;
+      if (now === sequence) return before;
+      this.#changedIn[at] = number;
+      this.#number = number;
+      return [id, now];
+    });
+  }
+
+  /** The update for a receiver that has confirmed the update numbered `confirmed`, or 0 if it has confirmed none. */
+  updateSince(confirmed: number): ClaimUpdate {
+    const number = this.#number;
+    // A number that was not yet given out confirms an update of an earlier process. No delta would fit what that receiver has.
+    if (confirmed < this.#listedIn || confirmed > number) return { number, since: 0, all: this.#claims, changes: [] };
+    const changes = this.#claims.flatMap(([, sequence], at) =>
+      (this.#changedIn[at] as number) > confirmed ? [at, sequence] : [],
+    );
+    return { number, since: confirmed, all: [], changes };
+  }
+}
+
+/** The receiver's copy of another store's claims. `places` has the store ids of the last full list, to which deltas refer by index. */
+export interface HeardClaims {
+  readonly number: number;
+  readonly places: readonly StoreId[];
+  readonly claims: VersionVector;
+}
+
+/**
+ * Applies an update to this node's copy of a peer's claims. Returns `undefined` if the update is a delta that does not fit: its base is
+ * missing here, or a later update has already arrived. The caller must then ignore the whole message. It also carries the peer's own
+ * sequence, which is valid only together with claims from the same moment.
+ */
+export function afterUpdate(
+  heard: HeardClaims | undefined,
+  { number, since, all, changes }: ClaimUpdate,
+): HeardClaims | undefined {
+  if (since === 0)
+    return { number, places: all.map(([id]) => id), claims: vectorSince(heard?.claims ?? EMPTY_VECTOR, all) };
+  if (!heard || heard.number < since || heard.number > number) return undefined;
+  if (changes.length === 0) return heard;
+  const claims = new Map(heard.claims);
+  for (let at = 0; at < changes.length; at += 2) {
+    const id = heard.places[changes[at] as number];
+    if (id === undefined) return undefined;
+    claims.set(id, changes[at + 1] as Sequence);
+  }
+  return { ...heard, number, claims };
+}

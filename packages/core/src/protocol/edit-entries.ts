@@ -1,0 +1,40 @@
+import type { Edit } from '../record/edits/edit.ts';
+import type { DetailedEdit, SentEdit } from '../record/edits/edit-fields.ts';
+
+const NO_BYTES = new Uint8Array(0);
+
+/** Encodes the short form of an edit. It has no default lifetime, so an increment gets that as its own. */
+export function editEntries(edit: Edit): SentEdit {
+  if (edit.kind === 'merge') return [edit.kind, '0', null, null, null, edit.patch];
+  if (edit.kind === 'increment-fields') return [edit.kind, '0', null, null, null, edit.steps];
+  if (edit.kind === 'touch') return [edit.kind, '0', null, null, edit.ttlMs, null];
+  const { kind, by, min, max, ttlMs = edit.defaultTtlMs ?? null } = edit;
+  const textOf = (bound: number | undefined): string | null => (bound === undefined ? null : String(bound));
+  return [kind, String(by), textOf(min), textOf(max), ttlMs, null];
+}
+
+/** Decodes an edit that was sent in the short form alone. Its increments take only whole numbers. */
+export function editOf(sent: SentEdit): Edit {
+  const [kind, , , , ttlMs] = sent;
+  return detailedEditOf([sent, kind === 'merge' ? [] : [ttlMs], [], null, null, kind === 'increment']);
+}
+
+export function detailedEditEntries(edit: Edit): DetailedEdit {
+  const listOf = (ttlMs: number | null | undefined) => (ttlMs === undefined ? [] : [ttlMs]);
+  const sent = editEntries(edit);
+  if (edit.kind === 'touch') return [sent, [edit.ttlMs], [], edit.expiresAtMs ?? null, null, false];
+  const [own, byDefault] = [listOf(edit.ttlMs), listOf(edit.defaultTtlMs)];
+  if (edit.kind === 'increment') return [sent, own, byDefault, null, null, edit.needsWhole === true];
+  return [sent, own, byDefault, null, edit.type ?? null, edit.kind === 'merge' && edit.create === true];
+}
+
+export function detailedEditOf([sent, [ttlMs], [defaultTtlMs], expiresAtMs, type, isFlagged]: DetailedEdit): Edit {
+  const [kind, by, min, max, , json] = sent;
+  if (kind === 'touch') return { kind, ttlMs: ttlMs ?? null, expiresAtMs: expiresAtMs ?? undefined };
+  if (kind === 'merge')
+    return { kind, patch: json ?? NO_BYTES, create: isFlagged, ttlMs, defaultTtlMs, type: type ?? undefined };
+  if (kind === 'increment-fields')
+    return { kind, steps: json ?? NO_BYTES, ttlMs, defaultTtlMs, type: type ?? undefined };
+  const numberIn = (bound: string | null): number | undefined => (bound === null ? undefined : Number(bound));
+  return { kind: 'increment', by, needsWhole: isFlagged, min: numberIn(min), max: numberIn(max), ttlMs, defaultTtlMs };
+}

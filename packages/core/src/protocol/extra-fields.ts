@@ -1,0 +1,193 @@
+import type { NamespaceId } from '../base/ids.ts';
+import { flag, list, nullable, type Shape, text, tuple, type ValueOf, whole } from '../base/shape.ts';
+import { detailedEdit } from '../record/edits/edit-fields.ts';
+import { type extraFields, storeName } from './message-fields.ts';
+import { hasExtras, type Message } from './messages.ts';
+
+/**
+ * The tags of a message's extra fields, which are pairs of a tag and a value in a list at its end. Receivers ignore tags that
+ * they do not know, so a new tag needs no new version of the protocol. A field that must not be ignored may be sent only after
+ * `meridian upgrade finish`. Each comment names the message that carries the field, and the shape of its value.
+ */
+export const EXTRA = {
+  /** PING: the versions of the sender's program and store. The value has the shape `announcedVersions`. */
+  versions: 1,
+  /** REQUEST: the user on whose behalf the sender asks. Reserved. */
+  principal: 2,
+  /** PING: what the sender knows of the layout. The value has the shape `announcedLayout`. */
+  layout: 3,
+  /** PING: digests of the data in the sender's store. Reserved. */
+  digests: 5,
+  /** PING, within a region: how much of their rate limits clients have used at the sender. The value has the shape `reportedUsage`. */
+  usage: 6,
+  /**
+   * REQUEST with a CHANGE: lets a retry be recognized while the cluster's secret is being rotated. A request's id depends on the secret, so
+   * this field has the ids under the other secrets. The value has the shape `otherRequestIds`.
+   */
+  otherIds: 7,
+  /** PING: the size of each namespace with a quota in the sender's store. The value has the shape `reportedNamespaces`. */
+  namespaceBytes: 8,
+  /**
+   * The epoch of the sender's layout, a number that rises by one with each phase of a layout change.
+   * - REQUEST, FOLLOW: the epoch alone, in the shape `whole`.
+   * - PING: the epoch, and whether the sender's store has finished its work for that phase, in the shape `announcedEpoch`.
+   */
+  epoch: 9,
+  /** PING: how much data the sender's store has received in the current change of the layout. The value has the shape `announcedSize`. */
+  copied: 10,
+  /** REQUEST with a SCAN for a listing: whether to leave out deleted keys (`leavesOutDeleted`). The result is a `listedResult`. */
+  listing: 11,
+  /**
+   * Keeps pings small, by sending only the claims that have changed.
+   * - PING: a numbered update with the changes since an earlier ping, in the shape `toldClaims`.
+   * - PONG: confirms the number of the last update that has arrived, in the shape `confirmedClaims`.
+   *
+   * A node gets the full list of claims until it confirms an update, so this is safe with nodes that ignore the field.
+   */
+  claims: 12,
+  /** PING: problems of the sender that operators must know about. The value has the shape `announcedProblems`. */
+  problems: 13,
+  /**
+   * PONG, between nodes that emulate slow or broken links: new settings for the links. The value has the shape `changedLinks`. Such a PONG
+   * answers no ping.
+   */
+  links: 14,
+  /** PING, if the cluster file names receivers of alerts: what the sender knows of alerts. The value has the shape `announcedAlerts`. */
+  alerts: 15,
+  /**
+   * REQUEST with a WRITE or CHANGE: an edit to apply to the existing value instead of writing the body. The value has the shape `sentEdit`.
+   * Sent only once all nodes know version 11. The result is an `editedWriteResult` or `editedChangeResult`.
+   */
+  edit: 16,
+  /**
+   * REQUEST with a WRITE: the subtotals of a counter that the client had seen. The value has the shape `sentTotals`. The result is an
+   * `editedWriteResult`.
+   */
+  totals: 17,
+  /**
+   * PING: whether the sender has recently failed to tell some replica that a register's value was chosen. The value has the shape
+   * `hasUntold`.
+   */
+  untold: 18,
+  /**
+   * PING: a time T. The value has the shape `promisedPast`. The sender's store promises never to prolong a value that had expired by T
+   * (`ExpiryPromise`).
+   */
+  promise: 19,
+  /**
+   * PING: the protocol version that every store of the cluster already requires, as far as the sender knows. The features of that version
+   * may then be used. The value has the shape `neededByAll`.
+   */
+  neededByAll: 20,
+  /**
+   * PING: set if the sender's store was retired, and now runs again on a new disk that has never been filled. That disk has taken part in
+   * no quorum, so other stores need not wait to read it. The value has the shape `isNeverFilled`.
+   */
+  neverFilled: 21,
+  /**
+   * REQUEST with a WRITE or CHANGE: what nodes before version 12 do not know of a write, and skip. The value has the shape
+   * `sentDetails`.
+   */
+  details: 22,
+  /** REQUEST with a WRITE: what the client's context says about changes of fields. The value has the shape `sentFieldContext` (`calls.ts`). */
+  fieldContext: 23,
+  /** REQUEST with a CHANGE: the sender's `Namespace.versionBase`, for the receiver may not know of a restore yet. The shape is `whole`. */
+  versionBase: 24,
+  /** PING: whether stores may lack something that the sender's stream does not carry. The value has the shape `toldUnstreamed`. */
+  unstreamed: 25,
+  /** REQUEST with a CHANGE: the `RegisterPast` of a restored key, encoded like the value of a register. The shape is `bytes`. */
+  past: 26,
+  /** REQUEST with a WRITE: `KeyWrite.refusesOverlap`, in the shape `flag`. A node that skips it keeps the write as a conflict. */
+  refusesOverlap: 27,
+  /** PUBLISHED: the writes that the publishers had made before these messages, in the shape `vector`. */
+  after: 28,
+  /** REQUEST with a WRITE: `Context.inherited`, in the shape `vector`. */
+  inherited: 29,
+} as const;
+/**
+ * The versions that a node announces. Fields:
+ * - the version of its program, as text;
+ * - the protocol version of the program that created its store;
+ * - the protocol version that a program needs to open that store.
+ */
+export const announcedVersions = tuple(text(64), whole, whole);
+export type AnnouncedVersions = ValueOf<typeof announcedVersions>;
+/**
+ * How much of their rate limits clients have used: one list by address, and one by client name. Usage is given as the milliseconds that the
+ * client's token bucket needs to refill it.
+ */
+export const reportedUsage = tuple(list(tuple(text(64), whole), 10_000), list(tuple(text(16_384), whole), 10_000));
+export type ReportedUsage = ValueOf<typeof reportedUsage>;
+/** Pairs of a namespace's id and its size in bytes in the sender's store. */
+export const reportedNamespaces = list(tuple(text<NamespaceId>(80), whole), 10_000);
+export type ReportedNamespaces = ValueOf<typeof reportedNamespaces>;
+/** A fingerprint of the layout in the sender's cluster file, and the names of the stores that it cannot reach. */
+export const announcedLayout = tuple(whole, list(storeName, 4096));
+export type AnnouncedLayout = ValueOf<typeof announcedLayout>;
+/**
+ * The epoch (the number of the phase of a layout change) that the sender has on its disk, and whether its store has finished its work for
+ * that phase.
+ */
+export const announcedEpoch = tuple(whole, flag);
+/** An amount of data, as a number of keys and a number of bytes. */
+export const announcedSize = tuple(whole, whole);
+/**
+ * The claims that have changed since an earlier ping. Fields: the number of this update, the number of the update that it builds on, and
+ * the changes (see `ClaimUpdate`). If it builds on 0, the ping's regular field has the full list of claims.
+ */
+export const toldClaims = tuple(whole, whole, list(whole, 8192));
+/** The number of the last `ClaimUpdate` that has arrived; 0 for none. */
+export const confirmedClaims = whole;
+export const PROBLEMS_MAX = 20;
+export const PROBLEM_LENGTH_MAX = 300;
+/** A node's problems. Each is a phrase without a subject, which is shown to operators after the node's name. */
+export const announcedProblems = list(text(PROBLEM_LENGTH_MAX), PROBLEMS_MAX);
+const alertName = text(64);
+const alertSubject = text(300);
+export const ALERTS_TOLD_MAX = 200;
+/**
+ * A node's view of alerts. Fields:
+ * - whether it fails to reach the receivers of alerts;
+ * - the alerts that it sees, each with its name, subject and start time;
+ * - the last notification of each alert: the same three fields, then when it was sent, whether it said that the alert was over,
+ *   and when any node last saw the alert.
+ */
+export const announcedAlerts = tuple(
+  flag,
+  list(tuple(alertName, alertSubject, whole), ALERTS_TOLD_MAX),
+  list(tuple(alertName, alertSubject, whole, whole, flag, whole), ALERTS_TOLD_MAX),
+);
+export type AnnouncedAlerts = ValueOf<typeof announcedAlerts>;
+/** New settings for emulated links between regions, as the JSON body of `POST /admin/wan`. */
+export const changedLinks = text(100_000);
+export const requestEpoch = whole;
+export const leavesOutDeleted = flag;
+export const hasUntold = flag;
+/** For records, and for registers. See `Unstreamed`. */
+export const toldUnstreamed = tuple(flag, flag);
+export const promisedPast = whole;
+export const neededByAll = whole;
+export const isNeverFilled = flag;
+/**
+ * The details of a forwarded write. Fields: the time at which a put expires, the write's edits in order, `UpdateSteps.hadValue` if the
+ * write ends a read-modify-write, and whether it begins with the first edit, rather than with a put or a delete.
+ */
+export const sentDetails = tuple(nullable(whole), list(detailedEdit, 16), nullable(flag), flag);
+export type SentDetails = ValueOf<typeof sentDetails>;
+export const OTHER_IDS_MAX = 16;
+/** See `ChangeRequest.otherIds`. */
+export const otherRequestIds = list(text(32), OTHER_IDS_MAX);
+export type ExtraTag = (typeof EXTRA)[keyof typeof EXTRA];
+export type Extras = readonly (readonly [ExtraTag, unknown])[];
+
+export function withExtras<Of extends Message>(sent: Of, fields: Extras): Of {
+  return [...sent, fields] as unknown as Of;
+}
+
+/** The value of an extra field, or `undefined` if it is missing or has another shape. */
+export function extraOf<Value>(received: Message, tag: ExtraTag, shape: Shape<Value>): Value | undefined {
+  if (!hasExtras(received)) return undefined;
+  const fields = received[received.length - 1] as unknown as ValueOf<typeof extraFields>;
+  const value = fields.find(([found]) => found === tag)?.[1];
+  return shape.check(value) ? value : undefined;
+}

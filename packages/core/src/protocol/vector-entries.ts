@@ -1,0 +1,72 @@
+import type { Sequence, StoreId } from '../base/ids.ts';
+import { BY_DOT, type Context } from '../record/causality/context.ts';
+import type { Totals } from '../record/causality/totals.ts';
+import { EMPTY_VECTOR, sequenceIn, type VersionVector } from '../record/causality/version-vector.ts';
+import { amountOf, amountText } from '../record/edits/amount.ts';
+import type { SentFieldContext, SentTotals } from './calls.ts';
+import type { ContextEntries, VectorEntries } from './message-fields.ts';
+
+export function vectorEntries(vector: VersionVector): VectorEntries {
+  return [...vector];
+}
+
+/** Builds a version vector from its wire form. Entries of 0 are left out. If a store has two entries, the higher one counts. */
+export function vectorOf(entries: VectorEntries): VersionVector {
+  if (entries.length === 0) return EMPTY_VECTOR;
+  const vector = new Map<StoreId, Sequence>();
+  for (const [store, sequence] of entries) {
+    if (sequence > sequenceIn(vector, store)) vector.set(store, sequence);
+  }
+  return vector;
+}
+
+/**
+ * Like `vectorOf`, but returns the existing vector `before` if the entries equal it. Pings carry such vectors, so in a cluster with
+ * hundreds of stores this avoids allocating a large map for each ping.
+ */
+export function vectorSince(before: VersionVector, entries: VectorEntries): VersionVector {
+  const isSame = entries.length === before.size && entries.every(([store, sequence]) => before.get(store) === sequence);
+  return isSame ? before : vectorOf(entries);
+}
+
+export function contextEntries({ vector, own }: Context): ContextEntries {
+  return [vectorEntries(vector), own ? [own.store, own.sequence] : null];
+}
+
+export function contextOf([vector, own]: ContextEntries): Context {
+  return own ? { vector: vectorOf(vector), own: { store: own[0], sequence: own[1] } } : { vector: vectorOf(vector) };
+}
+
+export function totalsEntries(totals: Totals): SentTotals {
+  return [...totals].map(([store, { sequence, total }]) => [store, sequence, amountText(total)]);
+}
+
+/** Decodes the subtotals of a counter from their wire form. Entries whose total is not a number are ignored. */
+export function totalsOf(entries: SentTotals): Totals {
+  const counted = entries.flatMap(([store, sequence, text]) => {
+    const total = amountOf(text);
+    return total === undefined ? [] : [[store, { sequence, total }] as const];
+  });
+  return new Map(counted);
+}
+
+/** `Context.version` is sent in the place of `shownAs`, above all digests. */
+const VERSIONS_FROM = 2 ** 43;
+
+/** `undefined` if the context says nothing about changes of fields. */
+export function fieldContextEntries({ fieldTotals, shownAs, version }: Context): SentFieldContext | undefined {
+  if (!fieldTotals && shownAs === undefined) return undefined;
+  return [
+    fieldTotals ? [...fieldTotals].map(([path, totals]) => [path, totalsEntries(totals)]) : null,
+    version === undefined ? (shownAs ?? null) : VERSIONS_FROM + version,
+  ];
+}
+
+export function fieldContextOf([fields, shownAs]: SentFieldContext): Pick<
+  Context,
+  'fieldTotals' | 'shownAs' | 'version'
+> {
+  const fieldTotals = fields ? new Map(fields.map(([path, totals]) => [path, totalsOf(totals)])) : undefined;
+  if (shownAs && shownAs >= VERSIONS_FROM) return { fieldTotals, shownAs: BY_DOT, version: shownAs - VERSIONS_FROM };
+  return { fieldTotals, shownAs: shownAs ?? undefined };
+}

@@ -1,0 +1,38 @@
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import type { Sequence, StoreId } from '../../base/ids.ts';
+import { readAmount, writeAmount } from '../codec/vector-codec.ts';
+import type { Amount } from '../edits/amount.ts';
+
+/** How much of one store's share of a counter somebody has seen: the share was `total` after that store's write `sequence`. */
+export interface Total {
+  readonly sequence: Sequence;
+  readonly total: Amount;
+}
+
+/** For each store, how much of its share of one counter somebody has seen. */
+export type Totals = ReadonlyMap<StoreId, Total>;
+
+export const NO_TOTALS: Totals = new Map();
+
+/** Encodes totals in the order of their stores, so that equal totals have equal bytes. */
+export function writeTotals(target: ByteWriter, totals: Totals): void {
+  target.varint(totals.size);
+  for (const store of [...totals.keys()].sort()) {
+    const { sequence, total } = totals.get(store) as Total;
+    target.shortText(store);
+    target.varint(sequence);
+    writeAmount(target, total);
+  }
+}
+
+/** @throws MalformedBytes */
+export function readTotals(reader: ByteReader): Totals {
+  const count = reader.count();
+  if (count === 0) return NO_TOTALS;
+  const totals = new Map<StoreId, Total>();
+  for (let left = count; left > 0; left--) {
+    const store = reader.shortText() as StoreId;
+    totals.set(store, { sequence: reader.varint() as Sequence, total: readAmount(reader) });
+  }
+  return totals;
+}

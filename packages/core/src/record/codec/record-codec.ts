@@ -1,0 +1,307 @@
+import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
+import type { Sequence, StoreId } from '../../base/ids.ts';
+import { invariant } from '../../base/invariant.ts';
+import { dotText } from '../causality/dot.ts';
+import { compareEntries } from '../causality/ledger.ts';
+import { compareSiblings, type LedgerEntry, type Sibling, type VersionedRecord } from '../causality/record.ts';
+import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
+import { expiryOfEnd } from '../crdt/crdt-entry.ts';
+import { ChangePage } from '../crdt/crdt-page.ts';
+import { ChangeTable, changesIn } from '../crdt/crdt-table.ts';
+import { checkKind, LIFETIME, OVERWRITE, SUBTOTAL } from '../legacy/sibling-kinds.ts';
+import { lastEndOf } from '../view/key-parts.ts';
+import { PACKED } from './compressed-value.ts';
+import { readNotes, writeNotes } from './notes-codec.ts';
+import { readTime, readVector, writeTime, writeVector } from './vector-codec.ts';
+
+/**
+ * The first byte of an encoded record. Disk and network use the same bytes, so replication sends records as they are stored. The
+ * encoding is canonical: equal records have equal bytes.
+ */
+const RECORD_FORMAT = 1;
+/** The first byte of a record that has changes. Their pages follow the ledger. */
+const FORMAT_WITH_CHANGES = 3;
+
+const FLAG_TOMBSTONE = 1;
+const FLAG_EXPIRES = 2;
+const FLAG_SESSION = 4;
+/** Nodes before protocol version 13 refuse a sibling with this flag, as one of an unknown type. */
+const FLAG_NOTES = 128;
+const TYPE_SHIFT = 3;
+/**
+ * Common content types, which are stored as their index in this list. Index 0 means that the type follows as text. The last four are
+ * internal: they mark siblings for counters and expiry times, and compressed values.
+ */
+const KNOWN_TYPES = [
+  '',
+  'application/json',
+  'application/octet-stream',
+  'text/plain',
+  'text/plain;charset=utf-8',
+  SUBTOTAL,
+  OVERWRITE,
+  LIFETIME,
+  PACKED,
+];
+const FIRST_KIND = KNOWN_TYPES.indexOf(SUBTOTAL);
+const LAST_COMPOSED = KNOWN_TYPES.indexOf(LIFETIME);
+
+const writer = new ByteWriter();
+
+/**
+ * Encodes a record for disk and network. It refuses what `decodeRecord` would refuse, because a failed write is better than a
+ * record that nobody can read.
+ *
+ * @throws RangeError if a time, sequence or text is out of range, or the vector does not include a dot
+ */
+export function encodeRecord(record: VersionedRecord): Uint8Array {
+  invariant(
+    record.ledger.length === 0 || !hasRepeatedDots(record.siblings, record.ledger),
+    'a record has each write once',
+  );
+  writer.uint8(record.changes ? FORMAT_WITH_CHANGES : RECORD_FORMAT);
+  const stores = writeVector(writer, record.vector);
+  writer.varint(record.siblings.length);
+  for (const sibling of record.siblings) writeSibling(sibling, stores);
+  writer.varint(record.ledger.length);
+  for (const entry of record.ledger) {
+    writeSibling(entry.sibling, stores);
+    writeTime(writer, entry.hiddenAtMs);
+    writeTime(writer, entry.keepUntilMs);
+  }
+  if (record.changes) writeChanges(record.changes);
+  return writer.take();
+}
+
+function writeChanges({ pages }: ChangeTable): void {
+  if (pages.length === 0) writer.refuse('a record has an empty table of changes');
+  writer.varint(pages.length);
+  for (const { bytes } of pages) writer.blob(bytes);
+}
+
+function readChanges(reader: ByteReader, vector: VersionVector): ChangeTable {
+  const pages: ChangePage[] = [];
+  for (let left = reader.count(); left > 0; left--) pages.push(new ChangePage(reader.blob()));
+  const changes = new ChangeTable(pages);
+  if (changes.isEmpty || !changes.ofKey.every(({ dot }) => covers(vector, dot)))
+    throw new MalformedBytes("the record's vector does not include its changes");
+  return changes;
+}
+
+/** Reads the first byte of a record, and returns whether the record has changes. */
+function readFormat(reader: ByteReader): boolean {
+  const format = reader.uint8();
+  if (format !== RECORD_FORMAT && format !== FORMAT_WITH_CHANGES)
+    throw new MalformedBytes('the record has an unknown format');
+  return format === FORMAT_WITH_CHANGES;
+}
+
+function typeIn(flags: number): number {
+  return (flags & ~FLAG_NOTES) >> TYPE_SHIFT;
+}
+
+function writeSibling(sibling: Sibling, stores: readonly StoreId[]): void {
+  const type = Math.max(0, KNOWN_TYPES.indexOf(sibling.contentType, 1));
+  writer.uint8(
+    (sibling.body === null ? FLAG_TOMBSTONE : 0) |
+      (sibling.expiresAtMs === null ? 0 : FLAG_EXPIRES) |
+      (sibling.session.size === 0 ? 0 : FLAG_SESSION) |
+      (sibling.notes ? FLAG_NOTES : 0) |
+      (type << TYPE_SHIFT),
+  );
+  writer.varint(stores.indexOf(sibling.dot.store));
+  writer.varint(sibling.dot.sequence);
+  writeTime(writer, sibling.timeMs);
+  if (sibling.notes) writeNotes(writer, sibling.notes, sibling.timeMs);
+  if (type === 0) writer.shortText(sibling.contentType);
+  if (sibling.expiresAtMs !== null) writeTime(writer, sibling.expiresAtMs);
+  if (sibling.session.size > 0) writeVector(writer, sibling.session);
+  if (sibling.body !== null) writer.blob(sibling.body);
+}
+
+/**
+ * Reads and checks a record. Its bodies are views on `bytes`, not copies. The changes of fields are decoded and checked only when they are
+ * used.
+ * @throws MalformedBytes unless `encodeRecord` could have written `bytes`
+ */
+export function decodeRecord(bytes: Uint8Array): VersionedRecord {
+  const reader = new ByteReader(bytes);
+  const hasChanges = readFormat(reader);
+  // The first `push` would make room for 17 items, and most records need one.
+  const stores = new Array<StoreId>(1);
+  const vector = readVector(reader, stores);
+  const siblings = new Array<Sibling>(reader.count());
+  for (let at = 0; at < siblings.length; at++) {
+    const sibling = readSibling(reader, stores, vector);
+    if (at > 0 && compareSiblings(siblings[at - 1] as Sibling, sibling) >= 0)
+      throw new MalformedBytes('siblings are not sorted');
+    siblings[at] = sibling;
+  }
+  const ledger: LedgerEntry[] = [];
+  for (let left = reader.count(); left > 0; left--) {
+    const entry = {
+      sibling: readSibling(reader, stores, vector),
+      hiddenAtMs: readTime(reader),
+      keepUntilMs: readTime(reader),
+    };
+    const last = ledger.at(-1);
+    if (last && compareEntries(last, entry) >= 0) throw new MalformedBytes('the ledger is not sorted');
+    ledger.push(entry);
+  }
+  const changes = hasChanges ? readChanges(reader, vector) : undefined;
+  if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the record');
+  if (siblings.length + ledger.length > 1 && hasRepeatedDots(siblings, ledger))
+    throw new MalformedBytes('the record has the same write twice');
+  return changes ? { vector, siblings, ledger, changes } : { vector, siblings, ledger };
+}
+
+/** Like `decodeRecord`, but also decodes all changes, and so finds damage in any of them. @throws MalformedBytes */
+export function decodeInFull(bytes: Uint8Array): VersionedRecord {
+  const record = decodeRecord(bytes);
+  if (record.changes && !changesIn(record.changes.pages).every(({ dot }) => covers(record.vector, dot)))
+    throw new MalformedBytes("the record's vector does not include its changes");
+  return record;
+}
+
+/** Whether a record has the same dot twice. Checking the sort order is not enough, because the two entries may differ in time. */
+function hasRepeatedDots(siblings: readonly Sibling[], ledger: readonly LedgerEntry[]): boolean {
+  const dots = new Set<string>();
+  for (const { dot } of siblings) dots.add(dotText(dot));
+  for (const { sibling } of ledger) dots.add(dotText(sibling.dot));
+  return dots.size < siblings.length + ledger.length;
+}
+
+function readSibling(reader: ByteReader, stores: readonly StoreId[], vector: VersionVector): Sibling {
+  const flags = reader.uint8();
+  const type = KNOWN_TYPES[typeIn(flags)];
+  const store = stores[reader.varint()];
+  const sequence = reader.varint() as Sequence;
+  if (type === undefined || store === undefined) throw new MalformedBytes('a sibling has an unknown type or store');
+  if (sequence === 0 || (vector.get(store) as Sequence) < sequence)
+    throw new MalformedBytes("the record's vector does not include a sibling");
+  const timeMs = readTime(reader);
+  const notes = flags & FLAG_NOTES ? readNotes(reader, timeMs) : undefined;
+  const contentType = type === '' ? reader.shortText() : type;
+  if (type === '' && KNOWN_TYPES.indexOf(contentType, 1) > 0)
+    throw new MalformedBytes('a common type is written as text');
+  const expiresAtMs = flags & FLAG_EXPIRES ? readTime(reader) : null;
+  const session = flags & FLAG_SESSION ? readVector(reader) : EMPTY_VECTOR;
+  if (flags & FLAG_SESSION && session.size === 0) throw new MalformedBytes('a session is missing');
+  const body = flags & FLAG_TOMBSTONE ? null : reader.blob();
+  const sibling = { dot: { store, sequence }, timeMs, body, contentType, expiresAtMs, session, notes };
+  if (typeIn(flags) >= FIRST_KIND) checkKind(sibling);
+  return sibling;
+}
+
+/** Reads only the vector of a record. Replication needs no more to decide whether to send it. */
+export function decodeVector(bytes: Uint8Array): VersionVector {
+  const reader = new ByteReader(bytes);
+  readFormat(reader);
+  return readVector(reader);
+}
+
+/**
+ * The time from which the record is dead: no value can be read any more, and no entry of its ledger restored. `undefined` if it
+ * has a value that never expires. This skips bodies and does not validate the record, so it is much faster than `decodeRecord`.
+ *
+ * @throws MalformedBytes if the bytes end too early
+ */
+export function recordDeadFromMs(bytes: Uint8Array): number | undefined {
+  const reader = new ByteReader(bytes);
+  if (bytes[0] === FORMAT_WITH_CHANGES) return composedDeadFromMs(decodeRecord(bytes));
+  if (reader.uint8() !== RECORD_FORMAT) return undefined;
+  skipVector(reader);
+  let deadFromMs = 0;
+  for (let left = reader.count(); left > 0; left--) {
+    // Some internal siblings affect other siblings: the parts of a counter, and `LIFETIME`, which gives values a new expiry time. A record
+    // with one of these must be decoded in full.
+    // Siblings are stored newest first, so the loop meets a `LIFETIME` before it could return early for a value that the `LIFETIME`
+    // changes.
+    const type = typeIn(bytes[reader.at] as number);
+    if (type >= FIRST_KIND && type <= LAST_COMPOSED) return composedDeadFromMs(decodeRecord(bytes));
+    const untilMs = skipSibling(reader);
+    if (untilMs === undefined) return undefined;
+    deadFromMs = Math.max(deadFromMs, untilMs);
+  }
+  for (let left = reader.count(); left > 0; left--) {
+    skipSibling(reader);
+    reader.varint(); // hidden at
+    deadFromMs = Math.max(deadFromMs, reader.varint());
+  }
+  return deadFromMs;
+}
+
+/**
+ * A quick test, much faster than `decodeRecord`, of whether a record may hold compressed values or internal siblings for counters or expiry
+ * times. If it returns `false`, the record has only tombstones and values as clients sent them.
+ * @throws MalformedBytes
+ */
+export function mayHaveKinds(bytes: Uint8Array): boolean {
+  const reader = new ByteReader(bytes);
+  reader.uint8();
+  skipVector(reader);
+  for (let left = reader.count(); left > 0; left--) {
+    if (typeIn(bytes[reader.at] as number) >= FIRST_KIND) return true;
+    skipSibling(reader);
+  }
+  // Few records have a ledger, so answer `true` for any ledger instead of reading it.
+  return reader.count() > 0;
+}
+
+function composedDeadFromMs(record: VersionedRecord): number | undefined {
+  return expiryOfEnd(Math.max(lastEndOf(record), ...record.ledger.map(({ keepUntilMs }) => keepUntilMs))) ?? undefined;
+}
+
+/**
+ * Adds to the session token `seen` what a client sees by reading this record: its version vector, and the session tokens stored with its
+ * siblings and changes. The result equals that of `tokenAfterRead`, but a record without changes is not decoded.
+ *
+ * @throws MalformedBytes
+ */
+export function addSeen(seen: Map<StoreId, Sequence>, bytes: Uint8Array): void {
+  const reader = new ByteReader(bytes);
+  const hasChanges = readFormat(reader);
+  addVector(seen, reader);
+  for (let left = reader.count(); left > 0; left--) skipSibling(reader, seen);
+  if (!hasChanges) return;
+  for (const change of decodeRecord(bytes).changes?.ofKey ?? [])
+    for (const [store, sequence] of 'session' in change ? change.session : [])
+      if (sequence > (seen.get(store) ?? 0)) seen.set(store, sequence);
+}
+
+/** Joins the next vector into `seen`. @throws MalformedBytes */
+export function addVector(seen: Map<StoreId, Sequence>, reader: ByteReader): void {
+  for (let left = reader.count(); left > 0; left--) {
+    const store = reader.shortText() as StoreId;
+    const sequence = reader.varint() as Sequence;
+    if (sequence > (seen.get(store) ?? 0)) seen.set(store, sequence);
+  }
+}
+
+/**
+ * Skips a sibling, and returns until when it can be read: 0 for a tombstone, `undefined` for a value that never expires. If
+ * `seen` is given, the session token of the sibling's writer is joined into it.
+ */
+function skipSibling(reader: ByteReader, seen?: Map<StoreId, Sequence>): number | undefined {
+  const flags = reader.uint8();
+  reader.varint(); // store
+  reader.varint(); // sequence
+  const timeMs = reader.varint();
+  if (flags & FLAG_NOTES) readNotes(reader, timeMs);
+  if (typeIn(flags) === 0) reader.passText();
+  const expiresAtMs = flags & FLAG_EXPIRES ? reader.varint() : undefined;
+  if (flags & FLAG_SESSION) {
+    if (seen) addVector(seen, reader);
+    else skipVector(reader);
+  }
+  if (flags & FLAG_TOMBSTONE) return 0;
+  reader.skipBlob();
+  return expiresAtMs;
+}
+
+function skipVector(reader: ByteReader): void {
+  for (let left = reader.count(); left > 0; left--) {
+    reader.passText();
+    reader.varint();
+  }
+}

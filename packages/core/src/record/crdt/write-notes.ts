@@ -1,0 +1,94 @@
+// Works out the notes of a write (causality/notes.ts).
+
+import { type Context, hasSeen, vectorBeyond } from '../causality/context.ts';
+import { sameDot } from '../causality/dot.ts';
+import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
+import { type Life, NO_PATHS } from '../causality/notes.ts';
+import type { VersionedRecord } from '../causality/record.ts';
+import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
+import { digestOfJson, digestOfText } from '../objects/digests.ts';
+import { JsonBase } from '../objects/object-base.ts';
+import type { Path } from '../objects/paths.ts';
+import { digestOfWin, firstUnseen, PUT_PARTY, type Rival } from '../objects/shown-object.ts';
+import { storedAt } from '../objects/stored-fields.ts';
+import { ShownKey, type ShownValue } from '../view/shown-key.ts';
+import type { FieldChange, RecordChange } from './crdt-entry.ts';
+import { changesIn } from './crdt-table.ts';
+
+/** Each put hands its wins on to the next, at seven bytes each. The latest are the likeliest to meet another change. */
+const WINS_MAX = 8;
+
+/** The life that follows `former`, whatever the clock says. */
+export function lifeAfter(former: Life, wallMs: number): Life {
+  const atMs = Math.min(Math.max(Math.floor(wallMs), former.lastMs > 0 ? former.lastMs + 1 : 0), TIME_MS_MAX);
+  return { firstMs: atMs, lastMs: atMs };
+}
+
+/** A client that has read more than this store has may write back a value of any earlier life. */
+export function lifeOfPut(life: Life, record: VersionedRecord, context: Context | undefined): Life {
+  return !context || descends(record.vector, vectorBeyond(context)) ? life : { firstMs: 0, lastMs: life.lastMs };
+}
+
+/** `Notes.seen`. A client has also seen what the values that it has read had seen. The context of a single value does not say so. */
+export function seenBy(record: VersionedRecord, context: Context | undefined): VersionVector {
+  const read = context ?? record;
+  let seen = context?.inherited ?? EMPTY_VECTOR;
+  for (const { dot, notes } of record.siblings)
+    if (notes?.seen.size && hasSeen(read, dot)) seen = join(seen, notes.seen);
+  return seen.size > 0 || record.changes || context?.totals ? join(seen, read.vector) : seen;
+}
+
+/** `Notes.disputed`. */
+export function disputedBy(key: ShownKey, context: Context): readonly number[] {
+  if (key.parts.stamps.every(({ dot }) => covers(context.vector, dot))) return NO_PATHS;
+  const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
+  if (!object || !replaced) return NO_PATHS;
+  const unseen = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(
+    (change): change is FieldChange => change.kind === 'field' && !covers(context.vector, change.dot),
+  );
+  const stored = storedAt(
+    object,
+    unseen.map(({ path }) => path),
+  );
+  const { seen = EMPTY_VECTOR, disputed = NO_PATHS } = replaced.notes ?? {};
+  const isDisputed = (change: FieldChange): boolean => {
+    const first = firstUnseen(change, context.vector);
+    // The client has read the field again since the replaced value was written.
+    if (first !== firstUnseen(change, seen)) return false;
+    // The change came after that value, and not beside it.
+    if (change.over.some((dot) => sameDot(dot, replaced.dot)) && (first === change || !context.own)) return false;
+    return disputed.includes(digestOfText(change.path)) || first?.was !== digestOfJson(stored.get(change.path));
+  };
+  return [...new Set(unseen.filter(isDisputed).map(({ path }) => digestOfText(path)))];
+}
+
+/** `Notes.wins`: those of the replaced value, and the fields that it has won against changes that the client has seen. */
+export function winsBefore(key: ShownKey, context: Context): readonly number[] {
+  const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
+  const former = replaced?.notes?.wins ?? NO_PATHS;
+  if (object?.type !== 'json' || !replaced) return former;
+  const mayHaveLost = (one: RecordChange): boolean =>
+    one.kind === 'field' && covers(context.vector, one.dot) && !one.over.some((dot) => sameDot(dot, replaced.dot));
+  const rivals = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(mayHaveLost);
+  if (rivals.length === 0) return former;
+  const won: Path[] = [];
+  const shown = object.json((path, [winner]) => {
+    if (winner?.party === PUT_PARTY) won.push(path);
+    return winner as Rival;
+  });
+  const read = storedAt({ root: { path: object.root.path, base: new JsonBase(shown) } }, won);
+  const wins = rivals.flatMap(({ path, dot }) =>
+    read.has(path) ? digestOfWin(path, digestOfJson(read.get(path)), dot) : [],
+  );
+  return [...former, ...wins].slice(-WINS_MAX);
+}
+
+function valueReadWith(key: ShownKey, context: Context): ShownValue | undefined {
+  const { record, showing } = key;
+  const { values } =
+    showing.isLww && record.siblings.length > 1 ? new ShownKey(record, { ...showing, isLww: false }) : key;
+  return (
+    values.find(({ dot }) => context.own && sameDot(dot, context.own)) ??
+    values.find(({ dot }) => hasSeen(context, dot))
+  );
+}

@@ -1,0 +1,74 @@
+import { asciiBytesOf } from '../../base/texts.ts';
+
+/**
+ * A decimal number as counters hold it: a whole multiple of 10^-17, which is as many places as Redis keeps. Sums of such numbers are exact,
+ * so they do not depend on the order in which replicas add them.
+ */
+export type Amount = bigint;
+
+export const AMOUNT_PLACES = 17;
+/** The most digits before the point of a number that can be incremented. This leaves room for sums beyond 64 bits. */
+export const AMOUNT_DIGITS_MAX = 30;
+/** The longest text that is read as an amount. */
+export const AMOUNT_LENGTH_MAX = 64;
+
+const ONE = 10n ** BigInt(AMOUNT_PLACES);
+const LIMIT = ONE * 10n ** BigInt(AMOUNT_DIGITS_MAX);
+const WHOLE = /^-?(?:0|[1-9][0-9]*)$/;
+const JSON_NUMBER = /^(-?)(0|[1-9][0-9]*)(?:\.([0-9]+))?(?:e([-+]?[0-9]{1,3}))?$/i;
+
+/** Parses a JSON number, and rounds it to `AMOUNT_PLACES`. Returns `undefined` for any other text. */
+export function amountOf(text: string): Amount | undefined {
+  if (text.length > AMOUNT_LENGTH_MAX) return undefined;
+  if (WHOLE.test(text)) return BigInt(text) * ONE;
+  const [isNumber, sign, whole, fraction = '', exponent = '0'] = JSON_NUMBER.exec(text) ?? [];
+  return isNumber ? amountOfDigits(sign === '-', `${whole}${fraction}`, Number(exponent) - fraction.length) : undefined;
+}
+
+/** The number `digits` times ten to the power of `exponent`, rounded to `AMOUNT_PLACES`. */
+export function amountOfDigits(isNegative: boolean, digits: string, exponent: number): Amount {
+  const [number, shift] = [BigInt(digits), BigInt(exponent + AMOUNT_PLACES)];
+  const size = shift >= 0n ? number * 10n ** shift : (number + 10n ** -shift / 2n) / 10n ** -shift;
+  return isNegative ? -size : size;
+}
+
+export function amountOfWhole(whole: bigint): Amount {
+  return whole * ONE;
+}
+
+/** The shortest decimal text of an amount, without an exponent. */
+export function amountText(amount: Amount): string {
+  if (isWhole(amount)) return String(amount / ONE);
+  const digits = String(amount < 0n ? -amount : amount).padStart(AMOUNT_PLACES + 1, '0');
+  const fraction = digits.slice(-AMOUNT_PLACES).replace(/0+$/, '');
+  return `${amount < 0n ? '-' : ''}${digits.slice(0, -AMOUNT_PLACES)}.${fraction}`;
+}
+
+export function isWhole(amount: Amount): boolean {
+  return amount % ONE === 0n;
+}
+
+export function isInRange(amount: Amount): boolean {
+  return amount < LIMIT && amount > -LIMIT;
+}
+
+/** The number in a value that can be incremented, whatever its content type. `undefined` for any other value. */
+export function amountIn(body: Uint8Array): Amount | undefined {
+  const amount = body.length > AMOUNT_LENGTH_MAX ? undefined : amountOf(textOf(body));
+  return amount !== undefined && isInRange(amount) ? amount : undefined;
+}
+
+/** Like `amountIn`, but only for a number that is written without a point or an exponent. */
+export function wholeAmountIn(body: Uint8Array): Amount | undefined {
+  return body.length <= AMOUNT_DIGITS_MAX && WHOLE.test(textOf(body)) ? amountIn(body) : undefined;
+}
+
+export function bodyOfAmount(amount: Amount): Uint8Array {
+  return asciiBytesOf(amountText(amount));
+}
+
+function textOf(body: Uint8Array): string {
+  let text = '';
+  for (const byte of body) text += String.fromCharCode(byte);
+  return text;
+}

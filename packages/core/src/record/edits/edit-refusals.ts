@@ -1,0 +1,81 @@
+import { MeridianError } from '../../base/errors.ts';
+import { AMOUNT_DIGITS_MAX } from './amount.ts';
+import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from './merge-json.ts';
+
+/** The most entries to which an edit lets a hash or set grow. Regions that add at the same time can leave more. */
+export const COLLECTION_ENTRIES_MAX = 10_000;
+
+/**
+ * The reasons to refuse an edit:
+ * - `absent`: the key has no value to touch or merge into.
+ * - `no-number`, `no-object`: an increment needs a number, and a change of fields needs a JSON object.
+ * - `no-entry`: a hash takes only strings, and a set only `true`.
+ * - `out-of-bounds`: the result of an increment would be outside the requested bounds.
+ * - `out-of-range`: the step or the result of an increment has too many digits.
+ * - `too-large`: a merge exceeds `MERGE_BYTES_MAX` or `PATCH_FIELDS_MAX`.
+ * - `too-deep`: a field lies too deep in a large value (`SCANNED_BYTES_MAX`).
+ * - `too-many-entries`: a hash or set would exceed `COLLECTION_ENTRIES_MAX`.
+ */
+const EDIT_REFUSALS = [
+  'absent',
+  'no-number',
+  'no-object',
+  'no-entry',
+  'out-of-bounds',
+  'out-of-range',
+  'too-large',
+  'too-deep',
+  'too-many-entries',
+] as const;
+export type EditRefusal = (typeof EDIT_REFUSALS)[number];
+
+export function isEditRefusal(kind: string): kind is EditRefusal {
+  return (EDIT_REFUSALS as readonly string[]).includes(kind);
+}
+
+/** The client's error for a refused edit. `value` is the current number, if an increment was out of bounds. */
+export function refusedEdit(refusal: EditRefusal, key: string, value?: string): MeridianError {
+  switch (refusal) {
+    case 'absent':
+      return new MeridianError('KEY_NOT_FOUND', 'The key has no value to change. Nothing was written.', { key });
+    case 'no-number':
+      return wrongType(
+        'An increment needs a number, but the value or one of the named fields holds something else',
+        key,
+      );
+    case 'no-object':
+      return wrongType('The value is not a JSON object, so it has no fields to change', key);
+    case 'no-entry':
+      return wrongType(
+        'The value is a hash or a set. The fields of a hash are strings, those of a set are true, and null removes one',
+        key,
+      );
+    case 'out-of-bounds':
+      return new MeridianError(
+        'CONDITION_FAILED',
+        'The result would be outside of the bounds of the request. Nothing was written.',
+        value === undefined ? { key } : { key, value },
+      );
+    case 'out-of-range': {
+      const detail = `A counter and its step may have at most ${AMOUNT_DIGITS_MAX} digits before the point. Nothing was written.`;
+      return new MeridianError('CONDITION_FAILED', detail, { key });
+    }
+    case 'too-large': {
+      const detail = `Fields can be changed in values of up to ${MERGE_BYTES_MAX / 1024 ** 2} MiB, before and after the change, and up to ${PATCH_FIELDS_MAX} at once. Nothing was written. Write the whole value.`;
+      return new MeridianError('VALUE_TOO_LARGE', detail, { key, bytesMax: MERGE_BYTES_MAX });
+    }
+    case 'too-deep': {
+      const detail =
+        'The field is nested too deeply for a value of this size. Nothing was written. Write the whole value.';
+      return new MeridianError('VALUE_TOO_LARGE', detail, { key });
+    }
+    case 'too-many-entries': {
+      const detail = `A hash or a set may have at most ${COLLECTION_ENTRIES_MAX} entries. Nothing was written. Spread them over several keys.`;
+      return new MeridianError('VALUE_TOO_LARGE', detail, { key });
+    }
+  }
+}
+
+function wrongType(sentence: string, key: string): MeridianError {
+  return new MeridianError('WRONG_TYPE', `${sentence}. Nothing was written.`, { key });
+}

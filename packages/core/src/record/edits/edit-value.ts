@@ -1,0 +1,197 @@
+// Applies an edit to a single value, and gives the new value. Strong namespaces do that, because consensus puts their writes in order.
+
+import type { Sequence, StoreId } from '../../base/ids.ts';
+import { JSON_MEDIA } from '../../base/media-types.ts';
+import { asciiBytesOf, textOfUtf8 } from '../../base/texts.ts';
+import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
+import { type Packing, plainBytesOf, typeOfValue, type Unpack, unpacked } from '../codec/compressed-value.ts';
+import { ChangeTable } from '../crdt/crdt-table.ts';
+import { collectionBaseOf } from '../objects/collection-base.ts';
+import { fieldOfAmount } from '../objects/field-amounts.ts';
+import { JsonBase, MembersBase } from '../objects/object-base.ts';
+import { collectionOf, mediaOf, type ObjectType } from '../objects/object-types.ts';
+import { ShownObject } from '../objects/shown-object.ts';
+import {
+  AMOUNT_LENGTH_MAX,
+  type Amount,
+  amountIn,
+  amountOf,
+  amountText,
+  bodyOfAmount,
+  isInRange,
+  wholeAmountIn,
+} from './amount.ts';
+import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge, type Touch } from './edit.ts';
+import type { EditRefusal } from './edit-refusals.ts';
+import { readFieldPatch, withLeaves } from './field-patch.ts';
+import { type FieldPlan, planFields, sumsOf } from './field-plan.ts';
+import { EMPTY_OBJECT, isValidObject } from './json-members.ts';
+import { MERGE_BYTES_MAX, mergeJson } from './merge-json.ts';
+
+/** A value with its content type and expiry time. The body may be packed (compressed). */
+export interface PlainValue {
+  readonly body: Uint8Array;
+  readonly contentType: string;
+  readonly expiresAtMs: number | null;
+}
+
+export interface Edited {
+  /** The new value. It is missing if the edit has taken the last entry of a hash or set. */
+  readonly value: PlainValue | undefined;
+  /** The number after an increment. After an increment of fields: their numbers in the order of its steps, separated by commas. */
+  readonly counter?: string | undefined;
+}
+
+/** Applies an edit at the time `wallMs` to `current`, the key's live value (`undefined` if it has none), or says why it is refused. */
+export function editValue(
+  current: PlainValue | undefined,
+  edit: Edit,
+  wallMs: number,
+  packing: Packing,
+): Edited | EditRefusal {
+  if (!current && !createsKey(edit)) return 'absent';
+  const expiresAtMs = expiryAfter(edit, current, wallMs);
+  if (edit.kind === 'increment') return increment(current, edit, expiresAtMs);
+  if (edit.kind !== 'touch') return editFields(current, edit, expiresAtMs, packing);
+  const { body, contentType } = current as PlainValue;
+  return { value: { body, contentType, expiresAtMs } };
+}
+
+/** Applies several edits, one after another. If one is refused, so are all. */
+export function editValueInTurn(
+  current: PlainValue | undefined,
+  edits: readonly Edit[],
+  wallMs: number,
+  packing: Packing,
+): Edited | EditRefusal {
+  let edited: Edited | EditRefusal = { value: current };
+  for (const edit of edits) if (typeof edited !== 'string') edited = editValue(edited.value, edit, wallMs, packing);
+  return edited;
+}
+
+function increment(current: PlainValue | undefined, edit: Increment, expiresAtMs: number | null): Edited | EditRefusal {
+  const before = current ? (edit.needsWhole ? wholeAmountIn : amountIn)(current.body) : 0n;
+  if (before === undefined) return 'no-number';
+  const by = stepOf(edit, before);
+  if (by === undefined) return 'out-of-range';
+  const [after, min, max] = [before + by, amountOf(String(edit.min)), amountOf(String(edit.max))];
+  if (after < (min ?? after) || after > (max ?? after)) return 'out-of-bounds';
+  const value = { body: bodyOfAmount(after), contentType: current?.contentType ?? JSON_MEDIA, expiresAtMs };
+  return { value, counter: amountText(after) };
+}
+
+/** The step of an increment. `undefined` if it or the sum with `before` has too many digits. */
+export function stepOf({ by }: Increment, before: Amount): Amount | undefined {
+  const step = amountOf(String(by));
+  return step !== undefined && isInRange(step) && isInRange(before + step) ? step : undefined;
+}
+
+function editFields(
+  current: PlainValue | undefined,
+  edit: Merge | FieldIncrement,
+  expiresAtMs: number | null,
+  { pack, unpack }: Packing,
+): Edited | EditRefusal {
+  if (current && !edit.type && plainBytesOf(current) > MERGE_BYTES_MAX) return 'too-large';
+  const type = current ? (collectionOf(typeOfValue(current)) ?? 'json') : (edit.type ?? 'json');
+  try {
+    const made = type === 'json' ? editJson(current, edit, unpack) : editCollection(current, type, edit, unpack);
+    if (typeof made === 'string') return made;
+    const { body, counter } = made;
+    if (type !== 'json' && body === EMPTY_OBJECT) return { value: undefined };
+    if (!edit.type && body.length > MERGE_BYTES_MAX) return 'too-large';
+    const contentType = current && type === 'json' ? typeOfValue(current) : mediaOf(type);
+    return { value: { ...pack({ body, contentType }), expiresAtMs }, counter };
+  } catch (error) {
+    if (error instanceof RangeError) return 'too-large';
+    throw error;
+  }
+}
+
+type EditedObject = { readonly body: Uint8Array; readonly counter: string | undefined } | EditRefusal;
+
+function editJson(current: PlainValue | undefined, edit: Merge | FieldIncrement, unpack: Unpack): EditedObject {
+  if (edit.type && edit.type !== 'json') return 'no-object';
+  const json = current ? unpacked(plainCopyOf(current), unpack).body : EMPTY_OBJECT;
+  if (edit.kind === 'merge') {
+    const body = mergeJson(json, edit.patch);
+    return body ? { body, counter: undefined } : 'no-object';
+  }
+  if (!isValidObject(json)) return 'no-object';
+  const plan = planFields(new ShownObject('json', new JsonBase(json), undefined, ChangeTable.EMPTY), edit);
+  if (typeof plan === 'string') return plan;
+  const patch = withLeaves(plan.patch, sumsOf(plan).map(bodyOfAmount).values());
+  return { body: mergeJson(json, patch) as Uint8Array, counter: counterOf(plan) };
+}
+
+/** A single value has no rivals, so the write that made it does not matter. */
+const ANY_WRITE = { dot: { store: '' as StoreId, sequence: 0 as Sequence }, timeMs: 0 };
+
+function editCollection(
+  current: PlainValue | undefined,
+  type: ObjectType,
+  edit: Merge | FieldIncrement,
+  unpack: Unpack,
+): EditedObject {
+  const base = current ? collectionBaseOf([{ ...plainCopyOf(current), ...ANY_WRITE }], unpack) : MembersBase.EMPTY;
+  if (typeof base === 'string') return 'no-object';
+  const object = new ShownObject(type, base, undefined, ChangeTable.EMPTY);
+  const plan = planFields(object, edit);
+  if (typeof plan === 'string') return plan;
+  const changes = plan.steps.map((step) => {
+    const value = step.kind === 'count' ? fieldOfAmount(type, step.sum) : (step.value ?? undefined);
+    return [step.path.slice(object.root.path.length), value] as const;
+  });
+  return { body: base.with(new Map(changes)), counter: counterOf(plan) };
+}
+
+/** Names the fields one by one, because the argument may have further fields, or getters. */
+function plainCopyOf({ body, contentType, expiresAtMs }: PlainValue): PlainValue {
+  return { body, contentType, expiresAtMs };
+}
+
+/** `Edited.counter` for a plan. */
+export function counterOf(plan: FieldPlan): string | undefined {
+  return sumsOf(plan).map(amountText).join() || undefined;
+}
+
+/** Turns `Edited.counter` into what the client is told: the number, or an object with the counted fields. It is JSON in ASCII. */
+export function countedJsonOf(edit: Edit, counter: string | undefined): string | undefined {
+  if (edit.kind !== 'increment-fields' || counter === undefined) return counter;
+  const json = textOfUtf8(withLeaves(readFieldPatch(edit.steps), counter.split(',').map(asciiBytesOf).values()));
+  return json.replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
+/** The lifetime that an edit names for a key, as an expiry time. `undefined` if it leaves the lifetime as it is, or to the default. */
+export function namedExpiryOf(edit: Edit, isNew: boolean, wallMs: number): number | null | undefined {
+  if (edit.kind === 'touch') return expiryOfTouch(edit, wallMs);
+  return edit.ttlMs !== undefined && (isNew || edit.kind === 'merge') ? endOf(edit.ttlMs, wallMs) : undefined;
+}
+
+/** When a key expires after an edit. `current` is its value before, if it had one. */
+export function expiryAfter(
+  edit: Edit,
+  current: Pick<PlainValue, 'expiresAtMs'> | undefined,
+  wallMs: number,
+): number | null {
+  const named = namedExpiryOf(edit, !current, wallMs);
+  if (named !== undefined) return named;
+  return current ? current.expiresAtMs : endOf(edit.kind === 'touch' ? null : (edit.defaultTtlMs ?? null), wallMs);
+}
+
+function expiryOfTouch({ ttlMs, expiresAtMs }: Touch, wallMs: number): number | null {
+  return expiresAtMs === undefined ? endOf(ttlMs, wallMs) : Math.min(expiresAtMs, TIME_MS_MAX);
+}
+
+/** The expiry time of a value that lives for `ttlMs` from `wallMs`. `null`, in and out, means that it never expires. */
+export function endOf(ttlMs: number | null, wallMs: number): number | null {
+  return ttlMs === null ? null : Math.min(Math.floor(wallMs) + ttlMs, TIME_MS_MAX);
+}
+
+/** An upper bound on the number of bytes by which an edit makes a value grow. */
+export function addedBytesMax(edit: Edit): number {
+  if (edit.kind === 'merge') return edit.patch.length;
+  // The shortest step, `"":1e29,`, can become a number of 30 digits in quotes.
+  if (edit.kind === 'increment-fields') return 5 * edit.steps.length;
+  return edit.kind === 'increment' ? AMOUNT_LENGTH_MAX : 0;
+}

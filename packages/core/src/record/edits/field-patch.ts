@@ -1,0 +1,39 @@
+// The fields that a merge or an increment of fields names, as a tree.
+
+import { JSON_DEPTH_MAX, JsonError, JsonScanner } from '../../base/json/scanner.ts';
+import type { QuotedName } from '../objects/paths.ts';
+import { objectOfMembers, readObject, readQuotedName, readValue } from './json-members.ts';
+
+/** Each member is a nested patch, the JSON of any other value, or `null`. */
+export type FieldPatch = ReadonlyMap<QuotedName, FieldPatch | Uint8Array | null>;
+
+const BRACE_OPEN = 0x7b;
+const LETTER_N = 0x6e;
+
+/** @throws JsonError if `json` is not an object, RangeError if it has more than `fieldsMax` members, counting nested ones */
+export function readFieldPatch(json: Uint8Array, fieldsMax = Number.POSITIVE_INFINITY): FieldPatch {
+  const scanner = new JsonScanner(json);
+  let fields = 0;
+  const readPatch = (depth: number): FieldPatch => {
+    if (depth > JSON_DEPTH_MAX) throw new JsonError(`is nested more than ${JSON_DEPTH_MAX} levels deep`);
+    const patch = new Map<QuotedName, FieldPatch | Uint8Array | null>();
+    readObject(scanner, () => {
+      if (++fields > fieldsMax) throw new RangeError('a patch has too many fields');
+      const name = readQuotedName(scanner);
+      const member = scanner.peek() === BRACE_OPEN ? readPatch(depth + 1) : readValue(scanner);
+      patch.set(name, member instanceof Uint8Array && member[0] === LETTER_N ? null : member);
+    });
+    return patch;
+  };
+  const patch = readPatch(1);
+  scanner.end();
+  return patch;
+}
+
+/** A JSON object with the shape of `patch`, and with `leaves` in the order of its own leaves. */
+export function withLeaves(patch: FieldPatch, leaves: Iterator<Uint8Array>): Uint8Array {
+  const members = [...patch].map(
+    ([name, member]) => [name, member instanceof Map ? withLeaves(member, leaves) : leaves.next().value] as const,
+  );
+  return objectOfMembers(members);
+}

@@ -1,0 +1,134 @@
+import { textOfUtf8 } from '../../base/texts.ts';
+import { hasMoreThan } from '../objects/collection-size.ts';
+import { amountInField } from '../objects/field-amounts.ts';
+import type { Path } from '../objects/paths.ts';
+import type { FieldValue, ObjectNode, ShownObject } from '../objects/shown-object.ts';
+import { type Amount, amountOf, isInRange } from './amount.ts';
+import type { FieldIncrement, Merge } from './edit.ts';
+import { COLLECTION_ENTRIES_MAX, type EditRefusal } from './edit-refusals.ts';
+import { type FieldPatch, readFieldPatch } from './field-patch.ts';
+import { EMPTY_OBJECT } from './json-members.ts';
+import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from './merge-json.ts';
+
+/** Each field of an edit is stored with its whole path, so a long name counts once for every field below it. */
+export const PLAN_PATHS_LENGTH_MAX = 4 * 1024 * 1024;
+
+/** What an edit does to one field. `before` is what the field showed. */
+export type FieldStep =
+  | { readonly kind: 'set'; readonly path: Path; readonly value: Uint8Array | null; readonly before: FieldValue }
+  | { readonly kind: 'count'; readonly path: Path; readonly by: Amount; readonly sum: Amount };
+
+export interface FieldPlan {
+  readonly patch: FieldPatch;
+  /** Parents come before their members. No path occurs twice. */
+  readonly steps: readonly FieldStep[];
+  /** How many levels of objects the patch has. */
+  readonly depth: number;
+  /** Whether the object may be longer afterwards, by more than the digits that a count gains. */
+  readonly mayGrow: boolean;
+}
+
+const QUOTE = 0x22;
+const LETTER_T = 0x74;
+
+/**
+ * Works out what a merge or an increment of fields does to an object, or why it is refused. An edit that names a type comes from the
+ * Redis port, which has limits of its own.
+ * @throws JsonError if the edit's JSON is not an object
+ */
+export function planFields(object: ShownObject, edit: Merge | FieldIncrement): FieldPlan | EditRefusal {
+  const json = edit.kind === 'merge' ? edit.patch : edit.steps;
+  if (edit.type && edit.type !== object.type) return 'no-object';
+  if (!edit.type && json.length > MERGE_BYTES_MAX) return 'too-large';
+  try {
+    const patch = readFieldPatch(json, edit.type ? undefined : PATCH_FIELDS_MAX);
+    const planner = new Planner(object, edit.kind === 'increment-fields');
+    const refusal = planner.add(object.root, patch) ?? (edit.type ? undefined : planner.refusalOfSize());
+    return refusal ?? { patch, steps: planner.steps, depth: depthOf(patch), mayGrow: planner.mayGrow };
+  } catch (error) {
+    if (error instanceof RangeError) return 'too-large';
+    throw error;
+  }
+}
+
+/** The new numbers of the fields in which a plan counts, in the order of its patch. */
+export function sumsOf({ steps }: FieldPlan): readonly Amount[] {
+  return steps.flatMap((step) => (step.kind === 'count' ? step.sum : []));
+}
+
+function depthOf(patch: FieldPatch): number {
+  let deepest = 0;
+  for (const member of patch.values()) if (member instanceof Map) deepest = Math.max(deepest, depthOf(member));
+  return deepest + 1;
+}
+
+class Planner {
+  readonly steps: FieldStep[] = [];
+  mayGrow = false;
+  readonly #object: ShownObject;
+  readonly #isCounting: boolean;
+  #pathsLength = 0;
+  /** How many more fields the object has afterwards. It is used only for collections, which are flat. */
+  #growth = 0;
+
+  constructor(object: ShownObject, isCounting: boolean) {
+    this.#object = object;
+    this.#isCounting = isCounting;
+  }
+
+  /** A `parent` that this edit creates starts empty. Changes below its path belong to an object that has lost a conflict for the field. */
+  add(parent: ObjectNode | Pick<ObjectNode, 'path'>, patch: FieldPatch): EditRefusal | undefined {
+    const found = 'base' in parent ? this.#object.members(parent, [...patch.keys()]) : [];
+    let at = 0;
+    for (const [name, member] of patch) {
+      const [path, before] = [parent.path + name, found[at++]];
+      const refusal =
+        member === null || member instanceof Uint8Array
+          ? this.#addLeaf(path, member, before)
+          : this.#addObject(path, member, before);
+      if (refusal) return refusal;
+    }
+    return undefined;
+  }
+
+  refusalOfSize(): EditRefusal | undefined {
+    if (this.#pathsLength > PLAN_PATHS_LENGTH_MAX) return 'too-large';
+    if (this.#object.type === 'json' || this.#growth <= 0) return undefined;
+    return hasMoreThan(this.#object, COLLECTION_ENTRIES_MAX - this.#growth) ? 'too-many-entries' : undefined;
+  }
+
+  #addObject(path: Path, patch: FieldPatch, before: FieldValue): EditRefusal | undefined {
+    if (this.#object.type !== 'json') return 'no-entry';
+    const inner = this.#object.objectAt(path, before);
+    if (inner) return this.add(inner, patch);
+    if (this.#isCounting && before !== undefined) return 'no-number';
+    this.mayGrow = true;
+    this.#push({ kind: 'set', path, value: EMPTY_OBJECT, before });
+    return this.add({ path }, patch);
+  }
+
+  #addLeaf(path: Path, value: Uint8Array | null, before: FieldValue): EditRefusal | undefined {
+    const { type } = this.#object;
+    if (value && !(before instanceof Uint8Array && (this.#isCounting || value.length <= before.length)))
+      this.mayGrow = true;
+    this.#growth += Number(value !== null) - Number(before !== undefined);
+    if (this.#isCounting) return type === 'set' ? 'no-entry' : this.#addCount(path, value, before);
+    if (value && type !== 'json' && value[0] !== (type === 'hash' ? QUOTE : LETTER_T)) return 'no-entry';
+    this.#push({ kind: 'set', path, value, before });
+    return undefined;
+  }
+
+  #addCount(path: Path, step: Uint8Array | null, before: FieldValue): EditRefusal | undefined {
+    const by = step ? amountOf(textOfUtf8(step)) : undefined;
+    const start = before instanceof Uint8Array ? amountInField(this.#object.type, before) : before ? undefined : 0n;
+    if (start === undefined) return 'no-number';
+    if (by === undefined || !isInRange(by) || !isInRange(start + by)) return 'out-of-range';
+    this.#push({ kind: 'count', path, by, sum: start + by });
+    return undefined;
+  }
+
+  #push(step: FieldStep): void {
+    this.#pathsLength += step.path.length;
+    this.steps.push(step);
+  }
+}

@@ -1,0 +1,190 @@
+import { JSON_DEPTH_MAX, JsonError, JsonScanner } from '../../base/json/scanner.ts';
+import { readName, skipValue } from './json-members.ts';
+import { MemberTable } from './member-table.ts';
+
+/**
+ * The largest value, patch and result of a JSON merge. A merge blocks all other requests. At this size it takes about 10 ms of
+ * processor time if the value has only tiny fields, and 2 ms otherwise.
+ */
+export const MERGE_BYTES_MAX = 1024 * 1024;
+/** The most fields that a patch may have, counting nested ones. Each takes about a microsecond to merge. */
+export const PATCH_FIELDS_MAX = 10_000;
+
+const COMMA = 0x2c;
+const BRACE_OPEN = 0x7b;
+const BRACE_CLOSE = 0x7d;
+const LETTER_N = 0x6e;
+
+const COMMA_BYTES = Uint8Array.of(COMMA);
+const EMPTY_OBJECT = Uint8Array.of(BRACE_OPEN, BRACE_CLOSE);
+
+/** A member of an object in the patch, as offsets into the patch: its name starts at `nameFrom`, and its value is `from` to `to`. */
+interface Member {
+  readonly nameFrom: number;
+  readonly from: number;
+  readonly to: number;
+  /** The members of this member's value, if that value is an object. */
+  readonly members: Members | undefined;
+  /**
+   * Shows whether the target object that is being merged already has a member of this name. The target's objects are numbered, and this is
+   * the number of the last one in which the name was found. If the current object lacks the name, this member is appended to it.
+   */
+  foundIn: number;
+}
+type Members = MemberTable<Member>;
+
+/**
+ * Applies a JSON merge patch (RFC 7396), and returns `undefined` if `target` is not a JSON object. Members that the patch does
+ * not name keep their bytes, so numbers beyond double precision stay exact. If an object has a name twice, both members are
+ * changed, because parsers disagree about which one counts.
+ *
+ * @throws JsonError if the patch is not a JSON object, RangeError if the patch or the result is too large
+ */
+export function mergeJson(target: Uint8Array, patch: Uint8Array): Uint8Array | undefined {
+  return patched(target, new Merging(patch, MERGE_BYTES_MAX), readPatch(new JsonScanner(patch), true));
+}
+
+/**
+ * Like `mergeJson`, but a member of the patch that is an object replaces the target's member instead of being merged into it. Nothing is
+ * too large, because readers use this to show changes that were accepted already.
+ */
+export function replaceMembers(target: Uint8Array, patch: Uint8Array): Uint8Array | undefined {
+  return patched(target, new Merging(patch, Number.POSITIVE_INFINITY), readPatch(new JsonScanner(patch), false));
+}
+
+function patched(target: Uint8Array, merging: Merging, members: Members): Uint8Array | undefined {
+  try {
+    const scanner = new JsonScanner(target);
+    merging.merge(scanner, members);
+    scanner.end();
+    return merging.result();
+  } catch (error) {
+    if (error instanceof JsonError) return undefined;
+    throw error;
+  }
+}
+
+function readPatch(scanner: JsonScanner, isMerge: boolean): Members {
+  let fields = 0;
+  const readObject = (depth: number): Members => {
+    if (depth > JSON_DEPTH_MAX) throw new JsonError(`is nested more than ${JSON_DEPTH_MAX} levels deep`);
+    const table: Members = new MemberTable();
+    scanner.take(BRACE_OPEN, 'an object');
+    if (scanner.takeIf(BRACE_CLOSE)) return table;
+    do {
+      if (isMerge && ++fields > PATCH_FIELDS_MAX) throw new RangeError('a patch has too many fields');
+      scanner.peek();
+      const nameFrom = scanner.at;
+      const name = readName(scanner);
+      const isObject = scanner.peek() === BRACE_OPEN && isMerge;
+      const from = scanner.at;
+      const members = isObject ? readObject(depth + 1) : skipValue(scanner);
+      table.set(name, { nameFrom, from, to: scanner.at, members, foundIn: 0 });
+    } while (scanner.takeIf(COMMA));
+    scanner.take(BRACE_CLOSE, 'a comma or the end of the object');
+    return table;
+  };
+  const members = readObject(1);
+  scanner.end();
+  return members;
+}
+
+/** Builds the result of a merge as a list of byte ranges of the target and the patch, which are copied once at the end. */
+class Merging {
+  readonly #patch: Uint8Array;
+  readonly #bytesMax: number;
+  readonly #pieces: { readonly bytes: Uint8Array; readonly from: number; to: number }[] = [];
+  #length = 0;
+  #objects = 0;
+
+  constructor(patch: Uint8Array, bytesMax: number) {
+    this.#bytesMax = bytesMax;
+    this.#patch = patch;
+    this.#ensureSize(patch.length);
+  }
+
+  result(): Uint8Array {
+    const result = new Uint8Array(this.#length);
+    let at = 0;
+    for (const { bytes, from, to } of this.#pieces) {
+      result.set(bytes.subarray(from, to), at);
+      at += to - from;
+    }
+    return result;
+  }
+
+  #add(bytes: Uint8Array, from: number, to: number): void {
+    const last = this.#pieces.at(-1);
+    if (last?.bytes === bytes && last.to === from) last.to = to;
+    else this.#pieces.push({ bytes, from, to });
+    this.#length += to - from;
+    this.#ensureSize(this.#length);
+  }
+
+  /** Reads the next object from `scanner`, and appends it to the result with `patch` applied. */
+  merge(scanner: JsonScanner, patch: Members): void {
+    const { bytes } = scanner;
+    const object = ++this.#objects;
+    scanner.take(BRACE_OPEN, 'an object');
+    const start = scanner.at;
+    const isEmpty = scanner.peek() === BRACE_CLOSE;
+    const spaceEnd = scanner.at;
+    let end = start;
+    let count = 0;
+    this.#add(bytes, start - 1, start);
+    for (let from = start; !isEmpty; from = scanner.at) {
+      const change = patch.get(readName(scanner));
+      if (change) change.foundIn = object;
+      if (this.#mergeMember(scanner, from, change, count === 0)) count++;
+      end = scanner.at;
+      if (!scanner.takeIf(COMMA)) break;
+    }
+    for (const member of patch.members) {
+      if (member.foundIn === object || this.#isNull(member)) continue;
+      if (count++ > 0) this.#add(COMMA_BYTES, 0, 1);
+      // Repeat the white space before the object's first member, so that a new member is indented like the others.
+      this.#add(bytes, start, spaceEnd);
+      this.#add(this.#patch, member.nameFrom, member.from);
+      this.#addNew(member);
+    }
+    scanner.take(BRACE_CLOSE, 'a comma or the end of the object');
+    this.#add(bytes, end, scanner.at);
+  }
+
+  /**
+   * Appends one member of the target to the result, with `change` applied. The member starts at `from`, just after its comma, and
+   * the scanner is at its value. Returns `false` if the patch deletes the member.
+   */
+  #mergeMember(scanner: JsonScanner, from: number, change: Member | undefined, isFirst: boolean): boolean {
+    const { bytes } = scanner;
+    const kind = scanner.peek();
+    const valueFrom = scanner.at;
+    if (change && this.#isNull(change)) {
+      skipValue(scanner);
+      return false;
+    }
+    this.#add(bytes, isFirst ? from : from - 1, valueFrom);
+    if (change?.members && kind === BRACE_OPEN) {
+      this.merge(scanner, change.members);
+      return true;
+    }
+    skipValue(scanner);
+    if (change) this.#addNew(change);
+    else this.#add(bytes, valueFrom, scanner.at);
+    return true;
+  }
+
+  #addNew({ from, to, members }: Member): void {
+    // Merging into an empty object leaves out the members that are null in the patch, as RFC 7396 requires.
+    if (members) this.merge(new JsonScanner(EMPTY_OBJECT), members);
+    else this.#add(this.#patch, from, to);
+  }
+
+  #ensureSize(bytes: number): void {
+    if (bytes > this.#bytesMax) throw new RangeError('a text is too large to be merged');
+  }
+
+  #isNull({ from }: Member): boolean {
+    return this.#patch[from] === LETTER_N;
+  }
+}

@@ -1,0 +1,29 @@
+// Reads the `FieldMap`s in which release 0.3.0 stored hashes and sets, as the members of a JSON object.
+
+import { completed } from '../../base/coroutine.ts';
+import { binaryOfBytes } from '../../base/texts.ts';
+import type { Dot } from '../causality/dot.ts';
+import { type TypedBytes, type Unpack, unpacked } from '../codec/compressed-value.ts';
+import { jsonOfEntry, quotedOfBinary } from '../objects/collection-text.ts';
+import type { Members } from '../objects/object-base.ts';
+import type { Collection } from '../objects/object-types.ts';
+import { FieldMap } from './field-map.ts';
+
+/**
+ * Merges the concurrent versions of a collection.
+ * @throws as `FieldMap.merged`
+ */
+export function fieldMapOf(
+  versions: readonly (TypedBytes & { readonly dot: Dot; readonly timeMs: number })[],
+  unpack: Unpack,
+): FieldMap {
+  const texts = versions.map((version) => ({
+    text: binaryOfBytes(unpacked(version, unpack).body),
+    write: { ...version.dot, timeMs: version.timeMs },
+  }));
+  return completed(FieldMap.merged(texts));
+}
+
+export function membersOfFieldMap(type: Collection, map: FieldMap): Members {
+  return new Map(map.names().map((name) => [quotedOfBinary(name), jsonOfEntry(type, map.get(name) as string)]));
+}

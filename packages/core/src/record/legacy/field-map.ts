@@ -1,0 +1,198 @@
+import { Pace, type Steps } from '../../base/coroutine.ts';
+import type { Sequence, StoreId } from '../../base/ids.ts';
+import { parseLists } from '../../base/json/lists.ts';
+import { compareDots, type Dot, sameDot } from '../causality/dot.ts';
+import { covers, type VersionVector } from '../causality/version-vector.ts';
+
+/**
+ * Limits on the entries of a map. They are needed because a client can write any value over HTTP and label it as a Redis hash. They leave
+ * room for several entries per field: one for each concurrent value, and one for each store that has incremented the field.
+ */
+export const FIELD_ENTRIES_MAX = 250_000;
+const ENTRIES_OF_FIELD_MAX = 1_000;
+const SEEN_STORES_MAX = 10_000;
+
+/**
+ * A hash or set as release 0.3.0 stored it, whose concurrent versions are merged field by field. It is an observed-remove map without
+ * tombstones (Bieniusa et al., *An optimized conflict-free replicated set*, 2012).
+ *
+ * Invariant: each field names the write that set it, and each version lists the writes that its writer had seen. So if a version lacks a
+ * field whose write its writer had seen, that writer removed the field.
+ *
+ * Stores keep concurrent versions side by side, as for any other key. Readers merge them.
+ */
+export class FieldMap {
+  #fields = new Map<string, readonly Entry[]>();
+
+  /**
+   * Merges the concurrent versions of a key.
+   * @throws SyntaxError, TypeError for a damaged version; RangeError for too many entries
+   */
+  static *merged(versions: Iterable<FieldVersion>): Steps<FieldMap> {
+    const found = new FoundEntries();
+    for (const version of versions) yield* found.add(version);
+    const map = new FieldMap();
+    const pace = new Pace();
+    map.#fields = found.fields;
+    // An entry counts as removed only if another concurrent version of the map lacks it, so the check is skipped if there is one version.
+    const isAlone = found.seen.length === 1;
+    for (const [name, entries] of found.fields) {
+      const kept = isAlone ? entries : entries.filter((entry) => !found.isRemoved(entry));
+      if (kept.length === 0) map.#fields.delete(name);
+      else if (entries.length > 1) map.#fields.set(name, folded(kept));
+      if (pace.isDue(name.length + ENTRY_LENGTH * entries.length)) yield;
+    }
+    return map;
+  }
+
+  names(): readonly string[] {
+    return [...this.#fields.keys()];
+  }
+
+  /** Returns the value of a field. Among concurrent values, the latest wins. If it is an integer, all increments are added to it. */
+  get(name: string): string | undefined {
+    const entries = this.#fields.get(name);
+    if (!entries) return undefined;
+    const value = entries.find(({ isCount }) => !isCount)?.value ?? '0';
+    const counts = entries.filter(({ isCount }) => isCount);
+    if (counts.length === 0 || !WHOLE.test(value)) return value;
+    return String(counts.reduce((sum, count) => sum + BigInt(count.value), BigInt(value)));
+  }
+}
+
+export interface Write extends Dot {
+  readonly timeMs: number;
+}
+
+export interface FieldVersion {
+  /** The JSON of the stored form. */
+  readonly text: string;
+  /** The write that stored this version. `undefined` if the key cannot have concurrent versions. */
+  readonly write: Write | undefined;
+}
+
+interface Entry {
+  readonly value: string;
+  /** Whether `value` is an increment to add to the field, rather than a value that was set. */
+  readonly isCount: boolean;
+  /**
+   * The write that made this entry. It is missing in a new entry, because a write gets its dot only after the map is serialized. Readers
+   * fill it in from `FieldVersion.write`.
+   */
+  readonly write?: Write | undefined;
+}
+
+type StoredEntry = readonly [name: string, value: string, placeInSeen?: number, sequence?: number, timeMs?: number];
+
+/** The JSON form of a map. Stores and backups contain this form, so later releases must still be able to read it. */
+interface Stored {
+  readonly values: StoredEntry[];
+  readonly counts: StoredEntry[];
+  readonly seen: readonly (readonly [StoreId, Sequence])[];
+}
+
+/** An entry with the bookkeeping that a merge needs to decide whether it was removed. */
+interface Found extends Entry {
+  /** How many concurrent versions of the map kept this entry: their writer had seen it, and they still contain it. */
+  keptBy: number;
+  /** Which version of the map (counted from 1) last contained this entry. This prevents a version from counting twice in `keptBy`. */
+  lastIn: number;
+}
+
+const WHOLE = /^(?:0|-?[1-9]\d{0,29})$/;
+/** When deciding whether to pause for other work (`Pace`), handling one entry counts as much as reading this many characters. */
+const ENTRY_LENGTH = 32;
+
+/** Collects the distinct entries of all versions during a merge. */
+class FoundEntries {
+  readonly fields = new Map<string, Found[]>();
+  /** For each version, the writes that its writer had seen. */
+  readonly seen: VersionVector[] = [];
+  #count = 0;
+
+  *add({ text, write: own }: FieldVersion): Steps<void> {
+    const { values, counts, seen } = (yield* parseLists(text, FIELD_ENTRIES_MAX)) as Stored;
+    if (seen.length > SEEN_STORES_MAX) throw tooMany();
+    this.seen.push(new Map(seen));
+    const pace = new Pace();
+    for (const entries of [values, counts]) {
+      const isCount = entries === counts;
+      for (const [name, value, place, sequence = 0, timeMs = 0] of entries) {
+        const write = place === undefined ? own : { store: seen[place]![0], sequence: sequence as Sequence, timeMs };
+        if (
+          typeof name !== 'string' ||
+          typeof value !== 'string' ||
+          (isCount && !WHOLE.test(value)) ||
+          isDamaged(write)
+        )
+          throw new TypeError('a field is damaged');
+        const compared = this.#note(name, { value, isCount, write, keptBy: 0, lastIn: 0 });
+        if (pace.isDue(name.length + ENTRY_LENGTH * compared)) yield;
+      }
+    }
+  }
+
+  /** Records that the current version contains this entry. Returns how many entries the field has. */
+  #note(name: string, entry: Found): number {
+    const entries = this.fields.get(name);
+    const known = entries?.find((other) => isSame(other, entry));
+    if (!entries) this.fields.set(name, [entry]);
+    else if (!known && entries.push(entry) > ENTRIES_OF_FIELD_MAX) throw tooMany();
+    if (!known && ++this.#count > FIELD_ENTRIES_MAX) throw tooMany();
+    const found = known ?? entry;
+    const version = this.seen.length;
+    if (found.lastIn < version && entry.write && covers(this.seen[version - 1] as VersionVector, entry.write))
+      found.keptBy += 1;
+    found.lastIn = version;
+    return entries?.length ?? 1;
+  }
+
+  /** Whether the entry was removed: some version of the map lacks it, although the writer of that version had seen it. */
+  isRemoved({ write, keptBy }: Found): boolean {
+    return !!write && this.seen.reduce((count, seen) => count + Number(covers(seen, write)), 0) > keptBy;
+  }
+}
+
+/** A store id longer than this shows that a version is damaged. Real ids are far shorter. */
+const STORE_LENGTH_MAX = 256;
+
+function isDamaged(write: Write | undefined): boolean {
+  if (!write) return false;
+  const { store, sequence, timeMs } = write;
+  return (
+    typeof store !== 'string' ||
+    store.length > STORE_LENGTH_MAX ||
+    typeof sequence !== 'number' ||
+    typeof timeMs !== 'number'
+  );
+}
+
+function tooMany(): RangeError {
+  return new RangeError('the fields have too many entries');
+}
+
+/**
+ * Whether two entries of a field are duplicates. Normally that means that the same write made both. If neither entry names its write, two
+ * values are duplicates, because only the first would be shown. Two such increments are distinct, because they add up.
+ */
+function isSame(one: Entry, other: Entry): boolean {
+  if (one.isCount !== other.isCount) return false;
+  return one.write && other.write ? sameDot(one.write, other.write) : !one.isCount && one.write === other.write;
+}
+
+/**
+ * Compacts the entries of a field. Its values are sorted, the latest first. Each store's increments are summed into one entry, under the
+ * dot of the last of them. That is safe because whoever has seen a write of a store has also seen that store's earlier writes.
+ */
+function folded(entries: readonly Entry[]): readonly Entry[] {
+  const sorted = entries.toSorted(({ write: one }, { write: other }) =>
+    one && other ? other.timeMs - one.timeMs || compareDots(other, one) : Number(!other) - Number(!one),
+  );
+  const counts = new Map<StoreId | undefined, Entry>();
+  for (const entry of sorted.filter(({ isCount }) => isCount)) {
+    const other = counts.get(entry.write?.store);
+    const last = other && (other.write?.sequence ?? 0) > (entry.write?.sequence ?? 0) ? other : entry;
+    counts.set(entry.write?.store, { ...last, value: String(BigInt(entry.value) + BigInt(other?.value ?? 0)) });
+  }
+  return [...sorted.filter(({ isCount }) => !isCount), ...counts.values()];
+}

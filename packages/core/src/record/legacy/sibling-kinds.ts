@@ -1,0 +1,140 @@
+// Besides values and tombstones, release 0.3.0 wrote three internal kinds of sibling: the subtotals of a counter, overwrites of a counter,
+// and lifetimes. This file defines and encodes them. Their content types begin with NUL, so no client can send one.
+
+import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
+import type { Sequence, StoreId } from '../../base/ids.ts';
+import type { Dot } from '../causality/dot.ts';
+import type { Sibling } from '../causality/record.ts';
+import { readTotals, type Totals, writeTotals } from '../causality/totals.ts';
+import { checkPacked, PACKED } from '../codec/compressed-value.ts';
+import { readAmount, writeAmount } from '../codec/vector-codec.ts';
+import type { Amount } from '../edits/amount.ts';
+
+/**
+ * The content type of a *subtotal*: one store's share of a counter. A counter is the sum of its subtotals, and an increment
+ * replaces only the subtotal of its own store. So regions count without coordination, and nothing is counted twice.
+ */
+export const SUBTOTAL = '\0part';
+/**
+ * The content type of a value or tombstone that was written over a counter. It records how much of each store's share of the counter its
+ * writer had seen. Readers subtract these amounts, called *marks*, so only the increments that the writer had not seen still count.
+ */
+export const OVERWRITE = '\0overwrite';
+/** The content type of a sibling that gives other siblings a new expiry time. It holds no value, so it cannot revive an old one. */
+export const LIFETIME = '\0lifetime';
+
+export interface Subtotal {
+  /**
+   * The sequence of the increment that started this subtotal (one store's share of a counter). A store starts a new subtotal after its
+   * previous one was overwritten or has expired.
+   */
+  readonly start: Sequence;
+  /** The sum of the store's increments since `start`. */
+  readonly total: Amount;
+}
+
+export interface Overwrite {
+  readonly marks: Totals;
+  /** The value that was written, or `null` for a delete. */
+  readonly body: Uint8Array | null;
+  readonly contentType: string;
+}
+
+/** Whether the sibling is an ordinary value or tombstone, and not a subtotal, an overwrite of a counter or a lifetime. */
+export function isPlain({ contentType }: Pick<Sibling, 'contentType'>): boolean {
+  return contentType.charCodeAt(0) !== 0;
+}
+
+/** Whether the sibling is a value or a tombstone, including one that overwrote a counter. Subtotals and lifetimes are not. */
+export function isValue({ contentType }: Pick<Sibling, 'contentType'>): boolean {
+  return contentType !== SUBTOTAL && contentType !== LIFETIME;
+}
+
+const writer = new ByteWriter();
+
+export function subtotalBody({ start, total }: Subtotal): Uint8Array {
+  writer.varint(start);
+  writeAmount(writer, total);
+  return writer.take();
+}
+
+/** @throws MalformedBytes */
+export function subtotalIn({ body }: Sibling): Subtotal {
+  const reader = readerOf(body);
+  const subtotal = { start: reader.varint() as Sequence, total: readAmount(reader) };
+  if (!reader.isAtEnd) throw new MalformedBytes('a part of a counter has further bytes');
+  return subtotal;
+}
+
+/** A write over a counter is encoded as the overwritten amounts, then one of these tags: no value, a plain value, or a packed value. */
+const NO_VALUE = 0;
+const TYPED_VALUE = 1;
+const PACKED_VALUE = 2;
+
+export function overwriteBody({ marks, body, contentType }: Overwrite): Uint8Array {
+  writeTotals(writer, marks);
+  const form = body === null ? NO_VALUE : contentType === PACKED ? PACKED_VALUE : TYPED_VALUE;
+  writer.uint8(form);
+  if (form === TYPED_VALUE) writer.shortText(contentType);
+  if (body !== null) writer.raw(body);
+  return writer.take();
+}
+
+/** @throws MalformedBytes */
+export function overwriteIn({ body }: Sibling): Overwrite {
+  const reader = readerOf(body);
+  const marks = readTotals(reader);
+  const form = reader.uint8();
+  if (form === NO_VALUE && reader.isAtEnd) return { marks, body: null, contentType: '' };
+  if (form !== TYPED_VALUE && form !== PACKED_VALUE) throw new MalformedBytes('a value with marks is damaged');
+  const contentType = form === PACKED_VALUE ? PACKED : reader.shortText();
+  return { marks, body: (body as Uint8Array).subarray(reader.at), contentType };
+}
+
+/**
+ * Encodes the body of a `LIFETIME` sibling, which gives other siblings a new expiry time. `renewed` lists them by their dots. A store's
+ * share of a counter gets a new dot with each increment, so it is listed by the dot of its first increment.
+ */
+export function lifetimeBody(renewed: readonly Dot[]): Uint8Array {
+  writer.varint(renewed.length);
+  for (const { store, sequence } of renewed) {
+    writer.shortText(store);
+    writer.varint(sequence);
+  }
+  return writer.take();
+}
+
+/** Decodes a `LIFETIME` sibling: the dots of the siblings whose expiry time it sets. @throws MalformedBytes */
+export function renewedIn({ body }: Sibling): readonly Dot[] {
+  const reader = readerOf(body);
+  const renewed: Dot[] = [];
+  for (let left = reader.count(); left > 0; left--)
+    renewed.push({ store: reader.shortText() as StoreId, sequence: reader.varint() as Sequence });
+  if (!reader.isAtEnd) throw new MalformedBytes('a lifetime has further bytes');
+  return renewed;
+}
+
+/** Unwraps an `OVERWRITE` sibling to the value or tombstone inside it. Other siblings are returned as they are. */
+export function plainOf(sibling: Sibling): Sibling {
+  if (sibling.contentType !== OVERWRITE) return sibling;
+  const { body, contentType } = overwriteIn(sibling);
+  return { ...sibling, body, contentType };
+}
+
+/** Whether the value of a sibling is packed, that is, stored compressed (`record/codec/compressed-value.ts`). */
+export function isPacked(sibling: Sibling): boolean {
+  return (sibling.contentType === OVERWRITE ? overwriteIn(sibling) : sibling).contentType === PACKED;
+}
+
+/** Validates the body of an internal or packed sibling. A client's plain value is not checked. @throws MalformedBytes */
+export function checkKind(sibling: Sibling): void {
+  if (sibling.contentType === SUBTOTAL) subtotalIn(sibling);
+  else if (sibling.contentType === OVERWRITE) checkPacked(overwriteIn(sibling));
+  else if (sibling.contentType === LIFETIME) renewedIn(sibling);
+  else checkPacked(sibling);
+}
+
+function readerOf(body: Uint8Array | null): ByteReader {
+  if (body === null) throw new MalformedBytes('a tombstone has a type');
+  return new ByteReader(body);
+}

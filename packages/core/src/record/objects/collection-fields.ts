@@ -1,0 +1,64 @@
+import { plainBytesOf, type TypedBytes } from '../codec/compressed-value.ts';
+import type { StoredCollection } from './collection-base.ts';
+import { hasMoreThan, sizeOf } from './collection-size.ts';
+import { binaryOfQuoted, entryOfJson, quotedOfBinary } from './collection-text.ts';
+import type { MembersBase } from './object-base.ts';
+import { type Collection, mediaOf } from './object-types.ts';
+import type { QuotedName } from './paths.ts';
+import type { ShownObject } from './shown-object.ts';
+
+/** A hash or set as Redis's commands see it: names and values are binary strings. Looking up one entry does not read the others. */
+export class CollectionFields {
+  readonly type: Collection;
+  readonly #object: ShownObject;
+  /** The stored values. There are none if only changes make the collection. */
+  readonly #versions: readonly StoredCollection[];
+
+  constructor(object: ShownObject, versions: readonly StoredCollection[]) {
+    this.type = object.type as Collection;
+    this.#object = object;
+    this.#versions = versions;
+  }
+
+  get size(): number {
+    return sizeOf(this.#object);
+  }
+
+  hasMoreThan(count: number): boolean {
+    return hasMoreThan(this.#object, count);
+  }
+
+  /** The size in a store, uncompressed. It is at least the length of `whole`, except for collections in the format of 0.3.0. */
+  get storedBytes(): number {
+    return this.#versions.reduce((sum, version) => sum + plainBytesOf(version), this.#object.changes.bytes);
+  }
+
+  has(name: string): boolean {
+    return this.#json(name) !== undefined;
+  }
+
+  get(name: string): string | undefined {
+    const json = this.#json(name);
+    return json && entryOfJson(this.type, json);
+  }
+
+  /** All entries, in the order in which they were added. */
+  *entries(): Generator<readonly [name: string, value: string]> {
+    for (const [name, json] of this.#members()) yield [binaryOfQuoted(name), entryOfJson(this.type, json)];
+  }
+
+  /** The collection as one value. */
+  whole(): TypedBytes {
+    return { body: this.#object.json(), contentType: mediaOf(this.type) };
+  }
+
+  #json(name: string): Uint8Array | undefined {
+    const object = this.#object;
+    return object.jsonOf(object.members(object.root, [quotedOfBinary(name)])[0]);
+  }
+
+  #members(): Iterable<readonly [QuotedName, Uint8Array]> {
+    const { root } = this.#object;
+    return (root.base as MembersBase).entriesWith(this.#object.changedMembers(root));
+  }
+}

@@ -1,0 +1,29 @@
+// The number of entries in a hash or set. The summaries of its pages give it, unless changes lie on top of a stored value.
+
+import { totalOf } from '../crdt/crdt-table.ts';
+import type { MembersBase } from './object-base.ts';
+import type { ShownObject } from './shown-object.ts';
+
+export function sizeOf(collection: ShownObject): number {
+  const { path, base } = collection.root;
+  const { members } = base as MembersBase;
+  if (members.size === 0 && !collection.mayHaveSeenChanges)
+    return totalOf(collection.changes.pagesOfFields(path), 'names');
+  let { size } = members;
+  for (const [name, value] of collection.changedMembers(collection.root))
+    size += Number(!!value) - Number(members.has(name));
+  return size;
+}
+
+/** Whether `sizeOf` is above `count`. The summaries give bounds on the size, and changes are decoded only if `count` lies between them. */
+export function hasMoreThan(collection: ShownObject, count: number): boolean {
+  if (collection.mayHaveSeenChanges) return sizeOf(collection) > count;
+  const { path, base } = collection.root;
+  const held = (base as MembersBase).members.size;
+  const pages = collection.changes.pagesOfFields(path);
+  if (count === 0 && pages.some(({ summary }) => summary.names > 0)) return true;
+  const names = totalOf(pages, 'names');
+  if (held + names <= count) return false;
+  const removalsMax = totalOf(pages, 'changes') - names;
+  return Math.max(names, held - removalsMax) > count || sizeOf(collection) > count;
+}

@@ -1,0 +1,63 @@
+import { sameBytes } from '../../base/bytes.ts';
+
+interface Entry<Result> {
+  readonly inputs: readonly Uint8Array[];
+  readonly bytes: number;
+  readonly result: Result;
+}
+
+/** What an entry takes in memory besides its bytes, about. */
+const ENTRY_BYTES = 1024;
+
+/**
+ * Remembers the results of a costly function of some bytes, and forgets the least recently used. A result is found by the content of its
+ * inputs, so remembering it changes nothing but the time that it takes.
+ */
+export class Memo<Result> {
+  /** In the order of their last use. */
+  readonly #entries = new Map<string, Entry<Result>>();
+  readonly #bytesMax: number;
+  readonly #bytesOf: (result: Result) => number;
+  #bytes = 0;
+
+  constructor(bytesMax: number, bytesOf: (result: Result) => number) {
+    this.#bytesOf = bytesOf;
+    this.#bytesMax = bytesMax;
+  }
+
+  /**
+   * `label` must hold all that the result depends on besides `inputs`, and should differ for inputs that are in use at the same time.
+   * The result must not be a view into anything larger, which it would keep in memory.
+   */
+  get(label: string, inputs: readonly Uint8Array[], compute: () => Result): Result {
+    const known = this.#entries.get(label);
+    const isSame =
+      known?.inputs.length === inputs.length &&
+      inputs.every((input, at) => sameBytes(input, known.inputs[at] as Uint8Array));
+    const entry = isSame ? known : entryOf(inputs, compute(), this.#bytesOf);
+    if (entry.bytes > this.#bytesMax / 2) return entry.result;
+    this.#entries.delete(label);
+    this.#entries.set(label, entry);
+    this.#bytes += entry.bytes - (known?.bytes ?? 0);
+    for (const [oldest, { bytes: freed }] of this.#entries) {
+      if (this.#bytes <= this.#bytesMax) break;
+      this.#entries.delete(oldest);
+      this.#bytes -= freed;
+    }
+    return entry.result;
+  }
+}
+
+/** The inputs are copied, because a view would keep its whole record or message in memory. */
+function entryOf<Result>(
+  inputs: readonly Uint8Array[],
+  result: Result,
+  bytesOf: (result: Result) => number,
+): Entry<Result> {
+  const copies = inputs.map((input) => new Uint8Array(input));
+  return {
+    inputs: copies,
+    bytes: copies.reduce((sum, { length }) => sum + length, bytesOf(result) + ENTRY_BYTES),
+    result,
+  };
+}

@@ -1,0 +1,364 @@
+import type { StoreId } from '../../base/ids.ts';
+import { invariant } from '../../base/invariant.ts';
+import { compareDots, type Dot, dotText, sameDot } from '../causality/dot.ts';
+import type { Sibling } from '../causality/record.ts';
+import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
+import { lastMarkOf, standingCounts, sumOf } from '../crdt/counts.ts';
+import { byPath, type Count, type FieldChange, type RecordChange } from '../crdt/crdt-entry.ts';
+import type { ChangeTable } from '../crdt/crdt-table.ts';
+import type { Amount } from '../edits/amount.ts';
+import { isObject } from '../edits/json-members.ts';
+import { guessedRead } from '../legacy/left-alone.ts';
+import { digestOfJson, digestOfText, NO_DIGEST } from './digests.ts';
+import { amountInField, fieldOfAmount } from './field-amounts.ts';
+import { JsonBase, type MemberChanges, MembersBase, type ObjectBase } from './object-base.ts';
+import type { ObjectType } from './object-types.ts';
+import { nameBelow, type Path, type QuotedName, rootOf } from './paths.ts';
+
+/** The put that wrote the base of an object. */
+export type BaseWrite = Pick<Sibling, 'dot' | 'timeMs' | 'notes'>;
+
+/** An object that has changes below it, and has not been written out as JSON yet. */
+export interface ObjectNode {
+  readonly path: Path;
+  readonly base: ObjectBase;
+  /** The changes below it, in order. They can be walked more than once. */
+  readonly below: Iterable<RecordChange>;
+}
+
+/** What a field shows: JSON, an object with changes, or nothing. */
+export type FieldValue = Uint8Array | ObjectNode | undefined;
+
+/** One of the writes that compete for a field. */
+export interface Rival {
+  readonly value: FieldValue;
+  /** Rivals with the same party are shown together in one version of the object. It names the put, or the store that made a change. */
+  readonly party: string;
+  readonly writer: StoreId;
+  readonly timeMs: number;
+  /** The dot of a change that is part of the conflict. For the put it is that of its rival, because its own names the winner. */
+  readonly dot: Dot;
+}
+
+/** Decides the conflict at a field. `rivals` have different values, and the winner comes first. */
+export type Choose = (path: Path, rivals: readonly Rival[]) => Rival;
+
+const WINNER: Choose = (_path, rivals) => rivals[0] as Rival;
+export const PUT_PARTY = '';
+/** Chooses what the put has written, where it competes. */
+export const AS_PUT: Choose = (path, rivals) => rivals.find(({ party }) => party === PUT_PARTY) ?? WINNER(path, rivals);
+const NO_DOT = { store: '', sequence: 0 } as Dot;
+const NONE: readonly RecordChange[] = [];
+
+/**
+ * An object with the changes of its fields applied, by rule 7 of docs/internals/changes.md. A field depends only on the changes above, at
+ * and below its path, so looking one up decodes few of them.
+ */
+export class ShownObject {
+  readonly type: ObjectType;
+  readonly root: ObjectNode;
+  readonly changes: ChangeTable;
+  /** Whether changes may be left that the client of the put had seen. Such a put belongs to all earlier lives (`lifeOfPut`). */
+  readonly mayHaveSeenChanges: boolean;
+  readonly #put: BaseWrite | undefined;
+
+  /** `put` is missing if only changes make the object. Its base is empty then. */
+  constructor(type: ObjectType, base: ObjectBase, put: BaseWrite | undefined, changes: ChangeTable) {
+    this.type = type;
+    this.changes = changes;
+    this.#put = put;
+    this.mayHaveSeenChanges = put?.notes?.life.firstMs === 0 && put.notes.seen.size > 0;
+    this.root = { path: rootOf(type), base, below: new ChangesBelow(changes, rootOf(type)) };
+  }
+
+  /** What some members of an object show. */
+  members(object: ObjectNode, names: readonly QuotedName[]): readonly FieldValue[] {
+    const held = object.base.find(names);
+    return names.map((name) => {
+      const path = object.path + name;
+      return this.#field(
+        path,
+        held.get(name),
+        this.changes.at(path),
+        this.type === 'json' ? new ChangesBelow(this.changes, path) : NONE,
+        WINNER,
+      );
+    });
+  }
+
+  /** The object that a field shows, or `undefined` if it shows something else. */
+  objectAt(path: Path, value: FieldValue): ObjectNode | undefined {
+    if (!(value instanceof Uint8Array)) return value;
+    return isObject(value) ? { path, base: new JsonBase(value), below: [] } : undefined;
+  }
+
+  /** Whether the field at this path shows an object. */
+  hasObjectAt(path: Path): boolean {
+    let object: ObjectNode | undefined = this.root;
+    while (object && object.path !== path) {
+      const name = nameBelow(object.path, path);
+      object = this.objectAt(object.path + name, this.members(object, [name])[0]);
+    }
+    return object !== undefined;
+  }
+
+  jsonOf(value: FieldValue, choose = WINNER): Uint8Array | undefined {
+    return value === undefined || value instanceof Uint8Array ? value : this.json(choose, value);
+  }
+
+  json(choose = WINNER, object = this.root): Uint8Array {
+    return object.base.with(this.changedMembers(object, choose));
+  }
+
+  /** The members in which an object differs from its base, in the order in which they were added. */
+  changedMembers({ path, base, below }: ObjectNode, choose = WINNER): MemberChanges {
+    const members = [...byMember(path, below)].sort((one, other) => one.place - other.place);
+    const changed = new Map<QuotedName, Uint8Array | undefined>();
+    if (members.length === 0) return changed;
+    const held = base.find(members.map(({ name }) => name));
+    for (const { name, here, deeper } of members) {
+      const before = held.get(name);
+      const value = this.jsonOf(this.#field(path + name, before, here, deeper ?? NONE, choose), choose);
+      if (value !== before) changed.set(name, value);
+    }
+    return changed;
+  }
+
+  /** Decides one field. `held` is what the base has there, `here` are the changes at its path, and `below` those further down. */
+  #field(
+    path: Path,
+    held: Uint8Array | undefined,
+    here: readonly RecordChange[],
+    below: Iterable<RecordChange>,
+    choose: Choose,
+  ): FieldValue {
+    const [only] = here;
+    // Most fields have one change and no rival, or no change at all.
+    if (below === NONE && !only) return held;
+    if (
+      below === NONE &&
+      here.length === 1 &&
+      only?.kind === 'field' &&
+      (held ? this.#hasSeenPut(only) : !this.#isSeenByPut(only))
+    )
+      return only.value ?? undefined;
+    const value = this.#withoutCounts(path, held, here, below, choose);
+    const counts = standingCounts(here);
+    const [latest] = counts;
+    if (!latest) return value;
+    const sum = sumOf(counts, here);
+    const start = this.#amountOf(value);
+    if (start !== undefined) {
+      const total = fieldOfAmount(this.type, start + sum);
+      const inexact = choose === WINNER ? [] : counts.filter((count) => isMarkedInexactly(count, here));
+      if (inexact.length === 0) return total;
+      const alone = inexact.map((count) => rivalOf(count, fieldOfAmount(this.type, count.total)));
+      return this.#chosen(path, [{ ...rivalOf(latest, total), party: PUT_PARTY }, ...alone], choose);
+    }
+    // Counts that were added to the winner have not lost, and must not take the place of a value that has.
+    if (choose !== WINNER && this.#amountOf(this.#withoutCounts(path, held, here, below, WINNER)) !== undefined)
+      return value;
+    const counted = rivalOf(latest, fieldOfAmount(this.type, sum));
+    return choose(path, [{ ...counted, party: PUT_PARTY, value }, counted]).value;
+  }
+
+  /** What counts are added to, or `undefined` if the field shows no number. */
+  #amountOf(value: FieldValue): Amount | undefined {
+    if (value === undefined) return 0n;
+    return value instanceof Uint8Array ? amountInField(this.type, value) : undefined;
+  }
+
+  #withoutCounts(
+    path: Path,
+    held: Uint8Array | undefined,
+    here: readonly RecordChange[],
+    below: Iterable<RecordChange>,
+    choose: Choose,
+  ): FieldValue {
+    const fields = here.filter((change) => change.kind === 'field');
+    const rivals = this.#rivals(path, held, fields, below);
+    if (!this.mayHaveSeenChanges) return this.#chosen(path, rivals, choose);
+    return this.#chosen(path, [...rivals, ...this.#replacedRivals(path, fields, below, rivals)], choose);
+  }
+
+  /**
+   * A store cannot replace changes that it lacks, though the client of a put has read them. They never win when they arrive. But they stay
+   * as losers, because that client may have read a version in which they had lost.
+   */
+  #replacedRivals(
+    path: Path,
+    fields: readonly FieldChange[],
+    below: Iterable<RecordChange>,
+    others: readonly Rival[],
+  ): readonly Rival[] {
+    const rivals = fields.flatMap((one) =>
+      this.#isSeenByPut(one) && !(one.value && isObject(one.value)) ? rivalOf(one, one.value ?? undefined) : [],
+    );
+    const hasObject = others.some(({ value }) => value && !(value instanceof Uint8Array));
+    const makesObject = !hasObject && latestWithValue(below, true);
+    return makesObject ? [...rivals, rivalOf(makesObject, { path, base: MembersBase.EMPTY, below })] : rivals;
+  }
+
+  /** The winner comes first. */
+  #rivals(
+    path: Path,
+    held: Uint8Array | undefined,
+    all: readonly FieldChange[],
+    below: Iterable<RecordChange>,
+  ): readonly Rival[] {
+    const fields = this.mayHaveSeenChanges ? all.filter((one) => !this.#isSeenByPut(one)) : all;
+    const heldObject = held && isObject(held) ? { path, base: new JsonBase(held), below } : undefined;
+    if (fields.length === 0 && heldObject) return [alone(heldObject)];
+    const hasRival = fields.length > 0 || held !== undefined;
+    const unseenBelow = this.mayHaveSeenChanges ? [...below].filter((one) => !this.#isSeenByPut(one)) : below;
+    const makesObject = fields.find(({ value }) => value && isObject(value)) ?? latestWithValue(unseenBelow, hasRival);
+    const latest = fields[0] ?? makesObject;
+    if (!latest) return [alone(held)];
+    invariant(latest.timeMs >= (fields[1]?.timeMs ?? 0), 'rule 7 of merging: the latest change of a field comes first');
+
+    const putDigest =
+      held && !fields.some((field) => this.#hasSeenPut(field)) ? this.#digestOfPut(held, heldObject) : undefined;
+    const isPutChanged = putDigest !== undefined && !fields.some((field) => this.#agreesWithPut(field, putDigest));
+    // A merge and a put that each made an object where there was none have no quarrel: the object has the members of both.
+    const isShared =
+      isPutChanged &&
+      heldObject &&
+      fields.some((one) => one.value && isObject(one.value) && this.#readByPut(one) === NO_DIGEST);
+    const rivals = fields.flatMap((field) =>
+      field.value && !isObject(field.value) ? rivalOf(field, field.value) : [],
+    );
+    if (makesObject)
+      rivals.unshift(rivalOf(makesObject, isShared ? heldObject : { path, base: MembersBase.EMPTY, below }));
+    if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));
+    invariant(
+      rivals[0]?.value !== undefined || fields.every(({ value }) => value === null),
+      'rule 7 of merging: a change that sets a field wins over a removal',
+    );
+    if (isPutChanged && !isShared) {
+      const { dot, timeMs, notes } = this.#put as BaseWrite;
+      const put = { value: heldObject ?? held, party: PUT_PARTY, writer: dot.store, timeMs, dot: latest.dot };
+      // A put that has missed several changes of the field does not win, however late it is. Without notes, its content has to tell.
+      const isStale = fields.some(({ earlier }) =>
+        earlier.some((one) => (notes ? !covers(notes.seen, one.dot) : one.was === putDigest)),
+      );
+      const isCarried =
+        !!notes?.wins.length &&
+        fields.some(({ earlier }) => earlier.some((one) => notes.wins.includes(digestOfWin(path, putDigest, one.dot))));
+      const isLater = (timeMs - latest.timeMs || compareDots(dot, latest.dot)) > 0;
+      const putWins = !isStale && !isCarried && isLater;
+      rivals.splice(putWins ? 0 : rivals.length, 0, put);
+    }
+    return rivals;
+  }
+
+  /** Whether the put has left the field alone, or has written the same as the change. `digest` is that of the put's field. */
+  #agreesWithPut(change: FieldChange, digest: number): boolean {
+    const isLeftAlone =
+      this.#readByPut(change) === digest && !this.#put?.notes?.disputed.includes(digestOfText(change.path));
+    return isLeftAlone || digestOfJson(change.value ?? undefined) === digest;
+  }
+
+  /** The digest of what the client of the put had read in the field of this change. */
+  #readByPut(change: FieldChange): number | undefined {
+    const seen = this.#put?.notes?.seen;
+    return seen ? firstUnseen(change, seen)?.was : guessedRead(change);
+  }
+
+  #digestOfPut(held: Uint8Array, heldObject: ObjectNode | undefined): number {
+    // Changes that had seen the put may have blanked members of its object, on some replicas only. Applying them makes all forms equal.
+    const after = heldObject && [...heldObject.below].filter((one) => one.kind === 'field' && this.#hasSeenPut(one));
+    return digestOfJson(after ? this.json(WINNER, { ...heldObject, below: after }) : held);
+  }
+
+  #isSeenByPut({ kind, dot }: RecordChange): boolean {
+    return this.mayHaveSeenChanges && kind === 'field' && covers(this.#put?.notes?.seen ?? EMPTY_VECTOR, dot);
+  }
+
+  #hasSeenPut({ over }: FieldChange): boolean {
+    return over.some((dot) => this.#put && sameDot(dot, this.#put.dot));
+  }
+
+  #chosen(path: Path, rivals: readonly Rival[], choose: Choose): FieldValue {
+    if (rivals.length === 1 || choose === WINNER) return rivals[0]?.value;
+    const digests = rivals.map(({ value, party }) =>
+      digestOfJson(this.jsonOf(value, party === PUT_PARTY ? AS_PUT : WINNER)),
+    );
+    const distinct = rivals.filter((_rival, at) => digests.indexOf(digests[at] as number) === at);
+    return (distinct.length === 1 ? distinct[0] : choose(path, distinct))?.value;
+  }
+}
+
+class ChangesBelow implements Iterable<RecordChange> {
+  readonly #changes: ChangeTable;
+  readonly #path: Path;
+
+  constructor(changes: ChangeTable, path: Path) {
+    this.#changes = changes;
+    this.#path = path;
+  }
+
+  [Symbol.iterator](): Iterator<RecordChange> {
+    return this.#changes.below(this.#path);
+  }
+}
+
+/** The first change of a field that a put has not seen. It has found what the client of that put had read. */
+export function firstUnseen(change: FieldChange, seen: VersionVector): FieldChange['earlier'][number] | undefined {
+  return [...change.earlier, change].find(({ dot }) => !covers(seen, dot));
+}
+
+/** Says that a put has won the field at `path`, with the content that has `digest`, against the change `loser`. */
+export function digestOfWin(path: Path, digest: number, loser: Dot): number {
+  return digestOfText(`${path} ${digest} ${dotText(loser)}`);
+}
+
+function isMarkedInexactly({ dot, start }: Count, here: readonly RecordChange[]): boolean {
+  const mark = lastMarkOf(dot.store, here);
+  return mark?.isInexact === true && mark.upTo >= start;
+}
+
+/** The stored value of a field that no change competes for. It cannot lose a conflict, so its writer need not be known. */
+function alone(value: FieldValue): Rival {
+  return { value, party: PUT_PARTY, writer: NO_DOT.store, timeMs: 0, dot: NO_DOT };
+}
+
+function rivalOf({ dot, timeMs }: RecordChange, value: FieldValue): Rival {
+  return { value, party: dot.store, writer: dot.store, timeMs, dot };
+}
+
+/** The latest of the changes that give a field a value. Unless its time matters (`isExact`), any will do, and fewer pages are read. */
+function latestWithValue(changes: Iterable<RecordChange>, isExact: boolean): RecordChange | undefined {
+  let latest: RecordChange | undefined;
+  for (const group of byPath(changes)) {
+    for (const change of [...group.filter((one) => one.kind === 'field' && one.value), ...standingCounts(group)])
+      if (!latest || (change.timeMs - latest.timeMs || compareDots(change.dot, latest.dot)) > 0) latest = change;
+    if (latest && !isExact) break;
+  }
+  return latest;
+}
+
+interface MemberGroup {
+  readonly name: QuotedName;
+  readonly here: RecordChange[];
+  deeper: RecordChange[] | undefined;
+  place: number;
+}
+
+/** Divides the changes below an object by the member that they concern. */
+function* byMember(parent: Path, changes: Iterable<RecordChange>): Generator<MemberGroup> {
+  let group: MemberGroup | undefined;
+  let path = parent;
+  for (const change of changes) {
+    // All paths begin with `parent`. To compare that again on each level would take time in the square of the depth.
+    if (!group || !change.path.startsWith(group.name, parent.length)) {
+      if (group) yield group;
+      group = { name: nameBelow(parent, change.path), here: [], deeper: undefined, place: 0 };
+      path = parent + group.name;
+    }
+    if (change.path.length === path.length) group.here.push(change);
+    else if (group.deeper) group.deeper.push(change);
+    else group.deeper = [change];
+    if ('place' in change && change.place > 0) group.place = Math.min(group.place || change.place, change.place);
+  }
+  if (group) yield group;
+}

@@ -1,0 +1,183 @@
+// The contexts that clients get with the values that they are shown.
+
+import type { StoreId } from '../../base/ids.ts';
+import { BY_DOT, type Context, contextOfOne, NOTHING_SEEN, OF_OTHER_VALUE } from '../causality/context.ts';
+import { type Dot, sameDot } from '../causality/dot.ts';
+import { hasNotes, type VersionedRecord } from '../causality/record.ts';
+import type { Total, Totals } from '../causality/totals.ts';
+import { descends, EMPTY_VECTOR, join, meet } from '../causality/version-vector.ts';
+import { type Unpack, unpacked } from '../codec/compressed-value.ts';
+import type { RecordChange } from '../crdt/crdt-entry.ts';
+import { type ChangeTable, changesIn, totalOf } from '../crdt/crdt-table.ts';
+import { digestOfPath, isEarlyPath } from '../crdt/early-marks.ts';
+import { amountIn } from '../edits/amount.ts';
+import { isObject } from '../edits/json-members.ts';
+import { isPlain } from '../legacy/sibling-kinds.ts';
+import { digestOfBytes } from '../objects/digests.ts';
+import { collectionOf } from '../objects/object-types.ts';
+import { KEY_PATH, type Path, rootOf } from '../objects/paths.ts';
+import { isPlainRecord, KeyParts } from './key-parts.ts';
+import type { WholeValue } from './whole-values.ts';
+
+/** The most counts and marks of fields whose totals a context carries. Each takes about 40 characters of a header. */
+export const CONTEXT_TALLIES_MAX = 48;
+
+/**
+ * The context of a client that was shown the whole record. Anybody can read a context, so it has the totals of fields only for a client
+ * that `mayRead` the key. Few clients ask for it, so its totals are computed when they are read.
+ */
+export function contextOfAll(record: VersionedRecord | undefined, mayRead = true): Context {
+  if (!record) return NOTHING_SEEN;
+  return isPlainRecord(record) && !inheritedIn(record) ? record : new ContextOfChanges(record, mayRead);
+}
+
+class ContextOfChanges implements Context {
+  readonly vector: Context['vector'];
+  readonly #record: VersionedRecord;
+  readonly #mayRead: boolean;
+
+  constructor(record: VersionedRecord, mayRead: boolean) {
+    this.vector = record.vector;
+    this.#record = record;
+    this.#mayRead = mayRead;
+  }
+
+  get totals(): Totals {
+    return totalsIn(this.#record);
+  }
+
+  get fieldTotals(): Context['fieldTotals'] {
+    return this.#record.changes && fieldTotalsIn(this.#record.changes, this.#mayRead);
+  }
+
+  get inherited(): Context['inherited'] {
+    return inheritedIn(this.#record);
+  }
+}
+
+function inheritedIn({ vector, siblings }: VersionedRecord): Context['inherited'] {
+  let inherited: Context['inherited'];
+  for (const { notes } of siblings)
+    if (notes?.seen.size && !descends(vector, notes.seen)) inherited = join(inherited ?? EMPTY_VECTOR, notes.seen);
+  return inherited;
+}
+
+/** The context of a client that was shown one of several values. A write with it replaces that value and keeps the others. */
+export function contextOfValue(
+  record: VersionedRecord,
+  value: WholeValue,
+  unpack: Unpack,
+  mayWriteNotes = false,
+): Context {
+  if (isPlainRecord(record)) return contextOfOne(value);
+  const parts = new KeyParts(record);
+  const [stamp] = parts.stamps;
+  if (stamp) {
+    const own = record.siblings.find(({ dot }) => sameDot(dot, value.version?.of ?? value.dot))?.dot;
+    const hasName = own !== undefined || parts.stamps.every(({ type }) => type === stamp.type);
+    // Release 0.4.0 knows only digests, and its rules are the only ones for the forms of 0.3.0.
+    const isKnownToAll = (mayWriteNotes || hasNotes(record)) && record.siblings.every(isPlain);
+    if (!isKnownToAll) return { vector: EMPTY_VECTOR, shownAs: digestOfValue(value, unpack) };
+    const { body, contentType } = unpacked(value, unpack);
+    const [totals, root] = [totalsIn(record), rootOf(collectionOf(contentType) ?? 'json')];
+    const fieldTotals = record.changes && isObject(body) ? fieldTotalsIn(record.changes, true, root) : undefined;
+    if (hasName && isObject(body))
+      return {
+        vector: record.vector,
+        own,
+        totals,
+        fieldTotals,
+        shownAs: BY_DOT,
+        version: value.version?.digest,
+        inherited: inheritedIn(record),
+      };
+    return {
+      vector: EMPTY_VECTOR,
+      totals: amountIn(body) === undefined ? undefined : totals,
+      fieldTotals: fieldTotals?.size ? fieldTotals : undefined,
+      shownAs: digestOfValue(value, unpack),
+    };
+  }
+  // Counts are shown as part of a number, so only the context of a number covers them.
+  return contextOfOne(value, amountIn(value.body) === undefined ? undefined : totalsOf(parts.changes));
+}
+
+export function digestOfValue(value: WholeValue, unpack: Unpack): number {
+  return digestOfBytes(unpacked(value, unpack).body);
+}
+
+/**
+ * The context to return to a client after its put or delete `dot`. `record` is the result of the write, `before` the context that the
+ * client sent.
+ *
+ * Values and changes that the client had not seen are left out, or its next write would replace what it never saw. Writes that the client
+ * saw at another replica, and that this record lacks, are left out too (see `updateRecord`).
+ */
+export function contextAfter(record: VersionedRecord, before: Context | undefined, dot: Dot): Context {
+  const hasOthers = record.siblings.length > 1 || record.changes?.ofKey.some(({ kind }) => kind !== 'mark');
+  if (!before || !hasOthers) {
+    const all = contextOfAll(record, false);
+    // The totals that the client has sent are no secret to it, and a store that lacks this write needs them.
+    if (!before?.fieldTotals?.size || !all.fieldTotals?.size) return all;
+    return { vector: all.vector, totals: all.totals, fieldTotals: withAmountsOf(before.fieldTotals, all.fieldTotals) };
+  }
+  return {
+    vector: meet(before.vector, record.vector),
+    own: dot,
+    totals: before.totals,
+    fieldTotals: before.fieldTotals,
+    shownAs: before.shownAs === BY_DOT ? BY_DOT : undefined,
+  };
+}
+
+type FieldTotals = ReadonlyMap<number, Totals>;
+
+function withAmountsOf(known: FieldTotals, bare: FieldTotals): FieldTotals {
+  const filled = (digest: number, store: StoreId, total: Total): readonly [StoreId, Total] => {
+    const sent = known.get(digest)?.get(store);
+    return [store, sent?.sequence === total.sequence ? sent : total];
+  };
+  return new Map(
+    [...bare].map(([digest, totals]) => [digest, new Map([...totals].map((one) => filled(digest, ...one)))]),
+  );
+}
+
+/**
+ * For each store, the latest known amount of its share of the counter, including any part that was overwritten. A client that has read the
+ * whole record has seen these amounts, so its next write replaces them.
+ */
+export function totalsIn(record: VersionedRecord): Totals {
+  const { changes, former } = new KeyParts(record);
+  return totalsOf([...changes, ...former.filter(({ path }) => path === KEY_PATH)]);
+}
+
+function totalsOf(changes: readonly RecordChange[]): Totals {
+  const totals = new Map<StoreId, Total>();
+  for (const change of changes) {
+    if (change.kind !== 'count' && change.kind !== 'mark') continue;
+    const { store, sequence } = change.kind === 'count' ? change.dot : { store: change.of, sequence: change.upTo };
+    if (sequence > (totals.get(store)?.sequence ?? 0)) totals.set(store, { sequence, total: change.total });
+  }
+  return totals;
+}
+
+/**
+ * Without `withAmounts`, counts are left out, and marks say only how far they reach. A store that has the marks needs no more. `root` is
+ * given if the client was shown only the object with that root.
+ */
+function fieldTotalsIn(changes: ChangeTable, withAmounts: boolean, root?: Path): Context['fieldTotals'] {
+  const pages = changes.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
+  if (pages.length === 0) return undefined;
+  const byDigest = new Map<number, Totals>();
+  if (totalOf(pages, 'tallies') > CONTEXT_TALLIES_MAX) return byDigest;
+  const tallies = changesIn(pages).filter(({ kind }) => kind !== 'field');
+  for (const [digest, group] of Map.groupBy(tallies, ({ path }) => digestOfPath(path))) {
+    const totals = totalsOf(
+      withAmounts ? group : group.flatMap((one) => (one.kind === 'mark' ? { ...one, total: 0n } : [])),
+    );
+    const isOfOther = root !== undefined && group.some(({ path }) => !path.startsWith(root) && !isEarlyPath(path));
+    if (withAmounts || !group.some(({ kind }) => kind === 'count'))
+      byDigest.set(isOfOther ? digest + OF_OTHER_VALUE : digest, totals);
+  }
+  return byDigest;
+}

@@ -1,0 +1,253 @@
+// Takes a record apart into values and the changes of the key itself, and says when each of them ends (rules 6 and 9 of
+// docs/internals/changes.md). Nothing here looks into a value, so stores can use it to index their rows.
+
+import { type Dot, sameDot } from '../causality/dot.ts';
+import { beginningsOf, EARLIEST_LIFE, type Life, lifeOf, sameLife } from '../causality/notes.ts';
+import type { Sibling, VersionedRecord } from '../causality/record.ts';
+import { plainBytesOf } from '../codec/compressed-value.ts';
+import { givesValue, standingCounts } from '../crdt/counts.ts';
+import {
+  byPath,
+  type Count,
+  compareChanges,
+  endOfExpiry,
+  type Lifetime,
+  type Mark,
+  NEVER,
+  type RecordChange,
+  type Stamp,
+} from '../crdt/crdt-entry.ts';
+import type { ChangePage } from '../crdt/crdt-page.ts';
+import { ChangeTable, changesIn } from '../crdt/crdt-table.ts';
+import { resolvedMarks } from '../crdt/early-marks.ts';
+import { heldValues } from '../legacy/held-values.ts';
+import { isPlain, OVERWRITE, overwriteIn, plainOf } from '../legacy/sibling-kinds.ts';
+import { KEY_PATH, rootOf } from '../objects/paths.ts';
+
+/** A count or a mark that release 0.3.0 has stored as a sibling. It stays a sibling until a write replaces it. */
+export type Lifted = (Count | Mark) & { readonly isReleased: true };
+
+export function isLifted(change: RecordChange): change is Lifted {
+  return 'isReleased' in change;
+}
+
+/** Whether a record has only values and tombstones. Most have, and then each sibling speaks for itself. */
+export function isPlainRecord({ siblings, changes }: VersionedRecord): boolean {
+  if (changes) return false;
+  // A shortcut for the usual record with one sibling, because this runs for every read.
+  return siblings.length === 1 ? isPlain(siblings[0] as Sibling) : siblings.every(isPlain);
+}
+
+/** The lives that began in a span of time. */
+interface Span {
+  readonly fromMs: number;
+  readonly beforeMs: number;
+}
+
+const NONE: readonly never[] = [];
+
+export class KeyParts {
+  readonly table: ChangeTable;
+  /** The values and tombstones, the latest first. */
+  readonly siblings: readonly Sibling[];
+  /** The changes of the key itself, the latest first. */
+  readonly changes: readonly RecordChange[];
+  readonly counts: readonly Count[];
+  readonly stamps: readonly Stamp[];
+  /** The present life of the key. */
+  readonly life: Life;
+  /** The changes of lives that are over. All other members leave them out. */
+  readonly former: readonly RecordChange[] = NONE;
+  /** The marks that `table` has beyond those of the record (`early-marks.ts`). */
+  readonly resolvedMarks: readonly Mark[];
+  /** Values and tombstones of lives before this time are no part of the key. */
+  readonly #sinceMs: number;
+  readonly #beforeMs: number;
+  /** The lifetimes that clients have named. */
+  readonly #lifetimes: readonly Lifetime[];
+  /** If there are only implied ones: the time of the last edit that created the key. Only edits of 0.4.0 need it. */
+  readonly #createdAtMs: number | undefined;
+  /** The end of the longest lifetime that counts, if there is one. */
+  readonly #lifeEndMs: number | undefined;
+
+  /** `span` is for the constructor's own use, to ask when some of the key's lives end. */
+  constructor(record: VersionedRecord, span?: Span) {
+    let table = record.changes ?? ChangeTable.EMPTY;
+    let { siblings, changes } = record.siblings.every(isPlain)
+      ? { siblings: record.siblings, changes: table.ofKey }
+      : lifted(record, table.ofKey);
+    const lives = livesOf(siblings, changes);
+    this.life = span ? { firstMs: span.fromMs, lastMs: span.beforeMs } : presentLife(record, lives);
+    // Without changes, one life cannot affect another, and each value ends at its own time.
+    this.#sinceMs = span || record.changes ? this.life.firstMs : 0;
+    this.#beforeMs = span?.beforeMs ?? NEVER;
+    if (span) [siblings, changes] = [siblings.filter((one) => this.#isPresent(one)), this.#presentOf(changes)];
+    else if (lives.some(({ lastMs }) => lastMs < this.#sinceMs)) {
+      this.former = [...changes, ...changesIn(table.pagesOfFields())].filter(
+        (one) => one.kind !== 'mark' && !this.#isPresent(one),
+      );
+      [table, changes] = [table.with(new Set(this.former), NONE), this.#presentOf(changes)];
+    }
+    this.resolvedMarks = resolvedMarks(table);
+    this.table = this.resolvedMarks.length === 0 ? table : table.with(new Set(), this.resolvedMarks);
+    this.siblings = siblings;
+    this.changes = changes;
+    this.counts = standingCounts(changes);
+    this.stamps = changes.filter((change) => 'type' in change);
+    const lifetimes = changes.filter((change) => change.kind === 'lifetime');
+    const named = lifetimes.filter(({ isImplied }) => !isImplied);
+    this.#lifetimes = named;
+    this.#createdAtMs = named.length > 0 || lifetimes[0]?.life ? undefined : lifetimes[0]?.timeMs;
+    this.#lifeEndMs = lifetimes.length > 0 ? lastEnd(named.length > 0 ? named : lifetimes) : undefined;
+  }
+
+  /**
+   * The values that count, expired or not. Where the last writer wins, that is only the latest sibling, and none if it is a tombstone. A
+   * value that had ended before a concurrent edit created the key is no part of it.
+   */
+  values(isLww: boolean): readonly Sibling[] {
+    const counts = (one: Sibling): boolean =>
+      one.body !== null &&
+      this.#isPresent(one) &&
+      (this.#createdAtMs === undefined || endOfExpiry(one.expiresAtMs) > this.#createdAtMs);
+    return (isLww ? this.siblings.slice(0, 1) : this.siblings).filter(counts);
+  }
+
+  endOfValue({ dot, expiresAtMs }: Sibling): number {
+    return this.#withLifetime(dot, endOfExpiry(expiresAtMs));
+  }
+
+  /** A count of release 0.3.0 ends by itself, like a value. All others end together. */
+  endOfCount(count: Count, isLww: boolean): number {
+    if (isLifted(count)) return this.#withLifetime(nameOf(count), count.endMs);
+    return this.endOfChanges(this.counts, isLww);
+  }
+
+  /** When the counts or the creations in `changes` end. */
+  endOfChanges(changes: readonly (Count | Stamp)[], isLww: boolean): number {
+    const values = this.values(isLww);
+    if (values.length > 0) return Math.max(...values.map((value) => this.endOfValue(value)));
+    if (this.#lifeEndMs !== undefined) return this.#lifeEndMs;
+    const deletedEnds = this.siblings.flatMap((one) =>
+      one.body || !this.#isPresent(one) ? [] : (one.expiresAtMs ?? []),
+    );
+    return deletedEnds.length > 0 ? Math.max(...deletedEnds) : lastEnd(changes);
+  }
+
+  /** The creations that make an object exist. A hash or set needs an entry too. */
+  get creations(): readonly Stamp[] {
+    const hasEntry = (page: ChangePage): boolean =>
+      page.summary.names > 0 &&
+      (this.#beforeMs === NEVER || [...byPath(this.#presentOf(page.changes))].some(givesValue));
+    const hasEntries = ({ type }: Stamp): boolean =>
+      type === 'json' || this.table.pagesOfFields(rootOf(type)).some(hasEntry);
+    return this.stamps.filter((stamp) => stamp.kind === 'creation' && hasEntries(stamp));
+  }
+
+  /** All times at which something that the record holds ends, in a namespace with either rule for conflicts. */
+  get ends(): readonly number[] {
+    const ends = this.values(false).map((value) => this.endOfValue(value));
+    const { counts, stamps } = this;
+    const byType = stamps.length === 0 ? [] : [...Map.groupBy(this.creations, ({ type }) => type).values()];
+    for (const isLww of this.siblings.length > 1 ? [false, true] : [false]) {
+      for (const count of counts) ends.push(this.endOfCount(count, isLww));
+      for (const ofType of byType) ends.push(this.endOfChanges(ofType, isLww));
+    }
+    return ends;
+  }
+
+  #isPresent(written: Sibling | RecordChange): boolean {
+    const { firstMs, lastMs } = lifeOf(written);
+    return lastMs >= this.#sinceMs && firstMs < this.#beforeMs;
+  }
+
+  #presentOf(changes: readonly RecordChange[]): readonly RecordChange[] {
+    return changes.filter((change) => change.kind === 'mark' || this.#isPresent(change));
+  }
+
+  #withLifetime(name: Dot, ownEndMs: number): number {
+    if (this.#lifeEndMs === undefined || this.#lifetimes.length === 0) return ownEndMs;
+    const isSeen = this.#lifetimes.some(({ over }) => over.some((dot) => sameDot(dot, name)));
+    return isSeen ? this.#lifeEndMs : Math.max(ownEndMs, this.#lifeEndMs);
+  }
+}
+
+/** The different lives that writes have noted. Most records have one. */
+function livesOf(siblings: readonly Sibling[], changes: readonly RecordChange[]): readonly Life[] {
+  const lives: Life[] = [];
+  const add = (life: Life): unknown => sameLife(life, lives.at(-1)) || lives.push(life);
+  for (const sibling of siblings) add(lifeOf(sibling));
+  for (const change of changes) if (change.kind !== 'mark') add(lifeOf(change));
+  return lives;
+}
+
+/** A life that showed nothing when the next one began is over. Otherwise the two are one. */
+function presentLife(record: VersionedRecord, lives: readonly Life[]): Life {
+  if (lives.length < 2) return lives[0] ?? EARLIEST_LIFE;
+  const firstMs = beginningsOf(lives).reduce((fromMs, beforeMs) =>
+    new KeyParts(record, { fromMs, beforeMs }).ends.every((endMs) => endMs <= beforeMs) ? beforeMs : fromMs,
+  );
+  return { firstMs, lastMs: Math.max(...lives.map(({ lastMs }) => lastMs)) };
+}
+
+/** The dot by which a lifetime names a count. A count gets a new dot with each increment, so this is the dot of its first. */
+export function nameOf({ dot, start }: Count): Dot {
+  return { store: dot.store, sequence: start };
+}
+
+function lastEnd(changes: readonly { readonly endMs: number }[]): number {
+  return changes.reduce((last, { endMs }) => Math.max(last, endMs), 0);
+}
+
+/** Reads the internal siblings of release 0.3.0 as changes, and gives its values the expiry times that its lifetimes had set. */
+function lifted(record: VersionedRecord, ofKey: readonly RecordChange[]): Pick<KeyParts, 'siblings' | 'changes'> {
+  const siblings: Sibling[] = [];
+  const changes: (RecordChange | Lifted)[] = [...ofKey];
+  for (const { sibling, subtotal } of heldValues(record)) {
+    const { dot, timeMs, session, expiresAtMs } = sibling;
+    const endMs = endOfExpiry(expiresAtMs);
+    if (subtotal)
+      changes.push({
+        kind: 'count',
+        path: KEY_PATH,
+        dot,
+        timeMs,
+        ...subtotal,
+        earlier: [],
+        place: 0,
+        endMs,
+        session,
+        isReleased: true,
+      });
+    else siblings.push(sibling);
+  }
+  for (const sibling of record.siblings) {
+    const { dot, timeMs, contentType } = sibling;
+    for (const [of, { sequence: upTo, total }] of contentType === OVERWRITE ? overwriteIn(sibling).marks : [])
+      changes.push({ kind: 'mark', path: KEY_PATH, dot, timeMs, of, upTo, total, isReleased: true });
+  }
+  return { siblings, changes: changes.sort(compareChanges) };
+}
+
+export function endsIn(record: VersionedRecord): readonly number[] {
+  return new KeyParts(record).ends;
+}
+
+/** The time from which the record shows nothing: 0 if it holds nothing, and `NEVER` if something in it never ends. */
+export function lastEndOf(record: VersionedRecord): number {
+  return Math.max(0, ...endsIn(record));
+}
+
+/** Whether the record still has a value or a counter, expired or not. */
+export function holdsValue(record: VersionedRecord | undefined): boolean {
+  if (!record) return false;
+  return isPlainRecord(record) ? record.siblings.some(({ body }) => body !== null) : endsIn(record).length > 0;
+}
+
+/** The total uncompressed size of a record's values and changes, including the values in its ledger. */
+export function plainBytesIn({ siblings, ledger, changes }: VersionedRecord): number {
+  let bytes = changes?.bytes ?? 0;
+  for (const sibling of siblings) bytes += plainBytesOf(plainOf(sibling));
+  for (const { sibling } of ledger) bytes += plainBytesOf(sibling);
+  return bytes;
+}

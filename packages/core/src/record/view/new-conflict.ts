@@ -1,0 +1,29 @@
+import { sameDot } from '../causality/dot.ts';
+import type { VersionedRecord } from '../causality/record.ts';
+import type { Unpack } from '../codec/compressed-value.ts';
+import { shownValues } from './whole-values.ts';
+
+/**
+ * Whether a put or a merge has made a conflict: its result has more values than each record that it was made from. Values that lose where
+ * the last writer wins count too. Rival changes of one field may be missed, because `mergeRecords` finds those much more cheaply.
+ */
+export function isNewConflict(
+  after: VersionedRecord,
+  before: readonly VersionedRecord[],
+  nowMs: number,
+  unpack: Unpack,
+): boolean {
+  const kinds = new Set<string>();
+  for (const one of after.changes?.ofKey ?? [])
+    if ('type' in one || one.kind === 'count') kinds.add('type' in one ? one.type : 'number');
+  if (after.siblings.length + kinds.size < 2) return false;
+  // Edits of one object meet all the time, and must not cause it to be written out.
+  if (kinds.size < 2 && before.every((record) => hasSiblingsOf(after, record))) return false;
+  const valuesIn = (record: VersionedRecord): number => shownValues(record, { nowMs, isLww: false, unpack }).length;
+  const values = valuesIn(after);
+  return values > 1 && before.every((record) => valuesIn(record) < values);
+}
+
+function hasSiblingsOf(after: VersionedRecord, { siblings }: VersionedRecord): boolean {
+  return after.siblings.every(({ dot }) => siblings.some((one) => sameDot(one.dot, dot)));
+}

@@ -1,0 +1,116 @@
+import type { StoreId } from '../../base/ids.ts';
+import { type Dot, dotText } from '../causality/dot.ts';
+import { plainBytesOf } from '../codec/compressed-value.ts';
+import { digestOfJson, digestOfText, NO_DIGEST } from '../objects/digests.ts';
+import { Memo } from '../objects/memo.ts';
+import { namesIn, type Path } from '../objects/paths.ts';
+import { type Choose, PUT_PARTY, type Rival, type ShownObject } from '../objects/shown-object.ts';
+import type { ShownValue } from './shown-key.ts';
+
+/** An object with changes, written out as JSON. */
+export interface ObjectVersions {
+  /** The object with the winner in each field. */
+  readonly winner: Uint8Array;
+  /** The paths of the fields in which concurrent writes disagree. */
+  readonly conflicts: readonly (readonly string[])[];
+  /** `Version.digest` of the winner. */
+  readonly digest: number;
+  /** The object once more for each party that has lost, with the fields that it has lost. The latest comes first. */
+  readonly losers: readonly {
+    readonly body: Uint8Array;
+    readonly dot: Dot;
+    readonly timeMs: number;
+    readonly writer: StoreId;
+    readonly party: string;
+    readonly digest: number;
+  }[];
+}
+
+/** An answer names at most this many fields that are in conflict. The values show all of them. */
+export const CONFLICTS_NAMED_MAX = 1_000;
+
+/** Most objects are read more often than they are changed, so all but the smallest are remembered as they were written out. */
+const REMEMBERED_FROM_BYTES = 512;
+const remembered = new Memo<ObjectVersions>(
+  16 * 1024 * 1024,
+  ({ winner, losers }) => winner.length * (1 + losers.length),
+);
+
+/** Writes out the object of a value. Without `withLosers`, only the winner is set. */
+export function writtenOut({ sources }: ShownValue, object: ShownObject, withLosers: boolean): ObjectVersions {
+  const compute = (): ObjectVersions =>
+    withLosers
+      ? versionsOf(object, sources[0]?.dot)
+      : { winner: object.json(), conflicts: [], digest: NO_DIGEST, losers: [] };
+  const pages = object.changes.pagesOfFields(object.root.path).map(({ bytes }) => bytes);
+  const bytes = pages.reduce(
+    (sum, { length }) => sum + length,
+    sources.reduce((sum, source) => sum + plainBytesOf(source), 0),
+  );
+  if (bytes < REMEMBERED_FROM_BYTES) return compute();
+  const writes = [...sources, ...object.changes.ofKey.slice(0, 1)].map(
+    ({ dot, timeMs }) => `${dotText(dot)} ${timeMs}`,
+  );
+  const label = `${withLosers} ${object.type} ${sources.map(({ contentType }) => contentType).join()} ${writes.join()}`;
+  return remembered.get(label, [...sources.map(({ body }) => body), ...pages], () => {
+    const versions = compute();
+    return { ...versions, winner: new Uint8Array(versions.winner) };
+  });
+}
+
+function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
+  const paths = new Set<Path>();
+  const losses = new Losses();
+  const { body: winner, digest } = versionOf(object, (path, [first, ...others]) => {
+    if (paths.size < CONFLICTS_NAMED_MAX) paths.add(path);
+    for (const loser of others) losses.add(path, loser);
+    return first as Rival;
+  });
+  const losers = [...losses.latest]
+    .sort(([, one], [, other]) => other.timeMs - one.timeMs)
+    .map(([party, { dot, timeMs, writer }]) => {
+      const choose: Choose = (path, rivals) =>
+        rivals.findLast((rival) => losses.partyOf(path, rival) === party) ?? (rivals[0] as Rival);
+      // A put and a merge can each lose a field to the other. The ledger keeps one value for each dot.
+      const isTaken = party === PUT_PARTY && dot.sequence === losses.latest.get(dot.store)?.dot.sequence;
+      return { ...versionOf(object, choose), dot: isTaken && put ? put : dot, timeMs, writer, party };
+    });
+  return { winner, conflicts: [...paths].sort().map(namesIn), digest, losers };
+}
+
+/**
+ * The rivals that have lost, by the version that shows them. A store has one version, unless it has lost a field and also one inside the
+ * object that has won there. One version cannot show both, so the inner loser counts as another party.
+ */
+class Losses {
+  /** The latest loser of each party. */
+  readonly latest = new Map<string, Rival>();
+  /** For each store, the paths of its losses from the root down to its last one. */
+  readonly #outer = new Map<string, readonly Path[]>();
+  readonly #innerParties = new Map<string, string>();
+
+  /** Call it for a field before the fields inside it. */
+  add(path: Path, loser: Rival): void {
+    if (loser.party !== PUT_PARTY) {
+      const outer = this.#outer.get(loser.party)?.filter((one) => one !== path && path.startsWith(one)) ?? [];
+      this.#outer.set(loser.party, [...outer, path]);
+      if (outer.length > 0) this.#innerParties.set(`${loser.party} ${path}`, `${loser.party} ${outer.length}`);
+    }
+    const party = this.partyOf(path, loser);
+    if (loser.timeMs >= (this.latest.get(party)?.timeMs ?? 0)) this.latest.set(party, loser);
+  }
+
+  partyOf(path: Path, { party }: Rival): string {
+    return (this.#innerParties.size > 0 && this.#innerParties.get(`${party} ${path}`)) || party;
+  }
+}
+
+function versionOf(object: ShownObject, choose: Choose): { readonly body: Uint8Array; readonly digest: number } {
+  const chosen: string[] = [];
+  const body = object.json((path, rivals) => {
+    const rival = choose(path, rivals);
+    chosen.push(`${path} ${digestOfJson(object.jsonOf(rival.value))}`);
+    return rival;
+  });
+  return { body, digest: digestOfText(chosen.sort().join()) };
+}

@@ -1,0 +1,207 @@
+import type { StoreId } from '../../base/ids.ts';
+import { JSON_MEDIA } from '../../base/media-types.ts';
+import { compareDots, type Dot } from '../causality/dot.ts';
+import { type Life, lifeOf } from '../causality/notes.ts';
+import type { Sibling, VersionedRecord } from '../causality/record.ts';
+import { EMPTY_VECTOR } from '../causality/version-vector.ts';
+import { typeOfValue, type Unpack, unpacked } from '../codec/compressed-value.ts';
+import { sumOf } from '../crdt/counts.ts';
+import { type Count, endOfExpiry, expiryOfEnd } from '../crdt/crdt-entry.ts';
+import { type Amount, amountIn, bodyOfAmount, wholeAmountIn } from '../edits/amount.ts';
+import { EMPTY_OBJECT, isObject, isValidObject } from '../edits/json-members.ts';
+import { collectionBaseOf, type Unreadable } from '../objects/collection-base.ts';
+import { hasMoreThan } from '../objects/collection-size.ts';
+import { JsonBase, MembersBase } from '../objects/object-base.ts';
+import { collectionOf, mediaOf, type ObjectType, releasedCollectionOf } from '../objects/object-types.ts';
+import { OBJECT_TYPES, rootOf } from '../objects/paths.ts';
+import { ShownObject } from '../objects/shown-object.ts';
+import { isLifted, KeyParts } from './key-parts.ts';
+
+/** What readers need to know besides the record. */
+export interface Showing {
+  readonly nowMs: number;
+  /** Whether the last writer wins in the namespace. */
+  readonly isLww: boolean;
+  readonly unpack: Unpack;
+}
+
+export type StoredValue = Sibling & { readonly body: Uint8Array };
+
+/**
+ * One of the live values of a key. Counts are added to it and lifetimes applied. If it has an `object`, that has its fields, and `body` is
+ * only what was stored. Its dot is that of the stored value, or of a change if there is none.
+ */
+export interface ShownValue extends StoredValue {
+  /** The store that has last changed it. */
+  readonly writer: StoreId;
+  /** The stored values that it comes from. Only a hash or set of release 0.3.0 has several, and a value that changes make has none. */
+  readonly sources: readonly StoredValue[];
+  /** Set for an object with changes, and for a hash or set in the format of 0.3.0. */
+  readonly object?: ShownObject | undefined;
+}
+
+/**
+ * What a key shows at one moment: its values with the changes applied. Every reader and every write asks this class, so they agree.
+ * docs/internals/changes.md has the rules. Objects are not written out here, because many readers want only one field: see `whole-values.ts`.
+ */
+export class ShownKey {
+  readonly record: VersionedRecord;
+  readonly showing: Showing;
+  readonly parts: KeyParts;
+  /** The counts that have not ended. */
+  readonly counts: readonly Count[];
+  /** The live values, winner first. Where the last writer wins, readers get only the first. */
+  readonly values: readonly ShownValue[];
+
+  constructor(record: VersionedRecord, showing: Showing) {
+    const { nowMs, isLww } = showing;
+    this.record = record;
+    this.showing = showing;
+    this.parts = new KeyParts(record);
+    this.counts = this.parts.counts.filter((count) => this.parts.endOfCount(count, isLww) > nowMs);
+    const held = this.#held();
+    const isLive = ({ expiresAtMs }: ShownValue): boolean => expiresAtMs === null || expiresAtMs > nowMs;
+    const live = held.filter((value) => isLive(value) && !this.#isEmptied(value));
+    const values = [...this.#withCounts(live), ...this.#objectsWithoutValue(held, live).filter(isLive)];
+    this.values = values.length > 1 ? values.sort((one, other) => this.#compare(one, other)) : values;
+  }
+
+  /** The life that a write goes on with. It includes every value that is shown, even if a faster clock took that for ended. */
+  get life(): Life {
+    const { life } = this.parts;
+    if (this.record.changes) return life;
+    return { ...life, firstMs: Math.min(life.firstMs, ...this.values.map((value) => lifeOf(value).firstMs)) };
+  }
+
+  /** The fields of a value, if it is an object. */
+  objectOf(value: ShownValue): ShownObject | Unreadable | undefined {
+    if (value.object || value.sources.length === 0) return value.object;
+    const type = collectionOf(typeOfValue(value));
+    if (!type) return this.#jsonObjectOf(value);
+    const base = collectionBaseOf(value.sources, this.showing.unpack);
+    return typeof base === 'string' ? base : new ShownObject(type, base, value.sources[0], this.parts.table);
+  }
+
+  /** The number that a value is, if it can be incremented. */
+  amountOf({ body, object }: ShownValue, needsWhole = false): Amount | undefined {
+    if (object) return undefined;
+    return needsWhole ? wholeAmountIn(body) : amountIn(body);
+  }
+
+  /**
+   * The latest first. Values that one edit has changed together keep their order, so that the edit does not change the winner. Release
+   * 0.3.0 ordered the numbers under its counts by their dots.
+   */
+  #compare(left: ShownValue, right: ShownValue): number {
+    const [one, other] = [left, right].map(({ object, sources }) =>
+      object || !this.counts.every(isLifted) ? sources[0] : undefined,
+    );
+    return (
+      right.timeMs - left.timeMs || (one && other ? other.timeMs - one.timeMs : 0) || compareDots(right.dot, left.dot)
+    );
+  }
+
+  #jsonObjectOf(value: ShownValue): ShownObject | undefined {
+    const { body, contentType } = unpacked(value, this.showing.unpack);
+    // JSON was checked when it was written. A value of any other type may hold an object too.
+    if (!(contentType === JSON_MEDIA ? isObject(body) : isValidObject(body))) return undefined;
+    return new ShownObject('json', new JsonBase(body), value.sources[0], this.parts.table);
+  }
+
+  /** The stored values that count, expired or not, with the changes of their fields. */
+  #held(): readonly ShownValue[] {
+    const { parts } = this;
+    const merged = new Set<Sibling>();
+    return (parts.values(this.showing.isLww) as readonly StoredValue[]).flatMap((stored) => {
+      if (merged.has(stored)) return [];
+      const contentType = typeOfValue(stored);
+      const isReleased = releasedCollectionOf(contentType) !== undefined;
+      const sources = isReleased ? this.#versionsBeside(stored) : [stored];
+      for (const source of sources) merged.add(source);
+      const value = {
+        ...stored,
+        expiresAtMs: expiryOfEnd(parts.endOfValue(stored)),
+        writer: stored.dot.store,
+        sources,
+      };
+      const type = collectionOf(contentType) ?? 'json';
+      const object = isReleased || this.#isChanged(type) ? this.objectOf(value) : undefined;
+      if (typeof object !== 'object') return value;
+      const stamp = parts.stamps.find((one) => one.type === type && one.timeMs > stored.timeMs) ?? stored;
+      return { ...value, object, timeMs: stamp.timeMs, writer: stamp.dot.store };
+    });
+  }
+
+  /** Release 0.3.0 shows all live versions of a hash or set as one, even where the last writer wins. */
+  #versionsBeside(version: StoredValue): readonly StoredValue[] {
+    const { parts } = this;
+    const isLive = (value: Sibling): boolean => parts.endOfValue(value) > this.showing.nowMs;
+    if (!isLive(version)) return [version];
+    const values = parts.values(false) as readonly StoredValue[];
+    return values.filter((other) => typeOfValue(other) === typeOfValue(version) && isLive(other));
+  }
+
+  #isChanged(type: ObjectType): boolean {
+    return this.parts.stamps.some((stamp) => stamp.type === type);
+  }
+
+  #isEmptied({ object }: ShownValue): boolean {
+    return object !== undefined && object.type !== 'json' && !hasMoreThan(object, 0);
+  }
+
+  /** Adds the counts to every value that is a number. If there is none, their sum is a value of its own. */
+  #withCounts(values: readonly ShownValue[]): readonly ShownValue[] {
+    const { counts, parts } = this;
+    const [latest] = counts;
+    if (!latest) return values;
+    const sum = sumOf(counts, parts.changes);
+    const endMs = Math.max(...counts.map((count) => parts.endOfCount(count, this.showing.isLww)));
+    const isReleased = counts.every(isLifted);
+    let isAdded = false;
+    const counted = values.map((value) => {
+      const amount = this.amountOf(value, isReleased);
+      if (amount === undefined) return value;
+      isAdded = true;
+      // A number ends at its own time. Only release 0.3.0 has named the end of the counts instead, if that was later.
+      const expiresAtMs = isReleased ? expiryOfEnd(Math.max(endOfExpiry(value.expiresAtMs), endMs)) : value.expiresAtMs;
+      return { ...value, body: bodyOfAmount(amount + sum), timeMs: Math.max(value.timeMs, latest.timeMs), expiresAtMs };
+    });
+    return isAdded ? counted : [...counted, madeBy(latest, bodyOfAmount(sum), JSON_MEDIA, endMs)];
+  }
+
+  /** The objects whose changes fit none of the stored values. They need a creation, or else a live value that has kept the key alive. */
+  #objectsWithoutValue(held: readonly ShownValue[], live: readonly ShownValue[]): readonly ShownValue[] {
+    const { parts } = this;
+    if (parts.stamps.length === 0) return [];
+    const { creations, table } = parts;
+    return OBJECT_TYPES.flatMap((type) => {
+      const stamp = parts.stamps.find((one) => one.type === type);
+      if (!stamp || held.some(({ object }) => object?.type === type)) return [];
+      const own = creations.filter((creation) => creation.type === type);
+      const hasFields = (): boolean => table.pagesOfFields(rootOf(type)).some(({ summary }) => summary.names > 0);
+      if (own.length === 0 && !(live.length > 0 && hasFields())) return [];
+      // Without a creation it gets the earliest time, so that it never wins over the value that has replaced the object.
+      const written = own.length > 0 ? stamp : { dot: stamp.dot, timeMs: 0 };
+      const value = madeBy(written, EMPTY_OBJECT, mediaOf(type), parts.endOfChanges(own, this.showing.isLww));
+      return { ...value, object: new ShownObject(type, MembersBase.EMPTY, undefined, table) };
+    });
+  }
+}
+
+function madeBy(
+  { dot, timeMs }: { readonly dot: Dot; readonly timeMs: number },
+  body: Uint8Array,
+  contentType: string,
+  endMs: number,
+): ShownValue {
+  return {
+    dot,
+    timeMs,
+    body,
+    contentType,
+    expiresAtMs: expiryOfEnd(endMs),
+    session: EMPTY_VECTOR,
+    writer: dot.store,
+    sources: [],
+  };
+}

@@ -1,0 +1,126 @@
+// Writes out what a key shows as whole values, for every reader that does not pick single fields.
+
+import type { StoreId } from '../../base/ids.ts';
+import { type Dot, sameDot } from '../causality/dot.ts';
+import { isLive, type Sibling, type VersionedRecord } from '../causality/record.ts';
+import { typeOfValue } from '../codec/compressed-value.ts';
+import { mediaOf, releasedCollectionOf } from '../objects/object-types.ts';
+import { AS_PUT, type ShownObject } from '../objects/shown-object.ts';
+import { isPlainRecord } from './key-parts.ts';
+import { writtenOut } from './object-versions.ts';
+import { type Showing, ShownKey, type ShownValue, type StoredValue } from './shown-key.ts';
+
+/** Tells apart the versions of an object whose fields are in conflict. */
+export interface Version {
+  /** The dot of the value that they all come from. */
+  readonly of: Dot;
+  /** The party that has lost fields (`Rival.party`). The winning version has none. */
+  readonly loser?: string | undefined;
+  /** The digest of the fields that are in conflict, and of what this version has in them. Changes of other fields leave it as it is. */
+  readonly digest: number;
+}
+
+/** A value as clients get it. It may still be packed. Its dot is its id in the ledger. */
+export interface WholeValue extends StoredValue {
+  /** The store that has last changed it, if that is not the store of its dot. */
+  readonly writer?: StoreId | undefined;
+  readonly version?: Version | undefined;
+  /** The fields in which concurrent writes disagree. Only the winning version of an object has them. */
+  readonly conflicts?: readonly (readonly string[])[] | undefined;
+}
+
+/**
+ * The values that a key shows, winner first. A tombstone does not hide values that were written concurrently with it, unless the last
+ * writer wins. Then only the winner is shown, and nothing if the winner is a tombstone or has expired.
+ */
+export function shownValues(record: VersionedRecord | undefined, showing: Showing): readonly WholeValue[] {
+  if (!record) return [];
+  if (isAsStored(record)) return liveSiblings(record, showing);
+  const key = new ShownKey(record, showing);
+  return showing.isLww ? key.values.slice(0, 1).map((value) => winnerOf(value)) : wholeValuesOf(key);
+}
+
+/** Whether a key shows any value. */
+export function isShown(record: VersionedRecord | undefined, showing: Showing): boolean {
+  if (!record) return false;
+  return (isPlainRecord(record) ? liveSiblings(record, showing) : new ShownKey(record, showing).values).length > 0;
+}
+
+/** All values of a key. An object whose fields are in conflict comes once more for each party that has lost. */
+export function wholeValuesOf({ values }: ShownKey): readonly WholeValue[] {
+  const objects = values.filter(({ object, sources }) => object && sources.length > 0);
+  return values.flatMap((value) => {
+    // An edit changes all concurrent objects at once. They keep the time and the writer of their puts, which tell them apart.
+    const source = objects.length > 1 && objects.includes(value) ? value.sources[0] : undefined;
+    return versionsOf(source ? { ...value, timeMs: source.timeMs, writer: source.dot.store } : value);
+  });
+}
+
+/** The live values that readers do not get where the last writer wins, apart from those that are in the record's ledger already. */
+export function hiddenValues(key: ShownKey): readonly WholeValue[] {
+  return [...wholeValuesOf(key).slice(1), ...hiddenSiblings(key)];
+}
+
+/** Those of `hiddenValues` that are stored as siblings of the winner, each with the changes applied. */
+export function hiddenSiblings(key: ShownKey): readonly WholeValue[] {
+  if (key.parts.siblings.length < 2) return [];
+  const shown = key.values.flatMap(({ sources }) => sources);
+  const isHidden = ({ sources: [source] }: ShownValue): boolean =>
+    source !== undefined && !shown.some(({ dot }) => sameDot(dot, source.dot));
+  return new ShownKey(key.record, { ...key.showing, isLww: false }).values.filter(isHidden).map(ownVersionOf);
+}
+
+/** A value with the changes applied, except in the fields that its put has changed too. */
+export function ownVersionOf(value: ShownValue): WholeValue {
+  return withBody(value, value.object?.json(AS_PUT) ?? value.body);
+}
+
+/** A value with the winner in each of its fields. */
+export function winnerOf(value: ShownValue): WholeValue {
+  return withBody(value, value.object ? writtenOut(value, value.object, false).winner : value.body);
+}
+
+export function versionsOf(value: ShownValue): readonly WholeValue[] {
+  if (!value.object) return [winnerOf(value)];
+  const { winner, conflicts, digest, losers } = writtenOut(value, value.object, true);
+  if (losers.length === 0) return [withBody(value, winner)];
+  return [
+    { ...withBody(value, winner), conflicts, version: { of: value.dot, digest } },
+    ...losers.map(({ body, party, digest, ...write }) => ({
+      ...withBody(value, body),
+      ...write,
+      version: { of: value.dot, loser: party, digest },
+    })),
+  ];
+}
+
+function withBody(value: ShownValue, body: Uint8Array): WholeValue {
+  const { dot, timeMs, expiresAtMs, session, writer, object } = value;
+  return {
+    dot,
+    timeMs,
+    body,
+    contentType: object ? typeOfObject(value, object) : value.contentType,
+    expiresAtMs,
+    session,
+    writer,
+  };
+}
+
+function typeOfObject(value: ShownValue, { type }: ShownObject): string {
+  return type === 'json' ? typeOfValue(value) : mediaOf(type);
+}
+
+/** Whether the siblings of a record are all that there is to show. This runs for every read. */
+function isAsStored(record: VersionedRecord): boolean {
+  if (!isPlainRecord(record)) return false;
+  for (const sibling of record.siblings) if (releasedCollectionOf(typeOfValue(sibling))) return false;
+  return true;
+}
+
+/** The live values of a record without changes, as they are stored. */
+export function liveSiblings({ siblings }: VersionedRecord, { nowMs, isLww }: Showing): readonly StoredValue[] {
+  const values = isLww && siblings.length > 1 ? siblings.slice(0, 1) : siblings;
+  const isShown = (value: Sibling): boolean => isLive(value, nowMs);
+  return (values.every(isShown) ? values : values.filter(isShown)) as readonly StoredValue[];
+}

@@ -1,0 +1,182 @@
+import { compareKeys, endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '../../base/ids.ts';
+import type { Replica } from '../../cluster/placement/by-distance.ts';
+import type { ChunkReading } from './chunk-reading.ts';
+
+/**
+ * A range of adjacent keys of one namespace, with the digests and sizes of this store's rows in it. Anti-entropy repair compares two stores
+ * chunk by chunk.
+ */
+export interface Chunk {
+  /** The last key of the chunk. For the last chunk, it is the end of the namespace. */
+  readonly upTo: RecordKey;
+  /**
+   * The sum of the rows' digests, kept separately for each set of replicas, so that two stores can compare only the keys that
+   * both hold.
+   */
+  readonly digests: ReadonlyMap<readonly Replica[], bigint>;
+  /** How many keys had a live value when the chunk was last scanned. `bytes` is the size of their rows, with values uncompressed. */
+  readonly keys: number;
+  readonly bytes: number;
+  /** How many of these keys have a lifetime. */
+  readonly expiring: number;
+  /** The earliest expiry time among the chunk's live values, by the wall clock. Infinite if none expires. */
+  readonly expiresAtMs: number;
+  /** When the chunk's rows were last scanned to compute these figures, by the monotonic clock. */
+  readonly countedAtMs: number;
+}
+
+export interface PlacedChunk {
+  readonly chunk: Chunk;
+  /** The last key of the previous chunk. This chunk has the keys above it. */
+  readonly after: RecordKey;
+  /** Whether a row of the chunk may have changed since the chunk's digests and sizes were computed. */
+  readonly isStale: boolean;
+}
+
+/**
+ * The chunks of one namespace in the order of their keys. To *count* a chunk is to scan its rows and compute its digests and
+ * sizes.
+ *
+ * Invariants: the chunks cover the whole namespace without overlap, and a chunk that may have changed since it was counted is
+ * flagged as stale.
+ */
+export class ChunkList {
+  /**
+   * The scan that is recomputing chunks right now, if any. It is told of every changed key, because it may already have read that key's old
+   * row.
+   */
+  reading: ChunkReading | undefined;
+  readonly #chunks: Chunk[];
+  readonly #stale = new Set<Chunk>();
+  /** By how many bytes each chunk has grown since it was last scanned, according to the calls of `onGrowth`. */
+  readonly #grown = new Map<Chunk, number>();
+  readonly #start: RecordKey;
+  #keys = 0;
+  #bytes = 0;
+  #expiring = 0;
+  #grownBytes = 0;
+
+  /** The list starts as one stale chunk that covers the whole namespace. */
+  constructor(namespace: NamespaceId) {
+    this.#start = recordKey(namespace, '');
+    const uncounted: Chunk = {
+      upTo: endOfNamespace(namespace),
+      digests: new Map(),
+      keys: 0,
+      bytes: 0,
+      expiring: 0,
+      expiresAtMs: Number.POSITIVE_INFINITY,
+      countedAtMs: Number.NEGATIVE_INFINITY,
+    };
+    this.#chunks = [uncounted];
+    this.#stale.add(uncounted);
+  }
+
+  get length(): number {
+    return this.#chunks.length;
+  }
+
+  /** The number of keys with a live value, as of the last scan of each chunk. */
+  get keys(): number {
+    return this.#keys;
+  }
+
+  /** How many of these keys have a lifetime. */
+  get expiring(): number {
+    return this.#expiring;
+  }
+
+  /** The size of all live rows, as of the last scan of each chunk, plus the growth that `onGrowth` has reported since. */
+  get bytes(): number {
+    return Math.max(0, this.#bytes + this.#grownBytes);
+  }
+
+  /** Whether the digests and sizes of every chunk have been computed at least once. Some may be out of date again. */
+  get isCounted(): boolean {
+    // The first scan goes through the keys in order, so if it has reached the last chunk, it has done all the others.
+    return (this.#chunks[this.#chunks.length - 1] as Chunk).countedAtMs !== Number.NEGATIVE_INFINITY;
+  }
+
+  at(place: number): PlacedChunk | undefined {
+    const chunk = this.#chunks[place];
+    if (!chunk) return undefined;
+    return { chunk, after: this.#chunks[place - 1]?.upTo ?? this.#start, isStale: this.#stale.has(chunk) };
+  }
+
+  /** The index of the chunk whose range contains this key. */
+  placeOf(key: RecordKey): number {
+    let low = 0;
+    let high = this.#chunks.length - 1;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (compareKeys((this.#chunks[middle] as Chunk).upTo, key) < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Flags the chunk of a key as stale, after the key's record was written or removed. */
+  onChange(key: RecordKey): void {
+    if (this.#stale.size < this.#chunks.length) this.#stale.add(this.#chunks[this.placeOf(key)] as Chunk);
+    this.reading?.onChange(key);
+  }
+
+  /** Notes that a key's record has grown by `bytes`, or shrunk if that is negative, and flags its chunk as stale. */
+  onGrowth(key: RecordKey, bytes: number): void {
+    const chunk = this.#chunks[this.placeOf(key)] as Chunk;
+    this.#stale.add(chunk);
+    this.#setGrown(chunk, (this.#grown.get(chunk) ?? 0) + bytes);
+  }
+
+  #setGrown(chunk: Chunk, bytes: number): void {
+    this.#grownBytes += bytes - (this.#grown.get(chunk) ?? 0);
+    if (bytes === 0) this.#grown.delete(chunk);
+    else this.#grown.set(chunk, bytes);
+  }
+
+  /** Flags as stale every chunk that has keys above `after` and up to `upTo`. */
+  countAgain(after: RecordKey, upTo: RecordKey): void {
+    const last = this.placeOf(upTo);
+    for (let place = this.placeOf(`${after}\0` as RecordKey); place <= last; place++)
+      this.#stale.add(this.#chunks[place] as Chunk);
+  }
+
+  /**
+   * Inserts the newly scanned chunk `counted`, in place of the chunks that lie between the key `after` and its end. `after` must be a
+   * boundary between chunks. Set `isStale` if a row of the new chunk changed during the scan.
+   */
+  put(after: RecordKey, counted: Chunk, isStale: boolean): void {
+    const from = after === this.#start ? 0 : this.placeOf(after) + 1;
+    let to = from;
+    while (to < this.#chunks.length && compareKeys((this.#chunks[to] as Chunk).upTo, counted.upTo) <= 0) to++;
+    const replaced = this.#chunks.splice(from, to - from, counted);
+    const before = this.#bytes + this.#grownBytes;
+    for (const chunk of replaced) {
+      this.#stale.delete(chunk);
+      this.#setGrown(chunk, 0);
+      this.#keys -= chunk.keys;
+      this.#bytes -= chunk.bytes;
+      this.#expiring -= chunk.expiring;
+    }
+    this.#keys += counted.keys;
+    this.#bytes += counted.bytes;
+    this.#expiring += counted.expiring;
+    if (isStale) this.#stale.add(counted);
+    const next = this.#chunks[from + 1];
+    // If `counted` ends inside the next chunk, the figures of that chunk still include keys that now belong to `counted`.
+    if (next && replaced.at(-1)?.upTo !== counted.upTo) {
+      this.#stale.add(next);
+      this.#subtractCounted(next, this.#bytes + this.#grownBytes - before);
+    }
+  }
+
+  /**
+   * Subtracts from `chunk` the bytes of rows that now belong to the chunk before it. Otherwise the namespace's size would include them
+   * twice until `chunk` is scanned again.
+   */
+  #subtractCounted(chunk: Chunk, bytes: number): void {
+    const grown = (this.#grown.get(chunk) ?? 0) - bytes;
+    // A chunk that was never scanned has no measured size, only the growth that writes have reported. Subtract at most that much.
+    this.#setGrown(chunk, chunk.countedAtMs === Number.NEGATIVE_INFINITY ? Math.max(0, grown) : grown);
+  }
+}

@@ -1,0 +1,107 @@
+// The first step of anti-entropy repair. One store sends the digests of ranges of its keys, and the other compares them with its
+// own chunks to find the ranges in which they may differ. A digest is a sum over rows, so those of neighbouring ranges can be
+// added.
+
+import { MalformedBytes } from '../../base/bytes.ts';
+import { compareKeys, type RecordKey, type StoreName } from '../../base/ids.ts';
+import type { Chunk } from './chunk-list.ts';
+
+/** The digest of a range of keys. The range starts after the previous one in the list, and ends with the last key of a chunk. */
+export interface RangeDigest {
+  /** The hash of the range's last key. */
+  readonly end: bigint;
+  readonly digest: bigint;
+}
+
+/** Two stores that compare the keys that both hold. */
+export interface Pair {
+  readonly stores: readonly [StoreName, StoreName];
+  readonly isShared: (key: RecordKey) => boolean;
+  readonly hash: (text: string) => bigint;
+}
+
+/**
+ * Combines the digests of adjacent chunks into digests of larger ranges, of about `keys` keys each. A range ends at a key that belongs on
+ * both stores, so that the other store can find the same boundary. Only the last range may end elsewhere: it ends where `chunks` end, and
+ * the next list of ranges must begin there.
+ */
+export function rangesOf(chunks: readonly Chunk[], pair: Pair, keys: number): readonly RangeDigest[] {
+  const ranges: RangeDigest[] = [];
+  let digest = 0n;
+  chunks.forEach((chunk, at) => {
+    digest += sharedDigest(chunk, pair);
+    const end = pair.hash(chunk.upTo);
+    const isEnd = at === chunks.length - 1 || (end % BigInt(keys) === 0n && pair.isShared(chunk.upTo));
+    if (!isEnd) return;
+    ranges.push({ end, digest: BigInt.asUintN(64, digest) });
+    digest = 0n;
+  });
+  return ranges;
+}
+
+function sharedDigest({ digests }: Chunk, { stores }: Pair): bigint {
+  let sum = 0n;
+  for (const [replicas, digest] of digests)
+    if (stores.every((name) => replicas.some(({ store }) => store === name))) sum += digest;
+  return sum;
+}
+
+/** Keys above `after`, up to `upTo`. */
+export interface KeyRange {
+  readonly after: RecordKey;
+  readonly upTo: RecordKey;
+}
+
+/**
+ * Returns the ranges of keys in which this store and a peer may differ. Equal digests are taken to mean equal rows.
+ *
+ * This store's `chunks` and the peer's ranges, `theirs`, may be cut at different keys. So the digests are summed between the boundaries
+ * that both have, and the sums are compared. Both lists must cover all keys from `after` up to `upTo`.
+ */
+export function differingRanges(
+  { after, upTo }: KeyRange,
+  chunks: readonly Chunk[],
+  theirs: readonly RangeDigest[],
+  pair: Pair,
+): readonly KeyRange[] {
+  const places = new Map(theirs.map(({ end }, at) => [end, at]));
+  const differing: KeyRange[] = [];
+  let begun = after;
+  let digest = 0n;
+  let next = 0;
+  for (const chunk of chunks) {
+    digest += sharedDigest(chunk, pair);
+    const place = places.get(pair.hash(chunk.upTo));
+    if (place === undefined || place < next) continue;
+    let their = 0n;
+    for (; next <= place; next++) their += (theirs[next] as RangeDigest).digest;
+    if (BigInt.asUintN(64, digest - their) !== 0n) differing.push({ after: begun, upTo: chunk.upTo });
+    begun = chunk.upTo;
+    digest = 0n;
+  }
+  // The keys after the last common boundary cannot be compared, so report them as differing. This happens if the other store sent no
+  // ranges, or if its last range ends at a key that is no chunk boundary in this store.
+  if (compareKeys(begun, upTo) < 0) differing.push({ after: begun, upTo });
+  return differing;
+}
+
+const RANGE_BYTES = 16;
+
+export function encodeRanges(ranges: readonly RangeDigest[]): Uint8Array {
+  const view = new DataView(new ArrayBuffer(ranges.length * RANGE_BYTES));
+  ranges.forEach(({ end, digest }, at) => {
+    view.setBigUint64(at * RANGE_BYTES, end);
+    view.setBigUint64(at * RANGE_BYTES + 8, digest);
+  });
+  return new Uint8Array(view.buffer);
+}
+
+/** @throws MalformedBytes */
+export function decodeRanges(bytes: Uint8Array): readonly RangeDigest[] {
+  if (bytes.length % RANGE_BYTES !== 0) throw new MalformedBytes('a digest is cut off');
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return Array.from({ length: bytes.length / RANGE_BYTES }, (_none, at) => ({
+    end: view.getBigUint64(at * RANGE_BYTES),
+    digest: view.getBigUint64(at * RANGE_BYTES + 8),
+  }));
+}

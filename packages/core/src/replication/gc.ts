@@ -1,0 +1,88 @@
+import type { StoreId } from '../base/ids.ts';
+import { type VersionedRecord, withChanges } from '../record/causality/record.ts';
+import { covers, descends, type VersionVector } from '../record/causality/version-vector.ts';
+
+/**
+ * The rules by which a store removes a record that has only tombstones or expired values. They rest on *claims*: for each store,
+ * the sequence up to which a replica has merged that store's writes. Without any one of the rules, deleted values come back or
+ * new ones are lost: `change-stream.property.test.ts` turns each off and shows it. Expired records have one more rule, in
+ * `expiry-promise.ts`.
+ */
+
+/**
+ * Another store's report of its replication progress. `claims` covers every write that the store had merged when it reported, including its
+ * own writes.
+ */
+export interface Report {
+  readonly id: StoreId;
+  readonly claims: VersionVector;
+  /**
+   * The reporting store has promised not to prolong values that expire by this time (`ExpiryPromise`). It is 0 in reports from nodes before
+   * 0.4.0, which make no such promise.
+   */
+  readonly pastMs: number;
+}
+
+/**
+ * The two reports that this store keeps of which writes a peer has merged. Tombstone removal may rely on the older one. The newer one waits
+ * until this store has merged the same writes.
+ */
+export interface Reports {
+  /** The latest report for which this store has itself merged every write that the report covers. Tombstone removal relies only on it. */
+  readonly counted: Report | undefined;
+  /** A newer report, which replaces `counted` once this store has merged all the writes that it covers. */
+  readonly next: Report | undefined;
+}
+
+export const NO_REPORTS: Reports = { counted: undefined, next: undefined };
+
+/**
+ * Adds a peer's latest report of which writes it has merged. Tombstone removal may rely on the report only once this store has merged the
+ * same writes (rule 1 of removal). Otherwise a record could look deleted merely because a write that was concurrent with the delete has not
+ * arrived yet. `merged` holds the claims of this store.
+ */
+export function addReport({ counted, next }: Reports, latest: Report, merged: VersionVector): Reports {
+  const isMerged = ({ id, claims }: Report) => id === latest.id && descends(merged, claims);
+  if (isMerged(latest)) return { counted: latest, next: undefined };
+  if (next && isMerged(next)) return { counted: next, next: latest };
+  const ofSame = (report: Report | undefined) => (report?.id === latest.id ? report : undefined);
+  return { counted: ofSame(counted), next: ofSame(next) ?? latest };
+}
+
+/**
+ * Whether every replica has merged every write in a record's version vector. `claims` are those of all replicas. By rule 2 of removal, a
+ * deleted record may be removed only then. Having merged just the delete is not enough, because a replica that missed another of the writes
+ * could still send a value that the record has replaced.
+ */
+export function isSeenByAll(vector: VersionVector, claims: Iterable<VersionVector>): boolean {
+  for (const claimed of claims) if (!descends(claimed, vector)) return false;
+  return true;
+}
+
+/**
+ * The starting point for a write to a key without a record, chosen so that the write supersedes any removed tombstone (rule 3 of removal).
+ * It has no values. Its version vector, `removed`, covers all records that this store has removed.
+ *
+ * Without it, a tombstone that other replicas still hold would count as concurrent with the new value. It would stay beside the value, or
+ * even hide it if the delete came from a fast clock.
+ */
+export function recordBefore(removed: VersionVector | undefined): VersionedRecord | undefined {
+  return removed && removed.size > 0 ? { vector: removed, siblings: [], ledger: [] } : undefined;
+}
+
+/**
+ * Drops the values and changes of `record` that a peer has already garbage-collected (rule 4 of removal: absence is a deletion). Call
+ * this when the peer has no record for the key. `claims` are the peer's claims from before it was asked. If they cover a value, the peer once had that
+ * value, and so must have removed it.
+ *
+ * Returns `record` itself if no value is dropped, and `undefined` if the claims cover the whole record.
+ */
+export function withoutRemoved(record: VersionedRecord, claims: VersionVector): VersionedRecord | undefined {
+  if (descends(claims, record.vector)) return undefined;
+  // The peer takes marks, and the tombstones beside changes, back with the writes that it lacks (see `mergeRecords`).
+  const changes = record.changes?.filter(({ dot, kind }) => !covers(claims, dot) || kind === 'mark');
+  const siblings = record.siblings.filter(({ dot, body }) => !covers(claims, dot) || (changes && body === null));
+  if (siblings.length === record.siblings.length && changes === record.changes) return record;
+  const ledger = record.ledger.filter(({ sibling }) => !covers(claims, sibling.dot));
+  return withChanges({ vector: record.vector, siblings, ledger }, changes);
+}

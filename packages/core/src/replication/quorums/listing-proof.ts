@@ -1,0 +1,89 @@
+// A listing at level `strong` asks several replicas for a *page*: their stored rows for a range of keys. This file decides for which
+// keys those rows already prove the current value, so that only the remaining keys need a quorum read each.
+
+import { sameBytes } from '../../base/bytes.ts';
+import type { StoreName } from '../../base/ids.ts';
+import { isEnough, type Quorum } from '../../cluster/placement/quorum.ts';
+import {
+  decodeRegister,
+  isAbsentInRegister,
+  isRegisterBytes,
+  isSettledRegister,
+} from '../../consensus/codec/register-codec.ts';
+import { compareBallots } from '../../consensus/paxos/ballot.ts';
+import { type Proposal, registerRecord } from '../../consensus/paxos/register.ts';
+import type { VersionedRecord } from '../../record/causality/record.ts';
+import { decodeRecord } from '../../record/codec/record-codec.ts';
+import { addReply, staleReplicas, startRead } from './read.ts';
+
+/** The rows that the replicas returned for one key of a listing, by replica. A replica that returned no row for the key has no entry. */
+export type Shown = ReadonlyMap<StoreName, Uint8Array>;
+
+export interface Proven {
+  /** The key's current value, as a record. `undefined` for a register that was never written. */
+  readonly record: VersionedRecord | undefined;
+}
+
+/**
+ * The current value of one key of a strong listing, if the rows that the replicas sent (`shown`) prove it. A tombstone proves that the
+ * key is absent. If the result is `undefined`, the caller must read the key from a quorum. The rows must have been read after the
+ * client's request began, from stores that may count in a quorum.
+ */
+export function provenBy(shown: Shown, quorum: Quorum): Proven | undefined {
+  if (!isEnough(quorum, shown)) return undefined;
+  const [first] = shown.values();
+  return isRegisterBytes(first as Uint8Array) ? registerIn(shown, quorum) : recordIn(shown, quorum);
+}
+
+/**
+ * Whether a replica may omit a row from its answer to a listing of a strong namespace. It omits tombstones that it knows to be chosen, so
+ * that a range with many deleted keys is cheap to list. A tombstone that is only accepted must be sent, because it may never be chosen.
+ *
+ * The listing may still treat a key as absent if a majority returns no row for it. Any value that was chosen before the listing began was
+ * accepted by one replica of that majority. That replica omits the key only if a later tombstone is chosen, so the value is deleted.
+ *
+ * @throws MalformedBytes
+ */
+export function mayBeLeftOut(row: Uint8Array): boolean {
+  return isRegisterBytes(row) && isSettledRegister(row) && isAbsentInRegister(row);
+}
+
+/**
+ * Finds a register's current value from the rows that the replicas returned for a listing. A value is proven if one replica knows that
+ * it is chosen, and a majority has accepted no higher ballot.
+ *
+ * A read of a single key (`chosenBy`) also trusts a ballot that a majority has accepted. That would be unsafe here, because the
+ * majority could include a disk that has since been lost and replaced. A read detects this by sending the store ids of all replicas
+ * with its query, but a listing does not send them.
+ */
+function registerIn(shown: Shown, quorum: Quorum): Proven | undefined {
+  const states = [...shown].map(([store, row]) => ({ store, ...decodeRegister(row) }));
+  let chosen: Proposal | undefined;
+  for (const { committed } of states)
+    if (committed && (!chosen || compareBallots(committed.ballot, chosen.ballot) > 0)) chosen = committed;
+  if (!chosen) return undefined;
+  const { ballot, value } = chosen;
+  const notAbove = states.filter(({ accepted }) => !accepted || compareBallots(accepted.ballot, ballot) <= 0);
+  if (!isEnough(quorum, new Set(notAbove.map(({ store }) => store)))) return undefined;
+  // A value with an expiry time needs a quorum read, because the replicas' clocks decide whether it has expired, and their answers to a
+  // listing do not include their clocks.
+  if (value && value.body !== null && value.expiresAtMs !== null) return undefined;
+  // Only a read can tell whether an intent has committed.
+  if (value?.traces?.intent?.next) return undefined;
+  return { record: registerRecord(chosen) };
+}
+
+/**
+ * Finds the current record of a key in an eventual namespace, by merging the rows that the replicas returned for a listing. The result
+ * counts only if a majority already holds the merged record, because otherwise read repair is needed first (`readQuorum`).
+ */
+function recordIn(shown: Shown, quorum: Quorum): Proven | undefined {
+  const rows = [...shown.values()];
+  const first = rows[0] as Uint8Array;
+  if (rows.every((row) => sameBytes(row, first))) return { record: decodeRecord(first) };
+  let read = startRead([...shown.keys()], quorum);
+  for (const [store, bytes] of shown) read = addReply(read, store, decodeRecord(bytes));
+  const stale = staleReplicas(read);
+  const upToDate = new Set([...shown.keys()].filter((store) => !stale.includes(store)));
+  return isEnough(quorum, upToDate) ? { record: read.merged } : undefined;
+}

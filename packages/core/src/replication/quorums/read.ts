@@ -1,0 +1,65 @@
+import type { StoreName } from '../../base/ids.ts';
+import { isEnough, type Quorum } from '../../cluster/placement/quorum.ts';
+import { mergeRecords } from '../../record/causality/merge.ts';
+import type { VersionedRecord } from '../../record/causality/record.ts';
+import { descends } from '../../record/causality/version-vector.ts';
+
+/** The state of a quorum read of one eventual key: which replicas have replied or failed, and the merge of their records. Immutable. */
+export interface QuorumRead {
+  readonly replicas: readonly StoreName[];
+  readonly quorum: Quorum;
+  readonly replies: ReadonlyMap<StoreName, VersionedRecord | undefined>;
+  readonly failed: ReadonlySet<StoreName>;
+  readonly merged: VersionedRecord | undefined;
+}
+
+const NO_REPLIES: QuorumRead['replies'] = new Map();
+const NO_STORES: QuorumRead['failed'] = new Set();
+
+export function startRead(replicas: readonly StoreName[], quorum: Quorum): QuorumRead {
+  return { replicas, quorum, replies: NO_REPLIES, failed: NO_STORES, merged: undefined };
+}
+
+/** Adds a replica's reply, and merges its record into the result. Each store counts once, with its first reply. */
+export function addReply(read: QuorumRead, store: StoreName, record: VersionedRecord | undefined): QuorumRead {
+  if (!read.replicas.includes(store) || read.replies.has(store)) return read;
+  const isNews = record !== undefined && record !== read.merged;
+  const merged = isNews && read.merged ? mergeRecords(read.merged, record).record : (read.merged ?? record);
+  const replies = new Map<StoreName, VersionedRecord | undefined>();
+  for (const [other, its] of read.replies) replies.set(other, its);
+  replies.set(store, record);
+  const failed = read.failed.has(store) ? new Set([...read.failed].filter((other) => other !== store)) : read.failed;
+  return { replicas: read.replicas, quorum: read.quorum, replies, failed, merged };
+}
+
+/** Notes that a replica failed to answer. This is ignored if it has replied already, and a later reply still counts. */
+export function addReadFailure(read: QuorumRead, store: StoreName): QuorumRead {
+  if (!read.replicas.includes(store) || read.replies.has(store)) return read;
+  return { ...read, failed: new Set(read.failed).add(store) };
+}
+
+export function isReadDecided(read: QuorumRead): boolean {
+  return isEnough(read.quorum, read.replies);
+}
+
+/** Whether so many replicas have failed that the read can no longer reach its quorum. */
+export function isReadImpossible(read: QuorumRead): boolean {
+  const { replicas, failed, quorum } = read;
+  const others = { size: replicas.length - failed.size, has: (store: StoreName) => !failed.has(store) };
+  return !isReadDecided(read) && !isEnough(quorum, others);
+}
+
+/** The replicas whose reply lacks something that another reply had. They need read repair. */
+export function staleReplicas(read: QuorumRead): readonly StoreName[] {
+  const { merged } = read;
+  if (!merged) return [];
+  const stale: StoreName[] = [];
+  for (const [store, record] of read.replies) if (!record || isBehind(record, merged)) stale.push(store);
+  return stale;
+}
+
+function isBehind(record: VersionedRecord, merged: VersionedRecord): boolean {
+  if (record === merged) return false;
+  if (!descends(record.vector, merged.vector) || record.siblings.length !== merged.siblings.length) return true;
+  return record.changes?.bytes !== merged.changes?.bytes;
+}

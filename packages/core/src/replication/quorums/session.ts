@@ -1,0 +1,39 @@
+import { type StoreId, type StoreName, storeNameOf } from '../../base/ids.ts';
+import type { VersionedRecord } from '../../record/causality/record.ts';
+import { join, type VersionVector } from '../../record/causality/version-vector.ts';
+
+/**
+ * A session token is a version vector over all keys. It maps a store to a sequence: the session has seen, or depends on, that store's
+ * writes up to that sequence. A replica serves the session only once it has merged all those writes. This gives read-your-writes,
+ * monotonic reads, monotonic writes and writes-follow-reads (Terry et al., *Session guarantees for weakly consistent replicated data*,
+ * 1994).
+ */
+export type SessionToken = VersionVector;
+
+/**
+ * Whether a replica has merged all writes in a session token, and so may serve the session. `appliedOf` gives the sequence up to
+ * which it has merged a store's writes. Stores that are not replicas of the key are ignored, because they never write that key.
+ */
+export function coversSession(
+  appliedOf: (store: StoreId) => number,
+  token: SessionToken,
+  holdsKey: (store: StoreName) => boolean,
+): boolean {
+  for (const [store, sequence] of token) {
+    if (appliedOf(store) < sequence && holdsKey(storeNameOf(store))) return false;
+  }
+  return true;
+}
+
+/**
+ * The session token after a read: the old token, merged with the record's version vector and with the session tokens of the clients
+ * that wrote the record's values and changes. After a write, callers add the write's dot with `withDot` instead.
+ */
+export function tokenAfterRead(token: SessionToken, record: VersionedRecord | undefined): SessionToken {
+  if (!record) return token;
+  let joined = join(token, record.vector);
+  for (const sibling of record.siblings) joined = join(joined, sibling.session);
+  if (record.changes)
+    for (const change of record.changes.ofKey) if ('session' in change) joined = join(joined, change.session);
+  return joined;
+}

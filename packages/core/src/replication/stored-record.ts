@@ -1,0 +1,99 @@
+// A stored row is either a record (eventual namespaces) or a register (strong namespaces), and its first byte says which. These
+// functions answer questions about a row of either kind.
+
+import { MalformedBytes } from '../base/bytes.ts';
+import {
+  decodeRegister,
+  intendedInRegister,
+  isRegisterBytes,
+  registerDeadFromMs,
+  registerRemembersUntilMs,
+} from '../consensus/codec/register-codec.ts';
+import { registerRecord } from '../consensus/paxos/register.ts';
+import type { Sibling, VersionedRecord } from '../record/causality/record.ts';
+import { plainBytesOf } from '../record/codec/compressed-value.ts';
+import { decodeInFull, decodeRecord, mayHaveKinds, recordDeadFromMs } from '../record/codec/record-codec.ts';
+import { plainOf } from '../record/legacy/sibling-kinds.ts';
+
+/**
+ * Decodes a row into the record that readers see. For a register, this holds the last value that is known to be chosen, and is
+ * `undefined` if there is none. @throws MalformedBytes
+ */
+export function decodeStored(bytes: Uint8Array): VersionedRecord | undefined {
+  return isRegisterBytes(bytes) ? registerRecord(decodeRegister(bytes).committed) : decodeRecord(bytes);
+}
+
+/** Whether a stored row can be decoded. A row that cannot was damaged on the disk. */
+export function isReadable(bytes: Uint8Array): boolean {
+  try {
+    if (isRegisterBytes(bytes)) decodeRegister(bytes);
+    else decodeInFull(bytes);
+    return true;
+  } catch (error) {
+    if (error instanceof MalformedBytes) return false;
+    throw error;
+  }
+}
+
+/**
+ * The time from which a row holds nothing that a reader may see: 0 if everything in it is deleted, and otherwise when the last of
+ * its values and ledger entries expires. `undefined` if it has a value that never expires. Rows that cannot be decoded count as
+ * live, so that nothing removes them.
+ */
+export function unseenFromMs(bytes: Uint8Array): number | undefined {
+  return ofReadable(() => (isRegisterBytes(bytes) ? registerDeadFromMs(bytes) : recordDeadFromMs(bytes)));
+}
+
+/**
+ * The time from which a row is no longer needed. Usually that is when readers can see nothing in it any more (`unseenFromMs`). But a
+ * deleted register is needed for as long as it remembers idempotency keys.
+ */
+export function deadFromMs(bytes: Uint8Array): number | undefined {
+  const fromMs = unseenFromMs(bytes);
+  if (fromMs !== 0 || !isRegisterBytes(bytes)) return fromMs;
+  return ofReadable(() => registerRemembersUntilMs(bytes));
+}
+
+/** The length that a stored row would have if none of its values were packed. */
+export function plainLengthOf(bytes: Uint8Array): number {
+  const saved = ofReadable(() =>
+    valuesIn(bytes).reduce((sum, value) => sum + plainBytesOf(value) - (value.body?.length ?? 0), 0),
+  );
+  return bytes.length + (saved ?? 0);
+}
+
+/** About what the row of a register takes besides its value. */
+const REGISTER_BYTES = 100;
+
+/**
+ * For a key that has been in a transaction, the length that its row will have once it is tidied. Until then the row holds the value up to
+ * four times. `undefined` for all other rows.
+ */
+export function transactedLengthOf(bytes: Uint8Array): number | undefined {
+  return ofReadable(() => {
+    const value = isRegisterBytes(bytes) ? intendedInRegister(bytes) : undefined;
+    return value ? (value.body ? REGISTER_BYTES + plainBytesOf(value) : 0) : undefined;
+  });
+}
+
+/**
+ * Returns the values of a row that may be packed (compressed). A record that certainly has none is not decoded, and gives an empty list.
+ */
+function valuesIn(bytes: Uint8Array): readonly Pick<Sibling, 'body' | 'contentType'>[] {
+  if (isRegisterBytes(bytes)) {
+    const { accepted, committed } = decodeRegister(bytes);
+    return [...new Set([accepted, committed])].flatMap((proposal) => proposal?.value ?? []);
+  }
+  if (!mayHaveKinds(bytes)) return [];
+  const { siblings, ledger } = decodeRecord(bytes);
+  return [...siblings.map(plainOf), ...ledger.map(({ sibling }) => sibling)];
+}
+
+function ofReadable(fromMs: () => number | undefined): number | undefined {
+  try {
+    return fromMs();
+  } catch (error) {
+    if (error instanceof MalformedBytes) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,44 @@
+import { describe, expect, it } from 'vitest';
+import { type NamespaceId, NO_SEQUENCE, type Sequence, type StoreId } from '../../base/ids.ts';
+import { type Position, stepFrom, type View } from './position.ts';
+
+const [US, EU, AP] = ['us-1.a', 'eu-1.a', 'ap-1.a'] as [StoreId, StoreId, StoreId];
+const basis = { namespace: 'default.1' as NamespaceId, isLww: false, file: 1, epoch: 8, ids: [US, EU, AP] };
+const place = { sequence: 50 as Sequence, timeMs: 1_000, expiredUpTo: NO_SEQUENCE, untraced: 0, walkFrom: null };
+const sequences = new Map([
+  [US, 50 as Sequence],
+  [EU, 30 as Sequence],
+]);
+const position: Position = { ...basis, assignment: 1, places: new Map([[US, place]]), cut: { sequences, epoch: 8 } };
+const inUs: View = {
+  ...basis,
+  assignment: 1,
+  sources: [US],
+  staysFromEpoch: 0,
+  movesFromEpoch: 0,
+  standingOf: () => 'present',
+};
+const inEu: View = { ...inUs, assignment: 2, sources: [EU] };
+
+describe('a watcher with a cursor', () => {
+  it('goes on at its places with the same sources', () => {
+    expect(stepFrom(position, inUs)).toEqual({ kind: 'stays', position });
+  });
+
+  it('begins at the cut in other sources, and has no cut then', () => {
+    const places = new Map([[EU, { ...place, sequence: 30, untraced: null }]]);
+    const moved = { ...position, assignment: 2, places, cut: undefined };
+    expect(stepFrom(position, inEu)).toEqual({ kind: 'moves', position: moved });
+  });
+
+  it.each<[string, string, View]>([
+    ['its cut lacks the new source', 'no-cut', { ...inEu, sources: [AP] }],
+    ['its cut is older than the layout', 'layout', { ...inEu, movesFromEpoch: 9 }],
+    ['any store has a new disk', 'disk', { ...inUs, ids: [US, EU, 'ap-1.b' as StoreId] }],
+    ['any store was retired', 'disk', { ...inUs, standingOf: (id) => (id === AP ? 'retired' : 'present') }],
+    ['the namespace was created anew', 'namespace', { ...inUs, namespace: 'default.2' as NamespaceId }],
+    ['conflicts are shown in another way', 'namespace', { ...inUs, isLww: true }],
+  ])('is reset if %s', (_why, reason, view) => {
+    expect(stepFrom(position, view)).toEqual({ kind: 'reset', reason });
+  });
+});

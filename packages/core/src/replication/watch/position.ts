@@ -1,0 +1,114 @@
+// What a cursor says, and how a watcher goes on from it at any node. docs/internals/watch.md explains the rules.
+
+import { type NamespaceId, NO_SEQUENCE, type Sequence, type StoreId, storeNameOf } from '../../base/ids.ts';
+import type { VersionVector } from '../../record/causality/version-vector.ts';
+import type { Place } from './place.ts';
+
+/** Why a watcher gets the whole state. */
+export const RESET_REASONS = ['start', 'cursor', 'removed', 'namespace', 'disk', 'layout', 'no-cut', 'clock'] as const;
+export type ResetReason = (typeof RESET_REASONS)[number];
+
+/** For each store, a sequence up to which the watcher has all that this store has, or something later. */
+export interface Cut {
+  readonly sequences: VersionVector;
+  /** The phase of the layout in which that was found. */
+  readonly epoch: number;
+}
+
+/** What a node and a cursor must agree on, for the cursor's places to mean the same to both. */
+export interface Basis {
+  readonly namespace: NamespaceId;
+  readonly isLww: boolean;
+  /** The fingerprint of the cluster file. It decides the layout until the first change online, after which `epoch` is above 0. */
+  readonly file: number;
+  readonly epoch: number;
+  /** A hash of which source each partition has. */
+  readonly assignment: number;
+  /** The ids of all stores that hold the namespace. */
+  readonly ids: readonly StoreId[];
+}
+
+export interface Position extends Basis {
+  /** The place in each source. */
+  readonly places: ReadonlyMap<StoreId, Place>;
+  readonly cut: Cut | undefined;
+  /** Until this time, a part of a key that the watcher holds may expire while the rest stays. Cursors of release 0.4.0 do not say. */
+  readonly partsUntilMs?: number | undefined;
+}
+
+/** How a node reads a namespace at the moment. */
+export interface View extends Basis {
+  /** The stores that it reads. Each key has one of them as its source. */
+  readonly sources: readonly StoreId[];
+  /** From this epoch on, the layout has changed at most once. So a source that has the same keys as then has had them throughout. */
+  readonly staysFromEpoch: number;
+  /** From this epoch on, the stores that serve now have got all writes of their keys. */
+  readonly movesFromEpoch: number;
+  /** Whether the store is retired, or has left the layout and no longer counts. */
+  readonly standingOf: (id: StoreId) => 'retired' | 'left' | 'present';
+}
+
+export type Step =
+  | { readonly kind: 'reset'; readonly reason: ResetReason }
+  | { readonly kind: 'stays' | 'moves'; readonly position: Position };
+
+/** Decides whether a watcher goes on at its places, moves to other stores, or needs the whole state. */
+export function stepFrom(position: Position, view: View): Step {
+  if (position.namespace !== view.namespace || position.isLww !== view.isLww) return reset('namespace');
+  if (position.epoch === 0 && position.file !== view.file) return reset('layout');
+  // The watcher may hold writes that were lost with that disk, and no event would take them back.
+  if (position.ids.some((id) => isLost(id, view))) return reset('disk');
+  const known = position.ids.filter((id) => view.standingOf(id) === 'present');
+  const basis = { ...basisOf(view), ids: [...new Set([...view.ids, ...known])], partsUntilMs: position.partsUntilMs };
+  const { places, cut } = position;
+  const hasSameSources = position.assignment === view.assignment && view.sources.every((id) => places.has(id));
+  if (hasSameSources && position.epoch >= view.staysFromEpoch)
+    return { kind: 'stays', position: { ...basis, epoch: position.epoch, places, cut } };
+  if (!cut || !view.sources.every((id) => cut.sequences.has(id))) return reset('no-cut');
+  if (cut.epoch < view.movesFromEpoch) return reset('layout');
+  const timeMs = Math.min(...[...places.values()].map((place) => place.timeMs));
+  const placeIn = (id: StoreId): Place => ({
+    sequence: cut.sequences.get(id) as Sequence,
+    timeMs,
+    expiredUpTo: NO_SEQUENCE,
+    untraced: null,
+    walkFrom: null,
+  });
+  // The cut is used up. The new sources may show older values, so it is no longer true that the watcher has all up to it.
+  return {
+    kind: 'moves',
+    position: { ...basis, places: new Map(view.sources.map((id) => [id, placeIn(id)])), cut: undefined },
+  };
+}
+
+function reset(reason: ResetReason): Step {
+  return { kind: 'reset', reason };
+}
+
+function isLost(id: StoreId, view: View): boolean {
+  const name = storeNameOf(id);
+  return view.standingOf(id) === 'retired' || view.ids.some((now) => now !== id && storeNameOf(now) === name);
+}
+
+export function basisOf({ namespace, isLww, file, epoch, assignment, ids }: Basis): Basis {
+  return { namespace, isLww, file, epoch, assignment, ids };
+}
+
+export function isWalking({ places }: Position): boolean {
+  return [...places.values()].some(({ walkFrom }) => walkFrom !== null);
+}
+
+/** Whether a part of a key that the watcher holds may expire after its places. */
+export function awaitsPartialExpiry({ places, partsUntilMs = Number.POSITIVE_INFINITY }: Position): boolean {
+  return [...places.values()].some(({ timeMs }) => timeMs <= partsUntilMs);
+}
+
+/** What holds for all keys, if each of these cuts holds for the keys of one source. */
+export function commonCut(cuts: readonly Cut[]): Cut {
+  const sequences = new Map<StoreId, Sequence>();
+  for (const id of cuts[0]?.sequences.keys() ?? []) {
+    const lowest = Math.min(...cuts.map((cut) => cut.sequences.get(id) ?? -1));
+    if (lowest >= 0) sequences.set(id, lowest as Sequence);
+  }
+  return { sequences, epoch: Math.min(...cuts.map(({ epoch }) => epoch)) };
+}

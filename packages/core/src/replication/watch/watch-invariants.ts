@@ -1,0 +1,32 @@
+// A watcher that broke one of these rules would miss changes, and never learn of it. The numbers are those of docs/internals/watch.md.
+
+import { invariant } from '../../base/invariant.ts';
+import { type Place, type RowPlace, WRITTEN } from './place.ts';
+import type { Position, Step, View } from './position.ts';
+
+/** Checks the rows that a source has found after `from`. A cursor within a page covers all rows before it, so their order matters. */
+export function assertInOrder(rows: readonly RowPlace[], from: Place): void {
+  let list: RowPlace['list'] = WRITTEN;
+  let { sequence } = from;
+  for (const row of rows) {
+    invariant(row.list >= list, 'rule 1 of watch: a page has its written, expired and existing rows in this order');
+    list = row.list;
+    if (list !== WRITTEN) continue;
+    invariant(row.sequence >= sequence, 'rule 1 of watch: the written rows of a page follow its place, in order');
+    sequence = row.sequence;
+  }
+}
+
+/** Checks a step by which a watcher at `before` goes on without a reset. */
+export function assertGoesOn(before: Position, { kind, position }: Exclude<Step, { kind: 'reset' }>, view: View): void {
+  invariant(
+    before.namespace === view.namespace && view.sources.every((id) => position.places.has(id)),
+    'rule 9 of watch: a watcher goes on only in the same namespace, and with a place in every source',
+  );
+  if (kind === 'stays') return;
+  invariant(
+    view.sources.every((id) => position.places.get(id)?.sequence === before.cut?.sequences.get(id)),
+    'rule 8 of watch: after a move, each source begins at the cut',
+  );
+  invariant(position.cut === undefined, 'rule 8 of watch: a move uses up the cut');
+}

@@ -1,0 +1,30 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { RECEIPT_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
+
+export const KEY_BYTES_MAX = 1024;
+
+/**
+ * Checks a decoded key: 1 to 1,024 bytes of UTF-8, and not `.` or `..`, which clients remove from paths.
+ * @throws INVALID_KEY
+ */
+export function checkKey(key: string): string {
+  if (key.length === 0) throw new MeridianError('INVALID_KEY', 'The key is empty. A key has at least one character.');
+  if (key === '.' || key === '..')
+    throw new MeridianError(
+      'INVALID_KEY',
+      `"${key}" cannot be a key, because clients remove it from paths. Use another key.`,
+    );
+  if (key.startsWith(RECEIPT_PREFIX))
+    throw new MeridianError(
+      'INVALID_KEY',
+      'Keys that begin like this are reserved for the receipts of transactions. Use another key.',
+    );
+  if (!key.isWellFormed())
+    throw new MeridianError('INVALID_KEY', 'The key has half a surrogate pair, which UTF-8 cannot encode.');
+  const bytes = key.length * 3 <= KEY_BYTES_MAX ? 0 : Buffer.byteLength(key, 'utf8');
+  if (bytes > KEY_BYTES_MAX) {
+    const detail = `The key has ${bytes} bytes, but at most ${KEY_BYTES_MAX} are allowed.`;
+    throw new MeridianError('INVALID_KEY', detail, { bytes, bytesMax: KEY_BYTES_MAX });
+  }
+  return key;
+}

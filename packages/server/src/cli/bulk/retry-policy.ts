@@ -1,0 +1,86 @@
+import { adviceFor, MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
+import { backoffMs } from '@meridian/core/base/backoff';
+
+/** A request is given up after this many attempts without progress. */
+const ATTEMPTS_MAX = 6;
+const FIRST_PAUSE_MS = 200;
+const PAUSE_MS_MAX = 5_000;
+/** If no row gets through a rate limit for this long, other clients are using it up, and waiting will not help. */
+const LIMITED_MS_MAX = 10 * 60_000;
+/** The pause after a rate limit that does not say how long to wait, such as that of a proxy. */
+const LIMITED_PAUSE_MS = 1_000;
+
+/** Resolves after this many milliseconds. The caller supplies it, so that a test can run on simulated time. */
+export type Pause = (ms: number) => Promise<void>;
+
+/**
+ * Decides when one request is retried. The pauses double up to a maximum, and progress starts them afresh. A refusal by
+ * a rate limit does not count as an attempt: then the node says how long to wait.
+ */
+export class Patience {
+  #attempts = 0;
+  #left = Number.POSITIVE_INFINITY;
+  #limitedMs = 0;
+  #written = 0;
+  readonly #attemptsMax: number;
+
+  constructor(attemptsMax = ATTEMPTS_MAX) {
+    this.#attemptsMax = attemptsMax;
+  }
+
+  /**
+   * Returns the pause before the next attempt in milliseconds, or `undefined` to give up. `error` is why the request
+   * failed, and is `undefined` if only some of its rows did. `left` counts the rows of the request that are still to be
+   * written. `written` counts the rows that the whole import has written, because all its requests share one rate limit.
+   */
+  after(error: unknown, left = 1, written = 0): number | undefined {
+    if (left < this.#left) this.#attempts = 0;
+    this.#left = left;
+    if (isLimit(error)) return this.#afterLimit(error, written);
+    this.#attempts += 1;
+    if (this.#attempts === this.#attemptsMax) return undefined;
+    return backoffMs(this.#attempts - 1, FIRST_PAUSE_MS, PAUSE_MS_MAX);
+  }
+
+  #afterLimit({ figures }: MeridianRequestError, written: number): number | undefined {
+    if (written > this.#written) this.#limitedMs = 0;
+    this.#written = written;
+    if (this.#limitedMs >= LIMITED_MS_MAX) return undefined;
+    const { retryAfterSeconds } = figures;
+    const pauseMs = typeof retryAfterSeconds === 'number' ? retryAfterSeconds * 1_000 : LIMITED_PAUSE_MS;
+    this.#limitedMs += pauseMs;
+    return pauseMs;
+  }
+}
+
+/** Retries a request that is safe to repeat, as long as its failures are temporary. @throws the last error */
+export async function patiently<Answer>(
+  request: () => Promise<Answer>,
+  pause: Pause,
+  attemptsMax?: number,
+): Promise<Answer> {
+  const patience = new Patience(attemptsMax);
+  for (;;) {
+    try {
+      return await request();
+    } catch (error) {
+      const pauseMs = isTemporary(error) ? patience.after(error) : undefined;
+      if (pauseMs === undefined) throw error;
+      await pause(pauseMs);
+    }
+  }
+}
+
+export function isLimit(error: unknown): error is MeridianRequestError {
+  return error instanceof MeridianRequestError && error.status === 429;
+}
+
+export function isTemporary(error: unknown): boolean {
+  if (error instanceof MeridianUnreachableError) return true;
+  return error instanceof MeridianRequestError && isWorthRetrying(error.status, error.code);
+}
+
+export function isWorthRetrying(status: number, code: string): boolean {
+  const advice = adviceFor(status, code);
+  return advice === 'retry' || advice === 'later' || code === 'OUTCOME_UNKNOWN';
+}

@@ -1,0 +1,107 @@
+import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import type { Segment } from '../../node/backup/listing.ts';
+import { readIfThere } from '../../node/backup/side-by-side.ts';
+import type { BackupTarget } from '../../ports/backup-target.ts';
+import { hasEveryKey } from './coverage.ts';
+import type { BackupNamespace, MergedRows } from './merged-rows.ts';
+import { openPack } from './open-pack.ts';
+import { isWhole, type StorePoint } from './restore-point.ts';
+import type { Warning } from './surroundings.ts';
+
+/** A restore warns if the cut that it uses is more than this much older than the rest of the restored data. */
+const BEHIND_MS_MAX = 60_000;
+/** The search for a cut opens at most this many packs for each store, because opened packs stay in memory. */
+const PACKS_PER_STORE_MAX = 4;
+
+type Point = readonly StorePoint[];
+
+/**
+ * Keeps a restore from containing half of a transaction. For each namespace that has had transactions, `rows` is switched to the state at
+ * the latest cut that includes enough stores. A cut is a consistent point across the backups of several stores (`node/backup/cuts.ts`).
+ * `segments` are the segments up to the time to restore, and `read` merges the rows of the named namespaces at a cut.
+ * @throws what `read` throws
+ */
+export async function takeFromCuts(
+  rows: MergedRows,
+  target: BackupTarget,
+  segments: readonly Segment[],
+  read: (cut: Point, names: readonly string[]) => Promise<MergedRows>,
+): Promise<readonly Warning[]> {
+  const layout = await rows.layout();
+  // A cluster with a single store needs no cut, because each backup of that store is already a consistent snapshot.
+  if (storesOf(layout).length === 1) return [];
+  const needing = (await rows.namespaces()).filter(({ id }) => rows.needsCut(id));
+  const warnings: Warning[] = [];
+  for (const alike of Map.groupBy(needing, ({ definition }) => JSON.stringify(definition.placement)).values()) {
+    const cut = await latestCut(target, segments, (point) => isEnough(alike[0] as BackupNamespace, layout, point));
+    const names = alike.map(({ name }) => name);
+    const atCut = cut && (await read(cut, names));
+    const taken = atCut ? await wholeIn(atCut, cut, alike) : [];
+    if (taken.length === 0) await atCut?.close();
+    for (const { id, name: namespace } of alike) {
+      if (!atCut || !taken.some((one) => one.id === id)) {
+        warnings.push({ kind: 'no-cut', namespace });
+        continue;
+      }
+      rows.takeFrom(atCut, id);
+      if (rows.atMs - atCut.atMs > BEHIND_MS_MAX) warnings.push({ kind: 'cut-behind', namespace, atMs: atCut.atMs });
+    }
+  }
+  return warnings;
+}
+
+/** Returns the namespaces that can be restored from the cut: they existed then, and the cut has enough undamaged stores for its layout. */
+async function wholeIn(
+  atCut: MergedRows,
+  cut: Point,
+  namespaces: readonly BackupNamespace[],
+): Promise<readonly BackupNamespace[]> {
+  const [layout, live] = [await atCut.layout(), await atCut.namespaces()];
+  const sound = cut.filter(({ store }) => !atCut.brokenStores.has(store));
+  return live.filter((one) => namespaces.some(({ id }) => id === one.id) && isEnough(one, layout, sound));
+}
+
+function storesOf(layout: LayoutDefinition | undefined): readonly StoreName[] {
+  return layout?.regions.flatMap(({ stores }) => stores.map(({ name }) => name)) ?? [];
+}
+
+function isEnough({ definition }: BackupNamespace, layout: LayoutDefinition | undefined, point: Point): boolean {
+  const lacking = storesOf(layout).filter((name) => !point.some(({ store }) => store === name));
+  return layout !== undefined && hasEveryKey(definition, layout, new Set(lacking));
+}
+
+/**
+ * Finds the latest cut that `isGood` accepts. Packs hide the cuts of their segments, so they are opened, newest first, for as long as a
+ * pack may contain a later cut, or another store's part of the cut that was found.
+ */
+async function latestCut(
+  target: BackupTarget,
+  listed: readonly Segment[],
+  isGood: (cut: Point) => boolean,
+): Promise<Point | undefined> {
+  let segments = listed;
+  const packsMax = PACKS_PER_STORE_MAX * new Set(listed.map(({ store }) => store)).size;
+  const packs = listed.filter(({ pack }) => pack).sort((a, b) => b.atMs - a.atMs);
+  for (const pack of packs.slice(0, packsMax)) {
+    if (latestAmong(segments, isGood)?.every(({ atMs }) => atMs > pack.atMs)) break;
+    const stored = await readIfThere(target, pack.object.name);
+    const members = await openPack(target, pack, stored);
+    if (stored || members.length > 0) segments = segments.flatMap((one) => (one === pack ? members : one));
+  }
+  return latestAmong(segments, isGood);
+}
+
+function latestAmong(segments: readonly Segment[], isGood: (cut: Point) => boolean): Point | undefined {
+  const marked = segments.filter(({ cut }) => cut !== undefined).sort((a, b) => b.atMs - a.atMs);
+  for (const ends of Map.groupBy(marked, ({ cut }) => cut).values()) {
+    const cut = ends.map((end) => pointOf(end, segments)).filter(isWhole);
+    if (isGood(cut)) return cut;
+  }
+  return undefined;
+}
+
+function pointOf({ store: id, copy, upTo, atMs }: Segment, all: readonly Segment[]): StorePoint {
+  const segments = all.filter((one) => one.store === id && one.copy === copy && one.upTo <= upTo);
+  return { store: storeNameOf(id), id, atMs, segments, isCutShort: false };
+}

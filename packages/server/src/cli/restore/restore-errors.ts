@@ -1,0 +1,51 @@
+import type { StoreName } from '@meridian/core/base/ids';
+
+/** Why a backup cannot be read or restored, with the figures that explain it. */
+export type Refusal =
+  /** No store has a complete copy from `atMs` or before. `firstMs` is the time of the earliest one, if there is any. */
+  | { readonly kind: 'no-complete-copy'; readonly atMs: number; readonly firstMs: number | undefined }
+  /** The copy of this store is damaged, and the other stores do not have every key of the namespace. */
+  | { readonly kind: 'keys-missing'; readonly store: StoreName; readonly namespace: string }
+  /** The target has got only namespaces with replicas in this region. */
+  | { readonly kind: 'never-held'; readonly namespace: string; readonly region: string }
+  | { readonly kind: 'no-such-store'; readonly store: string; readonly found: readonly string[] }
+  /** The placement that was asked for wants more replicas in this region than the cluster has stores there. */
+  | { readonly kind: 'no-such-placement'; readonly region: string; readonly stores: number }
+  /** The backup has only the namespaces in `found`. */
+  | { readonly kind: 'not-in-backup'; readonly namespace: string; readonly found: readonly string[] }
+  /** Two clusters with these numbers were writing to the place at the same time. */
+  | { readonly kind: 'two-clusters'; readonly numbers: readonly [number, number] }
+  | { readonly kind: 'no-such-cluster'; readonly number: number; readonly found: readonly number[] }
+  /** Roles and tokens cannot be added to a cluster without access control. */
+  | { readonly kind: 'cluster-open' }
+  /** A token of the backup has a role that neither the backup nor the cluster has. */
+  | { readonly kind: 'no-such-role'; readonly token: string; readonly role: string }
+  | { readonly kind: 'name-taken'; readonly namespace: string }
+  | { readonly kind: 'no-live-namespace'; readonly namespace: string }
+  | { readonly kind: 'cluster-not-empty'; readonly namespace: string }
+  | { readonly kind: 'no-room'; readonly store: string; readonly bytesFree: number; readonly bytesNeeded: number };
+
+/** The restore has ended before it changed anything. `cli/backup-reports.ts` has a sentence for each reason. */
+export class RestoreRefused extends Error {
+  override readonly name = 'RestoreRefused';
+  readonly refusal: Refusal;
+
+  constructor(refusal: Refusal) {
+    super(`The restore was refused: ${refusal.kind}`);
+    this.refusal = refusal;
+  }
+}
+
+/**
+ * A prepared namespace could not be filled, for the reason in `cause`. Clients see no change of this namespace, but the
+ * namespaces that were restored before it stay restored.
+ */
+export class RestoreInterrupted extends Error {
+  override readonly name = 'RestoreInterrupted';
+  readonly namespace: string;
+
+  constructor(namespace: string, cause: unknown) {
+    super(`The restore of ${namespace} was interrupted`, { cause });
+    this.namespace = namespace;
+  }
+}

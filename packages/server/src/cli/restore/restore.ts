@@ -1,0 +1,132 @@
+import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
+import { patiently } from '../bulk/retry-policy.ts';
+import { awayWarnings } from './consequences.ts';
+import type { MergedRows } from './merged-rows.ts';
+import type { PlannedNamespace, RestorePlan } from './plan-restore.ts';
+import { RestoreInterrupted, RestoreRefused } from './restore-errors.ts';
+import { restoredSettings } from './restored-settings.ts';
+import { sendKeys } from './send-keys.ts';
+import type { Observer, RestoreCluster, Time } from './surroundings.ts';
+
+/*
+ * Every restore, in stages. `plan-restore.ts` runs the first three, which change nothing:
+ *
+ * 1. **Check** that the cluster has a place for what is wanted.
+ * 2. **Read** the backup: `read-backup.ts` merges what the stores held at the wanted moment, as replicas would.
+ * 3. **Plan** which namespace goes where, with how many keys and bytes. `consequences.ts` warns of what clients will notice.
+ *
+ * `restore` runs the others, and repeats the last three for each namespace:
+ *
+ * 4. **Confirm**: the store must have room, and the caller must agree.
+ * 5. **Prepare** a new namespace with the old settings, which no client sees yet.
+ * 6. **Fill** it with the keys, in the chunks that `send-keys.ts` makes. The node that gets a chunk stores its values as
+ *    new writes, in `node/admin/restore.ts`, and answers once they are durable.
+ * 7. **Swap** it with the live namespace, in `node/namespaces/namespace-drops.ts`. That one is dropped, and can be restored.
+ *
+ * Roles and tokens come last, so that clients find their data. After a restore of everything, the cluster goes on with its backups.
+ *
+ * So clients never see a half-filled namespace, and a restore that fails before the swap can simply be run again. The
+ * exception is a restore of some keys into a live namespace: it has neither stage 5 nor 7, and what it wrote stays.
+ */
+
+/** The pauses between this many attempts add up to about a minute, which is enough for a node to restart. */
+const ATTEMPTS_MAX = 16;
+
+export interface RestoredNamespace {
+  readonly namespace: string;
+  readonly counts: RestoreCounts;
+  /** The namespace that it has replaced, if that one can be put back. */
+  readonly former: { readonly id: string; readonly restorableUntil: string } | undefined;
+  /** The time since the restore was confirmed, which includes the namespaces before this one. */
+  readonly tookMs: number;
+}
+
+export interface RestoreContext {
+  readonly cluster: RestoreCluster;
+  readonly observer: Observer;
+  readonly time: Time;
+  /** Is called once, before the first change. It ends the restore by throwing. */
+  readonly confirm: () => Promise<void>;
+  /** Is called for each namespace as soon as clients see its keys. */
+  readonly onRestored: (restored: RestoredNamespace) => Promise<void>;
+}
+
+/**
+ * Carries out a plan, one namespace after the other. Returns how many roles and tokens were added.
+ * @throws RestoreRefused if there is no room, RestoreInterrupted, and the errors of `confirm` and of the cluster
+ */
+export async function restore(plan: RestorePlan, context: RestoreContext): ReturnType<RestoreCluster['addAccess']> {
+  const { wanted, rows } = plan;
+  const { cluster, time } = context;
+  await ensureRoom(plan, cluster);
+  await context.confirm();
+  const startedMs = time.monotonicMs();
+  const regions = await cluster.regions();
+  for (const planned of plan.namespaces) {
+    const { into } = planned;
+    let counts: RestoreCounts;
+    let former: RestoredNamespace['former'];
+    if (wanted.kind === 'keys') {
+      counts = await fill(into, planned, rows, { replace: wanted.replace }, context);
+    } else {
+      const settings = restoredSettings(planned.from, planned.placement, regions);
+      const id = await retrying(time, () => cluster.prepare(into, settings));
+      counts = await fill(id, planned, rows, { replace: true }, context).catch((error: unknown) => {
+        throw new RestoreInterrupted(into, error);
+      });
+      former = await swap(into, id, context);
+    }
+    await context.onRestored({ namespace: into, counts, former, tookMs: Math.round(time.monotonicMs() - startedMs) });
+  }
+  // A region may have gone away while the keys were written. The restore is done, whether or not the cluster can tell.
+  const { away = [] } = await cluster.condition().catch(() => ({ away: undefined }));
+  const newlyAway = away.filter((place) => !plan.away.includes(place));
+  for (const warning of awayWarnings(wanted, plan.namespaces, newlyAway)) await context.observer.warn(warning);
+  const added = plan.withAccess ? await retrying(time, () => cluster.addAccess(plan.access)) : { roles: 0, tokens: 0 };
+  if (wanted.kind === 'all')
+    for (const problem of await cluster.continueBackups())
+      await context.observer.warn({ kind: 'not-continued', problem });
+  return added;
+}
+
+/** Only the store of the node that is asked is checked. The others are assumed to have as much room. */
+async function ensureRoom({ namespaces }: RestorePlan, cluster: RestoreCluster): Promise<void> {
+  const bytesNeeded = namespaces.reduce((sum, { bytes }) => sum + bytes, 0);
+  const { name, bytesFree } = await cluster.store();
+  if (bytesFree !== undefined && bytesFree < bytesNeeded)
+    throw new RestoreRefused({ kind: 'no-room', store: name, bytesFree, bytesNeeded });
+}
+
+async function fill(
+  nameOrId: string,
+  { from, keys }: PlannedNamespace,
+  rows: MergedRows,
+  { replace }: { readonly replace: boolean },
+  { cluster, time, observer }: RestoreContext,
+): Promise<RestoreCounts> {
+  const write = (records: readonly RestoredRecord[]): Promise<RestoreCounts> => {
+    let attempts = 0;
+    return retrying(time, () => cluster.write(nameOrId, records, { replace, repeated: attempts++ > 0 }));
+  };
+  const progress = observer.progress('restored', keys);
+  try {
+    return await sendKeys(rows.records(from), write, (done) => progress.update(done, done));
+  } finally {
+    progress.stop();
+  }
+}
+
+/** Returns the namespace that was live before, if there was one and the cluster keeps it. */
+async function swap(name: string, id: string, { cluster, time }: RestoreContext): Promise<RestoredNamespace['former']> {
+  const dropped = async () =>
+    (await retrying(time, () => cluster.droppedNamespaces())).filter((one) => one.name === name);
+  const before = new Set((await dropped()).map((one) => one.id));
+  await retrying(time, () => cluster.swap(name, id));
+  // The swap does not tell which namespace it has replaced.
+  return (await dropped()).findLast((one) => !before.has(one.id));
+}
+
+/** Retries a call after temporary failures. Without this, a restart of the node would undo hours of filling. */
+function retrying<Answer>(time: Time, call: () => Promise<Answer>): Promise<Answer> {
+  return patiently(call, time.pause, ATTEMPTS_MAX);
+}

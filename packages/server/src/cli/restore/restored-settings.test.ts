@@ -1,0 +1,18 @@
+import type { Placement } from '@meridian/core/cluster/placement/layout';
+import { expect, it } from 'vitest';
+import { fittedPlacement, newRegions } from './restored-settings.ts';
+
+const REGIONS = new Map([
+  ['us', 1],
+  ['ap', 2],
+]);
+
+it.each<[Placement, Placement, string[]]>([
+  ['all', 'all', []],
+  [{ us: 2, ap: 2 }, { us: 1, ap: 2 }, []],
+  [{ us: 1, eu: 1 }, { us: 1 }, []],
+  [{ eu: 1, us: 0 }, 'all', ['us', 'ap']],
+])('fits the placement %j to a cluster as %j, which takes its data to the new regions %j', (before, after, regions) => {
+  expect(fittedPlacement(before, REGIONS)).toEqual(after);
+  expect(newRegions(before, after, REGIONS)).toEqual(regions);
+});

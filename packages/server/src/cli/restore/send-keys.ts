@@ -1,0 +1,67 @@
+import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
+import { encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
+import { sendChunks } from '../bulk/send-chunks.ts';
+import type { BackupKey } from './merged-rows.ts';
+
+const CHUNK_RECORDS_MAX = 500;
+/** A chunk is complete as soon as its values have reached this size. */
+const CHUNK_BYTES = 1024 * 1024;
+const CHUNKS_IN_FLIGHT_MAX = 8;
+
+/**
+ * Groups keys into chunks, and has `write` send several chunks at once. `onSent` gets the number of keys that are done
+ * so far. Returns the sum of the answers.
+ * @throws the first error of `write`, once no chunk is in flight any more
+ */
+export async function sendKeys(
+  keys: AsyncIterable<BackupKey>,
+  write: (records: readonly RestoredRecord[]) => Promise<RestoreCounts>,
+  onSent: (keys: number) => void,
+): Promise<RestoreCounts> {
+  const sum = { written: 0, kept: 0, expired: 0 };
+  let postponed = 0;
+  const chunks = chunksOf(keys);
+  const stop = await sendChunks(chunks, {
+    async send(records) {
+      const { written, kept, expired, postponed: left = 0 } = await write(records);
+      postponed += left;
+      sum.written += written;
+      sum.kept += kept;
+      sum.expired += expired;
+      onSent(sum.written + sum.kept + sum.expired + postponed);
+    },
+    inFlightMax: () => CHUNKS_IN_FLIGHT_MAX,
+    // Each key comes only once, so the order of the chunks does not matter.
+    mustFollow: () => false,
+  });
+  await chunks.return();
+  if (stop) throw stop.error;
+  return postponed > 0 ? { ...sum, postponed } : sum;
+}
+
+async function* chunksOf(keys: AsyncIterable<BackupKey>): AsyncGenerator<readonly RestoredRecord[], void, void> {
+  let chunk: RestoredRecord[] = [];
+  let bytes = 0;
+  const textOf = (part: Uint8Array): string => {
+    bytes += part.length;
+    return Buffer.from(part).toString('base64');
+  };
+  for await (const { key, values, past, includes } of keys) {
+    const sent = values.map(({ body, contentType, expiresAtMs }) => ({
+      body: textOf(body ?? new Uint8Array()),
+      contentType,
+      ...(expiresAtMs === null ? {} : { expiresAtMs }),
+    }));
+    chunk.push({
+      key,
+      values: sent,
+      ...(past && { past: textOf(encodeRegisterValue(past)) }),
+      ...(includes && { includes: Object.fromEntries(includes) }),
+    });
+    if (chunk.length < CHUNK_RECORDS_MAX && bytes < CHUNK_BYTES) continue;
+    yield chunk;
+    chunk = [];
+    bytes = 0;
+  }
+  if (chunk.length > 0) yield chunk;
+}

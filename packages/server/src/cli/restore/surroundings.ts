@@ -1,0 +1,122 @@
+import type {
+  DroppedNamespace,
+  NamespaceSettings,
+  RestoreCounts,
+  RestoredAccess,
+  RestoredRecord,
+} from '@meridian/client/types';
+import type { StoreName } from '@meridian/core/base/ids';
+import type { Pause } from '../bulk/retry-policy.ts';
+
+/*
+ * What the code in this folder needs from its caller. It opens no connection, reads no clock and prints nothing itself,
+ * so the command line and a test on simulated time run the same code.
+ */
+
+/** The settings of a namespace, the last generation that its name had in the cluster that was backed up, and where its versions began. */
+export type RestoredSettings = NamespaceSettings & {
+  readonly formerGeneration: number;
+  readonly formerVersionBase?: number;
+  readonly formerIds?: readonly string[];
+};
+
+/** What a restore has to reckon with, as the node that is asked sees it. */
+export interface ClusterCondition {
+  /** The regions that cannot be reached, and such nodes of the other regions. */
+  readonly away: readonly string[];
+  /** The nodes whose release restores only values. */
+  readonly earlierNodes: readonly string[];
+}
+
+/**
+ * The calls of the cluster that a restore makes. They fail with the errors of the client package, which tell whether a
+ * retry can help. `cli/backup-cluster.ts` makes them over HTTP.
+ */
+export interface RestoreCluster {
+  namespaceNames(): Promise<readonly string[]>;
+  hasNamespace(name: string): Promise<boolean>;
+  hasKeys(namespace: string): Promise<boolean>;
+  /** How many stores each region has. */
+  regions(): Promise<ReadonlyMap<string, number>>;
+  condition(): Promise<ClusterCondition>;
+  /** The store of the node that is asked. `bytesFree` is unknown if that store is a database. */
+  store(): Promise<{ readonly name: string; readonly bytesFree: number | undefined }>;
+  /** Creates a namespace that no client sees yet, and returns its id. */
+  prepare(name: string, settings: RestoredSettings): Promise<string>;
+  /**
+   * Writes keys into the live namespace with this name, or the prepared one with this id. A key that has a value keeps
+   * it, unless `replace` is set. `repeated` tells the node that an earlier attempt may have written some of the values.
+   */
+  write(
+    into: string,
+    records: readonly RestoredRecord[],
+    how: { readonly replace: boolean; readonly repeated: boolean },
+  ): Promise<RestoreCounts>;
+  /** Makes a prepared namespace the live one of this name. If there was a live one, it is dropped in the same step. */
+  swap(name: string, id: string): Promise<void>;
+  droppedNamespaces(): Promise<readonly Pick<DroppedNamespace, 'name' | 'id' | 'droppedAt' | 'restorableUntil'>[]>;
+  /** The names of all roles. `undefined` if the cluster has no access control. */
+  roleNames(): Promise<readonly string[] | undefined>;
+  /** Adds roles and tokens, and returns how many were new. */
+  addAccess(access: RestoredAccess): Promise<{ readonly roles: number; readonly tokens: number }>;
+  /** Asks the cluster to go on with each backup of its cluster file. Returns what has kept it from that. */
+  continueBackups(): Promise<readonly string[]>;
+}
+
+export interface Time {
+  /** Milliseconds since some start. They never go back. */
+  monotonicMs(): number;
+  readonly pause: Pause;
+}
+
+/** Something that the operator should know, but that does not stop the work. */
+export type Warning =
+  /** The store has no complete copy from the day before `atMs`, so it is left out. */
+  | { readonly kind: 'store-absent'; readonly store: StoreName; readonly atMs: number }
+  /** The copy of the store is older than the newest copy of another store. */
+  | { readonly kind: 'store-behind'; readonly store: StoreName; readonly behindMs: number }
+  /** A disk had damaged these records before they were copied, so they are left out. */
+  | { readonly kind: 'records-damaged'; readonly records: number }
+  /** An object of the store is missing or damaged. Its other objects were read. */
+  | { readonly kind: 'store-broken'; readonly store: StoreName }
+  /** The cluster had retired the store, so it is left out. */
+  | { readonly kind: 'store-retired'; readonly store: StoreName }
+  /** The store has an object that is dated in the future. */
+  | { readonly kind: 'dated-ahead'; readonly store: StoreName; readonly atMs: number }
+  /** The namespace has had transactions, and no cut has enough of its stores. So a transaction may show in part. */
+  | { readonly kind: 'no-cut'; readonly namespace: string }
+  /** The namespace has had transactions, and its latest cut is much older than the copies of the stores. */
+  | { readonly kind: 'cut-behind'; readonly namespace: string; readonly atMs: number }
+  /** The target never got this namespace, so a restore of everything leaves it out. */
+  | { readonly kind: 'never-held'; readonly namespace: string }
+  /** A resumed restore leaves this namespace as it is. */
+  | { readonly kind: 'has-keys'; readonly namespace: string }
+  /** Several clusters have written to the place, and the one with this number is read. */
+  | { readonly kind: 'one-of-several'; readonly number: number }
+  /** These regions or nodes go on with what they have, and learn of the restore when they are back. */
+  | {
+      readonly kind: 'away';
+      readonly away: readonly string[];
+      readonly namespaces: readonly string[];
+      readonly isReplaced: boolean;
+    }
+  /** These strong namespaces get the locks of the backup. With `takesHeld`, they lose those that are held now. */
+  | { readonly kind: 'locks'; readonly namespaces: readonly string[]; readonly takesHeld: boolean }
+  /** These nodes neither bring idempotency keys back, nor wait for the increments that a value includes. */
+  | { readonly kind: 'earlier-nodes'; readonly nodes: readonly string[] }
+  /** The restored cluster could not go on with a backup of its cluster file. */
+  | { readonly kind: 'not-continued'; readonly problem: string };
+
+export interface Progress {
+  /** `done` is in the unit of the total, and `rows` counts the rows so far. */
+  update(done: number, rows: number): void;
+  /** Is called once, whether the work has succeeded or failed. */
+  stop(): void;
+}
+
+/** Learns how the work is going. It decides nothing. */
+export interface Observer {
+  warn(warning: Warning): Promise<void>;
+  /** Is called when long work begins. The total is in bytes for `read`, thousandths for `backed up`, and else keys or objects. */
+  progress(work: 'read' | 'restored' | 'compared' | 'backed up' | 'removed', total: number): Progress;
+}

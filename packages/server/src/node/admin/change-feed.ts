@@ -1,0 +1,143 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { type NamespaceId, NO_SEQUENCE, namespaceIdOf, plainKeyOf, type Sequence } from '@meridian/core/base/ids';
+import { isReceiptKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import { plainBytesIn } from '@meridian/core/record/view/key-parts';
+import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
+import type { StoredRow } from '../../ports/store.ts';
+import type { RemovedKeys } from '../gc/removed-keys.ts';
+import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
+import type { ChangeService, ChangesAnswer } from '../service/replication.ts';
+import type { NodeContext } from '../store/context.ts';
+import { asMeridianError, damagedRecord } from '../store/store-errors.ts';
+import { toPortable } from './portable-record.ts';
+
+const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
+/** Applying changes to their object takes as long as listing about so many times their bytes. */
+const CHANGES_COST = 16;
+/**
+ * How many readers of the change feed are remembered, each by the sequence that it has reached. A forgotten reader may have to start again
+ * from sequence 0.
+ */
+const READERS_MAX = 10_000;
+
+/**
+ * Serves the change feed: the changes of this store in the order of their sequences. A key whose tombstone was removed stays listed for
+ * an hour.
+ */
+export class ChangeFeed implements ChangeService {
+  readonly #context: NodeContext;
+  readonly #removedKeys: RemovedKeys;
+  /**
+   * The readers of the feed, each identified by the sequence that it has reached. The value is the time at which the reader began or last
+   * caught up. It needs to hear only of keys that were removed after that time.
+   */
+  readonly #readers = new Map<Sequence, number>();
+
+  constructor(context: NodeContext, removedKeys: RemovedKeys) {
+    this.#context = context;
+    this.#removedKeys = removedKeys;
+  }
+
+  /**
+   * A page of the changes after the sequence `since`. Each key appears once, with its current record. A removed key has a record without
+   * values. At most `limit` rows are read. The catalog's rows are left out, and so are other namespaces if `namespaceName` is given.
+   * @throws NAMESPACE_NOT_FOUND, STORE_UNAVAILABLE; CHANGES_FORGOTTEN if keys were removed that are not listed any more
+   */
+  async after(since: number, limit: number, namespaceName: string | undefined): Promise<ChangesAnswer> {
+    const { store, catalog } = this.#context;
+    if (namespaceName !== undefined && !catalog.get(namespaceName))
+      throw namespaceNotFound(namespaceName, catalog.restorable());
+    const from = since as Sequence;
+    this.#noticeRemoved();
+    const now = this.#removedKeys.now();
+    const readSince = from === NO_SEQUENCE ? now : (this.#readers.get(from) ?? Number.NEGATIVE_INFINITY);
+    const page = await store.changes(from, { rowsMax: limit, bytesMax: CHANGES_BYTES_MAX }).catch(asMeridianError);
+    const removed = this.#removedKeys.after(from, readSince);
+    if (!removed) throw forgotten();
+    const rows = withRemoved(
+      page.rows,
+      removed.filter(({ sequence }) => sequence <= page.upTo),
+      limit,
+    );
+    const { changes, read } = this.#changesOf(rows.slice(0, limit), namespaceName);
+    const isCut = read < rows.length;
+    const upTo = isCut ? (rows[read - 1] as StoredRow).sequence : page.upTo;
+    const isComplete = page.isComplete && !isCut;
+    this.#remember(upTo, isComplete ? now : readSince);
+    return { store: store.id, changes, upTo, isComplete };
+  }
+
+  /**
+   * Tells `RemovedKeys` of tombstones that were removed without this process seeing it: by other nodes of a shared store, or by this node
+   * before a restart.
+   */
+  #noticeRemoved(): void {
+    const { catalog, localStore } = this.#context;
+    for (const { id } of catalog.held()) {
+      const removed = localStore.removedFrom(id);
+      if (removed) this.#removedKeys.noticed(removed.upTo);
+    }
+  }
+
+  #remember(upTo: Sequence, readSince: number): void {
+    this.#readers.delete(upTo);
+    this.#readers.set(upTo, readSince);
+    for (const oldest of this.#readers.keys()) {
+      if (this.#readers.size <= READERS_MAX) break;
+      this.#readers.delete(oldest);
+    }
+  }
+
+  /** Converts rows until their unpacked values fill a page. `read` is the number of rows that were used. */
+  #changesOf(
+    rows: readonly StoredRow[],
+    namespaceName: string | undefined,
+  ): { readonly changes: Change[]; readonly read: number } {
+    const { packer, localStore } = this.#context;
+    const changes: Change[] = [];
+    let bytes = 0;
+    for (const [read, { key, sequence, record }] of rows.entries()) {
+      if (bytes >= CHANGES_BYTES_MAX) return { changes, read };
+      const name = this.#nameOf(namespaceIdOf(key));
+      if (name === undefined || isReceiptKey(key) || (namespaceName !== undefined && name !== namespaceName)) continue;
+      if (!isReadable(record)) {
+        localStore.onDamaged(key);
+        throw damagedRecord(key);
+      }
+      const shown = decodeStored(record);
+      if (!shown) continue;
+      // A record with changes is listed twice: as it is stored, and with the changes applied.
+      bytes += shown.changes ? 2 * plainBytesIn(shown) + CHANGES_COST * shown.changes.bytes : plainBytesIn(shown);
+      changes.push({ sequence, record: toPortable(name, plainKeyOf(key), shown, packer.atOnce.unpack) });
+    }
+    return { changes, read: rows.length };
+  }
+
+  /** The name of a live namespace. `undefined` for the catalog, and for namespaces that were dropped. */
+  #nameOf(id: NamespaceId): string | undefined {
+    const { catalog } = this.#context;
+    const namespace = catalog.byId(id);
+    if (!namespace || namespace === 'dropped') return undefined;
+    return catalog.get(namespace.name) === namespace ? namespace.name : undefined;
+  }
+}
+
+type Change = ChangesAnswer['changes'][number];
+
+/**
+ * Merges a page of rows with the removed keys, in the order of their sequences. A key that was removed after the page was read is in both
+ * lists, and is returned once.
+ */
+function withRemoved(rows: readonly StoredRow[], removed: readonly StoredRow[], limit: number): readonly StoredRow[] {
+  if (removed.length === 0) return rows;
+  const inPage = new Set(rows.map(({ sequence }) => sequence));
+  const more = removed.filter(({ sequence }) => !inPage.has(sequence)).slice(0, limit + 1);
+  return [...rows, ...more].sort((left, right) => left.sequence - right.sequence);
+}
+
+function forgotten(): MeridianError {
+  return new MeridianError(
+    'CHANGES_FORGOTTEN',
+    'Keys were removed after this sequence, and are not listed any more. Read again with "since=0", and then drop what you have of keys that were not listed.',
+  );
+}

@@ -1,0 +1,315 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import {
+  namespaceIdOf,
+  plainKeyOf,
+  type RecordKey,
+  recordKey,
+  type Sequence,
+  type StoreId,
+  type StoreName,
+  storeNameOf,
+} from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { STATUS, statusResult } from '@meridian/core/protocol/calls';
+import { LIVES_SINCE } from '@meridian/core/protocol/protocol';
+import type { VersionedRecord } from '@meridian/core/record/causality/record';
+import { hasNotes } from '@meridian/core/record/causality/record';
+import { covers, EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/version-vector';
+import { decodeVector, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { holdsValue } from '@meridian/core/record/view/key-parts';
+import type { Peer } from '../cluster/peer.ts';
+import type { PlannedWrite, QuotaCheck } from '../kv/quota-check.ts';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import { scheduleComparisons } from '../repair/pending-comparisons.ts';
+import type { ImportService, PortableRecord, ReplicateAnswer } from '../service/replication.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { RowToMerge } from '../store/merge-rows.ts';
+import { type SentRows, sendRows } from '../store/send-rows.ts';
+import { asMeridianError } from '../store/store-errors.ts';
+import { fromPortable } from './portable-record.ts';
+
+/** Rows that go to the same replicas. */
+interface RowGroup {
+  readonly isHere: boolean;
+  readonly others: readonly Peer[];
+  /** Replicas that cannot be reached. */
+  readonly missing: readonly StoreName[];
+  readonly rows: RowToMerge[];
+}
+
+interface ImportCounts extends SentRows {
+  /** How many rows no replica has confirmed. */
+  readonly unconfirmed: number;
+  /** Replicas that may lack rows that this store has. */
+  readonly behind: readonly StoreName[];
+}
+
+/** Imports versioned records (POST /replicate): from an export, a backup or another cluster. */
+export class RecordImport implements ImportService {
+  readonly #context: NodeContext;
+  #spreading = 0;
+  readonly #namespaces: Namespaces;
+  readonly #quotaCheck: QuotaCheck;
+
+  constructor(context: NodeContext, namespaces: Namespaces, quotaCheck: QuotaCheck) {
+    this.#context = context;
+    this.#namespaces = namespaces;
+    this.#quotaCheck = quotaCheck;
+  }
+
+  /**
+   * Merges the records at every replica that can be reached. When it resolves, each record is on at least one disk. Replication streams
+   * do not carry writes of other clusters, so replicas that missed some get them by anti-entropy repair with this store.
+   * @throws REPLICA_UNAVAILABLE if nothing was written; OUTCOME_UNKNOWN if no replica confirmed some of the records; QUOTA_EXCEEDED;
+   * INVALID_BODY for a record with a write that its store has not made, or has made for another key; UPGRADE_NOT_READY for notes that
+   * some nodes cannot read yet
+   */
+  async importRecords(records: readonly PortableRecord[], given: RequestOptions): Promise<ReplicateAnswer> {
+    const { upgrade } = this.#context;
+    let options = given;
+    const rows: RowToMerge[] = [];
+    const taken: { readonly key: RecordKey; readonly record: VersionedRecord }[] = [];
+    const named = new Map<StoreId, Sequence>();
+    const planned = new Map<Namespace, PlannedWrite[]>();
+    for (const portable of records) {
+      const namespace = await this.#namespaces.find(portable.namespace, options);
+      if (namespace.mode === 'strong')
+        throw new MeridianError(
+          'NAMESPACE_CONFLICT',
+          'Records cannot be imported into a strong namespace, because its values are chosen by consensus. Write its keys one by one.',
+          { namespace: namespace.name },
+        );
+      const record = fromPortable(portable);
+      noteWrites(record, named);
+      const key = recordKey(namespace.id, portable.key);
+      taken.push({ key, record });
+      if (holdsValue(record)) {
+        const writes = planned.get(namespace) ?? [];
+        planned.set(namespace, writes);
+        writes.push({ key, valueBytes: valueBytesOf(record) });
+      }
+      rows.push({ key, bytes: encodeRecord(record) });
+    }
+    if (
+      !upgrade.isOn(LIVES_SINCE) &&
+      taken.some(({ record }) => hasNotes(record) || record.ledger.some(({ sibling }) => sibling.notes))
+    )
+      options = await upgrade.ensureOn(LIVES_SINCE, 'Records of this release can be imported', options);
+    await this.#refuseFutureWrites(named, options);
+    for (const [namespace, writes] of planned) {
+      const refusal = await this.#quotaCheck.refusalOf(namespace, writes, options);
+      if (refusal) throw refusal;
+    }
+    await Promise.all(taken.map(({ key, record }) => this.#refuseForeignWrites(key, record)));
+    const { applied, concurrent, unconfirmed } = await this.#mergeEverywhere(rows, options);
+    if (unconfirmed > 0)
+      throw new MeridianError(
+        'OUTCOME_UNKNOWN',
+        'No replica confirmed some of the records. They may still be written: import them again.',
+        {
+          records: unconfirmed,
+        },
+      );
+    return { applied, ignored: records.length - applied, concurrent };
+  }
+
+  /**
+   * Refuses imported records that name a write (store id, sequence) which that store has not made yet. Otherwise the store's next writes
+   * would look superseded, and no replica could serve a session that has read such a record.
+   */
+  async #refuseFutureWrites(named: ReadonlyMap<StoreId, Sequence>, options: RequestOptions): Promise<void> {
+    for (const [store, sequence] of named) {
+      const issued = await this.#lastSequenceOf(store, sequence, options);
+      if (issued !== undefined && sequence > issued) {
+        throw new MeridianError(
+          'INVALID_BODY',
+          'A record contains a write that its store has not made. Check where the records come from.',
+          {
+            store,
+            sequence,
+            issued,
+          },
+        );
+      }
+    }
+  }
+
+  /**
+   * Refuses an imported value that every store would silently drop as superseded. That is the case if this store has already merged the
+   * write with the value's dot, but the key's record does not include that write. The dot then belongs to another key, to a dropped
+   * namespace of the same name, or to a write that was lost with a disk.
+   *
+   * The value is not refused if its key may simply have been deleted: the key has no record, and the dot is covered by the version vector
+   * of the namespace's removed records. It is then ignored like any other old value.
+   */
+  async #refuseForeignWrites(key: RecordKey, { siblings, changes }: VersionedRecord): Promise<void> {
+    const { catalog, coverage, localStore } = this.#context;
+    if (!catalog.isHeldHere(key)) return;
+    const written = [...siblings.filter(({ body }) => body !== null), ...(changes?.ofKey ?? [])];
+    const claimed = written.filter(({ dot }) => coverage.appliedOf(dot.store) >= dot.sequence);
+    if (claimed.length === 0) return;
+    const bytes = await localStore.readBytes(key);
+    const known = bytes ? decodeVector(bytes) : (localStore.removedFrom(namespaceIdOf(key))?.seen ?? EMPTY_VECTOR);
+    const foreign = claimed.find(({ dot }) => !covers(known, dot));
+    if (foreign === undefined) return;
+    const { store, sequence } = foreign.dot;
+    throw new MeridianError(
+      'INVALID_BODY',
+      'A record contains a write that was made for another key or another namespace of this name, or that was lost. Write its value with a PUT instead.',
+      { key: plainKeyOf(key), store, sequence },
+    );
+  }
+
+  /**
+   * The latest sequence of a store, to check imported records against. The store's nodes are asked only if the sequence known here is below
+   * `atLeast`. Returns `undefined` if no store of this cluster has the id, in which case no future write can collide with the import.
+   */
+  async #lastSequenceOf(store: StoreId, atLeast: Sequence, options: RequestOptions): Promise<Sequence | undefined> {
+    const { peers, calls, coverage } = this.#context;
+    if (store === this.#context.store.id) return this.#lastSequenceHere(atLeast);
+    const peer = peers.ofStore(storeNameOf(store));
+    if (!peer || (peer.storeId !== undefined && peer.storeId !== store)) return undefined;
+    const known = Math.max(coverage.appliedOf(store), peer.storeId === store ? peer.sequence : 0) as Sequence;
+    if (known >= atLeast) return known;
+    const cannotBeAsked = new MeridianError(
+      'REPLICA_UNAVAILABLE',
+      'A record contains a write of a store that cannot be reached, so the write cannot be checked. Nothing was written. Try again later.',
+      { store },
+    );
+    // This peer has not announced its store id since this node started, so it may be the store in question.
+    if (peer.storeId === undefined) throw cannotBeAsked;
+    // Ask all live nodes of the store, because nodes that share a store may know different sequences.
+    const nodes = peers.nodesOf(peer.storeName).filter((node) => node === peer || peers.isLive(node));
+    const told = await Promise.allSettled(
+      nodes.map(({ node }) => calls.call(node, options.requestId, options.timeoutMs, [STATUS], statusResult)),
+    );
+    const sequences = told.filter((answer) => answer.status === 'fulfilled').map(({ value }) => value[2]);
+    if (sequences.length === 0) throw cannotBeAsked;
+    return Math.max(...sequences) as Sequence;
+  }
+
+  /**
+   * The latest sequence of this store. A shared store is reread if it seems to be below `atLeast`, to include the writes of its other
+   * nodes.
+   * @throws STORE_UNAVAILABLE
+   */
+  async #lastSequenceHere(atLeast: Sequence): Promise<Sequence> {
+    const { store } = this.#context;
+    if (store.sequence < atLeast) await store.shared?.refresh().catch(asMeridianError);
+    return store.sequence;
+  }
+
+  /** Groups the rows by their replicas. */
+  #groupsOf(rows: readonly RowToMerge[]): readonly RowGroup[] {
+    const { catalog, self, peers } = this.#context;
+    const groups = new Map<string, RowGroup>();
+    for (const row of rows) {
+      const isHere = catalog.isHeldHere(row.key);
+      const others: Peer[] = [];
+      const missing: StoreName[] = [];
+      for (const { store } of catalog.replicas(row.key)) {
+        if (store === self.store) continue;
+        const peer = peers.ofStore(store);
+        if (peer && peers.isLive(peer)) others.push(peer);
+        else missing.push(store);
+      }
+      const name = JSON.stringify([isHere, others.map(({ node }) => node), missing]);
+      const group = groups.get(name);
+      if (group) group.rows.push(row);
+      else groups.set(name, { isHere, others, missing, rows: [row] });
+    }
+    return [...groups.values()];
+  }
+
+  /** Whether some replicas may have imported records that others still lack. */
+  get isSpreading(): boolean {
+    return this.#spreading > 0;
+  }
+
+  async #mergeEverywhere(rows: readonly RowToMerge[], options: RequestOptions): Promise<ImportCounts> {
+    this.#spreading += 1;
+    try {
+      return await this.#spread(rows, options);
+    } finally {
+      this.#spreading -= 1;
+    }
+  }
+
+  async #spread(rows: readonly RowToMerge[], options: RequestOptions): Promise<ImportCounts> {
+    const { localStore } = this.#context;
+    const groups = this.#groupsOf(rows);
+    const unreached = groups
+      .filter(({ isHere, others }) => !isHere && others.length === 0)
+      .flatMap((group) => group.rows);
+    if (unreached.length > 0)
+      throw new MeridianError(
+        'REPLICA_UNAVAILABLE',
+        'No replica can be reached for some of the records. Nothing was written. Try again later.',
+        {
+          records: unreached.length,
+        },
+      );
+    const { changed } = await localStore.merge(groups.filter(({ isHere }) => isHere).flatMap((group) => group.rows));
+    const elsewhere = await Promise.all(groups.map((group) => this.#sendGroup(group, options)));
+    const counts = elsewhere.reduce(addCounts, {
+      applied: changed.length,
+      concurrent: changed.filter(({ isConflict }) => isConflict).length,
+      unconfirmed: 0,
+      behind: [],
+    });
+    if (counts.behind.length > 0) await this.#scheduleComparisons(counts.behind);
+    return counts;
+  }
+
+  async #scheduleComparisons(stores: readonly StoreName[]): Promise<void> {
+    await scheduleComparisons(this.#context.store, stores).catch(() => {
+      throw new MeridianError('OUTCOME_UNKNOWN', 'Some replicas may lack some of the records. Import them again.', {
+        stores: [...new Set(stores)],
+      });
+    });
+  }
+
+  /**
+   * Sends a group of rows to its other replicas. If this store holds the rows, they are durable already. Otherwise at least one replica
+   * must confirm them.
+   */
+  async #sendGroup({ isHere, others, missing, rows }: RowGroup, options: RequestOptions): Promise<ImportCounts> {
+    const outcomes = await Promise.allSettled(
+      others.map((peer) => sendRows(this.#context.calls, peer.node, rows, options)),
+    );
+    const failed = others.filter((_peer, at) => outcomes[at]?.status === 'rejected').map(({ storeName }) => storeName);
+    if (isHere) return { applied: 0, concurrent: 0, unconfirmed: 0, behind: [...missing, ...failed] };
+    const confirmed = outcomes.filter((outcome) => outcome.status === 'fulfilled').map(({ value }) => value);
+    if (confirmed.length === 0) return { applied: 0, concurrent: 0, unconfirmed: rows.length, behind: [] };
+    const most = confirmed.reduce((one, other) => (other.applied > one.applied ? other : one));
+    return { ...most, unconfirmed: 0, behind: [] };
+  }
+}
+
+function valueBytesOf({ siblings, changes }: VersionedRecord): number {
+  return siblings.reduce((sum, { body }) => sum + (body?.length ?? 0), changes?.bytes ?? 0);
+}
+
+function addCounts(left: ImportCounts, right: ImportCounts): ImportCounts {
+  return {
+    applied: left.applied + right.applied,
+    concurrent: left.concurrent + right.concurrent,
+    unconfirmed: left.unconfirmed + right.unconfirmed,
+    behind: [...left.behind, ...right.behind],
+  };
+}
+
+/**
+ * Collects in `named` the highest sequence that imported records mention for each store. It looks at this record's version vector, and at
+ * the session tokens of its values.
+ */
+function noteWrites(record: VersionedRecord, named: Map<StoreId, Sequence>): void {
+  const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];
+  const sessions = [...siblings, ...(record.changes?.ofKey ?? [])].flatMap((one) =>
+    'session' in one ? one.session : [],
+  );
+  for (const vector of [record.vector, ...sessions]) {
+    for (const [store, sequence] of vector) if (sequence > sequenceIn(named, store)) named.set(store, sequence);
+  }
+}

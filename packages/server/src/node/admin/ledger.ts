@@ -1,0 +1,114 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { recordKey } from '@meridian/core/base/ids';
+import { dotText, sameDot } from '@meridian/core/record/causality/dot';
+import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
+import { isLive, type LedgerEntry, lastTimeOf } from '@meridian/core/record/causality/record';
+import { join } from '@meridian/core/record/causality/version-vector';
+import { ShownKey } from '@meridian/core/record/view/shown-key';
+import { hiddenValues } from '@meridian/core/record/view/whole-values';
+import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
+import type { RecordReads } from '../eventual/record-reads.ts';
+import type { KeyValues } from '../kv/key-values.ts';
+import { seenValue, showingOf } from '../kv/seen-values.ts';
+import type { Tokens } from '../kv/tokens.ts';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import { begin } from '../runtime/deadline.ts';
+import type { SeenValue, WriteAnswer } from '../service/key-values.ts';
+import type { LedgerAnswer, LedgerService } from '../service/namespaces.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+
+interface FoundLedger {
+  readonly entries: readonly LedgerEntry[];
+  /** A session token that covers the ledger entries that were found. */
+  readonly token: SessionToken;
+}
+
+/**
+ * Serves the *ledger* of a key in a last-writer-wins namespace: the values that lost against a concurrent write. Clients can list them,
+ * and restore one as a new write.
+ */
+export class Ledger implements LedgerService {
+  readonly #context: NodeContext;
+  readonly #namespaces: Namespaces;
+  readonly #reads: RecordReads;
+  readonly #keyValues: KeyValues;
+  readonly #tokens: Tokens;
+
+  constructor(context: NodeContext, namespaces: Namespaces, reads: RecordReads, keyValues: KeyValues, tokens: Tokens) {
+    this.#context = context;
+    this.#namespaces = namespaces;
+    this.#reads = reads;
+    this.#keyValues = keyValues;
+    this.#tokens = tokens;
+  }
+
+  async list(namespaceName: string, key: string, options: RequestOptions): Promise<LedgerAnswer> {
+    const { entries, token } = await this.#find(namespaceName, key, options);
+    const seen = entries.map(({ sibling }) => seenValue(this.#context, sibling, sibling.dot.store));
+    const values = await this.#context.packer.unpack(seen, options.onUnpacking);
+    const items = entries.map(({ sibling, hiddenAtMs }, at) => ({
+      id: dotText(sibling.dot),
+      key,
+      value: values[at] as SeenValue,
+      hiddenAtMs,
+    }));
+    return { items, session: token.size === 0 ? '' : this.#tokens.session(token) };
+  }
+
+  async restore(namespaceName: string, key: string, id: string, options: RequestOptions): Promise<WriteAnswer> {
+    const { entries, token } = await this.#find(namespaceName, key, options);
+    const entry = entries.find(({ sibling }) => dotText(sibling.dot) === id);
+    if (!entry)
+      throw new MeridianError(
+        'LEDGER_ENTRY_NOT_FOUND',
+        'The ledger of this key has no value with this id. List the ledger to see the ids.',
+        { key },
+      );
+    const [plain] = await this.#context.packer.unpack([
+      seenValue(this.#context, entry.sibling, entry.sibling.dot.store),
+    ]);
+    const { body, contentType, expiresAtMs } = plain as SeenValue;
+    const value = { body, contentType, ttlSeconds: this.#secondsLeft(expiresAtMs) };
+    return this.#keyValues.put(namespaceName, key, value, undefined, {
+      ...options,
+      session: this.#tokens.session(token),
+    });
+  }
+
+  /**
+   * Reads the unexpired values of a key that lost against a concurrent write. At level session, the read includes all that the session
+   * has seen.
+   */
+  async #find(namespaceName: string, plainKey: string, options: RequestOptions): Promise<FoundLedger> {
+    const token = this.#tokens.openSession(options.session);
+    const namespace = await this.#namespaces.find(namespaceName, options);
+    if (namespace.conflict !== 'lww') return { entries: [], token };
+    const key = recordKey(namespace.id, plainKey);
+    const { record } = await this.#reads.read(key, token, begin(this.#context.clock, options));
+    if (!record) return { entries: [], token };
+    const wallMs = this.#context.clusterClock.wallMs();
+    const shown = new ShownKey(record, { ...showingOf(this.#context, namespace, record), nowMs: wallMs });
+    const kept = record.ledger.filter(({ sibling, keepUntilMs }) => keepUntilMs > wallMs && isLive(sibling, wallMs));
+    const hiddenAtMs = record.changes ? lastTimeOf(record) : shown.parts.siblings[0]?.timeMs;
+    const hiddenNow = hiddenValues(shown).map((sibling) => ({
+      sibling,
+      hiddenAtMs: hiddenAtMs ?? sibling.timeMs,
+      keepUntilMs: TIME_MS_MAX,
+    }));
+    // A version of an object can be both: kept in the ledger since one of its fields was written again, and still losing in another field.
+    // The kept one has all that it had lost.
+    const isKept = ({ sibling }: LedgerEntry): boolean => kept.some((entry) => sameDot(sibling.dot, entry.sibling.dot));
+    const entries = [...hiddenNow.filter((entry) => !isKept(entry)), ...kept];
+    const after = kept.reduce((seen, { sibling }) => join(seen, sibling.session), tokenAfterRead(token, record));
+    return { entries, token: after };
+  }
+
+  /**
+   * The remaining lifetime of a restored value, in seconds. It is at least a millisecond, because without a lifetime a value that has
+   * just expired would live for ever.
+   */
+  #secondsLeft(atMs: number | null): number | null {
+    return atMs === null ? null : Math.max(1, atMs - this.#context.clusterClock.wallMs()) / 1000;
+  }
+}

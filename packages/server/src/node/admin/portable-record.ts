@@ -1,0 +1,227 @@
+import { ByteReader, ByteWriter, MalformedBytes } from '@meridian/core/base/bytes';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import { JSON_MEDIA } from '@meridian/core/base/media-types';
+import type { Dot } from '@meridian/core/record/causality/dot';
+import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
+import { compareEntries } from '@meridian/core/record/causality/ledger';
+import type { Notes } from '@meridian/core/record/causality/notes';
+import {
+  compareSiblings,
+  type LedgerEntry,
+  type Sibling,
+  type VersionedRecord,
+} from '@meridian/core/record/causality/record';
+import { covers, sameVector, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { type Unpack, unpacked } from '@meridian/core/record/codec/compressed-value';
+import { readNotes, writeNotes } from '@meridian/core/record/codec/notes-codec';
+import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { checkChanges } from '@meridian/core/record/crdt/check-changes';
+import { changesIn } from '@meridian/core/record/crdt/crdt-table';
+import { isValidJson } from '@meridian/core/record/edits/json-members';
+import {
+  checkKind,
+  isPacked,
+  isPlain,
+  LIFETIME,
+  OVERWRITE,
+  overwriteBody,
+  overwriteIn,
+  plainOf,
+  SUBTOTAL,
+} from '@meridian/core/record/legacy/sibling-kinds';
+import { shownValues } from '@meridian/core/record/view/whole-values';
+import type { PortableRecord, PortableSibling } from '../service/replication.ts';
+
+/** Converts records to and from the JSON form of `/replicate/`. */
+
+/** The `kind` by which the JSON form names each special type of sibling. */
+const KINDS: ReadonlyMap<string, NonNullable<PortableSibling['kind']>> = new Map([
+  [SUBTOTAL, 'part'],
+  [OVERWRITE, 'overwrite'],
+  [LIFETIME, 'lifetime'],
+]);
+
+function typeOfKind(kind: PortableSibling['kind']): string {
+  for (const [type, name] of KINDS) if (name === kind) return type;
+  throw invalid('A value has an unknown kind.');
+}
+
+/** Converts a record to its JSON form. Values that are stored compressed are decompressed. */
+export function toPortable(namespace: string, key: string, record: VersionedRecord, unpack: Unpack): PortableRecord {
+  const portable = (sibling: Sibling): PortableSibling => portableSibling(unpackedSibling(sibling, unpack));
+  const ledger = record.ledger.map(({ sibling, ...times }) => ({ ...portable(sibling), ...times }));
+  return {
+    namespace,
+    key,
+    vector: Object.fromEntries(record.vector),
+    siblings: (record.changes ? siblingsForReaders(record, unpack) : record.siblings).map(portable),
+    ...(ledger.length === 0 ? {} : { ledger }),
+    ...(record.changes && { stored: encodeRecord(unpackedRecord(record, unpack)).toBase64() }),
+  };
+}
+
+/** The values with the changes applied, expired or not, and the tombstones. */
+function siblingsForReaders(record: VersionedRecord, unpack: Unpack): readonly Sibling[] {
+  const tombstones = record.siblings.map(plainOf).filter(({ body }) => body === null);
+  const values = shownValues(record, { nowMs: 0, isLww: false, unpack });
+  return [...values, ...tombstones.map((tombstone) => ({ ...tombstone, expiresAtMs: null }))];
+}
+
+function unpackedRecord(record: VersionedRecord, unpack: Unpack): VersionedRecord {
+  const siblings = record.siblings.map((sibling) => unpackedSibling(sibling, unpack));
+  const ledger = record.ledger.map((entry) => ({ ...entry, sibling: unpackedSibling(entry.sibling, unpack) }));
+  return { ...record, siblings, ledger };
+}
+
+function unpackedSibling(sibling: Sibling, unpack: Unpack): Sibling {
+  if (sibling.contentType !== OVERWRITE) return unpacked(sibling, unpack);
+  return { ...sibling, body: overwriteBody(unpacked(overwriteIn(sibling), unpack)) };
+}
+
+function portableSibling({ dot, timeMs, body, contentType, expiresAtMs, session, notes }: Sibling): PortableSibling {
+  return {
+    store: dot.store,
+    sequence: dot.sequence,
+    timeMs,
+    body: body === null ? null : body.toBase64(),
+    ...(isPlain({ contentType }) ? { contentType } : { contentType: '', kind: KINDS.get(contentType) }),
+    expiresAtMs,
+    ...(session.size === 0 ? {} : { session: Object.fromEntries(session) }),
+    ...(notes && { notes: portableNotes(notes, timeMs) }),
+  };
+}
+
+const writer = new ByteWriter();
+
+function portableNotes(notes: Notes, timeMs: number): string {
+  writeNotes(writer, notes, timeMs);
+  return writer.take().toBase64();
+}
+
+function notesFrom(text: string, timeMs: number): Notes {
+  try {
+    const reader = new ByteReader(Uint8Array.fromBase64(text));
+    const notes = readNotes(reader, timeMs);
+    if (reader.isAtEnd && notes.foldedMs <= VALUE_TIME_MS_MAX) return notes;
+  } catch (error) {
+    if (!(error instanceof MalformedBytes || error instanceof SyntaxError)) throw error;
+  }
+  throw invalid('The "notes" of a value are damaged. Send them as they were exported, or leave them out.');
+}
+
+/**
+ * Parses and validates the JSON form of a record.
+ * @throws INVALID_BODY if it breaks an invariant of `VersionedRecord`
+ */
+export function fromPortable(portable: PortableRecord): VersionedRecord {
+  const vector = vectorFrom(portable.vector);
+  if (portable.stored !== undefined) return storedRecordFrom(bodyFrom(portable.stored), vector);
+  const siblings = portable.siblings.map((sibling) => siblingFrom(sibling, vector)).sort(compareSiblings);
+  const ledger = (portable.ledger ?? [])
+    .map(
+      (entry): LedgerEntry => ({
+        sibling: siblingFrom(entry, vector),
+        hiddenAtMs: timeFrom(entry.hiddenAtMs),
+        keepUntilMs: timeFrom(entry.keepUntilMs),
+      }),
+    )
+    .sort(compareEntries);
+  const dots = [...siblings, ...ledger.map(({ sibling }) => sibling)].map(({ dot }) => `${dot.store}:${dot.sequence}`);
+  if (new Set(dots).size < dots.length)
+    throw invalid('A record names the same write twice. Each write may have one value.');
+  return { vector, siblings, ledger };
+}
+
+function storedRecordFrom(bytes: Uint8Array, vector: VersionVector): VersionedRecord {
+  try {
+    const record = decodeRecord(bytes);
+    if (record.changes) checkChanges(record.changes, vector);
+    const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];
+    const timed = [...siblings, ...changesIn(record.changes?.pages ?? [])];
+    for (const one of timed) {
+      timeFrom(one.timeMs, VALUE_TIME_MS_MAX);
+      if ('session' in one) vectorFrom(Object.fromEntries(one.session));
+    }
+    if (
+      sameVector(record.vector, vector) &&
+      siblings.every((sibling) => isOfKind(sibling) && isAsTyped(plainOf(sibling)))
+    )
+      return record;
+  } catch (error) {
+    if (!(error instanceof MalformedBytes)) throw error;
+  }
+  throw invalid(
+    'The "stored" form of a record is damaged, or does not belong to its vector. Send the record as it was exported.',
+  );
+}
+
+/** Readers trust that a value with the type of JSON is valid. */
+function isAsTyped({ body, contentType }: Sibling): boolean {
+  return body === null || contentType !== JSON_MEDIA || isValidJson(body);
+}
+
+/**
+ * The latest timestamp that an imported value may have: the year 6429. The limit leaves room for later writes to get higher timestamps.
+ * Also, under last-writer-wins, values that lose against the highest possible timestamp would leave the ledger at once.
+ */
+const VALUE_TIME_MS_MAX = 2 ** 47;
+
+const STORE_ID = /^[a-z0-9][a-z0-9._-]{0,120}\.[a-z0-9]{4,64}$/;
+
+function vectorFrom(entries: Readonly<Record<string, number>>): VersionVector {
+  const vector = new Map<StoreId, Sequence>();
+  for (const [store, sequence] of Object.entries(entries)) {
+    if (!STORE_ID.test(store))
+      throw invalid('A vector contains an invalid store id. Store ids look like "us-east-1.k3j9".');
+    if (!Number.isSafeInteger(sequence) || sequence < 1) throw invalid('A sequence must be a whole number from 1.');
+    vector.set(store as StoreId, sequence as Sequence);
+  }
+  return vector;
+}
+
+function siblingFrom(portable: PortableSibling, vector: VersionVector): Sibling {
+  const dot = { store: portable.store, sequence: portable.sequence } as Dot;
+  if (!Number.isSafeInteger(dot.sequence) || dot.sequence < 1 || !covers(vector, dot))
+    throw invalid('A value names a write that is not in the vector of its record.');
+  const sibling = {
+    dot,
+    timeMs: timeFrom(portable.timeMs, VALUE_TIME_MS_MAX),
+    body: portable.body === null ? null : bodyFrom(portable.body),
+    contentType: portable.kind === undefined ? portable.contentType : typeOfKind(portable.kind),
+    expiresAtMs: portable.expiresAtMs === null ? null : timeFrom(portable.expiresAtMs),
+    session: vectorFrom(portable.session ?? {}),
+    notes: portable.notes === undefined ? undefined : notesFrom(portable.notes, portable.timeMs),
+  };
+  if (portable.kind !== undefined && !isOfKind(sibling)) throw invalid(`A "${portable.kind}" has an invalid body.`);
+  return sibling;
+}
+
+function isOfKind(sibling: Sibling): boolean {
+  try {
+    checkKind(sibling);
+    // Clients may not import compressed values, because stored values are decompressed without a limit on their size.
+    return !isPacked(sibling);
+  } catch (error) {
+    if (error instanceof MalformedBytes) return false;
+    throw error;
+  }
+}
+
+function timeFrom(timeMs: number, maxMs = TIME_MS_MAX): number {
+  if (!Number.isSafeInteger(timeMs) || timeMs < 0 || timeMs > maxMs)
+    throw invalid('A time is out of range. Times are milliseconds since 1970.');
+  return timeMs;
+}
+
+function invalid(detail: string): MeridianError {
+  return new MeridianError('INVALID_BODY', detail);
+}
+
+function bodyFrom(text: string): Uint8Array {
+  try {
+    return Uint8Array.fromBase64(text);
+  } catch {
+    throw invalid('A body is not valid base64.');
+  }
+}

@@ -1,0 +1,282 @@
+import { sameBytes } from '@meridian/core/base/bytes';
+import { MeridianError } from '@meridian/core/base/errors';
+import { type NamespaceId, NO_SEQUENCE, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
+import { type Former, withFilling } from '@meridian/core/cluster/definitions/namespace-changes';
+import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
+import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
+import { type Context, NOTHING_SEEN } from '@meridian/core/record/causality/context';
+import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { TypedBytes } from '@meridian/core/record/codec/compressed-value';
+import { DELETE } from '@meridian/core/record/mutation';
+import type { RecordWrites } from '../eventual/record-writes.ts';
+import { withLifetime } from '../kv/lifetime.ts';
+import type { StrongKeyValues } from '../kv/strong-key-values.ts';
+import { Tokens } from '../kv/tokens.ts';
+import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
+import { invalidName, isNamespaceName, namespaceNotFound } from '../namespaces/namespace-errors.ts';
+import { ensureLasting, ensurePlacement } from '../namespaces/placement-checks.ts';
+import { begin, type RunningRequest } from '../runtime/deadline.ts';
+import type { RestoreCounts, RestoredRecord, RestoredValue, RestoreService, RestoreWay } from '../service/backups.ts';
+import type { KeyValueService } from '../service/key-values.ts';
+import type { NamespaceChange } from '../service/namespaces.ts';
+import { resultOf } from '../service/outcome.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { KeyWrite } from '../store/next-record.ts';
+
+/** A namespace that a restore has prepared is removed if the restore is not completed within this time. */
+const FILL_MS_MAX = 7 * 24 * 3_600_000;
+
+/** What a read gets if no replica that answers has the writes of its session. */
+const NOT_ARRIVED: readonly string[] = ['SESSION_NOT_COVERED', 'REPLICA_UNAVAILABLE'];
+
+interface RestoreParts {
+  readonly definitions: DefinitionRegisters;
+  readonly recordWrites: RecordWrites;
+  readonly keyValues: Pick<KeyValueService, 'get'>;
+  readonly strong: StrongKeyValues;
+}
+
+/** A key with its values that have not expired, in the order in which they are written. */
+interface LiveRecord extends Omit<RestoredRecord, 'values'> {
+  readonly first: RestoredValue;
+  readonly others: readonly RestoredValue[];
+}
+
+type Outcome = 'written' | 'kept' | 'postponed';
+
+/**
+ * Restores the values of a backup as new writes. The values cannot keep their original dots, because the stores have already seen those
+ * writes and would drop them as superseded. Several nodes can restore at once, each with a share of the backup.
+ */
+export class Restore implements RestoreService {
+  readonly #context: NodeContext;
+  readonly #parts: RestoreParts;
+  readonly #tokens: Tokens;
+
+  constructor(context: NodeContext, parts: RestoreParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#tokens = new Tokens(context.seal);
+  }
+
+  async prepare(
+    name: string,
+    settings: NamespaceChange,
+    inBackup: Former,
+    options: RequestOptions,
+  ): Promise<NamespaceId> {
+    if (!isNamespaceName(name)) throw invalidName(name);
+    if (settings.placement !== undefined) ensurePlacement(settings.placement, this.#context);
+    const nowMs = this.#context.clusterClock.wallMs();
+    const definition = await this.#parts.definitions.change(name, options, (found) => {
+      const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
+      const changed = withFilling(former, settings, inBackup, nowMs, FILL_MS_MAX);
+      const { placement } = changed.kept?.at(-1) ?? changed;
+      ensureLasting(placement, this.#context);
+      return changed;
+    });
+    return namespaceIdFor(name, definition.kept?.at(-1)?.generation ?? 0);
+  }
+
+  async write(
+    into: string,
+    records: readonly RestoredRecord[],
+    how: RestoreWay,
+    options: RequestOptions,
+  ): Promise<RestoreCounts> {
+    const { catalog } = this.#context;
+    // `into` is the id of a hidden namespace that was prepared for this restore, or the name of a live one. `'dropped'` means that the
+    // namespace's data is to be deleted.
+    const known = catalog.byId(into as NamespaceId) ?? catalog.get(into);
+    if (!known || known === 'dropped') throw namespaceNotFound(into, catalog.restorable());
+    if (new Set(records.map(({ key }) => key)).size < records.length)
+      throw new MeridianError('INVALID_BODY', 'Two records have the same key. Nothing was written.');
+    const nowMs = this.#context.clusterClock.wallMs();
+    const keepsOne = known.mode === 'strong' || known.conflict === 'lww';
+    const live = records.flatMap(({ values, ...record }) => {
+      const alive = values.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);
+      // A backup has the winner first. It is written last, because the latest of concurrent values wins.
+      const [first, ...others] = keepsOne ? alive.slice(0, 1) : alive.toReversed();
+      return first ? { ...record, first, others } : [];
+    });
+    const outcomes =
+      known.mode === 'strong'
+        ? await this.#writeRegisters(known, records, live, how, options)
+        : await this.#writeAll(known, live, how, options);
+    const count = (wanted: Outcome): number => outcomes.filter((outcome) => outcome === wanted).length;
+    const keys = records.filter(({ values, past }) => values.length > 0 || !past).length;
+    const counts = { written: count('written'), kept: count('kept'), expired: keys - live.length };
+    return outcomes.includes('postponed') ? { ...counts, postponed: count('postponed') } : counts;
+  }
+
+  /**
+   * Restores keys into an eventual namespace, and returns what became of each. A key may have several concurrent values. The
+   * first is written by a put, or by a create if existing keys are to be kept. The others are written with an empty context, so that they
+   * replace nothing and become siblings.
+   */
+  async #writeAll(
+    namespace: Namespace,
+    records: readonly LiveRecord[],
+    { replace, repeated }: RestoreWay,
+    options: RequestOptions,
+  ): Promise<readonly Outcome[]> {
+    const { clock } = this.#context;
+    const firsts: KeyWrite[] = [];
+    for (const { key, first } of records) {
+      const packing = this.#context.packer.pack(first);
+      const stored = packing instanceof Promise ? await packing : packing;
+      firsts.push(this.#writeOf(recordKey(namespace.id, key), first, stored, undefined, replace ? 'put' : 'create'));
+    }
+    const outcomes = await this.#writeFirsts(namespace, records, firsts, options);
+    const mayBeCutOff = repeated && this.#isLive(namespace);
+    const addOthers = async (record: LiveRecord, at: number): Promise<void> => {
+      const isWritten = outcomes[at] === 'written';
+      if (!isWritten && !(mayBeCutOff && outcomes[at] === 'kept')) return;
+      for (const value of isWritten ? record.others : await this.#leftOver(namespace, record, options)) {
+        const stored = await this.#context.packer.pack(value);
+        const write = this.#writeOf(recordKey(namespace.id, record.key), value, stored, NOTHING_SEEN, 'put');
+        await this.#write([write], begin(clock, options));
+        outcomes[at] = 'written';
+      }
+    };
+    await Promise.all(records.flatMap((record, at) => (record.others.length > 0 ? addOthers(record, at) : [])));
+    return outcomes;
+  }
+
+  /** Says of each write whether it wrote anything. */
+  async #write(writes: readonly KeyWrite[], request: RunningRequest): Promise<readonly boolean[]> {
+    const outcomes = await this.#parts.recordWrites.writeEach(writes, request);
+    return outcomes.map((outcome) => resultOf(outcome).sequence !== NO_SEQUENCE);
+  }
+
+  #isLive({ id, name }: Namespace): boolean {
+    return this.#context.catalog.get(name)?.id === id;
+  }
+
+  /** Writes the first value of each record. Nothing old can arrive in a namespace that was prepared, so no write has to wait there. */
+  async #writeFirsts(
+    namespace: Namespace,
+    records: readonly LiveRecord[],
+    firsts: readonly KeyWrite[],
+    options: RequestOptions,
+  ): Promise<Outcome[]> {
+    const isLive = this.#isLive(namespace);
+    const awaited = records.map(({ includes }) => (isLive ? includes : undefined));
+    const atOnce = firsts.filter((_write, at) => !awaited[at]);
+    const written = await this.#write(atOnce, begin(this.#context.clock, options));
+    let next = 0;
+    return Promise.all(
+      firsts.map(async (write, at) => {
+        const includes = awaited[at];
+        if (includes) return this.#writeAfter(includes, namespace, write, options);
+        return written[next++] ? 'written' : 'kept';
+      }),
+    );
+  }
+
+  /**
+   * Writes a value only once the replica has all writes that it includes, as for a session that has seen them. A put replaces only the
+   * increments that its replica has. One that arrived later would be added to a sum that contains it already.
+   */
+  async #writeAfter(
+    includes: VersionVector,
+    { name }: Namespace,
+    write: KeyWrite,
+    options: RequestOptions,
+  ): Promise<Outcome> {
+    const request = begin(this.#context.clock, { ...options, level: 'session' });
+    try {
+      // A read is asked first, because a forwarded write that waits in vain would have an unknown outcome.
+      const [session, timeoutMs] = [this.#tokens.session(includes), Math.ceil(options.timeoutMs / 2)];
+      await this.#parts.keyValues.get(name, plainKeyOf(write.key), {
+        ...options,
+        level: 'session',
+        session,
+        timeoutMs,
+      });
+    } catch (error) {
+      if (error instanceof MeridianError && NOT_ARRIVED.includes(error.code)) return 'postponed';
+      throw error;
+    }
+    const [isWritten] = await this.#write([{ ...write, session: includes }], request);
+    return isWritten ? 'written' : 'kept';
+  }
+
+  /**
+   * Returns the concurrent values of a key that an interrupted restore has yet to write. They are written in order, so the key must hold
+   * exactly the first few of them. If it holds anything else, the result is empty.
+   */
+  async #leftOver(
+    namespace: Namespace,
+    { key, first, others }: LiveRecord,
+    options: RequestOptions,
+  ): Promise<readonly RestoredValue[]> {
+    const { values } = await this.#parts.keyValues.get(namespace.name, key, options);
+    const isThere = ({ body, contentType }: RestoredValue): boolean =>
+      values.some((value) => value.contentType === contentType && sameBytes(value.body, body));
+    const wasCutOff = values.length > 0 && [first, ...others].slice(0, values.length).every(isThere);
+    return wasCutOff ? others.slice(values.length - 1) : [];
+  }
+
+  #writeOf(
+    key: RecordKey,
+    { expiresAtMs }: RestoredValue,
+    stored: TypedBytes,
+    context: Context | undefined,
+    kind: 'put' | 'create',
+  ): KeyWrite {
+    // A value that had no lifetime gets none, whatever the default of the namespace is.
+    const value = withLifetime(stored, { expiresAtMs }, { defaultTtlSeconds: null }, this.#context.clusterClock);
+    return { key, change: { kind, value }, context, session: EMPTY_VECTOR };
+  }
+
+  /** Returns what became of the live records. Of the others, the idempotency keys are brought back. */
+  async #writeRegisters(
+    namespace: Namespace,
+    records: readonly RestoredRecord[],
+    live: readonly LiveRecord[],
+    { replace }: RestoreWay,
+    options: RequestOptions,
+  ): Promise<readonly Outcome[]> {
+    const liveKeys = new Set(live.map(({ key }) => key));
+    const [outcomes] = await Promise.all([
+      Promise.all(live.map((record) => this.#writeStrong(namespace, record, replace, options))),
+      ...records.map(({ key, past }) =>
+        past?.requests.length && !liveKeys.has(key) ? this.#writePast(namespace, key, past, options) : undefined,
+      ),
+    ]);
+    return outcomes;
+  }
+
+  /** A restore of keys deletes nothing, so a key that has a value now stays as it is. */
+  async #writePast(namespace: Namespace, key: string, past: RegisterPast, options: RequestOptions): Promise<void> {
+    const write = { key: recordKey(namespace.id, key), change: DELETE, context: undefined, session: EMPTY_VECTOR };
+    const asAsked = { asked: DELETE, sawNoValue: true, refusal: undefined, past };
+    try {
+      await this.#parts.strong.write(namespace, write, asAsked, begin(this.#context.clock, options));
+    } catch (error) {
+      if (!(error instanceof MeridianError && error.code === 'CONDITION_FAILED')) throw error;
+    }
+  }
+
+  async #writeStrong(
+    namespace: Namespace,
+    { key, first: value, past }: LiveRecord,
+    replaces: boolean,
+    options: RequestOptions,
+  ): Promise<Outcome> {
+    const kind = replaces ? 'put' : 'create';
+    const stored = await this.#context.packer.pack(value);
+    const write = this.#writeOf(recordKey(namespace.id, key), value, stored, undefined, kind);
+    const asAsked = { asked: { kind, value }, sawNoValue: false, refusal: undefined, past } as const;
+    try {
+      await this.#parts.strong.write(namespace, write, asAsked, begin(this.#context.clock, options));
+      return 'written';
+    } catch (error) {
+      if (error instanceof MeridianError && error.code === 'KEY_EXISTS') return 'kept';
+      throw error;
+    }
+  }
+}

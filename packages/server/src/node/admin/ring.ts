@@ -1,0 +1,46 @@
+import { type RecordKey, type RegionName, recordKey, type StoreName } from '@meridian/core/base/ids';
+import { preferenceList } from '@meridian/core/cluster/placement/by-distance';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { partitionOf } from '@meridian/core/cluster/placement/partition';
+import { roundMs } from '../runtime/timing.ts';
+import type { RingAnswer } from '../service/status.ts';
+import type { NodeContext } from '../store/context.ts';
+
+/** The replicas of a key, in the order in which this node asks them, with the reason for each. */
+export function ringOf(context: NodeContext, namespace: Namespace, plainKey: string): RingAnswer {
+  const { catalog, hashes, peers, placement, self } = context;
+  const key: RecordKey = recordKey(namespace.id, plainKey);
+  const partition = partitionOf(hashes.text, key);
+  const ordered = preferenceList(catalog.replicasIn(namespace, key), self, (region) => peers.rttMs(region));
+  const preference = ordered.map(({ store, region }) => ({
+    store,
+    region,
+    nodes: placement.nodesOf(store).map(({ name }) => name),
+    reachable: store === self.store || peers.isStoreLive(store),
+    why: whyThere(context, store, region, partition),
+  }));
+  return {
+    key: plainKey,
+    namespace: namespace.name,
+    partition,
+    placement: namespace.placement,
+    preferenceList: preference,
+  };
+}
+
+function whyThere(
+  { self, peers, placement }: NodeContext,
+  store: StoreName,
+  region: RegionName,
+  partition: number,
+): string {
+  const stores = placement.storesOf(region).length;
+  const place =
+    stores === 1
+      ? `the only store of ${region}`
+      : `one of ${stores} stores of ${region}, next on its ring from partition ${partition}`;
+  if (store === self.store) return `${place}; this node's own store`;
+  if (region === self.region) return `${place}; this node's own region`;
+  const rttMs = peers.rttMs(region);
+  return `${place}; round trip ${rttMs >= 10_000 ? 'unknown' : `${roundMs(rttMs)} ms`}`;
+}

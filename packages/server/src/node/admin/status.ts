@@ -1,0 +1,331 @@
+import type { Sequence } from '@meridian/core/base/ids';
+import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
+import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
+import type { Size } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { STATUS, statusResult } from '@meridian/core/protocol/calls';
+import { sequenceIn } from '@meridian/core/record/causality/version-vector';
+import type { StoreFigures } from '../../ports/store.ts';
+import type { Peer } from '../cluster/peer.ts';
+import type { LayoutAgreement } from '../layout/layout-agreement.ts';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import type { StreamSender } from '../replication/sender.ts';
+import { roundMs, within } from '../runtime/timing.ts';
+import type { LayoutChangeStatus } from '../service/layout.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type {
+  BackupHealth,
+  Health,
+  HeldPartitions,
+  LayoutHealth,
+  NamespaceUsage,
+  PeerHealth,
+  QuotaUsage,
+  RegionStatus,
+  RemovalHealth,
+  RingAnswer,
+  StatusService,
+  StoreUsage,
+} from '../service/status.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { StoreIdentity } from '../store/identity.ts';
+import { problemsOf } from '../store/problems.ts';
+import { isDamaged, whyOutside } from '../store/readiness.ts';
+import type { WriteGate } from '../store/write-gate.ts';
+import type { WriteProbe } from '../store/write-probe.ts';
+import { ringOf } from './ring.ts';
+
+/** How long a `/ring` request waits to look up a namespace that this node does not know yet. */
+const RING_TIMEOUT_MS = 5_000;
+/** If the store's bootstrap is still running this long after the start, the node reports that it is ready all the same. */
+const FILL_PATIENCE_MS = 5_000;
+const STATUS_TIMEOUT_MS = 1_500;
+/** How long a health check waits for the store's statistics. It is less than the one or two seconds that orchestrators allow a probe. */
+const FIGURES_TIMEOUT_MS = 800;
+
+/** How many namespaces `/health/` lists, so that its answer stays small in a cluster with thousands. */
+const NAMESPACES_SHOWN = 20;
+
+/** `/health/` lists a namespace as near its quota once it uses this fraction of it. */
+const NEAR_QUOTA = 0.8;
+
+export interface StatusParts {
+  readonly gate: WriteGate;
+  readonly identity: StoreIdentity;
+  readonly writeProbe: WriteProbe;
+  readonly sender: StreamSender;
+  readonly namespaces: Namespaces;
+  readonly layoutAgreement: LayoutAgreement;
+  readonly removal: () => RemovalHealth;
+  readonly localReads: () => Health['localReads'];
+  readonly backups: () => readonly BackupHealth[];
+  readonly layoutChange: () => LayoutChangeStatus;
+}
+
+/** Answers /health, /regions and /ring, for operators and load balancers. */
+export class Status implements StatusService {
+  readonly #context: NodeContext;
+  readonly #parts: StatusParts;
+  readonly #version: string;
+  readonly #startedAtMs: number;
+  /** The name of the storage engine, as the store last reported it. */
+  #engine = 'unknown';
+
+  constructor(context: NodeContext, parts: StatusParts, version: string) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#version = version;
+    this.#startedAtMs = context.clock.monotonicMs();
+  }
+
+  peersHealth(): PeerHealth[] {
+    const { peers } = this.#context;
+    return [...peers.all()].map((peer) => ({
+      node: peer.node,
+      region: peer.region,
+      version: peer.versions?.program ?? null,
+      reachable: peers.isLive(peer),
+      rttMs: peer.rttMs === undefined ? null : roundMs(peer.rttMs),
+      lagMs: this.#lagMs(peer),
+    }));
+  }
+
+  /**
+   * The replication lag from this store to a peer's. This node measures it if it streams changes to that peer. Otherwise it estimates the
+   * lag from the progress that the peer's store reports. That happens before a stream has begun, and with shared stores, where only one
+   * node sends and only one receives.
+   */
+  #lagMs(peer: Peer): number | null {
+    const { store, peers } = this.#context;
+    if (peers.sharesStore(peer)) return 0;
+    const lagMs = this.#parts.sender.lagMs(peer.node);
+    if (lagMs !== undefined) return Math.round(lagMs);
+    if (peer.storeId === undefined) return null;
+    const claim = Math.max(...peers.nodesOf(peer.storeName).map(({ applied }) => sequenceIn(applied, store.id)));
+    return Math.round(this.#parts.sender.lagOfClaimMs(claim as Sequence));
+  }
+
+  isReady(): boolean {
+    const { lifecycle, store, refusals } = this.#context;
+    const { gate, identity } = this.#parts;
+    const isServing = lifecycle.isStarted && !lifecycle.isLeaving && gate.isReady && !store.damagedFiles;
+    const isAccepted = this.isMember() && !refusals.isRefused;
+    return isServing && isAccepted && identity.hasMetOthers && this.#isFilledOrLate() && !this.#isCutOffFromDatabase();
+  }
+
+  isClusterWell(): boolean {
+    const { peers } = this.#context;
+    const others = peers.otherStores().map(([store]) => peers.isStoreServing(store));
+    const working = others.filter((isServing) => isServing).length + 1;
+    return this.isReady() && this.#parts.writeProbe.isWritable && 2 * working > others.length + 1;
+  }
+
+  /** Whether this node is in the cluster's layout. The others may have removed it while it was down. */
+  isMember(): boolean {
+    return whyOutside(this.#context) === undefined && !this.#context.peers.isStranger;
+  }
+
+  /**
+   * Whether the store's bootstrap is done, or has taken too long to wait for. A node delays reporting ready until then, so that the first
+   * clients of a new cluster can use every consistency level. There the bootstrap ends moments after the stores have met.
+   */
+  #isFilledOrLate(): boolean {
+    const { clock, filling } = this.#context;
+    return filling.isFilled() || clock.monotonicMs() - this.#startedAtMs >= FILL_PATIENCE_MS;
+  }
+
+  /** Whether this node has lost its database while other nodes of the same store still reach it. Clients should then use those nodes. */
+  #isCutOffFromDatabase(): boolean {
+    const { store, peers } = this.#context;
+    if (store.shared?.isAnswering !== false) return false;
+    return peers.sharingStore().some((peer) => peers.isLive(peer) && peer.isServing);
+  }
+
+  async health(): Promise<Health> {
+    const { isLeaving } = this.#context.lifecycle;
+    const { isWritable } = this.#parts.writeProbe;
+    const { self, store, filling, clock, upgrade } = this.#context;
+    const { isFinished, waitingFor } = upgrade.status();
+    const figures = await this.storeFigures();
+    const peers = this.peersHealth();
+    const isWell = figures && isWritable && filling.isFilled() && peers.every(({ reachable }) => reachable);
+    return {
+      status: isLeaving ? 'stopping' : isWell && !isDamaged(this.#context) ? 'ok' : 'degraded',
+      node: self.node,
+      region: self.region,
+      version: this.#version,
+      canPack: this.#context.packer.canPack,
+      uptimeSeconds: Math.floor((clock.monotonicMs() - this.#startedAtMs) / 1000),
+      store: {
+        id: store.id,
+        name: self.store,
+        engine: this.#engine,
+        sequence: store.sequence,
+        keys: figures ? this.#keysIn(figures) : null,
+        bytesUsed: figures?.bytesUsed ?? null,
+        bytesFree: figures?.bytesFree ?? null,
+        isFilled: filling.isFilled(),
+        isWritable: isWritable && figures !== undefined,
+      },
+      namespaces: this.namespaces().slice(0, NAMESPACES_SHOWN),
+      nearQuota: this.#nearQuota().slice(0, NAMESPACES_SHOWN),
+      localReads: this.#parts.localReads().slice(0, NAMESPACES_SHOWN),
+      peers,
+      upgrade: { isFinished, waitingFor },
+      layout: this.#layoutHealth(),
+      removal: this.#removalHealth(),
+      backups: this.#parts.backups(),
+      problems: problemsOf(this.#context),
+      access: 'open',
+    };
+  }
+
+  /** The keys and bytes of each namespace in this node's store, largest first. */
+  namespaces(): readonly NamespaceUsage[] {
+    const { catalog, storeChunks } = this.#context;
+    const usage = catalog.all().map(({ id, name }) => {
+      const { keys, bytes, isComplete } = storeChunks.usage(id);
+      return { name, keys: isComplete ? keys : null, bytes: isComplete ? bytes : null };
+    });
+    return usage.sort((one, other) => (other.bytes ?? 0) - (one.bytes ?? 0));
+  }
+
+  usage(names: readonly string[]): StoreUsage {
+    const { catalog, storeChunks } = this.#context;
+    const namespaces = names.flatMap((name) => {
+      const namespace = catalog.get(name);
+      const list = namespace && storeChunks.of(namespace.id)?.list;
+      return list?.isCounted ? [{ name, keys: list.keys, expiring: list.expiring }] : [];
+    });
+    return { namespaces, mayMonitor: true };
+  }
+
+  #nearQuota(): readonly QuotaUsage[] {
+    const share = ({ bytes, quotaBytes }: QuotaUsage) => bytes / quotaBytes;
+    const near = this.#context.quotas.usage().filter((usage) => share(usage) >= NEAR_QUOTA);
+    return near.sort((one, other) => share(other) - share(one));
+  }
+
+  /** The number of keys to report. It leaves out the catalog's row for the layout, which would appear as a key in an empty cluster. */
+  #keysIn({ records }: StoreFigures): number {
+    return records - this.#context.catalog.layout.rows;
+  }
+
+  #removalHealth(): RemovalHealth {
+    const { waitingKeys, waitingBytes, waitingFor } = this.#parts.removal();
+    return { waitingKeys, waitingBytes, waitingFor };
+  }
+
+  #layoutHealth(): LayoutHealth {
+    const { layout } = this.#context.catalog;
+    return {
+      ...this.#parts.layoutChange(),
+      differingNodes: this.#parts.layoutAgreement.differingNodes(),
+      retired: layout.away().map(({ store }) => store),
+    };
+  }
+
+  /** The store's statistics. `undefined` if it does not answer in time, as when its database is down. */
+  async storeFigures(): Promise<StoreFigures | undefined> {
+    const { store, clock } = this.#context;
+    const figures = await within(clock, FIGURES_TIMEOUT_MS, store.figures(), tooSlow).catch(() => undefined);
+    this.#engine = figures?.engine ?? this.#engine;
+    return figures;
+  }
+
+  async regions(): Promise<readonly RegionStatus[]> {
+    const { placement } = this.#context;
+    return Promise.all(
+      placement.layout.regions.map(async ({ name, latitude, longitude, nodes }) => {
+        const statuses = await Promise.all(nodes.map((node) => this.#nodeStatus(node)));
+        const known = oneOfEachStore(statuses.filter(({ keys }) => keys !== null));
+        return {
+          name,
+          latitude,
+          longitude,
+          nodes: statuses,
+          reachable: statuses.some(({ reachable }) => reachable),
+          rttMs: ofKnown(
+            Math.min,
+            statuses.map(({ rttMs }) => rttMs),
+          ),
+          lagMs: ofKnown(
+            Math.max,
+            statuses.map(({ lagMs }) => lagMs),
+          ),
+          keys: known.length === 0 ? null : known.reduce((sum, { keys }) => sum + (keys ?? 0), 0),
+          bytes: known.length === 0 ? null : known.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
+        };
+      }),
+    );
+  }
+
+  async #nodeStatus(node: LayoutNode): Promise<RegionStatus['nodes'][number]> {
+    const { self, peers } = this.#context;
+    const peer = peers.get(node.name);
+    const isSelf = node.name === self.node;
+    const reachable = isSelf || (peer !== undefined && peers.isLive(peer));
+    const held = reachable ? await this.#holdings(node).catch(() => undefined) : undefined;
+    return {
+      name: node.name,
+      http: node.http,
+      store: node.store,
+      version: isSelf ? this.#version : (peer?.versions?.program ?? null),
+      reachable,
+      rttMs: isSelf ? 0 : peer?.rttMs === undefined ? null : roundMs(peer.rttMs),
+      lagMs: isSelf ? 0 : peer === undefined ? null : this.#lagMs(peer),
+      keys: held?.keys ?? null,
+      bytes: held?.bytes ?? null,
+      problems: isSelf ? problemsOf(this.#context) : (reachable && peer?.problems) || [],
+      unreachable: isSelf ? peers.unreachableStores() : (peer?.layout?.unreachable ?? null),
+    };
+  }
+
+  async #holdings(node: LayoutNode): Promise<Size | undefined> {
+    const { self, calls, peers } = this.#context;
+    if (node.name !== self.node) {
+      // Do not ask a node that has reported that its store does not answer.
+      if (peers.get(node.name)?.isServing === false) return undefined;
+      const [keys, bytes] = await calls.call(node.name, 'status', STATUS_TIMEOUT_MS, [STATUS], statusResult);
+      return { keys, bytes };
+    }
+    const figures = await this.storeFigures();
+    return figures && { keys: this.#keysIn(figures), bytes: bytesOfData(figures) };
+  }
+
+  async onStatus(): Promise<readonly number[]> {
+    const { store } = this.#context;
+    const figures = await store.figures();
+    return [this.#keysIn(figures), bytesOfData(figures), store.sequence];
+  }
+
+  async partitions(name: string, options: RequestOptions): Promise<HeldPartitions> {
+    const { catalog, self } = this.#context;
+    const namespace = catalog.get(name) ?? (await this.#parts.namespaces.find(name, options));
+    const isHeld = (_none: unknown, partition: number): boolean =>
+      catalog.replicasAt(namespace, partition as Partition).some(({ store }) => store === self.store);
+    return { id: namespace.id, region: self.region, held: Array.from({ length: PARTITIONS }, isHeld) };
+  }
+
+  async ring(namespaceName: string, key: string): Promise<RingAnswer> {
+    const options = { requestId: 'ring', level: 'eventual', timeoutMs: RING_TIMEOUT_MS } as const;
+    return ringOf(this.#context, await this.#parts.namespaces.find(namespaceName, options), key);
+  }
+}
+
+function bytesOfData({ bytesUsed, bytesPreallocated = 0 }: StoreFigures): number {
+  return Math.max(0, Math.floor(bytesUsed - bytesPreallocated));
+}
+
+function tooSlow(): Error {
+  return new Error('The store does not answer.');
+}
+
+/** Keeps one node of each store, so that the keys and bytes of a shared store are counted once. */
+function oneOfEachStore<Status extends { readonly store: string }>(statuses: readonly Status[]): readonly Status[] {
+  return [...new Map(statuses.map((status) => [status.store, status])).values()];
+}
+
+function ofKnown(pick: (...values: number[]) => number, values: readonly (number | null)[]): number | null {
+  const known = values.filter((value) => value !== null);
+  return known.length === 0 ? null : pick(...known);
+}

@@ -1,0 +1,63 @@
+import type { StoreName } from '@meridian/core/base/ids';
+import { segmentsOf } from '@meridian/core/protocol/backup-names';
+import type { BackupTarget } from '../../ports/backup-target.ts';
+import type { NodeContext } from '../store/context.ts';
+import { namesToPrune } from './copy-notes.ts';
+import { listBackup, type Segment } from './listing.ts';
+import { hasAll, type PackPeriods, runsToPack, writePack } from './pack-segments.ts';
+import { removeAll } from './side-by-side.ts';
+
+export interface TidyOptions {
+  readonly keepMs: number;
+  readonly periods: PackPeriods;
+  /** Is called between the steps. @throws to end the work */
+  readonly ensureGoingOn: () => void;
+}
+
+/**
+ * Removes what is too old among the objects of this node's store and its former disks, and packs the rest, so that the work of a restore
+ * does not grow with the age of the backup. Copying goes on meanwhile. If the target refuses to remove objects, packs are still made.
+ * @throws BackupTargetError, and what `ensureGoingOn` throws
+ */
+export async function tidyBackup(context: NodeContext, target: BackupTarget, options: TidyOptions): Promise<void> {
+  const { keepMs, periods, ensureGoingOn } = options;
+  const nowMs = context.clusterClock.wallMs();
+  const listing = await listBackup(target, `stores/${context.self.store}.`);
+  // To a node whose clock is far ahead, everything is old.
+  const pruned = new Set(context.clusterClock.isAgreed ? namesToPrune(listing, nowMs - keepMs) : []);
+  const isKept = ({ object }: Segment): boolean => !pruned.has(object.name);
+  let refusal: unknown;
+  const remove = async (names: readonly string[]): Promise<void> => {
+    if (refusal) return;
+    await removeAll(target, names, ensureGoingOn).catch((error: unknown) => {
+      refusal = error;
+    });
+  };
+  await remove([...pruned]);
+  for (const pack of listing.segments) {
+    const { originals } = pack;
+    if (originals && !refusal && isKept(pack) && (await hasAll(target, pack, originals)))
+      await remove(namesOf(originals));
+  }
+  for (const run of runsToPack(listing.segments.filter(isKept), nowMs, periods).toReversed()) {
+    ensureGoingOn();
+    if (await writePack(target, run)) await remove(namesOf(run));
+  }
+  if (refusal) throw refusal;
+}
+
+const namesOf = (segments: readonly Segment[]): readonly string[] => segments.map(({ object }) => object.name);
+
+/** The live stores of which the target has no object. Their nodes do not copy to it, or mean another place by its URL. */
+export async function storesNotIn(target: BackupTarget, { peers, store }: NodeContext): Promise<readonly StoreName[]> {
+  const missing = new Set<StoreName>();
+  for (const peer of peers.all()) {
+    if (!peers.isLive(peer) || !peer.storeId || peer.storeId === store.id) continue;
+    missing.add(peer.storeName);
+    for await (const _object of target.list(segmentsOf(peer.storeId))) {
+      missing.delete(peer.storeName);
+      break;
+    }
+  }
+  return [...missing];
+}

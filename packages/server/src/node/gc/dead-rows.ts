@@ -1,0 +1,68 @@
+import { namespaceIdOf, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { descends, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { decodeVector } from '@meridian/core/record/codec/record-codec';
+import type { Report } from '@meridian/core/replication/gc';
+import { deadFromMs } from '@meridian/core/replication/stored-record';
+import type { StoredRow } from '../../ports/store.ts';
+import type { NodeContext } from '../store/context.ts';
+import { notedPromise } from '../store/promise-note.ts';
+import type { ClaimReports } from './claim-reports.ts';
+
+/** A deleted or expired ("dead") row that every replica has seen, so that it may be removed from the store. */
+export interface RemovableRow extends StoredRow {
+  readonly vector: VersionVector;
+}
+
+/**
+ * A deleted or expired row that cannot be removed yet. `waitsFor` lists the replicas that hold it up. Each has yet to confirm that it has
+ * merged all writes of the row, or yet to give an expiry promise that covers it.
+ */
+export interface WaitingRow extends StoredRow {
+  readonly waitsFor: readonly StoreName[];
+  /**
+   * Whether the row depends on a write of a lost disk that this store may have missed. That is so if the row's version vector is above this
+   * store's claim about that disk.
+   */
+  readonly hasLostWrite?: boolean;
+}
+
+/**
+ * Divides deleted and expired rows into those that may be removed and those that must wait. It skips Paxos registers, which
+ * `RegisterRemoval` handles, and rows of dropped namespaces, which are purged separately.
+ */
+export function sortDeadRows(
+  { catalog, store, coverage, self, peers }: NodeContext,
+  reports: ClaimReports,
+  rows: readonly StoredRow[],
+) {
+  const ownClaims = coverage.allClaims();
+  const own = { id: store.id, claims: ownClaims, pastMs: notedPromise(store).pastMs };
+  const isLost = (id: StoreId) =>
+    id !== store.id && peers.nodesOf(storeNameOf(id)).every(({ storeId }) => storeId !== id);
+  const hasLostWrite = (vector: VersionVector) =>
+    [...vector].some(([id, sequence]) => sequenceIn(ownClaims, id) < sequence && isLost(id));
+  const removable: RemovableRow[] = [];
+  const waiting: WaitingRow[] = [];
+  for (const row of rows) {
+    const namespace = catalog.byId(namespaceIdOf(row.key));
+    if (isRegisterBytes(row.record) || !namespace || namespace === 'dropped') continue;
+    const vector = decodeVector(row.record);
+    const endMs = deadFromMs(row.record) ?? Number.POSITIVE_INFINITY;
+    const waitsFor = catalog
+      .mustHaveSeen(row.key)
+      .map(({ store: name }) => name)
+      .filter((name) => !allowsRemoval(name === self.store ? own : reports.of(name), vector, endMs));
+    if (waitsFor.length === 0) removable.push({ ...row, vector });
+    else waiting.push({ ...row, waitsFor, hasLostWrite: hasLostWrite(vector) });
+  }
+  return { removable, waiting };
+}
+
+/**
+ * Whether a store's report shows that it has merged every write in `vector`, and has promised not to prolong values that expired by
+ * `endMs`. For a deleted record, `endMs` is 0.
+ */
+function allowsRemoval(report: Report | undefined, vector: VersionVector, endMs: number): boolean {
+  return report !== undefined && descends(report.claims, vector) && report.pastMs >= endMs;
+}

@@ -1,0 +1,99 @@
+import { afterClockWentBack, type ExpiryPromise } from '@meridian/core/replication/expiry-promise';
+import type { UpdateView } from '../../ports/store.ts';
+import { EXPIRED_KEPT_MS } from '../runtime/limits.ts';
+import { inBackground } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { notedPromise, promiseNote } from '../store/promise-note.ts';
+
+/**
+ * Maintains this store's expiry promise: a time T such that the store will never prolong a value that had expired by T
+ * (`core/replication/expiry-promise.ts`). Pings carry T to the other stores, which need it before they remove an expired record.
+ *
+ * Raising T costs a disk write. So T is raised only when this store has expired records to remove, or when another store has announced a
+ * higher T because it has some. An idle cluster writes nothing.
+ */
+export class ExpiryPromises {
+  readonly #context: NodeContext;
+  readonly #isUpToDate: () => boolean;
+  #isWriting = false;
+
+  /**
+   * `isUpToDate` says whether it is certain that this store has lost none of the writes that it sent to its peers. A disk that was restored
+   * from an old copy may have lost some.
+   */
+  constructor(context: NodeContext, isUpToDate: () => boolean) {
+    this.#context = context;
+    this.#isUpToDate = isUpToDate;
+  }
+
+  /** This store's expiry promise, as saved on disk: the store will never prolong a value that had expired by this time. */
+  get pastMs(): number {
+    return notedPromise(this.#context.store).pastMs;
+  }
+
+  /**
+   * The latest time that this store's expiry promise may name now. It lies `EXPIRED_KEPT_MS` in the past, so that even a node with a slower
+   * clock has stopped showing the values that the promise covers. It is 0 while the cluster's time is unknown.
+   */
+  get dueMs(): number {
+    const { clusterClock } = this.#context;
+    return clusterClock.isAgreed ? clusterClock.wallMs() - EXPIRED_KEPT_MS : 0;
+  }
+
+  /**
+   * Keeps this store's expiry promise level with those of its peers, which need it to remove expired records. It raises the promised time
+   * to the highest of any peer, but not beyond `dueMs`. If the promised time is in the future because the clock was set back, it lowers
+   * that time instead. Called every `PING_MS`.
+   */
+  onTick(): void {
+    const { clusterClock, filling, log } = this.#context;
+    if (this.#isWriting || !clusterClock.isAgreed || !filling.isFilled() || !this.#isUpToDate()) return;
+    const { pastMs, dueMs } = this;
+    const wantedMs = Math.min(this.#highestOfPeers(), dueMs);
+    const isAhead = pastMs > clusterClock.wallMs();
+    if (!isAhead && wantedMs <= pastMs) return;
+    this.#isWriting = true;
+    const written = (isAhead ? this.#lowerTo(dueMs) : this.raiseTo(wantedMs)).finally(() => {
+      this.#isWriting = false;
+    });
+    inBackground(log, 'promising not to prolong expired values', written);
+  }
+
+  /**
+   * Promises that this store will never prolong a value that had expired by `pastMs`, unless it has promised that already. The promise is
+   * durable when this resolves. @throws StoreFailedError
+   */
+  async raiseTo(pastMs: number): Promise<void> {
+    if (pastMs <= this.pastMs) return;
+    await this.#change((before) => (pastMs > before.pastMs ? { ...before, pastMs } : undefined));
+  }
+
+  /**
+   * Makes a newly bootstrapped store keep the expiry promise of the lost disk that it may replace. Peers may have removed records on the
+   * strength of that promise. Each such peer has itself given a promise that covers those records. So this store adopts the highest promise
+   * of any peer, whatever this node's clock says.
+   */
+  takeOver(): Promise<void> {
+    return this.raiseTo(this.#highestOfPeers());
+  }
+
+  #lowerTo(pastMs: number): Promise<void> {
+    return this.#change((before, view) =>
+      pastMs < before.pastMs ? afterClockWentBack(before, pastMs, view.applied) : undefined,
+    );
+  }
+
+  #highestOfPeers(): number {
+    let highestMs = 0;
+    for (const { promisedPastMs } of this.#context.peers.all()) highestMs = Math.max(highestMs, promisedPastMs);
+    return highestMs;
+  }
+
+  /** Updates the expiry promise on disk in one transaction. `change` returns the new promise, or `undefined` to leave it as it is. */
+  #change(change: (before: ExpiryPromise, view: UpdateView) => ExpiryPromise | undefined): Promise<void> {
+    return this.#context.store.update([], (view) => {
+      const after = change(notedPromise(view), view);
+      return { writes: [], notes: after ? promiseNote(after) : new Map(), leadsToRemoval: true, result: undefined };
+    });
+  }
+}

@@ -1,0 +1,155 @@
+import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { describe, expect, it } from 'vitest';
+import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { FIRST_GREETING_MS, REMOVED_LISTED_MS } from '../runtime/limits.ts';
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+const NODES = ['us-1', 'eu-1', 'ap-1'];
+const keys = Array.from({ length: 700 }, (_none, at) => `key-${at}`);
+const encoder = new TextEncoder();
+
+/** The keys that have a record on the disk of each node. */
+function held(cluster: TestCluster, nodes = NODES): readonly (readonly string[])[] {
+  const isOfUsers = (key: RecordKey) => namespaceIdOf(key) !== CATALOG_NAMESPACE;
+  return nodes.map((node) =>
+    [...cluster.disk(node).durableKeys()].filter(isOfUsers).map((key) => key.slice(key.indexOf('\0') + 1)),
+  );
+}
+
+async function removeAll(cluster: TestCluster, at: string, names: readonly string[], namespace = 'default') {
+  for (const key of names) await cluster.node(at).service.keyValues.delete(namespace, key, undefined, optionsOf());
+}
+
+function putShortLived(cluster: TestCluster, key: string, ttlSeconds: number): Promise<unknown> {
+  const value = { body: encoder.encode('x'), contentType: 'text/plain', ttlSeconds };
+  return cluster.node('us-1').service.keyValues.put('default', key, value, undefined, optionsOf());
+}
+
+describe('deleted and expired records', () => {
+  it('are gone from every replica within a minute', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      for (const key of keys) await cluster.put('us-1', key, 'x');
+      await putShortLived(cluster, 'short', 30);
+      await removeAll(cluster, 'eu-1', keys);
+      await cluster.time.sleep(20_000);
+      expect(held(cluster)).toEqual([['short'], ['short'], ['short']]);
+      await cluster.time.sleep(MINUTE_MS);
+      expect(held(cluster)).toEqual([[], [], []]);
+      expect(cluster.node('ap-1').figures().removal).toMatchObject({ removed: 701, waitingKeys: 0, waitingFor: [] });
+    }));
+
+  it('can be written again, while some replicas still have them, although a clock was an hour fast', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await cluster.node('us-1').service.namespaces.put('last', { conflict: 'lww' }, optionsOf());
+      cluster.crash('ap-1');
+      cluster.simulated.removeEveryMs = HOUR_MS;
+      await cluster.start('ap-1');
+      await cluster.settle();
+      for (const node of NODES) cluster.simulated.jumpClock(cluster.member(node), HOUR_MS);
+      await cluster.put('us-1', 'key', 'old', { in: 'last' });
+      await removeAll(cluster, 'us-1', ['key'], 'last');
+      for (const node of NODES) cluster.simulated.jumpClock(cluster.member(node), 0);
+      while (held(cluster, ['us-1'])[0]?.length !== 0) await cluster.time.sleep(100);
+      expect(held(cluster).flat()).toContain('key');
+      await cluster.put('us-1', 'key', 'new', { in: 'last' });
+      await cluster.time.sleep(1_000);
+      for (const node of NODES) expect(await cluster.get(node, 'key', { in: 'last' })).toEqual(['new']);
+    }));
+
+  it('stay while a replica is away, and are not read again and again', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await cluster.node('us-1').service.namespaces.put('near', { placement: { us: 1, eu: 1 } }, optionsOf());
+      await cluster.put('us-1', 'elsewhere', 'x', { in: 'near' });
+      for (const key of keys) await cluster.put('us-1', key, 'x');
+      await cluster.settle();
+      cluster.crash('ap-1');
+      await removeAll(cluster, 'us-1', keys);
+      await removeAll(cluster, 'us-1', ['elsewhere'], 'near');
+      await cluster.time.sleep(MINUTE_MS);
+      const { removal } = cluster.node('us-1').figures();
+      expect(removal).toMatchObject({ removed: 1, waitingKeys: 700, waitingFor: [{ store: 'ap-1', keys: 700 }] });
+      expect(removal.waitingFor[0]?.sinceMs).toBeGreaterThan(0);
+      const { store } = cluster.member('us-1').process ?? {};
+      const deadRows = store?.deadRows.bind(store);
+      let rows = 0;
+      if (store && deadRows)
+        store.deadRows = async (...asked) => {
+          const page = await deadRows(...asked);
+          rows += page.rows.length;
+          return page;
+        };
+      await cluster.time.sleep(5 * MINUTE_MS);
+      // Each pass reads only the end of the list.
+      expect(rows / 30).toBeLessThan(2 * 256);
+      await cluster.start('ap-1');
+      await cluster.time.sleep(MINUTE_MS);
+      expect(held(cluster)).toEqual([[], [], []]);
+    }));
+
+  it('do not come back with a disk that is restored from a copy', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      for (const key of keys.slice(0, 20)) await cluster.put('us-1', key, 'x');
+      await cluster.settle();
+      const copy = cluster.disk('ap-1').copy();
+      await removeAll(cluster, 'us-1', keys.slice(0, 19));
+      await cluster.time.sleep(MINUTE_MS);
+      expect(held(cluster)).toEqual([['key-19'], ['key-19'], ['key-19']]);
+      cluster.crash('ap-1');
+      cluster.member('ap-1').disk = copy;
+      await cluster.start('ap-1');
+      // By then it has found that it is older than the others remember.
+      await cluster.time.sleep(FIRST_GREETING_MS);
+      for (let seconds = 0; seconds < 20; seconds++) {
+        for (const node of NODES) expect(await cluster.get(node, 'key-3')).toEqual([]);
+        await cluster.time.sleep(1_000);
+      }
+      await cluster.time.sleep(MINUTE_MS);
+      expect(held(cluster)).toEqual([['key-19'], ['key-19'], ['key-19']]);
+    }));
+
+  it('are removed by one of the nodes that share a store', () =>
+    onCluster({ us: 1, eu: { sharing: 2 } }, async (cluster) => {
+      for (const key of keys.slice(0, 10)) await cluster.put('us-1', key, 'x');
+      await removeAll(cluster, 'eu-2', keys.slice(0, 10));
+      await cluster.time.sleep(MINUTE_MS);
+      const removed = ['eu-1', 'eu-2'].map((node) => cluster.node(node).figures().removal.removed);
+      expect(removed.toSorted((left, right) => left - right)).toEqual([0, 10]);
+    }));
+});
+
+describe('the change feed', () => {
+  it('lists removed keys for an hour, and then lets readers begin again', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      const node = cluster.node('us-1');
+      for (const key of ['gone', 'kept']) await cluster.put('us-1', key, 'x');
+      const { upTo } = await node.service.changeFeed.after(0, 100, undefined);
+      await removeAll(cluster, 'us-1', ['gone']);
+      await cluster.time.sleep(MINUTE_MS);
+      expect(held(cluster, ['us-1'])).toEqual([['kept']]);
+      const later = await node.service.changeFeed.after(upTo, 100, 'default');
+      expect(later.changes.map(({ record }) => [record.key, record.siblings])).toEqual([['gone', []]]);
+      await cluster.time.sleep(REMOVED_LISTED_MS);
+      expect(await codeOf(node.service.changeFeed.after(upTo, 100, undefined))).toBe('CHANGES_FORGOTTEN');
+      expect((await node.service.changeFeed.after(later.upTo, 100, undefined)).changes).toEqual([]);
+      const first = await node.service.changeFeed.after(0, 1, undefined);
+      const second = await node.service.changeFeed.after(first.upTo, 100, undefined);
+      expect([first, second].flatMap(({ changes }) => changes.map(({ record }) => record.key))).toEqual(['kept']);
+    }));
+
+  it('does not hide from a reader what was removed before a restart', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await cluster.put('us-1', 'gone', 'x');
+      const { upTo } = await cluster.node('us-1').service.changeFeed.after(0, 100, undefined);
+      await removeAll(cluster, 'us-1', ['gone']);
+      await cluster.time.sleep(MINUTE_MS);
+      cluster.crash('us-1');
+      await cluster.start('us-1');
+      await cluster.settle();
+      expect(await codeOf(cluster.node('us-1').service.changeFeed.after(upTo, 100, undefined))).toBe(
+        'CHANGES_FORGOTTEN',
+      );
+      expect((await cluster.node('us-1').service.changeFeed.after(0, 100, undefined)).changes).toEqual([]);
+    }));
+});

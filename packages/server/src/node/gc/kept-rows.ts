@@ -1,0 +1,74 @@
+import { NO_SEQUENCE, namespaceIdOf, type Sequence } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { deadFromMs } from '@meridian/core/replication/stored-record';
+import type { StoredRow } from '../../ports/store.ts';
+import { inBackground } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
+
+/** The store had reached this sequence by this time of the cluster's clock. */
+type Sample = readonly [atMs: number, sequence: Sequence];
+
+const NOTE = 'sequences-by-time';
+/** The samples are stored this often if a namespace keeps deleted keys for longer. Otherwise each restart would begin the wait anew. */
+const STORED_EVERY_MS = 60_000;
+/** Samples are thinned out as they age, so a row may stay longer by this fraction of its time. */
+const PRECISION = 1 / 8;
+
+/**
+ * Keeps deleted and expired rows for their namespace's `keepDeletedSeconds`, so that watchers that were away can learn of them. The time
+ * counts from when the row reached this store, which can be long after the delete.
+ */
+export class KeptRows {
+  readonly #context: NodeContext;
+  readonly #defaultMs: number;
+  /** The oldest first. */
+  #samples: readonly Sample[] | undefined;
+  #storedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: NodeContext, defaultMs: number) {
+    this.#context = context;
+    this.#defaultMs = defaultMs;
+  }
+
+  /** Notes the store's present sequence. Call it before each pass. */
+  sample(): void {
+    const { store, clusterClock, clock, catalog, log } = this.#context;
+    const nowMs = clusterClock.wallMs();
+    // The clock may have gone back, and the database may have been restored.
+    const known = (this.#samples ?? (JSON.parse(store.note(NOTE) ?? '[]') as readonly Sample[])).filter(
+      ([atMs, sequence]) => atMs <= nowMs && sequence <= store.sequence,
+    );
+    if (known.at(-1)?.[1] !== store.sequence) known.push([nowMs, store.sequence]);
+    this.#samples = thinned(known, nowMs);
+    const isDue = clock.monotonicMs() - this.#storedAtMs >= STORED_EVERY_MS;
+    if (!isDue || catalog.held().every((namespace) => this.#keepMs(namespace) <= STORED_EVERY_MS)) return;
+    this.#storedAtMs = clock.monotonicMs();
+    inBackground(log, 'noting the age of deleted records', store.setNote(NOTE, JSON.stringify(this.#samples)));
+  }
+
+  has({ key, sequence, record }: StoredRow): boolean {
+    const namespace = this.#context.catalog.byId(namespaceIdOf(key));
+    const keepMs = namespace && namespace !== 'dropped' ? this.#keepMs(namespace) : 0;
+    if (keepMs === 0) return false;
+    // Space matters more than a reset of watchers.
+    if (this.#context.localStore.isFull) return false;
+    const sinceMs = this.#context.clusterClock.wallMs() - keepMs;
+    if (sequence > (this.#samples?.findLast(([atMs]) => atMs <= sinceMs)?.[1] ?? NO_SEQUENCE)) return true;
+    // An expired register is first replaced by a tombstone, which is kept in its turn.
+    return !isRegisterBytes(record) && (deadFromMs(record) ?? 0) > sinceMs;
+  }
+
+  #keepMs({ keepDeletedSeconds }: Namespace): number {
+    return keepDeletedSeconds === undefined ? this.#defaultMs : keepDeletedSeconds * 1_000;
+  }
+}
+
+function thinned(samples: readonly Sample[], nowMs: number): readonly Sample[] {
+  const kept: Sample[] = [];
+  for (const [at, sample] of samples.entries()) {
+    const [before, after] = [kept.at(-1), samples[at + 1]];
+    if (!before || !after || after[0] - before[0] > PRECISION * (nowMs - after[0])) kept.push(sample);
+  }
+  return kept;
+}

@@ -1,0 +1,74 @@
+import type { RecordKey, StoreName } from '@meridian/core/base/ids';
+import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
+import { descends } from '@meridian/core/record/causality/version-vector';
+import { decodeVector } from '@meridian/core/record/codec/record-codec';
+import { deadFromMs } from '@meridian/core/replication/stored-record';
+import type { NodeContext } from '../store/context.ts';
+import type { ClaimReports } from './claim-reports.ts';
+import type { RemovableRow, WaitingRow } from './dead-rows.ts';
+
+/**
+ * How long an expired row waits for normal removal, before this store fetches the key from the other replicas to check that none has
+ * prolonged it. Normal removal takes only a few pings. The wait is much longer, because fetching transfers whole records.
+ */
+const OVERDUE_MS = 15_000;
+const TIMEOUT_MS = 10_000;
+
+/**
+ * Lets a store remove expired rows even when its disk is full. Returns the rows of `waiting` that may be removed after all.
+ *
+ * An expired value may be removed only if no replica has prolonged it, and each has promised that it never will. Normally this store checks
+ * the first part by merging all writes that a replica made before its promise. A full disk can merge nothing. So this function fetches the
+ * key from each replica that has promised, and checks that the replica has no write of it that this store lacks.
+ */
+export async function confirmOverdue(
+  context: NodeContext,
+  reports: ClaimReports,
+  waiting: readonly WaitingRow[],
+  dueMs: number,
+): Promise<readonly RemovableRow[]> {
+  const overdue = waiting
+    .filter(({ record }) => endOf(record) > 0 && endOf(record) <= dueMs - OVERDUE_MS)
+    .map((row) => ({ ...row, vector: decodeVector(row.record) }))
+    .filter((row) => row.waitsFor.every((store) => hasPromised(context, reports, store, row)));
+  const doubted = new Set<RecordKey>();
+  for (const store of new Set(overdue.flatMap(({ waitsFor }) => waitsFor))) {
+    const asked = overdue.filter(({ waitsFor }) => waitsFor.includes(store));
+    for (const key of await mayBeChangedAt(context, store, asked)) doubted.add(key);
+  }
+  return overdue.filter(({ key }) => !doubted.has(key));
+}
+
+function endOf(record: Uint8Array): number {
+  return deadFromMs(record) ?? Number.POSITIVE_INFINITY;
+}
+
+/** Whether `store` is known to have merged all writes of the row, and has promised in its latest ping not to prolong it. */
+function hasPromised({ peers }: NodeContext, reports: ClaimReports, store: StoreName, row: RemovableRow): boolean {
+  const peer = peers.ofStore(store);
+  const counted = reports.of(store);
+  if (!peer || !counted || !peers.isLive(peer) || !peer.isFilled || peer.storeId !== counted.id) return false;
+  return descends(counted.claims, row.vector) && peer.promisedPastMs >= endOf(row.record);
+}
+
+/**
+ * Fetches the rows' keys from `store`, and returns the keys for which `store` has a write that the local row lacks. If `store` does not
+ * answer, all keys are returned.
+ */
+async function mayBeChangedAt(
+  { peers, calls }: NodeContext,
+  store: StoreName,
+  rows: readonly RemovableRow[],
+): Promise<readonly RecordKey[]> {
+  const keys = rows.map(({ key }) => key);
+  const peer = peers.ofStore(store);
+  const answer =
+    peer && (await calls.call(peer.node, 'removal', TIMEOUT_MS, [FETCH, keys], fetchResult).catch(() => undefined));
+  if (!answer) return keys;
+  const held = new Map(answer);
+  const isChanged = ({ key, vector }: RemovableRow): boolean => {
+    const bytes = held.get(key);
+    return bytes !== undefined && !descends(vector, decodeVector(bytes));
+  };
+  return rows.filter(isChanged).map(({ key }) => key);
+}

@@ -1,0 +1,242 @@
+import {
+  type NamespaceId,
+  NO_SEQUENCE,
+  namespaceIdOf,
+  type RecordKey,
+  type Sequence,
+  type StoreName,
+} from '@meridian/core/base/ids';
+import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import { rememberedUntilMs } from '@meridian/core/consensus/paxos/applied-requests';
+import { type Ballot, sameBallot } from '@meridian/core/consensus/paxos/ballot';
+import { type Floor, floorFor, highestFloor } from '@meridian/core/consensus/paxos/floor';
+import type { Members } from '@meridian/core/consensus/paxos/messages';
+import {
+  type Proposal,
+  type RegisterState,
+  type RegisterValue,
+  registerRecord,
+} from '@meridian/core/consensus/paxos/register';
+import { removableProposal } from '@meridian/core/consensus/paxos/removal';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import type { StoredRow, UpdateDecision, UpdateView } from '../../ports/store.ts';
+import { Deadline } from '../runtime/deadline.ts';
+import type { NodeContext } from '../store/context.ts';
+import { countedRemoval, floorOfNamespace, raisedFloor } from '../store/register-floors.ts';
+import { removedOf } from '../store/removed-notes.ts';
+import type { ChosenFlags } from '../strong/registers/chosen/chosen-flags.ts';
+import type { Registers } from '../strong/registers/registers.ts';
+import type { WaitingRow } from './dead-rows.ts';
+import type { RemovedKeys } from './removed-keys.ts';
+import type { TombstoneQuestions } from './tombstone-questions.ts';
+
+const READ_TIMEOUT_MS = 5_000;
+/** How many registers are read or removed in one batch. It is small enough that client requests do not wait long behind a batch. */
+const AT_ONCE = 256;
+
+interface Tombstone {
+  readonly row: StoredRow;
+  readonly state: RegisterState;
+  /** The ballot with which the tombstone was chosen. `undefined` if the row holds only Paxos promises and never accepted a value. */
+  readonly ballot: Ballot | undefined;
+}
+
+/** Tombstones of one namespace that have the same replicas, so that the replicas can be asked about removing all of them at once. */
+interface Group {
+  readonly id: NamespaceId;
+  readonly stores: readonly StoreName[];
+  readonly tombstones: Tombstone[];
+}
+
+interface Outcome {
+  /** The rows that cannot be removed yet. */
+  readonly left: readonly WaitingRow[];
+  readonly removed: number;
+}
+
+interface RegisterRemovalParts {
+  readonly registers: Registers;
+  readonly chosenFlags: ChosenFlags;
+  readonly questions: TombstoneQuestions;
+  readonly removedKeys: RemovedKeys;
+  readonly keptMs: number;
+}
+
+/**
+ * Garbage-collects this store's registers (the Paxos state of keys in strong namespaces) that no longer hold a live value. A tombstone is
+ * removed only after all replicas of its key have agreed; `core/coordination/paxos/removal.ts` has the rules. An expired value is first
+ * replaced by a tombstone, through consensus.
+ */
+export class RegisterRemoval {
+  readonly #context: NodeContext;
+  readonly #parts: RegisterRemovalParts;
+  /** Rows up to this sequence were written at least `keptMs` ago, and so are old enough to be removed. */
+  #oldUpTo = NO_SEQUENCE;
+  #next: { readonly atMs: number; readonly sequence: Sequence } | undefined;
+
+  constructor(context: NodeContext, parts: RegisterRemovalParts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** Removes those of `rows` that may be removed, and returns the rest. Each row must be a register without a live value. */
+  async removeFrom(rows: readonly StoredRow[], mayRemove: () => boolean): Promise<Outcome> {
+    this.#noteTime();
+    const left: WaitingRow[] = [];
+    const groups = new Map<string, Group>();
+    const expired: RecordKey[] = [];
+    for (const row of rows) {
+      const namespace = this.#context.catalog.byId(namespaceIdOf(row.key));
+      // Skip the catalog's definitions, which are never removed, and rows of dropped namespaces, which are purged separately.
+      if (!namespace || namespace === 'dropped' || namespace.mode !== 'strong') continue;
+      const state = this.#context.localStore.addChosen(row.key, decodeRegister(row.record));
+      const tombstone = removableProposal(state);
+      if (state.accepted?.value?.body) expired.push(row.key);
+      const isEarly = row.sequence > this.#oldUpTo || (tombstone?.value && this.#isRemembering(tombstone.value));
+      if (isEarly || (state.accepted && !tombstone)) left.push({ ...row, waitsFor: [] });
+      else addTo(groups, this.#storesOf(row.key), { row, state, ballot: tombstone?.ballot });
+    }
+    await this.#deleteExpired(expired);
+    const outcomes = await Promise.all([...groups.values()].map((group) => this.#removeGroup(group, mayRemove)));
+    return {
+      left: [...left, ...outcomes.flatMap((outcome) => outcome.left)],
+      removed: outcomes.reduce((sum, { removed }) => sum + removed, 0),
+    };
+  }
+
+  #noteTime(): void {
+    const { clock, store } = this.#context;
+    const atMs = clock.monotonicMs();
+    if (this.#next && atMs - this.#next.atMs < this.#parts.keptMs) return;
+    this.#oldUpTo = this.#next?.sequence ?? NO_SEQUENCE;
+    this.#next = { atMs, sequence: store.sequence };
+  }
+
+  #isRemembering(value: RegisterValue): boolean {
+    const { clusterClock } = this.#context;
+    const untilMs = rememberedUntilMs(value);
+    return untilMs > 0 && (!clusterClock.isAgreed || clusterClock.wallMs() <= untilMs);
+  }
+
+  #storesOf(key: RecordKey): readonly StoreName[] {
+    return this.#context.catalog.mustHaveSeen(key).map(({ store }) => store);
+  }
+
+  /**
+   * Turns expired values into tombstones. A strong read of an expired key does that as a side effect, so this reads each key. To avoid
+   * duplicate work, a key is read only by its first live replica.
+   */
+  async #deleteExpired(keys: readonly RecordKey[]): Promise<void> {
+    const { self, peers } = this.#context;
+    const own = keys.filter(
+      (key) => this.#storesOf(key).find((store) => store === self.store || peers.isStoreLive(store)) === self.store,
+    );
+    for (let at = 0; at < own.length; at += AT_ONCE) {
+      const reads = own
+        .slice(at, at + AT_ONCE)
+        .map((key) => this.#parts.registers.read(key, 'removal', new Deadline(this.#context.clock, READ_TIMEOUT_MS)));
+      await Promise.allSettled(reads);
+    }
+  }
+
+  async #removeGroup({ id, stores, tombstones }: Group, mayRemove: () => boolean): Promise<Outcome> {
+    const { peers, self } = this.#context;
+    const absent = stores.filter((store) => store !== self.store && !peers.isStoreLive(store));
+    const members = this.#parts.questions.membersOf(stores);
+    // A row that has only promised a Paxos ballot, and accepted nothing, can be removed without asking the other replicas. Its promise is
+    // preserved by raising the namespace's floor, the ballot that the store treats as promised for every key without a row.
+    const asked = tombstones.filter(({ ballot }) => ballot !== undefined);
+    const agreed = new Set(members && absent.length === 0 ? await this.#agreed(id, members, asked) : []);
+    const removable = tombstones.filter((tombstone) => tombstone.ballot === undefined || agreed.has(tombstone));
+    const isCurrent = (): boolean => mayRemove() && this.#isCurrent(members, stores);
+    const removed = new Set<Tombstone>();
+    for (let at = 0; at < removable.length; at += AT_ONCE)
+      for (const one of await this.#remove(id, removable.slice(at, at + AT_ONCE), isCurrent)) removed.add(one);
+    const left = tombstones.filter((tombstone) => !removed.has(tombstone));
+    return { left: left.map(({ row }) => ({ ...row, waitsFor: absent })), removed: removed.size };
+  }
+
+  #isCurrent(members: Members | undefined, stores: readonly StoreName[]): boolean {
+    const now = this.#parts.questions.membersOf(stores);
+    return members?.every(({ id }, at) => id === now?.[at]?.id) ?? false;
+  }
+
+  async #agreed(id: NamespaceId, members: Members, tombstones: readonly Tombstone[]): Promise<readonly Tombstone[]> {
+    // Keep the floors of all replicas close, by asking them to raise theirs to at least this store's. A floor is the Paxos ballot that
+    // counts as promised for every key without a row. A store with a much higher floor than the others would reject their ballots for new
+    // keys.
+    const own = floorOfNamespace(this.#context.store, id);
+    const floor = highestFloor([own, ...tombstones.map(({ state }) => floorFor(state))]);
+    const asked = tombstones.map(({ row, state }) => ({ key: row.key, ...(state.committed as Proposal) }));
+    const answers = await this.#parts.questions.ask(members, floor, asked);
+    return tombstones.filter((_tombstone, at) => answers[at]);
+  }
+
+  async #remove(
+    id: NamespaceId,
+    tombstones: readonly Tombstone[],
+    isCurrent: () => boolean,
+  ): Promise<readonly Tombstone[]> {
+    const { localStore, storeChunks } = this.#context;
+    const keys = tombstones.map(({ row }) => row.key);
+    const removed = await localStore.update(keys, (view) => this.#decide(view, id, tombstones, isCurrent));
+    storeChunks.onChange(removed.map(({ row }) => row.key));
+    // This store remembers in memory that the tombstone was chosen by Paxos. Forget that now. With the row gone, it would look as if this
+    // store had missed a chosen value.
+    for (const { row, ballot } of removed) this.#parts.chosenFlags.onRow(row.key, ballot, ballot);
+    this.#parts.removedKeys.add(
+      removed.flatMap(({ row, state }) => {
+        const record = registerRecord(state.committed);
+        return record ? [{ ...row, record: encodeRecord({ ...record, siblings: [] }) }] : [];
+      }),
+    );
+    return removed;
+  }
+
+  /**
+   * Decides inside the transaction which rows to delete. It checks each row again, because a row may have changed since the scan read it.
+   */
+  #decide(
+    view: UpdateView,
+    id: NamespaceId,
+    tombstones: readonly Tombstone[],
+    isCurrent: () => boolean,
+  ): UpdateDecision<readonly Tombstone[]> {
+    const { store, localStore } = this.#context;
+    if (view.store !== store.id || !isCurrent()) return { writes: [], result: [] };
+    const floors: Floor[] = [];
+    const removed = tombstones.filter(({ row, ballot, state: scanned }, at) => {
+      const bytes = view.record(at);
+      const state = bytes && localStore.addChosen(row.key, decodeRegister(bytes));
+      if (!state || state.missed) return false;
+      if (ballot ? !sameBallot(removableProposal(state)?.ballot, ballot) : state.accepted) return false;
+      // A new promise means that a change is under way. The floor would refuse it, and its proposer could not tell whether it took effect.
+      if (!sameBallot(state.promised, scanned.promised)) return false;
+      floors.push(floorFor(state));
+      return true;
+    });
+    const rows = removed.map(({ row }) => ({
+      ...row,
+      vector: EMPTY_VECTOR,
+      unshownAtMs: decodeRegister(row.record).committed?.value?.body ? this.#context.clusterClock.wallMs() : undefined,
+    }));
+    return {
+      writes: removed.map(({ row }) => ({ key: row.key, record: null })),
+      notes: new Map([
+        ...localStore.removedNotes.after(view, removedOf(rows)),
+        ...raisedFloor(view, id, highestFloor(floors)),
+        ...(removed.some(({ ballot }) => ballot) ? countedRemoval(view, id) : []),
+      ]),
+      result: removed,
+    };
+  }
+}
+
+function addTo(groups: Map<string, Group>, stores: readonly StoreName[], tombstone: Tombstone): void {
+  const id = namespaceIdOf(tombstone.row.key);
+  const name = [id, ...stores].join('\0');
+  const group = groups.get(name) ?? { id, stores, tombstones: [] };
+  groups.set(name, group);
+  group.tombstones.push(tombstone);
+}

@@ -1,0 +1,200 @@
+import { sameBytes } from '@meridian/core/base/bytes';
+import { MeridianError } from '@meridian/core/base/errors';
+import {
+  endOfNamespace,
+  type NamespaceId,
+  NO_SEQUENCE,
+  type RecordKey,
+  recordKey,
+  type StoreName,
+} from '@meridian/core/base/ids';
+import { isEnough } from '@meridian/core/cluster/placement/quorum';
+import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { floorFor, highestFloor } from '@meridian/core/consensus/paxos/floor';
+import { ABSENT, absentResult, REMOVED, type RemovedCall, removedResult } from '@meridian/core/protocol/calls';
+import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import { EMPTY_VECTOR, join, meet } from '@meridian/core/record/causality/version-vector';
+import type { StoredRow } from '../../ports/store.ts';
+import type { Peer } from '../cluster/peer.ts';
+import type { NodeContext } from '../store/context.ts';
+import { pagesOf } from '../store/pages.ts';
+import { floorOfNamespace, raisedFloor } from '../store/register-floors.ts';
+import { type Removed, untracedRemoval } from '../store/removed-notes.ts';
+
+const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
+const TIMEOUT_MS = 10_000;
+
+/**
+ * The last step of a fill (bootstrap), before this store counts in quorums: it learns what its peers have garbage-collected.
+ *
+ * Every store keeps two summaries of its removed keys, per namespace. The *floor* is an upper bound on the ballots and versions of the
+ * removed Paxos registers. The other summary is one version vector that covers all removed records. This store takes over both from its
+ * peers.
+ *
+ * It then removes the registers that it holds although its peers have removed them. Such a register may be left from before the fill, or
+ * come from a peer that was being filled at the same time.
+ */
+
+/**
+ * Tells a bootstrapping peer what this store has garbage-collected. The answer has two summaries per namespace. The floor is an upper bound
+ * on the ballots and versions of the removed Paxos registers. The version vector covers all removed records.
+ */
+export async function answerRemoved(context: NodeContext, [, namespaces]: RemovedCall): Promise<readonly unknown[]> {
+  const { store, localStore } = context;
+  await store.shared?.refresh();
+  const removed = namespaces.map((id) => {
+    const { round, version } = floorOfNamespace(store, id);
+    return [[round, version], vectorEntries(localStore.removedFrom(id)?.seen ?? EMPTY_VECTOR)];
+  });
+  return [store.id, removed];
+}
+
+/**
+ * Takes over the peers' summaries of removed keys, and removes the local registers that the peers have already removed.
+ * @throws CallFailed, MeridianError; the caller must then retry
+ */
+export async function learnRemovals(
+  context: NodeContext,
+  mayLack: (stores: readonly StoreName[]) => boolean,
+): Promise<void> {
+  const { catalog, store } = context;
+  const held = catalog.held();
+  await takeOverFloors(
+    context,
+    held.map(({ id }) => id),
+    mayLack,
+  );
+  for (const { id, mode } of held)
+    if (mode === 'strong' && floorOfNamespace(store, id).round > 0) await removeFormer(context, id);
+}
+
+/**
+ * Learns from the peers what they have garbage-collected in the namespaces `ids`, and saves it on disk. Each namespace has two summaries.
+ * The floor is an upper bound on the ballots and versions of the removed Paxos registers. The version vector covers all removed records.
+ *
+ * Peers that are still bootstrapping are asked too, because after a change of the cluster file all stores bootstrap at once. `mayLack` says
+ * whether it is safe to go on without the peers that cannot be reached.
+ */
+export async function takeOverFloors(
+  context: NodeContext,
+  ids: readonly NamespaceId[],
+  mayLack: (stores: readonly StoreName[]) => boolean,
+): Promise<void> {
+  if (ids.length === 0) return;
+  const { peers, store, calls, localStore } = context;
+  const others = peers.otherStores().map(([name]) => name);
+  const away = others.filter((name) => !peers.isStoreServing(name));
+  if (!mayLack(away))
+    throw new MeridianError(
+      'REPLICA_UNAVAILABLE',
+      `This store must learn from the others what was deleted, and does not reach ${away.join(', ')}.`,
+      { stores: away },
+    );
+  // Ask only peers that have writes, because no others can have removed something. So a new cluster sends no messages here.
+  const serving = others.filter((name) => !away.includes(name)).map((name) => peers.ofStore(name) as Peer);
+  const asked = serving.filter(({ sequence }) => sequence > 0).map(({ node }) => node);
+  if (asked.length === 0) return;
+  const call: RemovedCall = [REMOVED, ids];
+  const answers = await Promise.all(asked.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, removedResult)));
+  await store.update([], (view) => {
+    const notes = new Map<string, string>();
+    const seenIn = new Map<NamespaceId, Removed>();
+    ids.forEach((id, at) => {
+      const theirs = answers.flatMap(([, removed]) => removed.slice(at, at + 1));
+      const floors = theirs.map(([[round, version]]) => ({ round, version }));
+      for (const [name, text] of raisedFloor(view, id, highestFloor(floors))) notes.set(name, text);
+      // A write must not appear to supersede writes that this store has never merged. The first write of a key starts from the version
+      // vector of all removed records. So cap the vector that the peers report at this store's claims.
+      const seen = meet(theirs.map(([, entries]) => vectorOf(entries)).reduce(join, EMPTY_VECTOR), view.applied);
+      if (seen.size > 0) seenIn.set(id, { upTo: NO_SEQUENCE, seen });
+    });
+    for (const [name, text] of localStore.removedNotes.after(view, seenIn)) notes.set(name, text);
+    return { writes: [], notes, result: undefined };
+  });
+}
+
+async function removeFormer(context: NodeContext, id: NamespaceId): Promise<void> {
+  const { store, lostKeys } = context;
+  // Skip a namespace that has no replica on another store, because then no other store can have removed any of its keys.
+  if (lostKeys.isWithoutReplica(recordKey(id, ''), endOfNamespace(id))) return;
+  for await (const page of pagesOf(store, id, PAGE)) {
+    const registers = page.filter(({ record }) => isRegisterBytes(record));
+    const hasValue = ({ record }: StoredRow) => decodeBallots(record).accepted !== undefined;
+    const lacking = await lackingAt(
+      context,
+      registers.filter(hasValue).map(({ key }) => key),
+    );
+    // Also remove registers that hold only a Paxos promise and no value. That promise may be too low: the peers may have used higher
+    // ballots for the key, and then removed it. Once the row is gone, the key falls under the namespace's floor, which covers those
+    // ballots.
+    const removable = registers.filter((row) => !hasValue(row) || isRemoved(context, row.key, lacking.get(row.key)));
+    if (removable.length > 0) await remove(context, id, removable);
+  }
+}
+
+async function remove(context: NodeContext, id: NamespaceId, removable: readonly StoredRow[]): Promise<void> {
+  const { store, storeChunks, clusterClock } = context;
+  const keys = removable.map(({ key }) => key);
+  await store.update(keys, (view) => {
+    const unchanged = removable.filter(({ record }, at) => {
+      const now = view.record(at);
+      return now !== undefined && sameBytes(now, record);
+    });
+    // This disk may have made the Paxos promises in these rows, so it must keep them after the rows are gone. Raise the floor to cover
+    // them. The floor is the ballot that counts as promised for every key without a row.
+    const floor = highestFloor(unchanged.map(({ record }) => floorFor(decodeRegister(record))));
+    const writes = unchanged.map(({ key }) => ({ key, record: null }));
+    const untraced = writes.length > 0 ? [untracedRemoval(clusterClock.wallMs())] : [];
+    return { writes, notes: new Map([...raisedFloor(view, id, floor), ...untraced]), result: undefined };
+  });
+  storeChunks.onChange(keys);
+}
+
+/**
+ * Asks the other replicas that are fully bootstrapped whether they hold `keys`. The result has the keys that none of them holds, each with
+ * the stores that confirmed its absence.
+ */
+async function lackingAt(
+  context: NodeContext,
+  keys: readonly RecordKey[],
+): Promise<ReadonlyMap<RecordKey, ReadonlySet<StoreName>>> {
+  const { calls, catalog, peers } = context;
+  const lacking = new Map<RecordKey, Set<StoreName>>(keys.map((key) => [key, new Set()]));
+  for (const [name] of peers.otherStores()) {
+    const peer = peers.ofStore(name);
+    const held = keys.filter((key) => lacking.has(key) && catalog.isHeldBy(name, key));
+    if (!peer?.isFilled || !peers.isStoreServing(name) || held.length === 0) continue;
+    const [, claims, areAbsent] = await calls.call(peer.node, 'fill', TIMEOUT_MS, [ABSENT, held], absentResult);
+    held.forEach((key, at) => {
+      if (areAbsent[at] !== true) lacking.delete(key);
+      else if (claims.length > 0) lacking.get(key)?.add(name);
+    });
+  }
+  return lacking;
+}
+
+/**
+ * Whether the other replicas have garbage-collected a Paxos register that this store still holds. `lacking` lists the replicas that
+ * confirmed that they do not have it.
+ *
+ * The answer is yes if every possible quorum includes one of those replicas. One of them then helped to choose the value, and can lack it
+ * only because it has removed it. This holds even if this store's lost disk was in the quorum that chose the value.
+ * @throws REPLICA_UNAVAILABLE if the answer depends on a replica that cannot be reached
+ */
+function isRemoved(context: NodeContext, key: RecordKey, lacking: ReadonlySet<StoreName> | undefined): boolean {
+  const { catalog, peers, self } = context;
+  if (!lacking || lacking.size === 0) return false;
+  const replicas = catalog.replicas(key);
+  const others = replicas.filter(({ store }) => !lacking.has(store)).map(({ store }) => store);
+  if (!isEnough(catalog.quorum(replicas), new Set(others))) return true;
+  const away = replicas.filter(({ store }) => store !== self.store && !peers.isStoreServing(store));
+  // The replicas that have not answered are up, but are bootstrapping too. Waiting for them could deadlock, because they may be waiting for
+  // this store. So keep the register.
+  if (away.length === 0) return false;
+  const stores = away.map(({ store }) => store);
+  throw new MeridianError(
+    'REPLICA_UNAVAILABLE',
+    `This store cannot find out whether some of its keys were deleted, until it reaches ${stores.join(', ')}.`,
+    { stores },
+  );
+}

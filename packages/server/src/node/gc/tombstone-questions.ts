@@ -1,0 +1,155 @@
+import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
+import { decodeRegister, encodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
+import { type Floor, promisingFloor } from '@meridian/core/consensus/paxos/floor';
+import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
+import type { Proposal } from '@meridian/core/consensus/paxos/register';
+import { agreesToRemove } from '@meridian/core/consensus/paxos/removal';
+import { TOMBSTONES, type TombstonesCall, tombstonesResult } from '@meridian/core/protocol/calls';
+import { isReadable } from '@meridian/core/replication/stored-record';
+import type { RecordWrite, UpdateDecision } from '../../ports/store.ts';
+import type { Peer } from '../cluster/peer.ts';
+import { chosenRow } from '../namespaces/chosen-rows.ts';
+import type { NodeContext } from '../store/context.ts';
+import { isCounted } from '../store/readiness.ts';
+import { countedRemoval, raisedFloor } from '../store/register-floors.ts';
+import { sendRows } from '../store/send-rows.ts';
+import type { KnownStores } from '../strong/registers/known-stores.ts';
+
+const TIMEOUT_MS = 5_000;
+const OPTIONS = { requestId: 'removal', level: 'eventual', timeoutMs: TIMEOUT_MS } as const;
+/** The most tombstones that one call asks about. The answering store reads them all in one transaction. */
+const KEYS_MAX = 512;
+
+/** The tombstone of a Paxos register, known to be chosen, whose removal the other replicas are asked to agree to. */
+export interface AskedTombstone extends Proposal {
+  readonly key: RecordKey;
+}
+
+/**
+ * The protocol by which the replicas of a Paxos register agree to remove its tombstone. This class both asks and answers.
+ *
+ * Removing a row would erase its Paxos promise. So before a replica agrees, it raises its floor: the ballot that counts as promised for
+ * every key without a row.
+ */
+export class TombstoneQuestions {
+  readonly #context: NodeContext;
+  readonly #knownStores: KnownStores;
+
+  constructor(context: NodeContext, knownStores: KnownStores) {
+    this.#context = context;
+    this.#knownStores = knownStores;
+  }
+
+  /** Pairs each store name with the store's current id, which identifies its disk. Returns `undefined` if any id is unknown. */
+  membersOf(stores: readonly StoreName[]): Members | undefined {
+    const members = stores.flatMap((name): Member[] => {
+      const id = this.#knownStores.idOf(name);
+      return id ? [{ name, id }] : [];
+    });
+    return members.length === stores.length ? members : undefined;
+  }
+
+  /**
+   * Asks the other replicas in `members` whether the tombstones may be removed. Returns for each tombstone whether all of them agree. No
+   * answer counts as no.
+   *
+   * A replica may refuse because it holds the same tombstone under an earlier Paxos ballot. Neither replication nor anti-entropy would
+   * repair that, so a replica that refuses is sent this store's copy.
+   */
+  async ask(members: Members, floor: Floor, tombstones: readonly AskedTombstone[]): Promise<readonly boolean[]> {
+    const { self, peers } = this.#context;
+    const others = members.filter(({ name }) => name !== self.store);
+    const answers = await Promise.all(
+      others.map(async ({ name, id }) => {
+        const peer = peers.ofStore(name);
+        return peer?.storeId === id ? this.#askOne(peer, members, floor, tombstones) : [];
+      }),
+    );
+    return tombstones.map((_tombstone, at) => answers.every((answer) => answer[at] === true));
+  }
+
+  async #askOne(
+    { node, storeId }: Peer,
+    members: Members,
+    floor: Floor,
+    tombstones: readonly AskedTombstone[],
+  ): Promise<readonly boolean[]> {
+    const { calls } = this.#context;
+    const names = members.map(({ name, id }) => [name, id] as const);
+    const askSome = async (some: readonly AskedTombstone[]): Promise<readonly boolean[]> => {
+      const asked = some.map(({ key, ballot }) => [key, ballot.round, ballot.proposer] as const);
+      const call: TombstonesCall = [TOMBSTONES, names, [floor.round, floor.version], asked];
+      const answer = await calls.call(node, 'removal', TIMEOUT_MS, call, tombstonesResult).catch(() => undefined);
+      const [id, agreed = []] = answer ?? [];
+      if (id !== storeId || agreed.length !== some.length) return some.map(() => false);
+      const refused = some.filter((_tombstone, at) => !agreed[at]);
+      const rows = refused.map(({ key, ballot, value }) => chosenRow(key, ballot, value));
+      // A failure can be ignored: the replica will refuse again in the next pass, and is then sent the tombstones again.
+      await sendRows(calls, node, rows, OPTIONS).catch(() => undefined);
+      return agreed;
+    };
+    const answers: Promise<readonly boolean[]>[] = [];
+    for (let at = 0; at < tombstones.length; at += KEYS_MAX) answers.push(askSome(tombstones.slice(at, at + KEYS_MAX)));
+    return (await Promise.all(answers)).flat();
+  }
+
+  /**
+   * Answers a replica that asks whether tombstones may be removed. Before this store says yes, it raises its floor on disk. The floor is
+   * the Paxos ballot that counts as promised for every key without a row.
+   */
+  async onTombstones([, members, [round, version], tombstones]: TombstonesCall): Promise<readonly unknown[]> {
+    const { store, catalog, localStore } = this.#context;
+    const { id } = store;
+    const ids = new Map(members);
+    const answers = await localStore.update(
+      tombstones.map(([key]) => key),
+      (view): UpdateDecision<readonly boolean[]> => {
+        // Agree to nothing while the layout changes, because other stores may be copying these keys.
+        if (view.store !== id || catalog.layout.isChanging || !isCounted(this.#context))
+          return { writes: [], result: [] };
+        const floor = { round, version };
+        const namespaces = new Set<NamespaceId>();
+        const writes: RecordWrite[] = [];
+        const agreed = tombstones.map(([key, of, proposer], at) => {
+          if (!catalog.isHeldHere(key) || !this.#areAll(ids, key)) return false;
+          if (!this.#agrees(key, view.record(at), { round: of, proposer })) return false;
+          namespaces.add(namespaceIdOf(key));
+          const bytes = view.record(at);
+          const promising = bytes && promisingFloor(decodeRegister(bytes), floor);
+          if (promising) writes.push({ key, record: encodeRegister(promising) });
+          return true;
+        });
+        const notes = new Map(
+          [...namespaces].flatMap((namespace) => [
+            ...raisedFloor(view, namespace, floor),
+            ...countedRemoval(view, namespace),
+          ]),
+        );
+        return { writes, notes, result: agreed };
+      },
+    );
+    return [id, answers];
+  }
+
+  /**
+   * Whether the peer that wants to remove a tombstone is asking every disk that may hold the key. `ids` lists the disks that it asks, and
+   * must match exactly the replicas that this store knows.
+   *
+   * Otherwise this store may have sent an older value to a new disk that the peer has not heard of. This store knows every such disk,
+   * because it records a disk's id before it sends it any rows.
+   */
+  #areAll(ids: ReadonlyMap<StoreName, string>, key: RecordKey): boolean {
+    const replicas = this.#context.catalog.mustHaveSeen(key);
+    return (
+      replicas.length === ids.size && replicas.every(({ store }) => this.#knownStores.idOf(store) === ids.get(store))
+    );
+  }
+
+  #agrees(key: RecordKey, bytes: Uint8Array | undefined, tombstone: Ballot): boolean {
+    if (bytes === undefined) return true;
+    // Refuse if the local row is damaged. It will be repaired from the other replicas, so they must keep their copies.
+    if (!isRegisterBytes(bytes) || !isReadable(bytes)) return false;
+    return agreesToRemove(this.#context.localStore.addChosen(key, decodeRegister(bytes)), tombstone);
+  }
+}

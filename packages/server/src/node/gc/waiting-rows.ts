@@ -1,0 +1,58 @@
+import type { StoreName } from '@meridian/core/base/ids';
+import { plainOf } from '@meridian/core/record/legacy/sibling-kinds';
+import { decodeStored, unseenFromMs } from '@meridian/core/replication/stored-record';
+import type { RemovalHealth } from '../service/status.ts';
+import type { WaitingRow } from './dead-rows.ts';
+
+type WaitingForStore = RemovalHealth['waitingFor'][number];
+
+/** A row has no time if its key never had a value, as after a transaction that failed. It then counts as having just begun to wait. */
+const UNKNOWN = Number.POSITIVE_INFINITY;
+
+/**
+ * Counts the deleted and expired rows that cannot be removed yet: in total, and per store that they wait for. A row can wait for several.
+ */
+export class WaitingRows {
+  keys = 0;
+  bytes = 0;
+  readonly #byStore = new Map<StoreName, WaitingForStore>();
+
+  add(rows: readonly WaitingRow[]): void {
+    for (const { key, record, waitsFor } of rows) {
+      const bytes = 2 * key.length + record.length;
+      this.keys += 1;
+      this.bytes += bytes;
+      for (const store of waitsFor) {
+        // Rows arrive in the order in which they were deleted or expired, so the first row for a store has waited longest.
+        const firstMs = this.#byStore.get(store)?.sinceMs ?? UNKNOWN;
+        const sinceMs = firstMs === UNKNOWN ? diedAtMs(record) || UNKNOWN : firstMs;
+        this.#count({ store, keys: 1, bytes, sinceMs });
+      }
+    }
+  }
+
+  join(other: WaitingRows): void {
+    this.keys += other.keys;
+    this.bytes += other.bytes;
+    for (const waiting of other.#byStore.values()) this.#count(waiting);
+  }
+
+  #count({ store, keys, bytes, sinceMs }: WaitingForStore): void {
+    const sum = this.#byStore.get(store) ?? { keys: 0, bytes: 0, sinceMs };
+    const firstMs = Math.min(sum.sinceMs, sinceMs);
+    this.#byStore.set(store, { store, keys: sum.keys + keys, bytes: sum.bytes + bytes, sinceMs: firstMs });
+  }
+
+  byStore(nowMs: number): readonly WaitingForStore[] {
+    return [...this.#byStore.values()].map((sum) => (sum.sinceMs === UNKNOWN ? { ...sum, sinceMs: nowMs } : sum));
+  }
+}
+
+/** When a record became garbage: the time at which its last value expired, or the time of its last delete, whichever is later. */
+function diedAtMs(record: Uint8Array): number {
+  const deletes =
+    decodeStored(record)
+      ?.siblings.map(plainOf)
+      .filter(({ body }) => body === null) ?? [];
+  return Math.max(unseenFromMs(record) ?? 0, ...deletes.map(({ timeMs }) => timeMs));
+}

@@ -1,0 +1,98 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import type { Context } from '@meridian/core/record/causality/context';
+import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import type { Served } from '../routing/outcomes.ts';
+import type { Deadline } from '../runtime/deadline.ts';
+import { roundMs } from '../runtime/timing.ts';
+import type { AnswerHead, Receipt } from '../service/key-values.ts';
+import type { Level } from '../service/request.ts';
+import { etagOf, type SignedRead, type Tokens } from './tokens.ts';
+
+/** What a client knows once it has the answer: the key's versions, its session's writes, and how stale the answer may be. */
+export interface Seen {
+  readonly key: RecordKey;
+  readonly context: Context;
+  readonly token: SessionToken;
+  readonly stalenessMs: number | null;
+  /** An explicit ETag. If it is absent, the ETag is derived from the context. */
+  readonly etag?: string;
+  /** Appended to an ETag that is derived from the context. It makes the ETag change when a value expires, which the context does not. */
+  readonly etagSuffix?: string;
+  readonly version?: number;
+  /** Set for a read, whose tokens other readers of the key will get too. */
+  readonly isRead?: boolean;
+}
+
+/** Builds the metadata (*head*) of an answer about a key: its context, ETag, session token, and the receipt that says how it was served. */
+export function headOf(tokens: Tokens, seen: Seen, served: Served, level: Level, deadline: Deadline): AnswerHead {
+  return new MadeWhenRead(tokens, seen, served, level, deadline.spentMs);
+}
+
+/**
+ * The metadata of an answer, with tokens that are signed only when they are read. That saves work, because a batch needs only one session
+ * token for all its answers, and a Redis client needs none.
+ */
+class MadeWhenRead implements AnswerHead {
+  readonly version: number | undefined;
+  readonly #tokens: Tokens;
+  readonly #seen: Seen;
+  readonly #served: Served;
+  readonly #level: Level;
+  readonly #tookMs: number;
+  #context: string | undefined;
+  #signed: SignedRead | undefined;
+
+  constructor(tokens: Tokens, seen: Seen, served: Served, level: Level, tookMs: number) {
+    this.version = seen.version;
+    this.#tokens = tokens;
+    this.#seen = seen;
+    this.#served = served;
+    this.#level = level;
+    this.#tookMs = tookMs;
+  }
+
+  get receipt(): Receipt {
+    const { region, node, store, asked, answered, rounds, hops, isByLease } = this.#served;
+    return {
+      region,
+      node,
+      store,
+      level: this.#level,
+      replicasAsked: asked,
+      replicasAnswered: answered,
+      rounds,
+      hops,
+      tookMs: roundMs(this.#tookMs),
+      stalenessMs: this.#seen.stalenessMs,
+      isByLease,
+    };
+  }
+
+  get context(): string {
+    if (this.#context !== undefined) return this.#context;
+    const { isRead, key, context } = this.#seen;
+    this.#signed = isRead ? this.#tokens.ofRead(key, context) : undefined;
+    this.#context = this.#signed?.context ?? this.#tokens.context(key, context);
+    return this.#context;
+  }
+
+  get unsignedContext(): Context {
+    return this.#seen.context;
+  }
+
+  get etag(): string {
+    const { etag, context, etagSuffix = '' } = this.#seen;
+    if (etag !== undefined) return etag;
+    const signed = this.context;
+    return (this.#signed?.etag ?? etagOf(context, signed)) + etagSuffix;
+  }
+
+  get session(): string {
+    const { token, context } = this.#seen;
+    return this.#signed && token === context.vector ? this.#signed.session : this.#tokens.session(token);
+  }
+
+  get unsignedSession(): SessionToken {
+    return this.#seen.token;
+  }
+}

@@ -1,0 +1,46 @@
+import type { MeridianError } from '@meridian/core/base/errors';
+import type { Edit } from '@meridian/core/record/edits/edit';
+import type { Change } from '@meridian/core/record/mutation';
+import type { KeyOperation, OperationAnswer, ReadAnswer } from '../service/key-values.ts';
+import type { Outcome } from '../service/outcome.ts';
+import type { KeyWrite } from '../store/next-record.ts';
+
+/** What a client asks of some keys of one namespace. `write.ts` carries it out. */
+export interface Commit {
+  /**
+   * - `each`: changes of different keys, which succeed or fail separately.
+   * - `step`: operations on different keys, which take effect together or not at all (`service/several-keys.ts`).
+   * - `transaction`: the same in a strong namespace only, where a key may come several times (`service/transactions.ts`).
+   */
+  readonly kind: 'each' | 'step' | 'transaction';
+  /** What a read-modify-write has found. Nothing is written unless each of these keys is still as it was. */
+  readonly checks?: ReadonlyMap<string, ReadAnswer> | undefined;
+  readonly operations: readonly CommitOperation[];
+  /** See `AskedTransaction.forUpdate`. */
+  readonly forUpdate?: boolean | undefined;
+}
+
+export interface CommitOperation extends KeyOperation {
+  /** Edits that follow the action at once. Only a key with a check can have them. */
+  readonly edits?: readonly Edit[] | undefined;
+}
+
+/** An operation as the replicas get it. Without a change, it only reads or checks its key. */
+export interface PreparedOperation extends KeyWrite<Change | undefined> {
+  /** The operation before its value was packed, by which a retried request is recognized. */
+  readonly asked: KeyOperation;
+  /**
+   * Set if the value's time of expiry has passed, or the quota is full. A request with an idempotency key may be a retry, which must still
+   * get its first answer. So the error is held back, and thrown if the request turns out to be new.
+   */
+  refusal: MeridianError | undefined;
+}
+
+export interface Committed {
+  readonly outcomes: readonly Outcome<OperationAnswer>[];
+  /** Set if all operations have failed together. */
+  readonly failure?: Error | undefined;
+  /** See `TransactionAnswer`. */
+  readonly isRepeat?: boolean | undefined;
+  readonly hasTurn?: boolean | undefined;
+}

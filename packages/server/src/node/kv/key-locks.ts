@@ -1,0 +1,118 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { KeyMap } from '@meridian/core/base/key-map';
+import type { Clock } from '../../ports/clock.ts';
+
+interface Lock {
+  readonly key: string;
+  holders: number;
+  isExclusive: boolean;
+  waiting: { readonly isExclusive: boolean; readonly enter: () => void }[] | undefined;
+}
+
+/** Which kind of lock a caller wants, and for how long it may wait. */
+export interface WantedLock {
+  readonly namespace: string;
+  readonly isExclusive: boolean;
+  readonly timeoutMs: number;
+}
+
+/**
+ * Readers-writer locks for the keys of this node. A read-modify-write holds its keys exclusively between its read and its write. Writes
+ * that need no read share the lock, so that they can still be committed in one batch. Callers get a lock in the order in which they have
+ * asked.
+ */
+export class KeyLocks {
+  /** The locks by namespace, and then by key. A namespace has a table only while one of its keys is locked. */
+  readonly #locks = new Map<string, KeyMap<Lock>>();
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /**
+   * Runs `work` while holding the locks of different keys. `work` must not throw, but may reject.
+   * @throws RATE_LIMITED if the wait for a lock took longer than `timeoutMs`, because the client may have given up by then
+   */
+  hold<Result>(wanted: WantedLock, keys: readonly string[], work: () => Promise<Result>): Promise<Result> {
+    const { namespace, isExclusive } = wanted;
+    const locks = this.#locksIn(namespace);
+    const held: Lock[] = [];
+    for (const key of keys) {
+      const lock = lockOf(locks, key, isExclusive);
+      if (!isFree(lock, isExclusive)) break;
+      lock.holders += 1;
+      held.push(lock);
+    }
+    const leave = (): void => this.#leave(namespace, locks, held);
+    // Whoever has to wait gives up what it holds, and takes its locks in the order of their keys. So no two can wait for each other.
+    if (held.length < keys.length) for (const lock of held.splice(0)) release(locks, lock);
+    const working = held.length < keys.length ? this.#inOrder(wanted, keys, locks, held).then(work) : work();
+    working.then(leave, leave);
+    return working;
+  }
+
+  #locksIn(namespace: string): KeyMap<Lock> {
+    let locks = this.#locks.get(namespace);
+    if (!locks) {
+      locks = new KeyMap();
+      this.#locks.set(namespace, locks);
+    }
+    return locks;
+  }
+
+  /** Adds each lock to `held` as it gets it, also if it then throws. */
+  async #inOrder(wanted: WantedLock, keys: readonly string[], locks: KeyMap<Lock>, held: Lock[]): Promise<void> {
+    const { isExclusive, timeoutMs } = wanted;
+    for (const key of keys.toSorted()) {
+      const lock = lockOf(locks, key, isExclusive);
+      held.push(lock);
+      if (isFree(lock, isExclusive)) {
+        lock.holders += 1;
+        continue;
+      }
+      const sinceMs = this.#clock.monotonicMs();
+      const waiting = lock.waiting ?? [];
+      lock.waiting = waiting;
+      await new Promise<void>((enter) => waiting.push({ isExclusive, enter }));
+      if (this.#clock.monotonicMs() - sinceMs > timeoutMs)
+        throw new MeridianError(
+          'RATE_LIMITED',
+          'Too many commands wait to change this key. Nothing was done. Try again later.',
+        );
+    }
+  }
+
+  #leave(namespace: string, locks: KeyMap<Lock>, held: readonly Lock[]): void {
+    for (const lock of held) release(locks, lock);
+    if (locks.size === 0 && this.#locks.get(namespace) === locks) this.#locks.delete(namespace);
+  }
+}
+
+/** A key that nobody holds gets a new lock, which the caller must take. */
+function lockOf(locks: KeyMap<Lock>, key: string, isExclusive: boolean): Lock {
+  const known = locks.get(key);
+  if (known) return known;
+  const lock = { key, holders: 0, isExclusive, waiting: undefined };
+  locks.set(key, lock);
+  return lock;
+}
+
+function isFree(lock: Lock, isExclusive: boolean): boolean {
+  return lock.holders === 0 || (!isExclusive && !lock.isExclusive && !lock.waiting?.length);
+}
+
+function release(locks: KeyMap<Lock>, lock: Lock): void {
+  lock.holders -= 1;
+  if (lock.holders > 0) return;
+  const { waiting } = lock;
+  if (!waiting?.length) {
+    locks.delete(lock.key);
+    return;
+  }
+  const sharers = waiting.findIndex(({ isExclusive }) => isExclusive);
+  const next = waiting.splice(0, sharers < 0 ? waiting.length : Math.max(1, sharers));
+  lock.holders = next.length;
+  lock.isExclusive = sharers === 0;
+  for (const { enter } of next) enter();
+}

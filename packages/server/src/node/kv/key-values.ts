@@ -1,0 +1,121 @@
+import { createsKey, type Edit } from '@meridian/core/record/edits/edit';
+import { refusedEdit } from '@meridian/core/record/edits/edit-refusals';
+import { countedJsonOf } from '@meridian/core/record/edits/edit-value';
+import { type Change, DELETE } from '@meridian/core/record/mutation';
+import {
+  type KeyValueService,
+  type Mutation,
+  type PutValue,
+  type ReadAnswer,
+  RefusedError,
+  type Updater,
+  type WriteAnswer,
+} from '../service/key-values.ts';
+import { type Outcome, resultOf } from '../service/outcome.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { KeysUpdater } from '../service/several-keys.ts';
+import type { Committed } from './commit.ts';
+import type { KeyLocks } from './key-locks.ts';
+import type { Reads } from './read.ts';
+import type { Updates } from './update.ts';
+import type { Writes } from './write.ts';
+
+interface Parts {
+  readonly reads: Reads;
+  readonly writes: Writes;
+  readonly updates: Updates;
+  readonly locks: KeyLocks;
+}
+
+/** The service for keys that are read and written one by one. `read.ts`, `write.ts` and `update.ts` do the work. */
+export class KeyValues implements KeyValueService {
+  readonly #parts: Parts;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  get(namespace: string, key: string, options: RequestOptions): ReadAnswer | Promise<ReadAnswer> {
+    return this.#parts.reads.read(namespace, key, options);
+  }
+
+  put(
+    namespace: string,
+    key: string,
+    value: PutValue,
+    context: string | undefined,
+    options: RequestOptions,
+  ): Promise<WriteAnswer> {
+    return this.#writeOne(namespace, { key, action: { kind: 'put', value }, context }, options);
+  }
+
+  create(
+    namespace: string,
+    key: string,
+    value: PutValue,
+    context: string | undefined,
+    options: RequestOptions,
+  ): Promise<WriteAnswer> {
+    return this.#writeOne(namespace, { key, action: { kind: 'create', value }, context }, options);
+  }
+
+  delete(namespace: string, key: string, context: string | undefined, options: RequestOptions): Promise<WriteAnswer> {
+    return this.#writeOne(namespace, { key, action: DELETE, context }, options);
+  }
+
+  edit(namespace: string, key: string, edit: Edit, options: RequestOptions): Promise<WriteAnswer> {
+    return this.#writeOne(namespace, { key, action: { kind: 'edit', edit }, context: undefined }, options);
+  }
+
+  async writeEach(
+    namespace: string,
+    mutations: readonly Mutation[],
+    options: RequestOptions,
+  ): Promise<readonly Outcome<WriteAnswer>[]> {
+    const { outcomes } = await this.#commit(namespace, mutations, options);
+    return mutations.map(({ key, action }, at) =>
+      forClient(key, action, outcomes[at] as Outcome<WriteAnswer>, options),
+    );
+  }
+
+  update<Result>(namespace: string, key: string, updater: Updater<Result>, options: RequestOptions): Promise<Result> {
+    const decide: KeysUpdater<Result>['decide'] = async ([found], settings) => {
+      const { result, change, edits } = await updater.decide(found as ReadAnswer, settings);
+      return { result, writes: [{ key, change, edits }] };
+    };
+    return this.#parts.updates.run(namespace, { read: [key] }, { decide, schedule: updater.schedule }, options);
+  }
+
+  #writeOne(namespace: string, mutation: Mutation, options: RequestOptions): Promise<WriteAnswer> {
+    return this.#commit(namespace, [mutation], options).then(({ outcomes }) =>
+      resultOf(forClient(mutation.key, mutation.action, outcomes[0] as Outcome<WriteAnswer>, options)),
+    );
+  }
+
+  #commit(namespace: string, operations: readonly Mutation[], options: RequestOptions): Promise<Committed> {
+    const { writes, locks } = this.#parts;
+    const commit = { kind: 'each', operations } as const;
+    if (!options.isOrderedWithUpdates) return writes.commit(namespace, commit, options);
+    const wanted = { namespace, isExclusive: false, timeoutMs: options.timeoutMs };
+    const keys = operations.map(({ key }) => key);
+    return locks.hold(wanted, keys, () => writes.commit(namespace, commit, options));
+  }
+}
+
+/** A create that has found a value, and an edit that has found none, have written nothing. To the client, both are errors. */
+function forClient(
+  key: string,
+  change: Change<PutValue>,
+  answer: Outcome<WriteAnswer>,
+  { level }: RequestOptions,
+): Outcome<WriteAnswer> {
+  if (answer instanceof Error) return answer;
+  if (change.kind === 'create' && answer.existed) {
+    const detail = `The key has a value already, as read at level ${level}, perhaps from an earlier try of this request. Nothing was written.`;
+    return new RefusedError('KEY_EXISTS', detail, { key, level }, answer.head);
+  }
+  if (change.kind !== 'edit') return answer;
+  const { edit } = change;
+  if (!answer.existed && !createsKey(edit)) return refusedEdit('absent', key);
+  return edit.kind === 'increment-fields' ? { ...answer, counter: countedJsonOf(edit, answer.counter) } : answer;
+}

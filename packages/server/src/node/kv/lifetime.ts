@@ -1,0 +1,44 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
+import type { TypedBytes } from '@meridian/core/record/codec/compressed-value';
+import type { Edit } from '@meridian/core/record/edits/edit';
+import type { ValueToStore } from '@meridian/core/record/mutation';
+import type { WallClock } from '../../ports/clock.ts';
+import type { PutValue } from '../service/key-values.ts';
+
+/** Gives a value the lifetime that the client has asked for, or else the default of the namespace. */
+export function withLifetime(
+  { body, contentType }: TypedBytes,
+  asked: Pick<PutValue, 'ttlSeconds' | 'expiresAtMs'>,
+  { defaultTtlSeconds }: Pick<Namespace, 'defaultTtlSeconds'>,
+  clock: WallClock,
+): ValueToStore {
+  if (asked.expiresAtMs !== undefined) {
+    const expiresAtMs = Math.min(asked.expiresAtMs, TIME_MS_MAX);
+    return { body, contentType, ttlMs: Math.max(1, Math.ceil(expiresAtMs - clock.wallMs())), expiresAtMs };
+  }
+  const { ttlSeconds = defaultTtlSeconds } = asked;
+  return {
+    body,
+    contentType,
+    ttlMs: ttlSeconds === null ? null : Math.round(ttlSeconds * 1000),
+    expiresAtMs: undefined,
+  };
+}
+
+/** Tells an edit the namespace's default lifetime. It takes effect only if the edit creates the key and names no lifetime. */
+export function withDefaultLifetime(edit: Edit, { defaultTtlSeconds }: Namespace): Edit {
+  return edit.kind === 'touch' || defaultTtlSeconds === null
+    ? edit
+    : { ...edit, defaultTtlMs: defaultTtlSeconds * 1000 };
+}
+
+/** The error for a value whose time of expiry has passed already, or `undefined` for any other value. */
+export function refusalIfExpired({ expiresAtMs }: PutValue, clock: WallClock): MeridianError | undefined {
+  if (expiresAtMs === undefined || expiresAtMs > clock.wallMs()) return undefined;
+  return new MeridianError(
+    'INVALID_BODY',
+    'The time in "expiresAt" has passed, so the value would expire at once. Nothing was written. Send a "ttl" to give it a new lifetime.',
+  );
+}

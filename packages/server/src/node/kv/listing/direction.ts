@@ -1,0 +1,34 @@
+import { compareKeys, type RecordKey } from '@meridian/core/base/ids';
+
+/** The keys with `from <= key < to`. */
+export interface Span {
+  readonly from: RecordKey;
+  readonly to: RecordKey;
+}
+
+/*
+ * A listing goes through a span in pages, in the order of keys or in reverse. Pages meet at edges. An edge lies between two keys, and is
+ * named by the first key that can follow it in the order of keys, whichever way the listing goes.
+ */
+
+export function firstEdge({ from, to }: Span, isReverse: boolean): RecordKey {
+  return isReverse ? to : from;
+}
+
+/**
+ * The position at which a listing continues after this key. Such a position, an *edge*, lies between keys. It is written as the lowest
+ * possible key above it.
+ */
+export function edgeBeyond(key: RecordKey, isReverse: boolean): RecordKey {
+  return isReverse ? key : (`${key}\0` as RecordKey);
+}
+
+/** The keys of a span that a listing has yet to read when it has reached `edge`. */
+export function restOf({ from, to }: Span, edge: RecordKey, isReverse: boolean): Span {
+  return isReverse ? { from, to: edge } : { from: edge, to };
+}
+
+/** Whether a listing in this direction meets the key before it reaches the position `edge`. */
+export function isBeforeEdge(key: RecordKey, edge: RecordKey, isReverse: boolean): boolean {
+  return compareKeys(key, edge) < 0 !== isReverse;
+}

@@ -1,0 +1,196 @@
+import { MalformedBytes } from '@meridian/core/base/bytes';
+import { plainKeyOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { mergeRecords } from '@meridian/core/record/causality/merge';
+import { EMPTY_RECORD, type VersionedRecord } from '@meridian/core/record/causality/record';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import { contextOfAll } from '@meridian/core/record/view/contexts';
+import { type Proven, provenBy, type Shown } from '@meridian/core/replication/quorums/listing-proof';
+import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
+import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
+import type { ListItem, SeenValue } from '../../service/key-values.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { damagedRecord } from '../../store/store-errors.ts';
+import type { KeyValues } from '../key-values.ts';
+import { seenValues, showingOf, winnerWithoutBody } from '../seen-values.ts';
+import type { Tokens } from '../tokens.ts';
+import type { MergedPages } from './listing-pages.ts';
+import type { ListingProgress } from './listing-progress.ts';
+
+export interface ListedItem {
+  readonly context: string;
+  readonly version?: number | undefined;
+  readonly values: readonly SeenValue[];
+  /** The writes that a client has seen by reading this item. They are added to its session token. */
+  readonly seen: SessionToken;
+  /** The size of the record's changes. Applying them takes far longer than passing on a value of that size. */
+  readonly changeBytes: number;
+}
+
+/**
+ * How many keys a strong listing reads at once, when the replicas' pages leave their current values in doubt. The messages are batched, so
+ * that many reads take about one round trip. The number is small enough that several listings together stay below `CALLS_PENDING_MAX`, the
+ * limit on unanswered calls to one peer.
+ */
+export const READS_AT_ONCE = 256;
+
+/** Converts the rows of several stores into the items of a listing. */
+export class ListedItems {
+  readonly #context: NodeContext;
+  readonly #keyValues: KeyValues;
+  readonly #tokens: Tokens;
+
+  constructor(context: NodeContext, keyValues: KeyValues, tokens: Tokens) {
+    this.#context = context;
+    this.#keyValues = keyValues;
+    this.#tokens = tokens;
+  }
+
+  *merged(progress: ListingProgress, rows: MergedPages['rows']): Generator<readonly [RecordKey, ListedItem]> {
+    for (const [key, shown] of rows) yield [key, this.#itemOf(progress, key, this.#combined(key, shown))];
+  }
+
+  /**
+   * Merges the replicas' copies of a key, and leaves out damaged ones.
+   * @throws REPLICA_UNAVAILABLE if all copies are damaged
+   */
+  #combined(key: RecordKey, shown: Shown): VersionedRecord {
+    try {
+      return combined(shown.values());
+    } catch (error) {
+      if (!(error instanceof MalformedBytes)) throw error;
+      const readable = [...shown].filter(([, bytes]) => isReadable(bytes));
+      const { self, localStore } = this.#context;
+      if (shown.has(self.store) && readable.every(([store]) => store !== self.store)) localStore.onDamaged(key);
+      if (readable.length === 0) throw damagedRecord(key);
+      return combined(readable.map(([, bytes]) => bytes));
+    }
+  }
+
+  /**
+   * Finds the keys of a strong listing that need no further read, because the rows from a majority of their replicas prove their current
+   * value. Returns one entry for each key: that value, or `undefined` if the key needs a strong read of its own.
+   */
+  proofsOf(namespace: Namespace, rows: MergedPages['rows']): readonly (Proven | undefined)[] {
+    return rows.map(([key, shown]) => this.#proofOf(namespace, key, shown));
+  }
+
+  /**
+   * Yields the items of a listing at level strong. `proofs` has the values that the replicas' pages have already established. Every other
+   * key gets a strong read of its own.
+   * @throws the error of the first key that cannot be read
+   */
+  async *strong(
+    progress: ListingProgress,
+    rows: MergedPages['rows'],
+    proofs: readonly (Proven | undefined)[],
+  ): AsyncGenerator<readonly [RecordKey, ListedItem]> {
+    const unproven = rows.flatMap(([key], at) => (proofs[at] ? [] : [key]));
+    let batch: readonly PromiseSettledResult<ListedItem>[] = [];
+    let read = 0;
+    for (const [at, [key]] of rows.entries()) {
+      const proof = proofs[at];
+      if (proof) {
+        yield [key, this.#itemOf(progress, key, proof.record ?? EMPTY_RECORD)];
+        continue;
+      }
+      if (read % READS_AT_ONCE === 0) batch = await this.#read(progress, unproven.slice(read, read + READS_AT_ONCE));
+      const outcome = batch[read % READS_AT_ONCE] as PromiseSettledResult<ListedItem>;
+      read += 1;
+      if (outcome.status === 'rejected') throw outcome.reason;
+      yield [key, outcome.value];
+    }
+  }
+
+  /** Decompresses the values of a page in one batch, so that a page with many of them does not hold up other requests. */
+  async unpacked(items: readonly ListItem[], onUnpacking?: (bytes: number) => void): Promise<readonly ListItem[]> {
+    const all = items.flatMap(({ values }) => values);
+    if (all.every(({ plainBytes }) => plainBytes === undefined)) return items;
+    const plain = await this.#context.packer.unpack(all, onUnpacking);
+    let next = 0;
+    return items.map((item) => ({ ...item, values: item.values.map(() => plain[next++] as SeenValue) }));
+  }
+
+  #itemOf(
+    { namespace, withBodies, withConflicts }: ListingProgress,
+    key: RecordKey,
+    record: VersionedRecord,
+  ): ListedItem {
+    const showing = showingOf(this.#context, namespace, record);
+    // Keep a strong key's vector out of the session token: it holds the key's version number, whereas a token holds sequences of stores.
+    // The token gains only the writes that the value's writer had seen.
+    const read = namespace.mode === 'strong' ? { ...record, vector: EMPTY_VECTOR } : record;
+    return {
+      // A listing without bodies needs no right to read. The contexts of one without conflicts stay inside the node.
+      context: this.#tokens.context(key, contextOfAll(record, withBodies || !withConflicts)),
+      version: namespace.mode === 'strong' ? versionOf(record) : undefined,
+      values: withConflicts
+        ? seenValues(this.#context, this.#tokens, key, record, showing)
+        : winnerWithoutBody(this.#context, record, showing),
+      changeBytes: record.changes?.bytes ?? 0,
+      seen: tokenAfterRead(EMPTY_VECTOR, read),
+    };
+  }
+
+  #proofOf(namespace: Namespace, key: RecordKey, shown: Shown): Proven | undefined {
+    const replicas = this.#context.catalog.replicasIn(namespace, key);
+    const isReplica = (store: StoreName): boolean => replicas.some((replica) => replica.store === store);
+    // Count only the key's current replicas. Other stores may still hold copies from an earlier layout.
+    const ofReplicas = [...shown.keys()].every(isReplica)
+      ? shown
+      : new Map([...shown].filter(([store]) => isReplica(store)));
+    return provenBy(ofReplicas, this.#context.catalog.quorum(replicas));
+  }
+
+  async #read(
+    progress: ListingProgress,
+    keys: readonly RecordKey[],
+  ): Promise<readonly PromiseSettledResult<ListedItem>[]> {
+    const { namespace, options } = progress;
+    const strong = {
+      ...options,
+      level: 'strong',
+      session: undefined,
+      takesPacked: () => true,
+    } as const;
+    let rounds = 0;
+    const items = await Promise.allSettled(
+      keys.map(async (key): Promise<ListedItem> => {
+        const { head, values } = await this.#keyValues.get(namespace.name, plainKeyOf(key), strong);
+        rounds = Math.max(rounds, head.receipt.rounds);
+        return {
+          context: head.context,
+          version: head.version,
+          values,
+          seen: this.#tokens.openSession(head.session),
+          changeBytes: 0,
+        };
+      }),
+    );
+    progress.rounds += rounds;
+    return items;
+  }
+}
+
+/**
+ * Combines the replicas' copies of a key. In an eventual namespace the records are merged. In a strong namespace the copy with the highest
+ * chosen version wins. If no copy has a value that is known to be chosen, the result has no values.
+ */
+function combined(rows: Iterable<Uint8Array>): VersionedRecord {
+  let record: VersionedRecord | undefined;
+  for (const bytes of rows) {
+    if (!isRegisterBytes(bytes)) {
+      record = mergeRecords(record, decodeRecord(bytes)).record;
+      continue;
+    }
+    const found = decodeStored(bytes) ?? EMPTY_RECORD;
+    if (!record || versionOf(record) < versionOf(found)) record = found;
+  }
+  return record ?? EMPTY_RECORD;
+}
+
+function versionOf(record: VersionedRecord): number {
+  return record.siblings[0]?.dot.sequence ?? 0;
+}

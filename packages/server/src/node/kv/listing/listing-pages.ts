@@ -1,0 +1,225 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { keyOrder, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { addRegisterSession, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { type Call, listedResult, SCAN, SCAN_BACK } from '@meridian/core/protocol/calls';
+import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
+import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import { join } from '@meridian/core/record/causality/version-vector';
+import { addSeen } from '@meridian/core/record/codec/record-codec';
+import { mayBeLeftOut } from '@meridian/core/replication/quorums/listing-proof';
+import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import { deadFromMs } from '@meridian/core/replication/stored-record';
+import type { Peer } from '../../cluster/peer.ts';
+import type { RunningRequest } from '../../runtime/deadline.ts';
+import { roundMs } from '../../runtime/timing.ts';
+import type { Hop } from '../../service/key-values.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { storeWithin } from '../../store/readiness.ts';
+import { edgeBeyond, isBeforeEdge } from './direction.ts';
+import { quorumProblem, storesToAsk } from './listed-stores.ts';
+import type { LocalPages, Page, PageRange } from './local-pages.ts';
+
+export interface PageRequest extends PageRange {
+  readonly namespace: Namespace;
+  readonly isReverse: boolean;
+  readonly token: SessionToken;
+  readonly options: RunningRequest;
+  /** Whether stores may leave out deleted and expired keys. */
+  readonly isWithoutDeleted: boolean;
+  readonly hops: Hop[];
+  /** The stores that have failed during this listing. Reading a page adds to the set. */
+  readonly failed: Set<StoreName>;
+  /** The number of this round of messages within the listing, from 1. */
+  readonly round: number;
+}
+
+/** The pages of several stores, merged. */
+export interface MergedPages {
+  /** For each key, in order, what each store holds. */
+  readonly rows: readonly (readonly [RecordKey, ReadonlyMap<StoreName, Uint8Array>])[];
+  /** Where the next page starts: all stores have sent their rows up to this position. `undefined` if the pages cover the whole range. */
+  readonly until: RecordKey | undefined;
+  readonly answered: readonly StoreName[];
+  /** The stores that failed before enough others had answered. */
+  readonly failed: readonly StoreName[];
+  readonly stalenessMs: number | null;
+  /**
+   * The writes in the deleted and expired records that were left out of `rows`. They go into the client's session token, because a client
+   * that finds a key absent has seen its deletion.
+   */
+  readonly seen: SessionToken;
+}
+
+/** How long a listing waits for this node's database if other stores can stand in. Even a busy database reads a large page in less time. */
+const STORE_PATIENCE_MS = 2_000;
+
+/** Reads pages from several stores at once and merges them. */
+export class ListingPages {
+  readonly #context: NodeContext;
+  readonly #local: LocalPages;
+
+  constructor(context: NodeContext, local: LocalPages) {
+    this.#context = context;
+    this.#local = local;
+  }
+
+  /**
+   * Reads one page from each store, and merges them up to the position that all have reached.
+   * @throws REPLICA_UNAVAILABLE, QUORUM_UNAVAILABLE, SESSION_NOT_COVERED
+   */
+  async read(stores: readonly StoreName[], request: PageRequest): Promise<MergedPages> {
+    const { pages, failed } = await this.#pagesOf(stores, request);
+    const { isReverse } = request;
+    const compare = keyOrder(isReverse);
+    const [until] = [...pages.values()].flatMap((page) => page.until ?? []).sort(compare);
+    const byKey = new Map<RecordKey, Map<StoreName, Uint8Array>>();
+    for (const [store, page] of pages) {
+      for (const [key, bytes] of page.rows) {
+        if (until !== undefined && !isBeforeEdge(key, until, isReverse)) break;
+        const shown = byKey.get(key);
+        if (shown) shown.set(store, bytes);
+        else byKey.set(key, new Map([[store, bytes]]));
+      }
+    }
+    const { rows, seen } = this.#withoutDead(byKey);
+    if (pages.size > 1) rows.sort(([a], [b]) => compare(a, b));
+    const known = [...pages.values()].map(({ stalenessMs }) => stalenessMs).filter((behindMs) => behindMs !== null);
+    return {
+      rows,
+      until,
+      answered: [...pages.keys()],
+      failed,
+      stalenessMs: known.length < pages.size ? null : Math.max(0, ...known),
+      seen: [...pages.values()].reduce<SessionToken>((joined, page) => join(joined, page.seen), seen),
+    };
+  }
+
+  /**
+   * Drops the keys that are deleted or expired in every store that has them. A range may have far more of those than live keys, and
+   * building and signing an item for each would take several times as long.
+   */
+  #withoutDead(byKey: ReadonlyMap<RecordKey, ReadonlyMap<StoreName, Uint8Array>>) {
+    const wallMs = this.#context.clusterClock.wallMs();
+    const seen = new Map<StoreId, Sequence>();
+    const rows: (readonly [RecordKey, ReadonlyMap<StoreName, Uint8Array>])[] = [];
+    for (const row of byKey) {
+      if (!isDead(row[1], wallMs)) rows.push(row);
+      else for (const bytes of row[1].values()) (isRegisterBytes(bytes) ? addRegisterSession : addSeen)(seen, bytes);
+    }
+    return { rows, seen };
+  }
+
+  /**
+   * Requests a page from each store. At level quorum it resolves once a majority for every key has answered; at other levels, once all
+   * have.
+   */
+  #pagesOf(
+    stores: readonly StoreName[],
+    request: PageRequest,
+  ): Promise<{ readonly pages: ReadonlyMap<StoreName, Page>; readonly failed: readonly StoreName[] }> {
+    const { namespace, options } = request;
+    const isQuorum = options.level === 'quorum';
+    const pages = new Map<StoreName, Page>();
+    const failed: StoreName[] = [];
+    return new Promise((resolve, reject) => {
+      const onPage = (store: StoreName, page: Page): void => {
+        pages.set(store, page);
+        const isEnough = isQuorum
+          ? quorumProblem(this.#context, namespace, new Set(pages.keys())) === undefined
+          : pages.size === stores.length;
+        // Resolve with copies, so that pages that arrive later do not change the result.
+        if (isEnough) resolve({ pages: new Map(pages), failed: [...failed] });
+      };
+      const onFailure = (store: StoreName, reason: unknown): void => {
+        failed.push(store);
+        request.failed.add(store);
+        const left = stores.filter((one) => !failed.includes(one));
+        const problem = isQuorum ? quorumProblem(this.#context, namespace, new Set(left)) : reason;
+        if (problem !== undefined) reject(problem as Error);
+      };
+      for (const store of stores)
+        this.#scanOne(store, request)
+          .then((page) => onPage(store, page))
+          .catch((error: unknown) => onFailure(store, error));
+    });
+  }
+
+  async #scanOne(store: StoreName, request: PageRequest): Promise<Page> {
+    const { self, peers } = this.#context;
+    const { level } = request.options;
+    const peer = store === self.store ? undefined : peers.ofStore(store);
+    if (store !== self.store && !peer)
+      throw new MeridianError('REPLICA_UNAVAILABLE', 'A store of the layout has no node. Check the layout.', { store });
+    const page = await (peer
+      ? this.#scanThere(peer, request)
+      : storeWithin(this.#context, this.#ownTimeoutMs(request), this.#scanOwn(request)));
+    if (level === 'quorum' && !page.isFilled)
+      throw new MeridianError(
+        'REPLICA_UNAVAILABLE',
+        'A store that is being filled does not count in a quorum. Try again later.',
+        { store },
+      );
+    return page;
+  }
+
+  /**
+   * How long a listing waits for a page from this node's own store. The wait is cut short if the store is a shared database and other
+   * stores can serve the listing instead.
+   */
+  #ownTimeoutMs({ namespace, options, failed }: PageRequest): number {
+    const { store, self } = this.#context;
+    const { leftMs } = options.deadline;
+    if (!store.shared || options.level === 'quorum') return leftMs;
+    try {
+      storesToAsk(this.#context, namespace, options, new Set([...failed, self.store]));
+    } catch {
+      return leftMs;
+    }
+    return Math.min(STORE_PATIENCE_MS, leftMs / 2);
+  }
+
+  #scanOwn(request: PageRequest): Promise<Page> {
+    const { token, options, isWithoutDeleted } = request;
+    const { level, deadline } = options;
+    const cover = level === 'session' ? token : undefined;
+    // This store's page counts toward a quorum as soon as the store is filled. `isCounted` would also require contact with a peer, but a
+    // key's only replica must be able to answer without one.
+    const counts = () => this.#context.filling.isFilled();
+    const kind = isWithoutDeleted ? 'without deleted' : 'all';
+    return this.#local.scan(request, cover, level === 'quorum', counts, deadline, kind);
+  }
+
+  async #scanThere(peer: Peer, request: PageRequest): Promise<Page> {
+    const { calls, clock } = this.#context;
+    const { from, to, isReverse, rowsMax, bytesMax, token, options, isWithoutDeleted, hops } = request;
+    const { requestId, deadline } = options;
+    const askedAtMs = clock.monotonicMs();
+    const cover = options.level === 'session' ? vectorEntries(token) : null;
+    const call: Call = isReverse
+      ? [SCAN_BACK, from, to, rowsMax, bytesMax, cover, isWithoutDeleted]
+      : [SCAN, from, to, rowsMax, bytesMax, cover, false];
+    const extras: Extras = isReverse ? [] : [[EXTRA.listing, isWithoutDeleted]];
+    try {
+      const answer = await calls.call(peer.node, requestId, deadline.leftMs, call, listedResult, extras);
+      const [, rows, isComplete, isFilled, behindMs, [covered, seen] = [null, []]] = answer;
+      const last = rows.at(-1)?.[0];
+      const until = isComplete ? undefined : (covered ?? (last === undefined ? from : edgeBeyond(last, isReverse)));
+      const ms = roundMs(clock.monotonicMs() - askedAtMs);
+      const atMs = roundMs(askedAtMs - deadline.startedAtMs);
+      hops.push({ node: peer.node, region: peer.region, round: request.round, atMs, ms });
+      const stalenessMs = behindMs === null ? null : behindMs + Math.ceil(ms);
+      return { rows, until, seen: vectorOf(seen), isFilled, stalenessMs };
+    } catch (error) {
+      if (error instanceof MeridianError) throw error;
+      const { storeName: store } = peer;
+      throw new MeridianError('REPLICA_UNAVAILABLE', `The store ${store} did not answer. Try again later.`, { store });
+    }
+  }
+}
+
+function isDead(shown: ReadonlyMap<StoreName, Uint8Array>, wallMs: number): boolean {
+  for (const bytes of shown.values())
+    if (isRegisterBytes(bytes) ? !mayBeLeftOut(bytes) : (deadFromMs(bytes) ?? Infinity) > wallMs) return false;
+  return true;
+}

@@ -1,0 +1,64 @@
+import type { RecordKey, StoreName } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import type { RunningRequest } from '../../runtime/deadline.ts';
+import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
+import type { Hop, ListItem } from '../../service/key-values.ts';
+import { restOf, type Span } from './direction.ts';
+import type { PageRequest } from './listing-pages.ts';
+
+/** The state of one listing request, which is updated as its pages are read. */
+export interface ListingProgress {
+  readonly namespace: Namespace;
+  readonly span: Span;
+  readonly isReverse: boolean;
+  /** Where the first page begins. */
+  readonly start: RecordKey;
+  readonly limit: number;
+  readonly withBodies: boolean;
+  readonly withConflicts: boolean;
+  readonly options: RunningRequest;
+  readonly isStrong: boolean;
+  readonly token: SessionToken;
+  readonly items: ListItem[];
+  readonly hops: Hop[];
+  readonly failed: Set<StoreName>;
+  readonly answered: Set<StoreName>;
+  /**
+   * Whether stores may leave the tombstones of a strong namespace out of their pages. `core/coordination/listing-proof.ts` says why that is
+   * safe.
+   */
+  isWithoutDeleted: boolean;
+  /** Where the next page begins. */
+  edge: RecordKey;
+  isComplete: boolean;
+  bytes: number;
+  rounds: number;
+  /** The session token for the answer: the client's token, plus the writes in the records of all keys listed so far. */
+  seen: SessionToken;
+  stalenessMs: number | null;
+}
+
+export function isFull({ items, limit, bytes }: ListingProgress): boolean {
+  return items.length >= limit || bytes >= LIST_BYTES_MAX;
+}
+
+export function pageRequest(progress: ListingProgress, rowsMax: number, stores: readonly StoreName[]): PageRequest {
+  const { namespace, span, edge, isReverse, bytes, token, options, isWithoutDeleted } = progress;
+  const { hops, failed, rounds } = progress;
+  return {
+    namespace,
+    ...restOf(span, edge, isReverse),
+    isReverse,
+    rowsMax,
+    bytesMax: LIST_BYTES_MAX - bytes,
+    token,
+    options,
+    // In an eventual namespace, a store may skip deleted records only if no other store is asked. With several stores, the tombstone of one
+    // may be needed to hide the stale value of another.
+    isWithoutDeleted: isWithoutDeleted || (namespace.mode === 'eventual' && stores.length === 1),
+    hops,
+    failed,
+    round: rounds + 1,
+  };
+}

@@ -1,0 +1,370 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import {
+  compareKeys,
+  endOfNamespace,
+  plainKeyOf,
+  type RecordKey,
+  recordKey,
+  type StoreName,
+} from '@meridian/core/base/ids';
+import { endOfPrefix } from '@meridian/core/cluster/placement/key-range';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { ScanBackCall, ScanCall } from '@meridian/core/protocol/calls';
+import { EXTRA, extraOf, leavesOutDeleted } from '@meridian/core/protocol/extra-fields';
+import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import type { Request } from '@meridian/core/protocol/messages';
+import { vectorEntries } from '@meridian/core/protocol/vector-entries';
+import { join } from '@meridian/core/record/causality/version-vector';
+import type { Proven } from '@meridian/core/replication/quorums/listing-proof';
+import type { Namespaces } from '../../namespaces/namespaces.ts';
+import { fingerprintOf } from '../../repair/compare-stores.ts';
+import { isFreshEnough, refuseBoundOnMajority, tooStale } from '../../routing/freshness.ts';
+import { begin, type Deadline, type RunningRequest } from '../../runtime/deadline.ts';
+import { roundMs, yieldToOthers } from '../../runtime/timing.ts';
+import type {
+  DeletedPage,
+  KeyRange,
+  ListAnswer,
+  ListingService,
+  Receipt,
+  SeenValue,
+} from '../../service/key-values.ts';
+import type { RequestOptions } from '../../service/request.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { refuseOutside } from '../../store/readiness.ts';
+import type { VisibleRegister } from '../../strong/registers/chosen/visible-register.ts';
+import type { KeyValues } from '../key-values.ts';
+import { codeOf, type OperationRecords } from '../operation-records.ts';
+import { levelIn } from '../strong-key-values.ts';
+import type { Tokens } from '../tokens.ts';
+import { edgeBeyond, firstEdge, restOf, type Span } from './direction.ts';
+import { type ListedItem, ListedItems, READS_AT_ONCE } from './listed-items.ts';
+import { storesToAsk } from './listed-stores.ts';
+import { ListingPages, type MergedPages } from './listing-pages.ts';
+import { isFull, type ListingProgress, pageRequest } from './listing-progress.ts';
+import { LocalPages, type Page } from './local-pages.ts';
+
+/**
+ * The factor by which the pages of one listing grow, up to `ROWS_MAX` rows. They grow because in a range with many deleted keys, each page
+ * yields only a few items.
+ */
+const ROWS_GROWTH = 4;
+/** Applying this many bytes of changes to their objects takes a few milliseconds. */
+const CHANGE_BYTES_AT_ONCE = 64 * 1024;
+const ROWS_MAX = 4_096;
+/**
+ * The most rows per page if a listing reads only this node's embedded store. Larger pages would save no round trips there, and would only
+ * hold up other requests.
+ */
+const EMBEDDED_ROWS_MAX = 1_024;
+
+interface Parts {
+  readonly namespaces: Namespaces;
+  readonly keyValues: KeyValues;
+  readonly view: VisibleRegister;
+  readonly tokens: Tokens;
+  readonly operations: OperationRecords;
+}
+
+/** Lists the keys of a namespace: reads pages from several stores and merges them in key order. */
+export class Listing implements ListingService {
+  readonly #context: NodeContext;
+  readonly #namespaces: Namespaces;
+  readonly #local: LocalPages;
+  readonly #pages: ListingPages;
+  readonly #items: ListedItems;
+  readonly #keyValues: KeyValues;
+  readonly #tokens: Tokens;
+  readonly #operations: OperationRecords;
+
+  constructor(context: NodeContext, { namespaces, keyValues, view, tokens, operations }: Parts) {
+    this.#context = context;
+    this.#namespaces = namespaces;
+    this.#local = new LocalPages(context, view);
+    this.#pages = new ListingPages(context, this.#local);
+    this.#items = new ListedItems(context, keyValues, tokens);
+    this.#keyValues = keyValues;
+    this.#tokens = tokens;
+    this.#operations = operations;
+  }
+
+  /**
+   * Lists a range of keys. At level strong, each item is linearizable, and so is the absence of each key that is not listed. The list as
+   * a whole is not a snapshot, because it is read in pages.
+   *
+   * If the time runs out or too few replicas are left after the first keys, the answer has what was read, and its cursor leads to the
+   * rest.
+   */
+  async list(namespaceName: string, range: KeyRange, asked: RequestOptions): Promise<ListAnswer> {
+    refuseOutside(this.#context);
+    const namespace = await this.#namespaces.find(namespaceName, asked);
+    if (namespace.mode !== 'strong') refuseBoundOnMajority(asked);
+    // In a strong namespace, a listing with a bound on staleness is served at level strong. One store alone could not guarantee the bound,
+    // because it cannot know which writes in the range it has missed.
+    const isBounded = namespace.mode === 'strong' && asked.maxStalenessMs !== undefined;
+    const level = isBounded ? 'strong' : levelIn(namespace, asked);
+    const isStrong = level === 'strong';
+    const options = begin(this.#context.clock, { ...asked, level: isStrong ? 'quorum' : level });
+    const purpose = cursorPurpose(namespace, range);
+    const progress = this.#begin(namespace, range, purpose, options, isStrong);
+    let outcome = 'ok';
+    try {
+      const stores = storesToAsk(this.#context, namespace, options);
+      await this.#run(progress, stores);
+      const { items, isComplete, edge, seen } = progress;
+      const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(purpose, utf8.encode(plainKeyOf(edge))) };
+      const receipt = { ...this.#receiptOf(progress, stores.length), level };
+      if (!isFreshEnough(receipt.stalenessMs, asked)) throw tooStale(receipt.stalenessMs, asked);
+      return {
+        items: await this.#items.unpacked(items, asked.onUnpacking),
+        ...cursor,
+        session: this.#tokens.session(seen),
+        receipt,
+      };
+    } catch (error) {
+      outcome = codeOf(error);
+      throw error;
+    } finally {
+      this.#operations.add(options, {
+        operation: 'list',
+        namespace: namespaceName,
+        level,
+        outcome,
+        head: { receipt: progress },
+      });
+    }
+  }
+
+  async deletePage(namespace: string, range: KeyRange, options: RequestOptions): Promise<DeletedPage> {
+    const page = await this.list(namespace, { ...range, withBodies: false, withConflicts: false }, options);
+    // In a strong namespace a delete with a context is refused if the key has changed, so a busy counter would never go. Without one, the
+    // delete simply comes after that change.
+    const deleteListed = ({ key, context, version }: (typeof page.items)[number]) =>
+      this.#keyValues
+        .delete(namespace, key, version === undefined ? context : undefined, options)
+        .catch((error: unknown) => {
+          // So it is with an object of many busy counters.
+          if (!(error instanceof MeridianError && error.code === 'CONDITION_FAILED')) throw error;
+          return this.#keyValues.delete(namespace, key, undefined, options);
+        });
+    const results = await Promise.allSettled(page.items.map(deleteListed));
+    const done = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+    const session = this.#tokens.joinSessions([page, ...done.map(({ head }) => head)]);
+    const failure: unknown = results.find((result) => result.status === 'rejected')?.reason;
+    return { deleted: done.filter(({ existed }) => existed).length, cursor: page.cursor, session, failure };
+  }
+
+  #begin(
+    namespace: Namespace,
+    range: KeyRange,
+    purpose: string,
+    options: RunningRequest,
+    isStrong: boolean,
+  ): ListingProgress {
+    const token = this.#tokens.openSession(options.session);
+    const { isReverse = false } = range;
+    const span = spanOf(namespace, range);
+    const start = this.#edgeIn(range.cursor, namespace, purpose) ?? firstEdge(span, isReverse);
+    const rest = restOf(span, start, isReverse);
+    return {
+      namespace,
+      span,
+      isReverse,
+      start,
+      limit: range.limit,
+      withBodies: range.withBodies ?? true,
+      withConflicts: range.withConflicts ?? true,
+      options,
+      isStrong,
+      token,
+      items: [],
+      hops: [],
+      failed: new Set(),
+      answered: new Set(),
+      isWithoutDeleted: isStrong && namespace.mode === 'strong',
+      edge: start,
+      isComplete: compareKeys(rest.from, rest.to) >= 0,
+      bytes: 0,
+      rounds: 0,
+      seen: token,
+      stalenessMs: 0,
+    };
+  }
+
+  /** Verifies a client's cursor, and returns the position at which its previous page ended. */
+  #edgeIn(cursor: string | undefined, namespace: Namespace, purpose: string): RecordKey | undefined {
+    if (cursor === undefined) return undefined;
+    const payload = this.#context.seal.open(purpose, cursor);
+    if (!payload)
+      throw new MeridianError(
+        'INVALID_CURSOR',
+        'This cluster did not issue the cursor for this listing. Use the cursor of the page before, with the same range.',
+      );
+    return recordKey(namespace.id, fromUtf8.decode(payload));
+  }
+
+  #receiptOf(progress: ListingProgress, replicasAsked: number): Receipt {
+    const { options, answered, rounds, hops, stalenessMs } = progress;
+    const { self } = this.#context;
+    return {
+      ...self.whoAmI(),
+      level: options.level,
+      replicasAsked,
+      replicasAnswered: answered.size,
+      rounds,
+      // Copy the hops (the list of messages to other nodes), because late answers are still appended to the original list.
+      hops: [...hops],
+      tookMs: roundMs(options.deadline.spentMs),
+      // A listing from a majority reports a staleness of 0, because it sees every write that a quorum has acknowledged.
+      stalenessMs: options.level === 'quorum' ? 0 : stalenessMs,
+    };
+  }
+
+  async #run(progress: ListingProgress, asked: readonly StoreName[]): Promise<void> {
+    const { clock } = this.#context;
+    let stores = asked;
+    let rowsMax = progress.limit;
+    while (!progress.isComplete && !isFull(progress)) {
+      if (progress.edge !== progress.start && progress.options.deadline.isOver) return;
+      try {
+        const pages = await this.#pages.read(stores, pageRequest(progress, rowsMax, stores));
+        stores = stores.filter((store) => !pages.failed.includes(store));
+        await this.#take(progress, pages);
+      } catch (error) {
+        if (!(error instanceof MeridianError)) throw error;
+        const others = this.#otherStores(progress);
+        if (others) {
+          stores = others;
+          continue;
+        }
+        if (progress.edge === progress.start) throw error;
+        return;
+      }
+      rowsMax = Math.min(this.#rowsMax(stores), rowsMax * ROWS_GROWTH);
+      // Yield to the event loop between pages. Local pages are read synchronously, and would otherwise block other requests.
+      if (!progress.isComplete && !isFull(progress)) await yieldToOthers(clock);
+    }
+  }
+
+  #rowsMax(stores: readonly StoreName[]): number {
+    const { self, store } = this.#context;
+    return !store.shared && stores.every((name) => name === self.store) ? EMBEDDED_ROWS_MAX : ROWS_MAX;
+  }
+
+  /**
+   * Chooses other stores to read from after one has failed. Returns `undefined` if there are none, and at level quorum, where all were
+   * asked already.
+   */
+  #otherStores({ namespace, options, failed }: ListingProgress): readonly StoreName[] | undefined {
+    if (options.level === 'quorum' || failed.size === 0 || options.deadline.isOver) return undefined;
+    try {
+      return storesToAsk(this.#context, namespace, options, failed);
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Adds items from the stores' merged pages to the listing's answer, until the answer is full. */
+  async #take(progress: ListingProgress, pages: MergedPages): Promise<void> {
+    const { rows, answered, until, stalenessMs } = pages;
+    for (const store of answered) progress.answered.add(store);
+    if (answered.some((store) => store !== this.#context.self.store)) progress.rounds += 1;
+    if (stalenessMs === null) progress.stalenessMs = null;
+    else if (progress.stalenessMs !== null) progress.stalenessMs = Math.max(progress.stalenessMs, stalenessMs);
+    progress.seen = join(progress.seen, pages.seen);
+    let taken = 0;
+    if (progress.isStrong) {
+      const proofs = this.#items.proofsOf(progress.namespace, rows);
+      if (progress.isWithoutDeleted && isShownByFew(pages, proofs)) {
+        progress.isWithoutDeleted = false;
+        return;
+      }
+      for await (const [key, item] of this.#items.strong(progress, rows, proofs)) {
+        taken += 1;
+        if (add(progress, key, item)) break;
+      }
+    } else {
+      // This loop pauses only after many changes, because an `await` for each item would cost more than the rest of the work.
+      let changeBytes = 0;
+      for (const [key, item] of this.#items.merged(progress, rows)) {
+        taken += 1;
+        if (add(progress, key, item)) break;
+        changeBytes += item.changeBytes;
+        if (changeBytes < CHANGE_BYTES_AT_ONCE) continue;
+        changeBytes = 0;
+        await yieldToOthers(this.#context.clock);
+      }
+    }
+    if (taken < rows.length) return;
+    progress.isComplete = until === undefined;
+    if (until !== undefined) progress.edge = until;
+  }
+
+  /** Answers a peer's request for a page of this store's rows. For anti-entropy repair, it sends their hashes instead of their contents. */
+  async onCall(request: Request, call: ScanCall, deadline: Deadline) {
+    const isWithoutDeleted = extraOf(request, EXTRA.listing, leavesOutDeleted);
+    const [, from, to, rowsMax, bytesMax, cover, isFingerprints] = call;
+    const kind = isFingerprints ? 'for comparison' : isWithoutDeleted ? 'without deleted' : 'all';
+    const page = await this.#local.pageFor({ from, to, rowsMax, bytesMax }, cover, kind, deadline);
+    const sent: RowEntries = isFingerprints
+      ? page.rows.map(([key, bytes]) => [key, fingerprintOf(bytes, this.#context.hashes)] as const)
+      : page.rows;
+    return this.#resultOf(page, sent, isWithoutDeleted !== undefined);
+  }
+
+  /** Answers a peer's request for a page in reverse order, from the end of a range. */
+  async onBackCall([, from, to, rowsMax, bytesMax, cover, isWithoutDeleted]: ScanBackCall, deadline: Deadline) {
+    const range = { from, to, rowsMax, bytesMax, isReverse: true };
+    const page = await this.#local.pageFor(range, cover, isWithoutDeleted ? 'without deleted' : 'all', deadline);
+    return this.#resultOf(page, page.rows, true);
+  }
+
+  #resultOf({ until, seen, isFilled, stalenessMs }: Page, rows: RowEntries, withCoverage: boolean): readonly unknown[] {
+    const result = [this.#context.store.id, rows, until === undefined, isFilled, stalenessMs];
+    return withCoverage ? [...result, [until ?? null, vectorEntries(seen)]] : result;
+  }
+}
+
+/**
+ * Whether a strong listing should read this page again, this time with tombstones. Replicas leave out the keys that they know to be
+ * deleted. A replica that does not know it yet, as after a restart, still sends them, and each such key then needs a strong read of its
+ * own. If there are many, rereading the page is cheaper.
+ */
+function isShownByFew({ rows, answered }: MergedPages, proofs: readonly (Proven | undefined)[]): boolean {
+  return rows.filter(([, shown], at) => !proofs[at] && shown.size < answered.length).length > READS_AT_ONCE;
+}
+
+/** Adds an item, and returns whether the answer is full. */
+function add(progress: ListingProgress, key: RecordKey, { context, version, values, seen }: ListedItem): boolean {
+  progress.edge = edgeBeyond(key, progress.isReverse);
+  progress.seen = join(progress.seen, seen);
+  if (values.length === 0) return false;
+  const kept = progress.withBodies ? values : values.map(withoutBody);
+  for (const value of kept) progress.bytes += value.plainBytes ?? value.body.length;
+  progress.items.push({ key: plainKeyOf(key), context, version, values: kept });
+  return isFull(progress);
+}
+
+const utf8 = new TextEncoder();
+/** Decodes the key in a cursor. A leading U+FEFF (BOM) is kept, because it belongs to the key. */
+const fromUtf8 = new TextDecoder('utf-8', { ignoreBOM: true });
+
+function spanOf({ id }: Namespace, { prefix, start = prefix, end }: KeyRange): Span {
+  const ofPrefix = endOfPrefix(prefix);
+  const ends = [end, ofPrefix].filter((one) => one !== undefined).sort(compareKeys);
+  return {
+    from: recordKey(id, compareKeys(start, prefix) > 0 ? start : prefix),
+    to: ends[0] === undefined ? endOfNamespace(id) : recordKey(id, ends[0]),
+  };
+}
+
+function cursorPurpose(namespace: Namespace, { prefix, start, end, isReverse }: KeyRange): string {
+  const range = [namespace.id, prefix, start ?? null, end ?? null, ...(isReverse ? ['reverse'] : [])];
+  return `cursor\0${JSON.stringify(range)}`;
+}
+
+function withoutBody(value: SeenValue): SeenValue {
+  return { ...value, body: NO_BODY, plainBytes: undefined };
+}
+
+const NO_BODY = new Uint8Array(0);

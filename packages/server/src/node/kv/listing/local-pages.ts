@@ -1,0 +1,155 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { namespaceIdOf, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
+import { addRegisterSession, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { isReceiptKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import type { VectorEntries } from '@meridian/core/protocol/message-fields';
+import { vectorOf } from '@meridian/core/protocol/vector-entries';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { addSeen } from '@meridian/core/record/codec/record-codec';
+import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import { deadFromMs } from '@meridian/core/replication/stored-record';
+import { type MayLeaveOut, type ScanLimits, type StoredRow, StoreFailedError } from '../../../ports/store.ts';
+import type { Deadline } from '../../runtime/deadline.ts';
+import { notReady, storeTooSlow } from '../../runtime/errors.ts';
+import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
+import { replicasPerRegion } from '../../store/catalog.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { isCounted, untilReady } from '../../store/readiness.ts';
+import { stalenessMs } from '../../store/staleness.ts';
+import type { VisibleRegister } from '../../strong/registers/chosen/visible-register.ts';
+import { edgeBeyond, type Span } from './direction.ts';
+import { edgeAfter, rowsWithout } from './rows-without-deleted.ts';
+
+/** One page of the rows that a store holds in a range of keys. */
+export interface Page {
+  readonly rows: readonly (readonly [RecordKey, Uint8Array])[];
+  /** The position at which the next page starts. `undefined` if this page covers the whole range. */
+  readonly until: RecordKey | undefined;
+  /**
+   * The writes in the deleted and expired records that were left out of `rows`. They go into the client's session token, because a client
+   * that finds a key absent has seen its deletion.
+   */
+  readonly seen: SessionToken;
+  /** Whether the store that read this page may be counted toward a quorum. A store that is still being filled may not. */
+  readonly isFilled: boolean;
+  readonly stalenessMs: number | null;
+}
+
+/** Which rows a page has. */
+export type PageKind =
+  | 'all'
+  /** Leaves out deleted and expired records, and the keys of a strong namespace that this node knows to be deleted. */
+  | 'without deleted'
+  /** All rows of the store, also those of keys that it does not serve. */
+  | 'for comparison';
+
+/** The range of keys for a page, with its limits on rows and bytes. */
+export interface PageRange extends Span, ScanLimits {}
+
+/** The maximum number of rows in a page that is read for a peer. */
+const CALL_ROWS_MAX = 10_000;
+
+/** Reads pages of this node's store, for listings of this node and of its peers. */
+export class LocalPages {
+  readonly #context: NodeContext;
+  readonly #view: VisibleRegister;
+
+  constructor(context: NodeContext, view: VisibleRegister) {
+    this.#context = context;
+    this.#view = view;
+  }
+
+  async scan(
+    range: PageRange,
+    cover: SessionToken | undefined,
+    mustBeCurrent: boolean,
+    counts: () => boolean,
+    deadline: Deadline,
+    kind: PageKind = 'all',
+  ): Promise<Page> {
+    // Rows from an outdated disk must not count toward a majority. So if the caller asks for it, wait until this store has verified that it
+    // lost no writes.
+    if (mustBeCurrent) await untilReady(this.#context, deadline, notReady);
+    if (cover && cover.size > 0) await this.#waitFor(cover, range.from, deadline);
+    if (kind !== 'for comparison') this.#context.lostKeys.refuse(range.from, range.to);
+    const countedBefore = counts();
+    const behindMs = stalenessMs(this.#context, namespaceIdOf(range.from));
+    const page = await this.#read(range, kind).catch((error: unknown) => {
+      throw error instanceof StoreFailedError ? storeTooSlow() : error;
+    });
+    return {
+      ...page,
+      // The page counts toward a quorum only if this store was fit to count both before and after the scan.
+      isFilled: countedBefore && counts(),
+      stalenessMs: behindMs,
+    };
+  }
+
+  async #read(range: PageRange, kind: PageKind): Promise<Pick<Page, 'rows' | 'until' | 'seen'>> {
+    const { store, catalog, clusterClock } = this.#context;
+    // After a change of the layout, this store may have old copies of keys that it does not serve.
+    const isShown = (key: RecordKey) =>
+      kind === 'for comparison' || (!isReceiptKey(key) && (catalog.layout.epoch === 0 || catalog.isReplicaHere(key)));
+    const shown = ({ key, record }: StoredRow) => [key, this.#view.ofBytes(key, record)] as const;
+    if (kind !== 'without deleted') {
+      const { rows, isComplete } = await store.scan(range.from, range.to, range);
+      const last = rows.at(-1);
+      const next = kind === 'all' ? edgeAfter : edgeBeyond;
+      const until = isComplete || !last ? undefined : next(last.key, range.isReverse ?? false);
+      return { rows: rows.filter(({ key }) => isShown(key)).map(shown), until, seen: EMPTY_VECTOR };
+    }
+    const seen = new Map<StoreId, Sequence>();
+    const wallMs = clusterClock.wallMs();
+    const isLeftOut: MayLeaveOut = (key, record) => {
+      if (!isShown(key)) return true;
+      const isRegister = isRegisterBytes(record);
+      const isDead = isRegister ? this.#view.isDeleted(key, record) : (deadFromMs(record) ?? Infinity) <= wallMs;
+      if (isDead) (isRegister ? addRegisterSession : addSeen)(seen, record);
+      return isDead;
+    };
+    const { rows, until } = await rowsWithout(isLeftOut, this.#context, range, range);
+    return { rows: rows.map(shown), until, seen };
+  }
+
+  async #waitFor(cover: SessionToken, from: RecordKey, deadline: Deadline): Promise<void> {
+    const { coverage, catalog, placement } = this.#context;
+    const namespace = catalog.byId(namespaceIdOf(from));
+    const matters = (name: StoreName): boolean => {
+      const region = placement.regionOfStore(name);
+      if (region === undefined || namespace === 'dropped') return false;
+      // A namespace that this node does not know yet may be in any region.
+      return namespace === undefined || replicasPerRegion(namespace, region) > 0;
+    };
+    const isCovered = await coverage.wait(() => coverage.isListingCovered(cover, matters), deadline.leftMs);
+    if (!isCovered)
+      throw new MeridianError(
+        'SESSION_NOT_COVERED',
+        'A store that is needed for this listing lacks something that this session has seen. Try again later.',
+      );
+  }
+
+  /**
+   * Reads the page that a peer asks for. For a listing of a strong namespace, it first waits until this store has verified that it lost no
+   * writes. Only listings from a majority need that, but the peer's call does not say which kind it is.
+   */
+  pageFor(range: PageRange, cover: VectorEntries | null, kind: PageKind, deadline: Deadline): Promise<Page> {
+    const known = this.#context.catalog.byId(namespaceIdOf(range.from));
+    const isFingerprints = kind === 'for comparison';
+    // The peer does not know yet that the namespace was dropped. Its remaining rows must not be read.
+    if (known === 'dropped' && !isFingerprints) return Promise.reject(wasDropped());
+    const isEventual = known !== undefined && known !== 'dropped' && known.mode === 'eventual';
+    const limited = {
+      ...range,
+      rowsMax: Math.min(Math.max(1, range.rowsMax), CALL_ROWS_MAX),
+      bytesMax: Math.min(Math.max(1, range.bytesMax), LIST_BYTES_MAX),
+    };
+    const mustBeCurrent = !isEventual && !isFingerprints;
+    const counts = () => isCounted(this.#context);
+    const token = cover ? vectorOf(cover) : undefined;
+    return this.scan(limited, token, mustBeCurrent, counts, deadline, kind);
+  }
+}
+
+function wasDropped(): MeridianError {
+  return new MeridianError('REPLICA_UNAVAILABLE', 'The namespace was dropped. Its data cannot be read.');
+}

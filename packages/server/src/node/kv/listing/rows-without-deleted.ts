@@ -1,0 +1,58 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { beyondReceipts, isReceiptKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import type { Clock } from '../../../ports/clock.ts';
+import type { MayLeaveOut, ScanLimits, Store, StoredRow } from '../../../ports/store.ts';
+import { yieldToOthers } from '../../runtime/timing.ts';
+import { edgeBeyond, restOf, type Span } from './direction.ts';
+
+/** The maximum number of rows in one scan. An embedded store reads them in about 1 ms, and other requests can run after each scan. */
+const STEP_ROWS_MAX = 4_096;
+/** A page ends after this many rows were scanned, even if it is empty. That lets the listing stop when its deadline has passed. */
+const LOOKED_AT_MAX = 65_536;
+
+export interface ScannedRows {
+  readonly rows: readonly StoredRow[];
+  /** The position up to which rows were scanned. `undefined` if the whole span was. */
+  readonly until: RecordKey | undefined;
+}
+
+/**
+ * Scans until it has a full page of rows, not counting those for which `isLeftOut` is true. Otherwise a range with many deleted keys
+ * would take many requests, each with few live keys.
+ */
+export async function rowsWithout(
+  isLeftOut: MayLeaveOut,
+  { store, clock }: { readonly store: Store; readonly clock: Clock },
+  span: Span,
+  { rowsMax, bytesMax, isReverse = false }: ScanLimits,
+): Promise<ScannedRows> {
+  const rows: StoredRow[] = [];
+  let bytes = 0;
+  let lookedAt = 0;
+  let rest = span;
+  for (;;) {
+    const step = Math.min(STEP_ROWS_MAX, Math.max(rowsMax, lookedAt));
+    const page = await store.scan(rest.from, rest.to, { rowsMax: step, bytesMax, isReverse }, isLeftOut);
+    for (const row of page.rows) {
+      // The scan takes `isLeftOut` only as a hint, and may still return such rows. So filter them here too.
+      if (isLeftOut(row.key, row.record)) continue;
+      rows.push(row);
+      bytes += row.key.length + row.record.length;
+      if (rows.length < rowsMax && bytes < bytesMax) continue;
+      const isLast = page.isComplete && row === page.rows.at(-1);
+      return { rows, until: isLast ? undefined : edgeBeyond(row.key, isReverse) };
+    }
+    const last = page.leftOutUpTo ?? page.rows.at(-1)?.key;
+    if (page.isComplete || last === undefined) return { rows, until: undefined };
+    lookedAt += step;
+    const edge = edgeAfter(last, isReverse);
+    if (lookedAt >= LOOKED_AT_MAX) return { rows, until: edge };
+    rest = restOf(rest, edge, isReverse);
+    await yieldToOthers(clock);
+  }
+}
+
+/** Where a listing goes on after this key. It jumps over the receipts of transactions, of which there can be millions. */
+export function edgeAfter(key: RecordKey, isReverse: boolean): RecordKey {
+  return isReceiptKey(key) ? beyondReceipts(key, isReverse) : edgeBeyond(key, isReverse);
+}

@@ -1,0 +1,105 @@
+import { type ErrorCode, MeridianError } from '@meridian/core/base/errors';
+import type { Meter } from '../../ports/meter.ts';
+import type { RunningRequest } from '../runtime/deadline.ts';
+import { roundMs } from '../runtime/timing.ts';
+import { type KeyOperation, type OperationAnswer, type Receipt, RefusedError } from '../service/key-values.ts';
+import type { Outcome } from '../service/outcome.ts';
+import type { Level } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { Commit, Committed } from './commit.ts';
+import { SLOW_FROM_MS, type SlowRequests } from './slow-requests.ts';
+
+export interface EndedOperation {
+  /** Its name in the metrics, such as `get`. */
+  readonly operation: string;
+  readonly namespace: string;
+  readonly level: Level;
+  /** `ok`, or the `codeOf` its error. */
+  readonly outcome: string;
+  /** Says which other nodes were waited for. It is read only if the operation was slow. */
+  readonly head?: { readonly receipt: Pick<Receipt, 'hops'> } | undefined;
+  /** How many keys had this outcome. The default is 1. */
+  readonly count?: number | undefined;
+}
+
+/** With these errors, one key of a step can make all of it fail. */
+const REFUSALS_OF_ONE_KEY: ReadonlySet<string> = new Set<ErrorCode>([
+  'QUOTA_EXCEEDED',
+  'RATE_LIMITED',
+  'VALUE_TOO_LARGE',
+  'WRONG_TYPE',
+]);
+
+/** Records each operation on keys as it ends: in the metrics, and among the slow requests if it was slow. */
+export class OperationRecords {
+  readonly #context: NodeContext;
+  readonly #meter: Meter | undefined;
+  readonly #slowRequests: SlowRequests;
+
+  constructor(context: NodeContext, meter: Meter | undefined, slowRequests: SlowRequests) {
+    this.#context = context;
+    this.#meter = meter;
+    this.#slowRequests = slowRequests;
+  }
+
+  add({ requestId, deadline, isTentative }: RunningRequest, ended: EndedOperation): void {
+    const { operation, namespace, level, outcome, head, count = 1 } = ended;
+    if (isTentative && REFUSALS_OF_ONE_KEY.has(outcome)) return;
+    const { catalog, clusterClock, metrics } = this.#context;
+    const tookMs = deadline.spentMs;
+    if (outcome === 'OUTCOME_UNKNOWN') metrics.outcomesUnknown += count;
+    this.#meter?.operation(operation, level, outcome, tookMs, count);
+    if (tookMs < SLOW_FROM_MS) return;
+    const slow = {
+      requestId,
+      atMs: Math.floor(clusterClock.wallMs()),
+      operation,
+      namespace: catalog.get(namespace) ? namespace : null,
+      level,
+      outcome,
+      tookMs: roundMs(tookMs),
+      hops: head?.receipt.hops ?? [],
+    };
+    this.#slowRequests.add(slow, count);
+  }
+
+  /** A transaction, an update of several keys, or a step that has failed counts as one operation. In any other commit, each key counts. */
+  addCommit(request: RunningRequest, namespace: string, commit: Commit, { outcomes, failure }: Committed): void {
+    const { catalog, metrics } = this.#context;
+    const { kind, checks, operations } = commit;
+    // Look the namespace up only now, because this node may have learned of it during the request.
+    const level = catalog.get(namespace)?.mode === 'strong' ? 'strong' : request.level;
+    if (kind === 'transaction' || (kind === 'step' && (checks || commit.forUpdate || failure))) {
+      if (!failure && operations.some(({ action }) => typeof action !== 'string')) metrics.writesAcknowledged += 1;
+      this.add(request, { operation: 'transaction', namespace, level, outcome: failure ? codeOf(failure) : 'ok' });
+      return;
+    }
+    // Consecutive operations with the same outcome are recorded together.
+    for (let at = 0, count = 1; at < operations.length; at++, count++) {
+      const operation = nameOf(operations[at] as KeyOperation);
+      const answer = outcomes[at] as Outcome<OperationAnswer>;
+      const outcome = outcomeOf(answer);
+      if (operation !== 'get' && outcome === 'ok') metrics.writesAcknowledged += 1;
+      const next = operations[at + 1];
+      if (next && nameOf(next) === operation && outcomeOf(outcomes[at + 1]) === outcome) continue;
+      const head = answer instanceof Error ? (answer instanceof RefusedError ? answer.head : undefined) : answer.head;
+      this.add(request, { operation, namespace, level, outcome, head, count });
+      count = 0;
+    }
+  }
+}
+
+function outcomeOf(answer: Outcome<unknown>): string {
+  return answer instanceof Error ? codeOf(answer) : 'ok';
+}
+
+/** The name of an operation in metrics and logs. */
+function nameOf({ action }: KeyOperation): string {
+  if (typeof action === 'string') return 'get';
+  if (action.kind !== 'edit') return action.kind;
+  return action.edit.kind === 'increment-fields' ? 'increment' : action.edit.kind;
+}
+
+export function codeOf(error: unknown): string {
+  return error instanceof MeridianError ? error.code : 'INTERNAL';
+}

@@ -1,0 +1,208 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { recordKey } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import { type Change, valueIn } from '@meridian/core/record/mutation';
+import type { RunningRequest } from '../runtime/deadline.ts';
+import { Conflict, type PutValue, type ReadAnswer } from '../service/key-values.ts';
+import { asFailure, mapAll, type Outcome, resultOf } from '../service/outcome.ts';
+import type { WriteConditions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { Commit, CommitOperation, PreparedOperation } from './commit.ts';
+import { refusalIfExpired, withDefaultLifetime, withLifetime } from './lifetime.ts';
+import type { QuotaCheck } from './quota-check.ts';
+import type { Tokens } from './tokens.ts';
+import { wholeChangeOf } from './whole-change.ts';
+
+type Prepared = readonly Outcome<PreparedOperation>[];
+
+/** What all operations of one commit share. */
+interface Run {
+  readonly namespace: Namespace;
+  readonly checks: Commit['checks'];
+  /** The session token that is stored with the values. */
+  readonly session: VersionVector;
+  readonly request: RunningRequest;
+}
+
+/** Checks the operations of a commit against their namespace, and brings them into the form in which replicas store them. */
+export class Preparer {
+  readonly #context: NodeContext;
+  readonly #tokens: Tokens;
+  readonly #quotaCheck: QuotaCheck;
+
+  constructor(context: NodeContext, tokens: Tokens, quotaCheck: QuotaCheck) {
+    this.#context = context;
+    this.#tokens = tokens;
+    this.#quotaCheck = quotaCheck;
+  }
+
+  /**
+   * Returns the operations in their order, followed by a check for each key that was read and is not written. It returns a promise only if a
+   * large value is packed, or the namespace has a quota.
+   * @throws the first refusal of an atomic commit
+   */
+  prepareAll(
+    namespace: Namespace,
+    commit: Commit,
+    session: VersionVector,
+    request: RunningRequest,
+  ): Prepared | Promise<Prepared> {
+    if (commit.kind === 'transaction' && namespace.mode !== 'strong') throw needsStrongNamespace(namespace);
+    const run = { namespace, checks: commit.checks, session, request };
+    const prepared = mapAll(withChecks(commit), (operation) => this.#prepareOrFail(run, operation));
+    if (prepared instanceof Promise || namespace.quotaBytes !== undefined) return this.#withRoom(run, commit, prepared);
+    return admitted(prepared, commit, request);
+  }
+
+  #prepareOrFail(
+    run: Run,
+    operation: CommitOperation,
+  ): Outcome<PreparedOperation> | Promise<Outcome<PreparedOperation>> {
+    try {
+      const prepared = this.#prepare(run, operation);
+      return prepared instanceof Promise ? prepared.catch(asFailure) : prepared;
+    } catch (thrown) {
+      return asFailure(thrown);
+    }
+  }
+
+  #prepare(run: Run, given: CommitOperation): PreparedOperation | Promise<PreparedOperation> {
+    const { namespace, checks, request } = run;
+    const found = checks?.get(given.key);
+    const asked = found && namespace.mode === 'strong' ? this.#asWholeChange(namespace, given, found) : given;
+    const { action } = asked;
+    if (typeof action === 'string') return this.#prepared(run, asked, found, undefined, undefined);
+
+    if (request.refusesOverlap && asked.context === undefined) throw overlapNeedsContext();
+    if (namespace.mode !== 'strong') refuseInEventual(action, asked.context, request.conditions);
+    const value = valueIn(action);
+    const refusal = value && refusalIfExpired(value, this.#context.clusterClock);
+    // A value that keeps the lifetime that was read has run out since. The next attempt finds the key without it.
+    if (refusal && checks) throw new Conflict();
+    if (refusal && request.conditions?.idempotencyKey === undefined) throw refusal;
+    const change = this.#toStore(namespace, action);
+    return change instanceof Promise
+      ? change.then((later) => this.#prepared(run, asked, found, later, refusal))
+      : this.#prepared(run, asked, found, change, refusal);
+  }
+
+  #prepared(
+    { namespace, session, request }: Run,
+    asked: CommitOperation,
+    found: ReadAnswer | undefined,
+    change: Change | undefined,
+    refusal: MeridianError | undefined,
+  ): PreparedOperation {
+    const key = recordKey(namespace.id, asked.key);
+    const context = found ? found.head.unsignedContext : this.#tokens.openContext(key, asked.context);
+    const update = found && {
+      hadValue: found.values.length > 0,
+      edits: asked.edits?.map((edit) => withDefaultLifetime(edit, namespace)) ?? [],
+    };
+    return { key, change, context, session, update, refusesOverlap: request.refusesOverlap, asked, refusal };
+  }
+
+  /** A strong key cannot change between its read and its write, so all that an update does to it is one put or delete. */
+  #asWholeChange(namespace: Namespace, operation: CommitOperation, { values }: ReadAnswer): CommitOperation {
+    const { key, action, edits = [] } = operation;
+    if (typeof action === 'string' || action.kind === 'create') return operation;
+    const updated = action.kind === 'edit' ? { edits: [action.edit, ...edits] } : { change: action, edits };
+    return { key, action: wholeChangeOf(this.#context, { namespace, key, found: values[0] }, updated) };
+  }
+
+  #toStore(namespace: Namespace, asked: Change<PutValue>): Change | Promise<Change> {
+    if (asked.kind === 'delete') return asked;
+    if (asked.kind === 'edit') return { kind: 'edit', edit: withDefaultLifetime(asked.edit, namespace) };
+    const { packer, clusterClock } = this.#context;
+    const { kind, value } = asked;
+    const packed = packer.pack(value);
+    return packed instanceof Promise
+      ? packed.then((later) => ({ kind, value: withLifetime(later, value, namespace, clusterClock) }))
+      : { kind, value: withLifetime(packed, value, namespace, clusterClock) };
+  }
+
+  /** The operations of an atomic commit need room together, and can use that of its deletes. */
+  async #withRoom(
+    { namespace, request }: Run,
+    commit: Commit,
+    preparing: Prepared | Promise<Prepared>,
+  ): Promise<Prepared> {
+    const prepared = await preparing;
+    const valid = prepared.filter((operation): operation is PreparedOperation => !(operation instanceof Error));
+    const groups = commit.kind === 'each' ? valid.map((operation) => [operation]) : [valid];
+    const checking = groups.map(async (group) => {
+      const refusal = await this.#quotaCheck.refusalOfOperations(namespace, group, request);
+      for (const operation of group) operation.refusal ??= refusal;
+    });
+    await Promise.all(checking);
+    return admitted(prepared, commit, request);
+  }
+}
+
+function withChecks({ operations, checks }: Commit): readonly CommitOperation[] {
+  if (!checks) return operations;
+  if (checks.size === operations.length && operations.every(({ key }) => checks.has(key))) return operations;
+  const unwritten = new Set(checks.keys());
+  for (const { key } of operations) unwritten.delete(key);
+  return [...operations, ...Array.from(unwritten, (key) => ({ key, action: 'check' as const }))];
+}
+
+/** Turns refusals into failures, unless they have to be held back. @throws the first failure of an atomic commit */
+function admitted(prepared: Prepared, { kind }: Commit, { conditions }: RunningRequest): Prepared {
+  const mayBeRetry = conditions?.idempotencyKey !== undefined;
+  if (prepared.every(isUnrefused)) return prepared;
+  return prepared.map((operation) => {
+    const outcome = operation instanceof Error || mayBeRetry ? operation : (operation.refusal ?? operation);
+    return kind === 'each' ? outcome : resultOf(outcome);
+  });
+}
+
+function isUnrefused(operation: Outcome<PreparedOperation>): boolean {
+  return !(operation instanceof Error) && operation.refusal === undefined;
+}
+
+/**
+ * Refuses what an eventual namespace cannot do. Preconditions, idempotency keys and the bounds of counters are refused because only one
+ * replica would check them. A delete whose context saw no value is refused because it has nothing to delete.
+ */
+function refuseInEventual(
+  change: Change<PutValue>,
+  contextText: string | undefined,
+  conditions: WriteConditions | undefined,
+): void {
+  if (conditions) {
+    const isOfKey = conditions.ifMatch === undefined && conditions.ifNoneMatch === undefined;
+    const what = isOfKey ? '"Idempotency-Key"' : '"If-Match" and "If-None-Match"';
+    const instead = isOfKey ? 'Use' : 'Create with POST, or use';
+    throw new MeridianError(
+      'CONDITION_NEEDS_STRONG_NAMESPACE',
+      `In an eventual namespace ${what} would be checked against one replica only. ${instead} a namespace of mode strong.`,
+    );
+  }
+  if (change.kind === 'edit' && change.edit.kind === 'increment' && (change.edit.min ?? change.edit.max) !== undefined)
+    throw new MeridianError(
+      'CONDITION_NEEDS_STRONG_NAMESPACE',
+      'In an eventual namespace each region counts by itself, so "min" and "max" cannot be kept. Nothing was written. Use a namespace of mode strong.',
+    );
+  if (change.kind === 'delete' && contextText === '')
+    throw new MeridianError(
+      'INVALID_CONTEXT',
+      'A delete needs the context of a read that found a value, but this one found none. Nothing was deleted. Read the key again, and decide by what it has now.',
+    );
+}
+
+function needsStrongNamespace({ name }: Namespace): MeridianError {
+  return new MeridianError(
+    'CONDITION_NEEDS_STRONG_NAMESPACE',
+    `The namespace "${name}" is eventual, so each region writes by itself. Nothing was done. Transactions need a namespace of mode strong.`,
+  );
+}
+
+function overlapNeedsContext(): MeridianError {
+  return new MeridianError(
+    'INVALID_PARAMETER',
+    'To refuse an overlap, a write needs the context of its read. Nothing was written. If the read found no value, send an empty context.',
+    { parameter: 'Meridian-Overlap' },
+  );
+}

@@ -1,0 +1,146 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { type Context, hasSeen } from '@meridian/core/record/causality/context';
+import { isLive, type Sibling } from '@meridian/core/record/causality/record';
+import { plainBytesOf, type TypedBytes } from '@meridian/core/record/codec/compressed-value';
+import type { Edit } from '@meridian/core/record/edits/edit';
+import { addedBytesMax, editValueInTurn, type PlainValue } from '@meridian/core/record/edits/edit-value';
+import { editsOf, valueIn } from '@meridian/core/record/mutation';
+import { ShownKey } from '@meridian/core/record/view/shown-key';
+import { shownValues, winnerOf } from '@meridian/core/record/view/whole-values';
+import { NO_TOKEN, type RecordReads } from '../eventual/record-reads.ts';
+import { begin, type RunningRequest } from '../runtime/deadline.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { RelaxedReads } from '../strong/registers/relaxed-reads.ts';
+import type { PreparedOperation } from './commit.ts';
+import { showingOf } from './seen-values.ts';
+
+/** A value that a client wants to write. */
+export interface PlannedWrite {
+  readonly key: RecordKey;
+  /** The size of the value, or of all values in an imported record. For an edit, it is the most that the edit can add. */
+  readonly valueBytes: number;
+  /** The edits, if the write changes the key's value instead of bringing one. */
+  readonly edits?: readonly Edit[] | undefined;
+  /** The versions of the key that the writer has seen, which the write replaces. If `undefined`, it replaces all that the replica holds. */
+  readonly context?: Context | undefined;
+  /** Set for a delete that takes effect together with the other writes, so that they can use its room. */
+  readonly isDelete?: boolean;
+}
+
+type HeldValue = Pick<Sibling, 'body' | 'contentType' | 'expiresAtMs'>;
+
+/**
+ * Decides whether clients' writes fit into the quota of their namespace. Only the node that receives a request checks it. Replicated
+ * writes are never checked: they were accepted already, and refusing them would make replicas diverge.
+ */
+export class QuotaCheck {
+  readonly #context: NodeContext;
+  readonly #reads: RecordReads;
+  readonly #relaxedReads: RelaxedReads;
+
+  constructor(context: NodeContext, reads: RecordReads, relaxedReads: RelaxedReads) {
+    this.#context = context;
+    this.#reads = reads;
+    this.#relaxedReads = relaxedReads;
+  }
+
+  /**
+   * Returns QUOTA_EXCEEDED if the writes do not fit, and otherwise `undefined`. Only if the namespace is nearly full does it read the
+   * keys, to subtract the values that the writes replace.
+   */
+  async refusalOf(
+    namespace: Namespace,
+    writes: readonly PlannedWrite[],
+    options: RequestOptions,
+  ): Promise<MeridianError | undefined> {
+    const { quotaBytes } = namespace;
+    if (quotaBytes === undefined) return undefined;
+    const usedBytes = this.#context.quotas.usedBytes(namespace);
+    const leftBytes = quotaBytes - usedBytes;
+    if (writes.reduce((sum, write) => sum + bytesOf(write), 0) <= leftBytes) return undefined;
+    const request = begin(this.#context.clock, { ...options, level: 'eventual' });
+    const growths = await Promise.all(writes.map((write) => this.#growthOf(write, namespace, request)));
+    const neededBytes = growths.reduce((sum, bytes) => sum + bytes, 0);
+    return neededBytes <= 0 || neededBytes <= leftBytes
+      ? undefined
+      : quotaExceeded(namespace.name, { quotaBytes, usedBytes, neededBytes });
+  }
+
+  /** The same for operations that take effect together. */
+  async refusalOfOperations(
+    namespace: Namespace,
+    operations: readonly PreparedOperation[],
+    options: RequestOptions,
+  ): Promise<MeridianError | undefined> {
+    const planned = operations.flatMap(plannedWritesOf);
+    const growing = planned.filter(({ isDelete }) => !isDelete);
+    // A transaction can name a key several times. Its room is freed only once, and only if it is not written too.
+    const deleted = new Map(planned.map((write) => [write.key, write]));
+    for (const { key } of growing) deleted.delete(key);
+    return growing.length === 0 ? undefined : this.refusalOf(namespace, [...growing, ...deleted.values()], options);
+  }
+
+  async #growthOf(write: PlannedWrite, namespace: Namespace, request: RunningRequest): Promise<number> {
+    const replaced =
+      namespace.mode === 'strong'
+        ? await this.#chosen(write, request)
+        : await this.#replaced(write, namespace, request);
+    const wallMs = this.#context.clusterClock.wallMs();
+    const live = replaced.filter((value) => isLive(value, wallMs));
+    if (live.length === 0) return write.isDelete ? 0 : bytesOf(write);
+    const replacedBytes = live.reduce((sum, value) => sum + plainBytesOf(value), 0);
+    if (write.isDelete) return -bytesOf({ ...write, valueBytes: replacedBytes });
+    if (!write.edits) return Math.max(0, write.valueBytes - replacedBytes);
+    const unpacking = { ...this.#context.packer.atOnce, pack: (value: TypedBytes) => value };
+    const edited = editValueInTurn(live[0] as PlainValue, write.edits, wallMs, unpacking);
+    // An edit that is going to be refused anyway needs no room.
+    return typeof edited === 'string' || !edited.value ? 0 : Math.max(0, plainBytesOf(edited.value) - replacedBytes);
+  }
+
+  async #chosen({ key }: PlannedWrite, request: RunningRequest): Promise<readonly HeldValue[]> {
+    const { value } = await this.#relaxedReads.read(key, request);
+    return value ? [value] : [];
+  }
+
+  /** The stored values that a write in an eventual namespace replaces. The key's other values stay, as siblings of the new one. */
+  async #replaced(
+    { key, context, edits }: PlannedWrite,
+    namespace: Namespace,
+    request: RunningRequest,
+  ): Promise<readonly HeldValue[]> {
+    const { record } = await this.#reads.read(key, NO_TOKEN, request);
+    if (!record) return [];
+    const showing = showingOf(this.#context, namespace, record);
+    if (edits) return shownValues(record, showing).slice(0, 1);
+    const values = new ShownKey(record, { ...showing, isLww: false }).values;
+    return values.filter(({ dot }) => !context || hasSeen(context, dot)).map((value) => winnerOf(value));
+  }
+}
+
+function plannedWritesOf({ key, asked: { action }, context, update }: PreparedOperation): readonly PlannedWrite[] {
+  if (typeof action === 'string') return [];
+  const edits = editsOf(action, update);
+  const valueBytes = edits.reduce((sum, edit) => sum + addedBytesMax(edit), valueIn(action)?.body.length ?? 0);
+  const isDelete = action.kind === 'delete' && edits.length === 0;
+  return [{ key, valueBytes, edits: action.kind === 'edit' ? edits : undefined, context, isDelete }];
+}
+
+/** The size of a write for the quota. It includes the key, or else a full namespace would take any number of empty values. */
+function bytesOf({ key, valueBytes }: PlannedWrite): number {
+  return plainKeyOf(key).length + valueBytes;
+}
+
+function quotaExceeded(
+  namespace: string,
+  figures: { readonly quotaBytes: number; readonly usedBytes: number; readonly neededBytes: number },
+): MeridianError {
+  const { quotaBytes, usedBytes, neededBytes } = figures;
+  return new MeridianError(
+    'QUOTA_EXCEEDED',
+    `The namespace "${namespace}" uses ${usedBytes} bytes of its quota of ${quotaBytes}, and this needs ${neededBytes} more. Nothing was written. Delete keys, or raise the quota: meridian namespace create ${namespace} --update --quota SIZE`,
+    { namespace, ...figures },
+  );
+}

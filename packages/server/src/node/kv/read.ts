@@ -1,0 +1,229 @@
+import { MalformedBytes } from '@meridian/core/base/bytes';
+import { type RecordKey, recordKey } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { VersionedRecord } from '@meridian/core/record/causality/record';
+import { contextOfAll } from '@meridian/core/record/view/contexts';
+import { isPlainRecord, plainBytesIn } from '@meridian/core/record/view/key-parts';
+import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
+import type { RecordReads } from '../eventual/record-reads.ts';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import type { ReadOutcome } from '../routing/outcomes.ts';
+import { begin, type RunningRequest } from '../runtime/deadline.ts';
+import { type AnswerHead, NO_VALUES, type ReadAnswer, type SeenValue } from '../service/key-values.ts';
+import { mapAll } from '../service/outcome.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import { refuseOutside } from '../store/readiness.ts';
+import { damagedRecord } from '../store/store-errors.ts';
+import { headOf } from './answer-heads.ts';
+import { countingReads } from './atomic-batch-limits.ts';
+import { codeOf, type OperationRecords } from './operation-records.ts';
+import { seenValues, seenWithFields, showingOf } from './seen-values.ts';
+import { levelIn, type StrongKeyValues } from './strong-key-values.ts';
+import type { Tokens } from './tokens.ts';
+
+/** A record of up to this size is decoded in a few microseconds. */
+const QUICK_BYTES_MAX = 1024;
+
+export interface ReadParts {
+  readonly namespaces: Namespaces;
+  readonly recordReads: RecordReads;
+  readonly strong: StrongKeyValues;
+  readonly tokens: Tokens;
+  readonly operations: OperationRecords;
+}
+
+/**
+ * Every read of a key, or of several at one moment, in stages:
+ *
+ * 1. **Find** the namespace. In a strong namespace, `kv/strong-key-values.ts` does the next two stages.
+ * 2. **Fetch** the record of the key from as many replicas as the level requires (`eventual/record-reads.ts`).
+ * 3. **Show** the live values of the record with its changes applied, and add the tokens that the client's next requests send back.
+ * 4. **Unpack** values that are stored compressed, unless the client takes them as they are.
+ *
+ * Each stage returns without a promise if it need not wait. Most reads are answered by the node's own store at once, and promises would
+ * take longer than the read itself.
+ */
+export class Reads {
+  readonly #context: NodeContext;
+  readonly #parts: ReadParts;
+
+  constructor(context: NodeContext, parts: ReadParts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  read(name: string, plainKey: string, options: RequestOptions): ReadAnswer | Promise<ReadAnswer> {
+    refuseOutside(this.#context);
+    const request = begin(this.#context.clock, options);
+    const namespace = this.#context.catalog.get(name);
+    return this.#measured(name, 1, request, () =>
+      namespace
+        ? this.#readIn(namespace, plainKey, request)
+        : this.#parts.namespaces.find(name, request).then((found) => this.#readIn(found, plainKey, request)),
+    );
+  }
+
+  /**
+   * Reads keys of an eventual namespace from this store, as they were at one moment. In the metrics, it counts as `reads` reads.
+   * @throws NotOneStep if they are too large together
+   */
+  readTogether(
+    namespace: Namespace,
+    plainKeys: readonly string[],
+    options: RequestOptions,
+    reads = plainKeys.length,
+  ): readonly ReadAnswer[] | Promise<readonly ReadAnswer[]> {
+    refuseOutside(this.#context);
+    const keys = plainKeys.map((key) => recordKey(namespace.id, key));
+    const count = countingReads(options);
+    let unpackedBytes = 0;
+    const onUnpacking = (bytes: number): void => {
+      unpackedBytes += bytes;
+      count(unpackedBytes);
+    };
+    const request = begin(this.#context.clock, { ...options, level: 'eventual', onUnpacking });
+    return this.#measured(namespace.name, reads, request, () => {
+      const token = this.#parts.tokens.openSession(request.session);
+      const show = (outcome: ReadOutcome, at: number): ReadAnswer | Promise<ReadAnswer> =>
+        this.#unpack(this.#show(namespace, keys[at] as RecordKey, token, outcome, request), request);
+      const showInTurn = (outcome: ReadOutcome, at: number) =>
+        request.inTurn?.(() => show(outcome, at)) ?? show(outcome, at);
+      const answerOf = (outcome: ReadOutcome, at: number): ReadAnswer | Promise<ReadAnswer> =>
+        mayTakeLong(outcome.record) ? showInTurn(outcome, at) : show(outcome, at);
+      const fetched = this.#parts.recordReads.readTogether(keys, request, count);
+      return fetched instanceof Promise ? fetched.then((later) => mapAll(later, answerOf)) : mapAll(fetched, answerOf);
+    });
+  }
+
+  /** The last two stages, for a record that a commit has read. Its size has been counted already. */
+  plainValuesOf(
+    namespace: Namespace,
+    key: RecordKey,
+    record: VersionedRecord | undefined,
+    { takesFields, inTurn }: RequestOptions,
+  ): readonly SeenValue[] | Promise<readonly SeenValue[]> {
+    if (!record) return NO_VALUES;
+    const show = (): readonly SeenValue[] | Promise<readonly SeenValue[]> => {
+      const values = this.#valuesOf(namespace, key, record, { takesFields });
+      return values.some(isPacked) ? this.#context.packer.unpack(values) : values;
+    };
+    return inTurn && mayTakeLong(record) ? inTurn(show) : show();
+  }
+
+  #measured<Answer extends ReadAnswer | readonly ReadAnswer[]>(
+    name: string,
+    count: number,
+    request: RunningRequest,
+    read: () => Answer | Promise<Answer>,
+  ): Answer | Promise<Answer> {
+    try {
+      const answer = read();
+      if (!(answer instanceof Promise)) this.#record(name, count, request, 'ok');
+      else
+        answer.then(
+          (later) => this.#record(name, count, request, 'ok', 'head' in later ? later.head : undefined),
+          (error: unknown) => this.#record(name, 1, request, codeOf(error)),
+        );
+      return answer;
+    } catch (error) {
+      this.#record(name, 1, request, codeOf(error));
+      throw error;
+    }
+  }
+
+  #record(namespace: string, count: number, request: RunningRequest, outcome: string, head?: AnswerHead): void {
+    // Look the namespace up only now, because this node may have learned of it during the request.
+    const level = levelIn(this.#context.catalog.get(namespace), request);
+    this.#parts.operations.add(request, { operation: 'get', namespace, level, outcome, head, count });
+  }
+
+  #readIn(namespace: Namespace, plainKey: string, request: RunningRequest): ReadAnswer | Promise<ReadAnswer> {
+    const key = recordKey(namespace.id, plainKey);
+    const token = this.#parts.tokens.openSession(request.session);
+    const answer =
+      namespace.mode === 'strong'
+        ? this.#parts.strong.read(namespace, key, token, request)
+        : this.#fetchAndShow(namespace, key, token, request);
+    return answer instanceof Promise
+      ? answer.then((later) => this.#unpack(later, request))
+      : this.#unpack(answer, request);
+  }
+
+  #fetchAndShow(
+    namespace: Namespace,
+    key: RecordKey,
+    token: SessionToken,
+    request: RunningRequest,
+  ): ReadAnswer | Promise<ReadAnswer> {
+    const { recordReads } = this.#parts;
+    const fetched =
+      request.maxStalenessMs === undefined
+        ? recordReads.read(key, token, request)
+        : recordReads.readFresh(key, token, request);
+    return fetched instanceof Promise
+      ? fetched.then((later) => this.#show(namespace, key, token, later, request))
+      : this.#show(namespace, key, token, fetched, request);
+  }
+
+  #show(
+    namespace: Namespace,
+    key: RecordKey,
+    token: SessionToken,
+    outcome: ReadOutcome,
+    request: RunningRequest,
+  ): ReadAnswer {
+    const { tokens } = this.#parts;
+    const { record, stalenessMs } = outcome;
+    const values = record ? this.#valuesOf(namespace, key, record, request) : NO_VALUES;
+    // The ETag must change when a value expires. It is derived from the context, which stays the same then, so add the number of live
+    // values to it.
+    const etagSuffix =
+      record && values.length !== (record.changes ? 1 : record.siblings.length) ? `.${values.length}` : '';
+    const seen = {
+      key,
+      context: contextOfAll(record),
+      token: tokenAfterRead(token, record),
+      stalenessMs,
+      etagSuffix,
+      isRead: true,
+    };
+    return { head: headOf(tokens, seen, outcome, request.level, request.deadline), values };
+  }
+
+  #valuesOf(
+    namespace: Namespace,
+    key: RecordKey,
+    record: VersionedRecord,
+    request: Pick<RequestOptions, 'takesFields' | 'onUnpacking'>,
+  ): readonly SeenValue[] {
+    const showing = showingOf(this.#context, namespace, record);
+    try {
+      return request.takesFields
+        ? seenWithFields(this.#context, record, showing, request.onUnpacking)
+        : seenValues(this.#context, this.#parts.tokens, key, record, showing);
+    } catch (error) {
+      // The changes of fields are decoded only now.
+      if (!(error instanceof MalformedBytes)) throw error;
+      this.#context.localStore.onDamaged(key);
+      throw damagedRecord(key);
+    }
+  }
+
+  #unpack(answer: ReadAnswer, { takesPacked, onUnpacking }: RunningRequest): ReadAnswer | Promise<ReadAnswer> {
+    const { head, values } = answer;
+    const packed = values.find(isPacked);
+    if (!packed || (values.length === 1 && takesPacked?.(packed.contentType))) return answer;
+    const plain = this.#context.packer.unpack(values, onUnpacking);
+    return plain instanceof Promise ? plain.then((later) => ({ head, values: later })) : { head, values: plain };
+  }
+}
+
+function isPacked({ plainBytes }: SeenValue): boolean {
+  return plainBytes !== undefined;
+}
+
+/** Whether a record has changes to apply, or so many bytes to unpack or parse that other clients should not wait for it. */
+function mayTakeLong(record: VersionedRecord | undefined): boolean {
+  return record !== undefined && (!isPlainRecord(record) || plainBytesIn(record) > QUICK_BYTES_MAX);
+}

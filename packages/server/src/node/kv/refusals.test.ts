@@ -1,0 +1,56 @@
+import { CHANGES } from '@meridian/core/protocol/messages';
+import { describe, expect, it } from 'vitest';
+import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
+import { type PutValue, RefusedError } from '../service/key-values.ts';
+import type { RequestOptions } from '../service/request.ts';
+
+const value: PutValue = { body: new TextEncoder().encode('told'), contentType: 'text/plain' };
+
+/** The session of who is told why nothing was written. */
+async function sessionOf(refused: Promise<unknown>): Promise<string> {
+  const error = await refused.then(
+    () => undefined,
+    (thrown: unknown) => thrown,
+  );
+  if (!(error instanceof RefusedError)) throw new Error(`it was not refused: ${String(error)}`);
+  return error.head.session;
+}
+
+/** A question from eu, which ap has not heard of, and its answer from us. */
+async function askAndAnswer(cluster: TestCluster, answersIn: string): Promise<void> {
+  cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === CHANGES);
+  const question = await cluster.put('eu-1', 'question', 'asked', { level: 'session' });
+  const { session } = question.head;
+  const options = optionsOf({ level: 'session', isDefaultLevel: true, session });
+  await cluster.node('us-1').service.keyValues.put(answersIn, 'answer', value, undefined, options);
+  expect(await cluster.get('ap-1', 'question', { level: 'eventual' })).toEqual([]);
+}
+
+describe('a client whose write was refused', () => {
+  it.each([
+    ['holds', 'us-1'],
+    ['passes on', 'sa-1'],
+  ])('has read the key, and sees what its writer had seen, through a node that %s it', (_what, node) =>
+    onCluster({ us: 1, eu: 1, ap: 1, sa: 1 }, async (cluster) => {
+      const placement = { us: 1, eu: 1, ap: 1 };
+      await cluster.node('us-1').service.namespaces.put('loose', { placement }, optionsOf());
+      await cluster.node('us-1').service.namespaces.put('exact', { mode: 'strong', placement }, optionsOf());
+      await cluster.settle();
+      const options = (more: Partial<RequestOptions> = {}) =>
+        optionsOf({ level: 'session', isDefaultLevel: true, ...more });
+      const other = options({ conditions: { ifMatch: '"r1-99"' } });
+      const refusals: readonly (readonly [string, () => Promise<unknown>])[] = [
+        ['loose', () => cluster.node(node).service.keyValues.create('loose', 'answer', value, undefined, options())],
+        ['exact', () => cluster.node(node).service.keyValues.create('exact', 'answer', value, undefined, options())],
+        ['exact', () => cluster.node(node).service.keyValues.put('exact', 'answer', value, undefined, other)],
+        ['exact', () => cluster.node(node).service.keyValues.delete('exact', 'answer', undefined, other)],
+      ];
+      await askAndAnswer(cluster, 'loose');
+      await askAndAnswer(cluster, 'exact');
+      for (const [, refuse] of refusals) {
+        const session = await sessionOf(refuse());
+        expect(await cluster.get('ap-1', 'question', { level: 'session', session })).toEqual(['asked']);
+      }
+    }),
+  );
+});

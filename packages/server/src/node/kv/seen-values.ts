@@ -1,0 +1,107 @@
+import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { LIVES_SINCE } from '@meridian/core/protocol/protocol';
+import type { Sibling, VersionedRecord } from '@meridian/core/record/causality/record';
+import { packedIn, plainBytesOf, typeOfValue } from '@meridian/core/record/codec/compressed-value';
+import { CollectionFields } from '@meridian/core/record/objects/collection-fields';
+import { collectionOf, mediaOf } from '@meridian/core/record/objects/object-types';
+import { contextOfValue } from '@meridian/core/record/view/contexts';
+import { isPlainRecord } from '@meridian/core/record/view/key-parts';
+import { type Showing, ShownKey } from '@meridian/core/record/view/shown-key';
+import { liveSiblings, shownValues, winnerOf } from '@meridian/core/record/view/whole-values';
+import type { SeenValue } from '../service/key-values.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { Tokens } from './tokens.ts';
+
+const EMPTY_BODY = new Uint8Array(0);
+
+type Reader = Pick<NodeContext, 'clusterClock' | 'placement' | 'packer' | 'upgrade'>;
+
+/** How a node shows the records of a namespace right now. */
+export function showingOf({ clusterClock, packer }: Reader, { conflict }: Namespace, record: VersionedRecord): Showing {
+  // Reading the clock costs time, and is needed only if a value can expire.
+  const canExpire = record.changes !== undefined || record.siblings.some(({ expiresAtMs }) => expiresAtMs !== null);
+  return { nowMs: canExpire ? clusterClock.wallMs() : 0, isLww: conflict === 'lww', unpack: packer.atOnce.unpack };
+}
+
+/** The live values of a record as clients see them, winner first. In a conflict, each has a context of its own. */
+export function seenValues(
+  reader: Reader,
+  tokens: Tokens,
+  key: RecordKey,
+  record: VersionedRecord,
+  showing: Showing,
+): readonly SeenValue[] {
+  const live = shownValues(record, showing);
+  if (live.length < 2) return live.map((value) => seenValue(reader, value, value.writer ?? value.dot.store));
+  return live.map((value) => ({
+    ...seenValue(reader, value, value.writer ?? value.dot.store),
+    context: tokens.context(key, contextOfValue(record, value, showing.unpack, reader.upgrade.isOn(LIVES_SINCE))),
+    conflicts: value.conflicts,
+  }));
+}
+
+/**
+ * The winning value of a record, for a reader that takes a hash or set entry by entry. `onUnpacking` is told the size of its stored values
+ * before they are parsed.
+ */
+export function seenWithFields(
+  reader: Reader,
+  record: VersionedRecord,
+  showing: Showing,
+  onUnpacking: ((bytes: number) => void) | undefined,
+): readonly SeenValue[] {
+  if (isPlainRecord(record) && !record.siblings.some(isCollection)) {
+    const winner = liveSiblings(record, showing)[0];
+    return winner ? [seenValue(reader, winner, winner.dot.store)] : [];
+  }
+  const collections = record.siblings.filter(isCollection);
+  if (collections.length > 0) onUnpacking?.(collections.reduce((sum, sibling) => sum + plainBytesOf(sibling), 0));
+  const key = new ShownKey(record, showing);
+  const [winner] = key.values;
+  if (!winner) return [];
+  const type = collectionOf(typeOfValue(winner));
+  const object = type && key.objectOf(winner);
+  if (!type || !object) return [seenValue(reader, winnerOf(winner), winner.writer)];
+  const fields = typeof object === 'string' ? object : new CollectionFields(object, winner.sources);
+  return [{ ...seenValue(reader, { ...winner, body: EMPTY_BODY, contentType: mediaOf(type) }, winner.writer), fields }];
+}
+
+function isCollection(sibling: Sibling): boolean {
+  return collectionOf(typeOfValue(sibling)) !== undefined;
+}
+
+/** The type, the time and the lifetime of a record's winning value. Nothing is written out for that. */
+export function winnerWithoutBody(reader: Reader, record: VersionedRecord, showing: Showing): readonly SeenValue[] {
+  const [winner] = isPlainRecord(record) ? liveSiblings(record, showing) : new ShownKey(record, showing).values;
+  if (!winner) return [];
+  const type = collectionOf(typeOfValue(winner));
+  const { timeMs, expiresAtMs, dot } = winner;
+  return [
+    seenValue(
+      reader,
+      { body: EMPTY_BODY, contentType: type ? mediaOf(type) : typeOfValue(winner), timeMs, expiresAtMs },
+      dot.store,
+    ),
+  ];
+}
+
+/** Converts a stored value to the form that clients see. A compressed value must still go through `Packer.unpack`. */
+export function seenValue(
+  { placement }: Pick<NodeContext, 'placement'>,
+  { body, contentType, timeMs, expiresAtMs }: Pick<Sibling, 'body' | 'contentType' | 'timeMs' | 'expiresAtMs'>,
+  writer: StoreId,
+): SeenValue {
+  const region = placement.regionOfWriter(storeNameOf(writer)) ?? null;
+  const packed = packedIn({ body, contentType });
+  if (packed)
+    return {
+      body: packed.frame,
+      plainBytes: packed.plainBytes,
+      contentType: packed.contentType,
+      timeMs,
+      region,
+      expiresAtMs,
+    };
+  return { body: body ?? EMPTY_BODY, contentType, timeMs, region, expiresAtMs };
+}

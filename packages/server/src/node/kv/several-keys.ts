@@ -1,0 +1,86 @@
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import type { OperationAnswer, ReadAnswer } from '../service/key-values.ts';
+import { mapAll, type Outcome, resultOf } from '../service/outcome.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { KeysUpdater, SeveralKeysService, StepOperation, UpdatedKeys } from '../service/several-keys.ts';
+import type { NodeContext } from '../store/context.ts';
+import { refuseOutside } from '../store/readiness.ts';
+import { ensureOneStep } from './atomic-batch-limits.ts';
+import type { KeyLocks } from './key-locks.ts';
+import type { Reads } from './read.ts';
+import type { Updates } from './update.ts';
+import type { Writes } from './write.ts';
+
+interface Parts {
+  readonly namespaces: Namespaces;
+  readonly reads: Reads;
+  readonly writes: Writes;
+  readonly updates: Updates;
+  readonly locks: KeyLocks;
+}
+
+type Answers = readonly ReadAnswer[];
+
+/** The service for atomic steps on several keys. `read.ts`, `write.ts` and `update.ts` do the work. */
+export class SeveralKeys implements SeveralKeysService {
+  readonly #context: NodeContext;
+  readonly #parts: Parts;
+
+  constructor(context: NodeContext, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  get(name: string, keys: readonly string[], options: RequestOptions): Answers | Promise<Answers> {
+    const { reads, writes } = this.#parts;
+    if (keys.length <= 1) return mapAll(keys, (key) => reads.read(name, key, options));
+    return this.#inOneStep(name, keys, options, (namespace) => {
+      if (namespace.mode !== 'strong') return reads.readTogether(namespace, keys, options);
+      const operations = keys.map((key) => ({ key, action: 'get' as const }));
+      return writes.commit(name, { kind: 'step', operations }, options).then(({ outcomes }) => outcomes.map(resultOf));
+    });
+  }
+
+  async commit(
+    name: string,
+    operations: readonly StepOperation[],
+    options: RequestOptions,
+  ): Promise<readonly Outcome<OperationAnswer>[]> {
+    const { writes, locks } = this.#parts;
+    const written = operations.filter(({ action }) => action !== 'get').map(({ key }) => key);
+    const wanted = { namespace: name, isExclusive: false, timeoutMs: options.timeoutMs };
+    const commitAs = (kind: 'each' | 'step') =>
+      locks.hold(wanted, written, () => writes.commit(name, { kind, operations }, options));
+    if (operations.length === written.length && written.length <= 1)
+      return (await commitAs('each')).outcomes.map(resultOf);
+    const keys = operations.map(({ key }) => key);
+    return (await this.#inOneStep(name, keys, options, () => commitAs('step'))).outcomes;
+  }
+
+  update<Result>(
+    name: string,
+    keys: UpdatedKeys,
+    updater: KeysUpdater<Result>,
+    options: RequestOptions,
+  ): Promise<Result> {
+    return this.#parts.updates.run(name, keys, updater, options);
+  }
+
+  /** It begins at once if the namespace is known, so that the work is charged to the caller's time slice. */
+  #inOneStep<Result>(
+    name: string,
+    keys: readonly string[],
+    options: RequestOptions,
+    work: (namespace: Namespace) => Result | Promise<Result>,
+  ): Result | Promise<Result> {
+    refuseOutside(this.#context);
+    const { catalog } = this.#context;
+    const begin = (namespace: Namespace): Result | Promise<Result> => {
+      ensureOneStep(catalog, namespace, keys, options);
+      return work(namespace);
+    };
+    const known = catalog.get(name);
+    return known ? begin(known) : this.#parts.namespaces.find(name, options).then(begin);
+  }
+}

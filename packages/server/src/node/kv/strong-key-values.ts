@@ -1,0 +1,286 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { plainKeyOf, type RecordKey, type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import {
+  type ChangeRequest,
+  type Condition,
+  ONLY_AS_REPEAT,
+  type VerdictKind,
+} from '@meridian/core/consensus/paxos/change';
+import { isAbsent, type RegisterValue } from '@meridian/core/consensus/paxos/register';
+import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
+import type { StepResult } from '@meridian/core/consensus/transactions/transaction';
+import { EMPTY_RECORD, isLive } from '@meridian/core/record/causality/record';
+import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { typeOfValue } from '@meridian/core/record/codec/compressed-value';
+import { isEditRefusal, refusedEdit } from '@meridian/core/record/edits/edit-refusals';
+import type { Change } from '@meridian/core/record/mutation';
+import { collectionOf } from '@meridian/core/record/objects/object-types';
+import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import type { RunningRequest } from '../runtime/deadline.ts';
+import {
+  type AnswerHead,
+  NO_VALUES,
+  type OperationAnswer,
+  type PutValue,
+  type ReadAnswer,
+  RefusedError,
+  type SeenValue,
+} from '../service/key-values.ts';
+import type { Level, RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { KeyWrite } from '../store/next-record.ts';
+import {
+  ABSENT_ENTRY,
+  conditionAsAsked,
+  conditionOf,
+  LASTING_IDS_SINCE,
+  NO_VALUE,
+  registerTag,
+  requestIdsOf,
+} from '../strong/registers/conditions.ts';
+import type { RegisterRequests } from '../strong/registers/register-requests.ts';
+import type { RelaxedAnswer, RelaxedReads } from '../strong/registers/relaxed-reads.ts';
+import { headOf } from './answer-heads.ts';
+import { seenValue, seenValues, seenWithFields } from './seen-values.ts';
+import type { Tokens } from './tokens.ts';
+
+/** What the client originally asked for. A strong write carries this along with the prepared change, to recognize a retried request. */
+export interface AsAsked {
+  /** The change as the client has sent it, before its value was packed. */
+  readonly asked: Change<PutValue>;
+  /** The client has sent the empty context, which says that it has seen the key without a value. */
+  readonly sawNoValue: boolean;
+  /**
+   * Set if the change failed a check, such as the quota. The error is held back, because a retry of a change that was already applied must
+   * still succeed. It is thrown if the request turns out to be new.
+   */
+  readonly refusal: MeridianError | undefined;
+  /** Set by a restore. */
+  readonly past?: RegisterPast | undefined;
+}
+
+/**
+ * A value that is a view into a larger buffer keeps the whole buffer in memory. If that would waste more than this many bytes, the value is
+ * copied, which takes 2 µs.
+ */
+const KEPT_BESIDE_BYTES_MAX = 256;
+
+/**
+ * Reads and writes of keys in strong namespaces. All are linearizable, except for reads that ask for level eventual or allow some
+ * staleness: they return the last value that the nearest replica knows to be chosen.
+ */
+export class StrongKeyValues {
+  readonly #context: NodeContext;
+  readonly #requests: RegisterRequests;
+  readonly #relaxed: RelaxedReads;
+  readonly #tokens: Tokens;
+
+  constructor(context: NodeContext, requests: RegisterRequests, relaxed: RelaxedReads, tokens: Tokens) {
+    this.#context = context;
+    this.#requests = requests;
+    this.#relaxed = relaxed;
+    this.#tokens = tokens;
+  }
+
+  async read(namespace: Namespace, key: RecordKey, token: SessionToken, request: RunningRequest): Promise<ReadAnswer> {
+    const relaxed = isRelaxed(request) && (await this.#readRelaxed(key, request));
+    const found = relaxed || { ...(await this.#requests.read(key, request)), stalenessMs: 0 };
+    const { value, served, stalenessMs } = found;
+    // A quorum read has already decided whether the value has expired. A read from one replica must check the clock.
+    const isShown = !isAbsent(value) && (!relaxed || isLive(value, this.#context.clusterClock.wallMs()));
+    const version = value?.version ?? 0;
+    const context = { vector: seenVersion(value?.writer ?? null, version, isAbsent(value)) };
+    const etag = registerTag(namespace, version);
+    const seen = { key, context, token: afterRead(token, value), stalenessMs, etag, version };
+    return {
+      head: headOf(this.#tokens, seen, served, relaxed ? 'eventual' : 'strong', request.deadline),
+      values: isShown ? this.#valuesOf(key, value, request) : [],
+    };
+  }
+
+  /** The answer to one operation of a transaction. */
+  answerOf(
+    namespace: Namespace,
+    key: RecordKey,
+    { value, existed, counter }: StepResult,
+    isDeleted: boolean,
+    token: SessionToken,
+    request: RunningRequest,
+  ): OperationAnswer {
+    const { self, placement } = this.#context;
+    const version = value?.version ?? 0;
+    const context = { vector: seenVersion(value?.writer ?? null, version, isDeleted) };
+    const seen = {
+      key,
+      context,
+      token: afterRead(token, value),
+      stalenessMs: 0,
+      etag: registerTag(namespace, version),
+      version,
+    };
+    const served = { ...self.whoAmI(), asked: 1, answered: 1, hops: [], rounds: 0 };
+    return {
+      head: headOf(this.#tokens, seen, served, 'strong', request.deadline),
+      values: isAbsent(value) ? [] : this.#valuesOf(key, value, request),
+      existed,
+      timeMs: value?.timeMs ?? 0,
+      region: (value && placement.regionOfWriter(storeNameOf(value.writer))) ?? self.region,
+      expiresAtMs: value?.expiresAtMs ?? null,
+      counter,
+    };
+  }
+
+  #valuesOf(key: RecordKey, value: RegisterValue, request: RunningRequest): readonly SeenValue[] {
+    if (!collectionOf(typeOfValue(value))) return [seenValue(this.#context, value, value.writer)];
+    const { writer: store, version, timeMs, body, contentType, expiresAtMs, session } = value;
+    const dot = { store, sequence: version as Sequence };
+    const record = { ...EMPTY_RECORD, siblings: [{ dot, timeMs, body, contentType, expiresAtMs, session }] };
+    // The value is known to be live, so the clock must not be asked again.
+    const showing = { nowMs: 0, isLww: false, unpack: this.#context.packer.atOnce.unpack };
+    return request.takesFields
+      ? seenWithFields(this.#context, record, showing, request.onUnpacking)
+      : seenValues(this.#context, this.#tokens, key, record, showing);
+  }
+
+  #readRelaxed(key: RecordKey, request: RunningRequest): Promise<RelaxedAnswer | undefined> {
+    return request.maxStalenessMs === undefined
+      ? this.#relaxed.read(key, request)
+      : this.#relaxed.readFresh(key, request);
+  }
+
+  /**
+   * Applies a change to a key of a strong namespace, through consensus.
+   * @throws CONDITION_FAILED, KEY_EXISTS, IDEMPOTENCY_KEY_REUSED, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, RATE_LIMITED, and `refusal`
+   */
+  async write(
+    namespace: Namespace,
+    { key, change, context, session }: KeyWrite,
+    { asked, sawNoValue, refusal, past }: AsAsked,
+    request: RunningRequest,
+  ): Promise<OperationAnswer> {
+    const { conditions, deadline } = request;
+    const isCreate = change.kind === 'create';
+    const condition = conditionOf(namespace, conditions, sawNoValue ? NO_VALUE : context?.vector, isCreate);
+    const ids =
+      conditions?.idempotencyKey === undefined
+        ? undefined
+        : requestIdsOf(
+            this.#context,
+            namespace,
+            plainKeyOf(key),
+            conditions.idempotencyKey,
+            { change: asked, condition: conditionAsAsked(condition, conditions) },
+            this.#context.upgrade.isOn(LASTING_IDS_SINCE),
+          );
+    const proposed: ChangeRequest = {
+      change: toKeep(change),
+      condition: refusal ? ONLY_AS_REPEAT : condition,
+      session,
+      idempotencyId: ids?.idempotencyId ?? null,
+      otherIds: ids?.otherIds,
+      past,
+    };
+    const { verdict, served } = await this.#requests.change(key, proposed, request);
+    if (verdict.kind === 'key-reused')
+      throw new MeridianError(
+        'IDEMPOTENCY_KEY_REUSED',
+        'This idempotency key belongs to an earlier change of this key, which was applied. This one was not. Read the key first: under a new idempotency key, the same change would be made twice.',
+        { key: plainKeyOf(key) },
+      );
+    if (verdict.kind === 'too-many-requests')
+      throw new MeridianError(
+        'RATE_LIMITED',
+        'This key was changed under too many idempotency keys within the last hour. Nothing was written. Try again later.',
+        { key: plainKeyOf(key) },
+      );
+    if (refusal && verdict.kind !== 'repeated') throw refusal;
+    const { writer } = verdict;
+    const isDone = verdict.kind === 'changed' || verdict.kind === 'repeated';
+    const vector = seenVersion(writer, verdict.version, isDone ? change.kind === 'delete' : !verdict.existed);
+    const { version } = verdict;
+    const etag = registerTag(namespace, version);
+    const known = { key, context: { vector }, token: join(session, verdict.seen), stalenessMs: 0, etag, version };
+    const head = headOf(this.#tokens, known, served, 'strong', deadline);
+    if (verdict.kind === 'condition-failed' || verdict.kind === 'exists')
+      throw failedCondition(condition, verdict.kind, plainKeyOf(key), isCreate, head);
+    if (isEditRefusal(verdict.kind)) {
+      const { code, message, figures } = refusedEdit(verdict.kind, plainKeyOf(key), verdict.counter);
+      throw new RefusedError(code, message, figures, head);
+    }
+    return {
+      head,
+      values: NO_VALUES,
+      existed: verdict.existed,
+      timeMs: verdict.timeMs,
+      // Report the region of the original writer: a retried request may first have been applied in another region.
+      region: (writer && this.#context.placement.regionOfWriter(storeNameOf(writer))) ?? served.region,
+      expiresAtMs: verdict.expiresAtMs,
+      counter: verdict.counter,
+    };
+  }
+}
+
+/**
+ * Copies a value that is a view into a larger buffer. The proposer caches its last value of each key, and would otherwise keep the whole
+ * request, or Node's pool of small buffers, in memory.
+ */
+export function toKeep(change: Change): Change {
+  if (change.kind !== 'put' && change.kind !== 'create') return change;
+  const { kind, value } = change;
+  const isInLarger = value.body.buffer.byteLength > value.body.length + KEPT_BESIDE_BYTES_MAX;
+  return isInLarger ? { kind, value: { ...value, body: new Uint8Array(value.body) } } : change;
+}
+
+/**
+ * The level at which a read is served. A strong namespace serves every read at level strong, unless the client explicitly asks for
+ * `eventual`, or names no level and allows some staleness.
+ */
+export function levelIn(namespace: Namespace | undefined, options: RequestOptions): Level {
+  if (namespace?.mode === 'strong') return isRelaxed(options) ? 'eventual' : 'strong';
+  return options.level;
+}
+
+/**
+ * Whether a read of a strong namespace may be stale. It may if the client has explicitly asked for level eventual, or has named no level
+ * and set a bound on staleness.
+ */
+export function isRelaxed({ level, isDefaultLevel, maxStalenessMs }: RequestOptions): boolean {
+  return level === 'eventual' && (isDefaultLevel !== true || maxStalenessMs !== undefined);
+}
+
+/** Encodes what a client has seen of a strong key as a version vector, for its context: the key's version, and whether it had a value. */
+function seenVersion(writer: StoreId | null, version: number, wasAbsent: boolean): VersionVector {
+  if (writer === null) return EMPTY_VECTOR;
+  const seen = new Map([[writer, version as Sequence]]);
+  if (wasAbsent) seen.set(ABSENT_ENTRY, 1 as Sequence);
+  return seen;
+}
+
+/**
+ * The session token after reading a register. The token gains only the writes that the value's writer had seen. It need not record the
+ * register's own version, because later linearizable reads never return an older version.
+ */
+function afterRead(token: SessionToken, value: RegisterValue | null): SessionToken {
+  return value && value.session.size > 0 ? join(token, value.session) : token;
+}
+
+const EXISTS = 'The key has a value already, perhaps from an earlier try of this request.';
+
+function failedCondition(
+  condition: Condition,
+  verdict: VerdictKind,
+  key: string,
+  isCreate: boolean,
+  head: AnswerHead,
+): RefusedError {
+  if (isCreate && verdict === 'exists')
+    return new RefusedError('KEY_EXISTS', `${EXISTS} Nothing was written.`, { key }, head);
+  const what =
+    verdict === 'exists'
+      ? EXISTS
+      : condition.kind === 'present'
+        ? 'The key has no value.'
+        : 'The key has changed since the version in the condition, perhaps by an earlier try of this request. Read it again.';
+  return new RefusedError('CONDITION_FAILED', `${what} Nothing was written.`, { key }, head);
+}

@@ -1,0 +1,195 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { utf8BytesOf } from '@meridian/core/base/texts';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { Condition, VerdictKind } from '@meridian/core/consensus/paxos/change';
+import {
+  bytesOfStep,
+  isReadOnly,
+  namedKeys,
+  TRANSACTION_BYTES_MAX,
+  TRANSACTION_KEYS_MAX,
+  TRANSACTION_NAME_BYTES_MAX,
+  TRANSACTION_OPERATIONS_MAX,
+  type Transaction,
+  type TransactionOutcome,
+  type TransactionStep,
+} from '@meridian/core/consensus/transactions/transaction';
+import { isEditRefusal, refusedEdit } from '@meridian/core/record/edits/edit-refusals';
+import { countedJsonOf } from '@meridian/core/record/edits/edit-value';
+import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import type { RunningRequest } from '../runtime/deadline.ts';
+import type { KeyOperation, OperationAnswer, SeenValue } from '../service/key-values.ts';
+import { NotOneStep } from '../service/several-keys.ts';
+import { TransactionFailed } from '../service/transactions.ts';
+import type { NodeContext } from '../store/context.ts';
+import { conditionAsAsked, conditionOf, NO_VALUE, receiptPlaceOf } from '../strong/registers/conditions.ts';
+import type { TransactionRouting } from '../strong/transactions/transaction-routing.ts';
+import type { Commit, Committed, PreparedOperation } from './commit.ts';
+import { type StrongKeyValues, toKeep } from './strong-key-values.ts';
+
+/** Applies an atomic commit in a strong namespace: turns it into a transaction, has `transactions/` commit that, and answers. */
+export class StrongTransactions {
+  readonly #context: NodeContext;
+  readonly #strong: StrongKeyValues;
+  readonly #routing: TransactionRouting;
+
+  constructor(context: NodeContext, strong: StrongKeyValues, routing: TransactionRouting) {
+    this.#context = context;
+    this.#strong = strong;
+    this.#routing = routing;
+  }
+
+  /** @throws TransactionFailed, IDEMPOTENCY_KEY_REUSED, OUTCOME_UNKNOWN; for too many bytes, VALUE_TOO_LARGE, or NotOneStep in a step */
+  async commit(
+    namespace: Namespace,
+    commit: Commit,
+    prepared: readonly PreparedOperation[],
+    session: SessionToken,
+    request: RunningRequest,
+  ): Promise<Committed> {
+    if (prepared.length === 0) return { outcomes: [] };
+    try {
+      return await this.#commit(namespace, commit, prepared, session, request);
+    } catch (error) {
+      if (!(error instanceof MeridianError)) throw error;
+      if (error.code === 'VALUE_TOO_LARGE' && commit.kind === 'step') throw new NotOneStep('size', error.message);
+      throw error.code === 'OUTCOME_UNKNOWN' && prepared.every(({ change }) => !change) ? failedRead() : error;
+    }
+  }
+
+  async #commit(
+    namespace: Namespace,
+    commit: Commit,
+    prepared: readonly PreparedOperation[],
+    session: SessionToken,
+    request: RunningRequest,
+  ): Promise<Committed> {
+    const { requestId, deadline, conditions } = request;
+    checkBytes(prepared.map(({ asked }) => asked));
+    const steps = prepared.map((operation) => stepOf(namespace, operation));
+    const receipt =
+      conditions?.idempotencyKey === undefined
+        ? undefined
+        : receiptPlaceOf(
+            this.#context.hashes,
+            conditions.idempotencyKey,
+            prepared.map(({ asked: { key, action, conditions: own } }, at) => ({
+              key,
+              action,
+              condition: conditionAsAsked((steps[at] as TransactionStep).condition, own),
+            })),
+          );
+    const refusal = prepared.find((operation) => operation.refusal)?.refusal;
+    const isForUpdate = commit.forUpdate === true && isReadOnly({ steps });
+    const transaction = { steps, session, receipt, isForUpdate, isOnlyRepeat: refusal !== undefined };
+    const { outcome, hasTurn } = await this.#routing.run(transaction, { namespace: namespace.id, requestId, deadline });
+    if (outcome.kind === 'no-repeat') throw refusal;
+    if (!('results' in outcome)) throw errorOf(outcome, transaction);
+    const answers = outcome.results.slice(0, commit.operations.length).map((result, at) => {
+      const { key, change } = prepared[at] as PreparedOperation;
+      const isDeleted = change ? change.kind === 'delete' : !result.existed;
+      const edit = change?.kind === 'edit' ? change.edit : undefined;
+      const counter = edit?.kind === 'increment-fields' ? countedJsonOf(edit, result.counter) : result.counter;
+      return this.#strong.answerOf(namespace, key, { ...result, counter }, isDeleted, session, request);
+    });
+    return { outcomes: await this.#unpacked(answers), isRepeat: outcome.kind === 'repeated', hasTurn };
+  }
+
+  /** It takes no `onUnpacking`, because a transaction that is committed must not be refused. Its values have a limit of their own. */
+  async #unpacked(results: readonly OperationAnswer[]): Promise<readonly OperationAnswer[]> {
+    const all = results.flatMap(({ values }) => values);
+    if (all.every(({ plainBytes }) => plainBytes === undefined)) return results;
+    const plain = (await this.#context.packer.unpack(all))[Symbol.iterator]();
+    return results.map((result) => ({ ...result, values: result.values.map(() => plain.next().value as SeenValue) }));
+  }
+}
+
+function stepOf(namespace: Namespace, { asked, change, context, update }: PreparedOperation): TransactionStep {
+  // A value keeps its version when it expires, so the context of a read alone would not detect an expiry.
+  const conditions = update ? (update.hadValue ? { ifMatch: '*' } : { ifNoneMatch: '*' }) : asked.conditions;
+  const seen = asked.context === '' ? NO_VALUE : context?.vector;
+  return {
+    key: asked.key,
+    condition: conditionOf(namespace, conditions, seen, change?.kind === 'create'),
+    action: change ? toKeep(change) : (asked.action as 'get' | 'check'),
+  };
+}
+
+/** A read of keys that keep changing is committed like a write. But it changes no value, so nothing is in doubt if that fails. */
+function failedRead(): MeridianError {
+  return new MeridianError(
+    'QUORUM_UNAVAILABLE',
+    'No majority has answered in time. Nothing was read. Try again later.',
+  );
+}
+
+/** @throws INVALID_BODY, VALUE_TOO_LARGE */
+export function checkLimits(operations: readonly KeyOperation[]): void {
+  const keys = namedKeys({ steps: operations });
+  const nameBytes = keys.reduce((sum, key) => sum + utf8BytesOf(key).length, 0);
+  const limits = [
+    [operations.length, TRANSACTION_OPERATIONS_MAX, 'operations'],
+    [keys.length, TRANSACTION_KEYS_MAX, 'keys'],
+    [nameBytes, TRANSACTION_NAME_BYTES_MAX, 'bytes in the names of its keys'],
+  ] as const;
+  for (const [count, max, what] of limits)
+    if (count > max)
+      throw new MeridianError(
+        'INVALID_BODY',
+        `The transaction has ${count} ${what}, but at most ${max} are allowed. Nothing was done.`,
+        { count, max },
+      );
+  checkBytes(operations);
+}
+
+function checkBytes(operations: readonly KeyOperation[]): void {
+  if (operations.reduce((sum, operation) => sum + bytesOfStep(operation), 0) > TRANSACTION_BYTES_MAX)
+    throw tooLarge('The values that the transaction writes');
+}
+
+function tooLarge(what: string): MeridianError {
+  return new MeridianError(
+    'VALUE_TOO_LARGE',
+    `${what} have more than ${TRANSACTION_BYTES_MAX} bytes together. Nothing was done.`,
+    { bytesMax: TRANSACTION_BYTES_MAX },
+  );
+}
+
+function errorOf(
+  outcome: Exclude<TransactionOutcome, { readonly results: unknown }>,
+  { steps }: Transaction,
+): MeridianError {
+  if (outcome.kind === 'key-reused')
+    return new MeridianError(
+      'IDEMPOTENCY_KEY_REUSED',
+      'This idempotency key belongs to another transaction, which was applied. This one was not.',
+    );
+  if (outcome.kind === 'reads-too-large')
+    return tooLarge('The values that the transaction reads, counted once for each "get",');
+  if (outcome.kind !== 'failed')
+    return tooLarge("The present values of the transaction's keys and the values that it writes");
+  const { at: index, result } = outcome;
+  const { key, condition } = steps[index] as TransactionStep;
+  const [reason, why] = reasonOf(outcome.reason, condition, key);
+  const value = reason === 'out-of-bounds' && result.counter !== undefined ? { value: result.counter } : undefined;
+  return new TransactionFailed(why, { index, key, reason }, value);
+}
+
+function reasonOf(
+  verdict: VerdictKind,
+  condition: Condition,
+  key: string,
+): readonly [reason: string, sentence: string] {
+  if (isEditRefusal(verdict)) {
+    const { code, message } = refusedEdit(verdict, key);
+    const reasons: Readonly<Record<string, string>> = {
+      KEY_NOT_FOUND: 'absent',
+      WRONG_TYPE: 'wrong-type',
+      VALUE_TOO_LARGE: 'too-large',
+    };
+    return [reasons[code] ?? 'out-of-bounds', message];
+  }
+  if (verdict === 'exists') return ['exists', 'The key has a value already. Nothing was written.'];
+  if (condition.kind === 'present') return ['absent', 'The key has no value. Nothing was written.'];
+  return ['changed', 'The key has changed since the version in the condition. Nothing was written. Read it again.'];
+}

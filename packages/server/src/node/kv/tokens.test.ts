@@ -1,0 +1,40 @@
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
+import { fieldContextEntries, fieldContextOf } from '@meridian/core/protocol/vector-entries';
+import { BY_DOT, type Context, OF_OTHER_VALUE } from '@meridian/core/record/causality/context';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { expect, it } from 'vitest';
+import type { Seal } from '../../ports/seal.ts';
+import { Tokens } from './tokens.ts';
+
+const UNSIGNED: Seal = {
+  seal: (_purpose, payload) => Buffer.from(payload).toString('base64url'),
+  open: (_purpose, text) => Buffer.from(text, 'base64url'),
+};
+const KEY = 'k' as RecordKey;
+const own = { store: 'us.a' as StoreId, sequence: 7 as Sequence };
+const vector = new Map([[own.store, own.sequence]]);
+const totals = new Map([[own.store, { sequence: own.sequence, total: 5n }]]);
+const fieldTotals = new Map([[OF_OTHER_VALUE + 99, totals]]);
+
+it.each<readonly [string, Context]>([
+  ['a version', { vector, own, totals, shownAs: BY_DOT, version: 2 ** 42 - 1 }],
+  ['a version with counts', { vector, own, totals, fieldTotals, shownAs: BY_DOT, version: 1 }],
+  ['a number that is named by its digest', { vector: EMPTY_VECTOR, totals, shownAs: 1_234 }],
+  ['an object that is named by its digest', { vector: EMPTY_VECTOR, totals, fieldTotals, shownAs: 1_234 }],
+])('brings the context of %s back from a client, and on to another node', (_name, context) => {
+  const tokens = new Tokens(UNSIGNED);
+  expect(tokens.openContext(KEY, tokens.context(KEY, context))).toEqual(context);
+  const sent = fieldContextEntries(context);
+  const { fieldTotals, shownAs, version } = context;
+  expect(sent && fieldContextOf(sent)).toEqual({ fieldTotals, shownAs, version });
+});
+
+it.each<readonly [string, Context]>([
+  ['a whole key', { vector, totals }],
+  ['an object with counts', { vector, totals, fieldTotals }],
+  ['a version', { vector, own, totals, shownAs: BY_DOT, version: 4 }],
+])('brings back what the context of %s has inherited', (_name, plain) => {
+  const tokens = new Tokens(UNSIGNED);
+  const context = { ...plain, inherited: new Map([['eu.a' as StoreId, 3 as Sequence]]) };
+  expect(tokens.openContext(KEY, tokens.context(KEY, context))).toEqual(context);
+});

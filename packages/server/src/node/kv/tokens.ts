@@ -1,0 +1,240 @@
+import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
+import { KeyMap } from '@meridian/core/base/key-map';
+import { BY_DOT, type Context, NOTHING_SEEN } from '@meridian/core/record/causality/context';
+import { NO_TOTALS, readTotals, type Totals, writeTotals } from '@meridian/core/record/causality/totals';
+import { EMPTY_VECTOR, join, sameVector, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { readVector, writeVector } from '@meridian/core/record/codec/vector-codec';
+import { NO_DIGEST } from '@meridian/core/record/objects/digests';
+import { writesInTag } from '@meridian/core/replication/watch/tag-order';
+import type { Seal } from '../../ports/seal.ts';
+import type { SessionService, WithSession } from '../service/key-values.ts';
+
+const writer = new ByteWriter();
+/** How many session tokens are remembered, which is more than a node has busy clients. */
+const SESSIONS_MAX = 2_048;
+/** A session token is looked up by so many characters at the end of its signature. */
+const SESSION_NAME_LENGTH = 8;
+/** An ETag has so many characters from the end of the key's context token, where the signature is. */
+const ETAG_LENGTH = 20;
+/** For how many keys the tokens of reads are kept. */
+const READS_MAX = 32_768;
+/** Only one miss in this many is kept, so that keys which are read once cost little. */
+const MISSES_FOR_ONE = 8;
+
+/** Stands for `BY_DOT` if no field is counted, because an empty list of totals says that too many are. */
+const BY_DOT_WITHOUT_COUNTS = 2;
+/** Says that `Context.version` follows, and then `shownAs`. */
+const WITH_VERSION = 3;
+/** Says that `Context.inherited` follows, and then whatever else stands in this place, if anything. */
+const WITH_INHERITED = 4;
+
+/** The signed tokens of a key that is read often. */
+export interface SignedRead {
+  readonly vector: VersionVector;
+  readonly context: string;
+  readonly etag: string;
+  /** For a reader whose session has seen nothing else. */
+  readonly session: string;
+}
+
+interface Session {
+  readonly text: string;
+  readonly token: VersionVector;
+}
+
+/**
+ * Encodes, signs and verifies the two kinds of tokens that clients send back: contexts (the versions of one key that a client has seen)
+ * and session tokens (the writes of all keys). The signature keeps a client from claiming to have seen writes that were not made yet.
+ */
+export class Tokens implements SessionService {
+  readonly #seal: Seal;
+  /** The session token that was opened or issued last. A read that shows nothing new answers with the same one. */
+  #lastSession: Session = { text: '', token: EMPTY_VECTOR };
+  /** Session tokens that were opened lately, because a client sends the same one until it sees a newer write. */
+  #sessions = new KeyMap<Session>();
+  #reads = new KeyMap<SignedRead>();
+  #misses = 0;
+
+  /** Caches the encoding of the last version vector, because most answers sign it twice: as context and as session token. */
+  #lastWritten: { readonly vector: VersionVector; readonly bytes: Uint8Array } | undefined;
+
+  constructor(seal: Seal) {
+    this.#seal = seal;
+  }
+
+  /**
+   * Saves signing for keys that are read often. Nothing has to tell it of writes, because they change the vector. A context that carries more
+   * than its vector is never kept.
+   */
+  ofRead(key: RecordKey, context: Context): SignedRead | undefined {
+    if ('totals' in context) return undefined;
+    const { vector } = context;
+    const known = this.#reads.get(key);
+    if (known && sameVector(known.vector, vector)) return known;
+    if (++this.#misses % MISSES_FOR_ONE !== 0) return undefined;
+    if (this.#reads.size === READS_MAX) this.#reads = new KeyMap();
+    const text = this.context(key, context);
+    const signed = {
+      vector,
+      context: flat(text),
+      etag: flat(etagOf(context, text)),
+      session: flat(this.session(vector)),
+    };
+    this.#reads.set(key, signed);
+    return signed;
+  }
+
+  context(key: RecordKey, { vector, own, totals, fieldTotals, shownAs, version, inherited }: Context): string {
+    let bytes = this.#bytesOf(vector);
+    const hasFields = fieldTotals !== undefined || shownAs !== undefined;
+    if (own || totals || hasFields || inherited) {
+      writer.raw(bytes);
+      // Optional fields follow the version vector: the dot of the client's last write, the counter subtotals that it has seen, and what it
+      // has seen of changes in fields. Their positions are fixed, so a missing dot is written as an empty store id with sequence 0.
+      writer.shortText(own?.store ?? '');
+      writer.varint(own?.sequence ?? 0);
+      if (totals || hasFields || inherited) writeTotals(writer, totals ?? NO_TOTALS);
+      if (inherited) {
+        writer.varint(WITH_INHERITED);
+        writeVector(writer, inherited);
+      }
+      if (version !== undefined) for (const number of [WITH_VERSION, version]) writer.varint(number);
+      if (hasFields) writeFieldContext(fieldTotals, shownAs);
+      bytes = writer.take();
+    }
+    return this.#seal.seal(`context\0${key}`, bytes);
+  }
+
+  #bytesOf(vector: VersionVector): Uint8Array {
+    if (this.#lastWritten && sameVector(this.#lastWritten.vector, vector)) return this.#lastWritten.bytes;
+    writeVector(writer, vector);
+    this.#lastWritten = { vector, bytes: writer.take() };
+    return this.#lastWritten.bytes;
+  }
+
+  session(token: VersionVector): string {
+    if (token === this.#lastSession.token && this.#lastSession.text !== '') return this.#lastSession.text;
+    const text = this.#seal.seal('session', this.#bytesOf(token));
+    this.#lastSession = { text, token };
+    return text;
+  }
+
+  #remember(session: Session): void {
+    if (this.#sessions.size === SESSIONS_MAX) this.#sessions = new KeyMap();
+    this.#sessions.set(session.text.slice(-SESSION_NAME_LENGTH), session);
+    this.#lastSession = session;
+  }
+
+  /**
+   * Verifies and decodes a client's context. The empty string is valid without a signature, because it claims to have seen nothing.
+   * @throws INVALID_CONTEXT
+   */
+  openContext(key: RecordKey, text: string | undefined): Context | undefined {
+    if (text === undefined) return undefined;
+    if (text === '') return NOTHING_SEEN;
+    const context = this.#open(`context\0${key}`, text, readContext);
+    if (!context)
+      throw new MeridianError(
+        'INVALID_CONTEXT',
+        'This cluster did not issue the context for this key. Read the key again, and make your change to what it has now.',
+      );
+    return context;
+  }
+
+  /**
+   * Verifies and decodes a session token. Several tokens, separated by commas, are joined into one.
+   * @throws INVALID_SESSION
+   */
+  openSession(text: string | undefined): VersionVector {
+    if (text === undefined || text === '') return EMPTY_VECTOR;
+    const known = this.#sessions.get(text.slice(-SESSION_NAME_LENGTH));
+    if (known?.text === text) {
+      this.#lastSession = known;
+      return known.token;
+    }
+    const token = this.#open('session', text, readVector);
+    // While the secret is changed, the answer must have a token that is signed with the new one.
+    if (token && !this.#seal.others) this.#remember({ text, token });
+    if (token) return token;
+    const several = text.split(',');
+    if (several.length === 1)
+      throw new MeridianError(
+        'INVALID_SESSION',
+        'This cluster did not issue the session token. Leave it out to begin a new session, which may see older values at first.',
+      );
+    return several.map((one) => this.openSession(one.trim())).reduce(join);
+  }
+
+  /** Joins tokens into one that covers them all. @throws INVALID_SESSION */
+  joinSessions(answers: readonly WithSession[]): string {
+    const joined = new Map<StoreId, Sequence>();
+    const raise = (sequence: Sequence, store: StoreId): void => {
+      if (sequence > (joined.get(store) ?? 0)) joined.set(store, sequence);
+    };
+    for (const answer of answers) (answer.unsignedSession ?? this.openSession(answer.session)).forEach(raise);
+    return this.session(joined);
+  }
+
+  #open<Carried>(purpose: string, text: string, read: (reader: ByteReader) => Carried): Carried | undefined {
+    const payload = this.#seal.open(purpose, text);
+    if (!payload) return undefined;
+    try {
+      return read(new ByteReader(payload));
+    } catch {
+      return undefined;
+    }
+  }
+}
+
+/** The ETag of a record, given its context before and after it is signed. */
+export function etagOf(context: Context, signed: string): string {
+  return writesInTag(context) + signed.slice(-ETAG_LENGTH);
+}
+
+/** Copies a string into one piece. One that was concatenated keeps all of its parts in memory, and is slower to send. */
+function flat(text: string): string {
+  return [text.slice(0, 1), text.slice(1)].join('');
+}
+
+export function readContext(reader: ByteReader): Context {
+  const vector = readVector(reader);
+  if (reader.isAtEnd) return { vector };
+  const named = { store: reader.shortText() as StoreId, sequence: reader.varint() as Sequence };
+  const own = named.store === '' ? undefined : named;
+  if (reader.isAtEnd) return { vector, own };
+  const totals = readTotals(reader);
+  if (reader.isAtEnd) return { vector, own, totals };
+  const first = reader.varint();
+  if (first !== WITH_INHERITED) return withFieldContext({ vector, own, totals }, first, reader);
+  const inherited = readVector(reader);
+  if (reader.isAtEnd) return { vector, own, totals, inherited };
+  return { ...withFieldContext({ vector, own, totals }, reader.varint(), reader), inherited };
+}
+
+function withFieldContext({ vector, own, totals }: Context, first: number, reader: ByteReader): Context {
+  const version = first === WITH_VERSION ? reader.varint() : undefined;
+  const shownAs = version === undefined ? first : reader.varint();
+  const hasNoCounts = shownAs === BY_DOT_WITHOUT_COUNTS;
+  const fieldTotals = new Map<number, Totals>();
+  while (!reader.isAtEnd) fieldTotals.set(reader.varint(), readTotals(reader));
+  if (shownAs > BY_DOT_WITHOUT_COUNTS)
+    return { vector, totals, fieldTotals: fieldTotals.size > 0 ? fieldTotals : undefined, shownAs };
+  return {
+    vector,
+    own,
+    totals,
+    fieldTotals: hasNoCounts ? undefined : fieldTotals,
+    shownAs: shownAs === NO_DIGEST ? undefined : BY_DOT,
+    version,
+  };
+}
+
+function writeFieldContext(fieldTotals: Context['fieldTotals'], shownAs = NO_DIGEST): void {
+  writer.varint(shownAs === BY_DOT && !fieldTotals ? BY_DOT_WITHOUT_COUNTS : shownAs);
+  for (const [path, totals] of fieldTotals ?? []) {
+    writer.varint(path);
+    writeTotals(writer, totals);
+  }
+}

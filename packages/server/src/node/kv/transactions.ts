@@ -1,0 +1,25 @@
+import type { OperationAnswer } from '../service/key-values.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { AskedTransaction, TransactionAnswer, TransactionService } from '../service/transactions.ts';
+import { checkLimits } from './strong-transactions.ts';
+import type { Writes } from './write.ts';
+
+/** The service for transactions. `write.ts` does the work. */
+export class Transactions implements TransactionService {
+  readonly #writes: Writes;
+
+  constructor(writes: Writes) {
+    this.#writes = writes;
+  }
+
+  async run(
+    name: string,
+    { operations, forUpdate }: AskedTransaction,
+    options: RequestOptions,
+  ): Promise<TransactionAnswer> {
+    checkLimits(operations);
+    const committed = await this.#writes.commit(name, { kind: 'transaction', operations, forUpdate }, options);
+    const { outcomes, isRepeat = false, hasTurn = false } = committed;
+    return { results: outcomes as readonly OperationAnswer[], isRepeat, hasTurn };
+  }
+}

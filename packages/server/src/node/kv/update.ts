@@ -1,0 +1,147 @@
+import { invariant } from '@meridian/core/base/invariant';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { Change } from '@meridian/core/record/mutation';
+import type { Random } from '../../ports/random.ts';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import { Deadline } from '../runtime/deadline.ts';
+import { sleep } from '../runtime/timing.ts';
+import { Conflict, type PutValue, type ReadAnswer, type Updater } from '../service/key-values.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { KeysUpdater, KeyUpdated, UpdatedKeys } from '../service/several-keys.ts';
+import type { NodeContext } from '../store/context.ts';
+import { ensureOneStep } from './atomic-batch-limits.ts';
+import type { Commit, CommitOperation } from './commit.ts';
+import type { KeyLocks } from './key-locks.ts';
+import type { Reads } from './read.ts';
+import type { Writes } from './write.ts';
+
+interface Parts {
+  readonly namespaces: Namespaces;
+  readonly reads: Reads;
+  readonly writes: Writes;
+  readonly locks: KeyLocks;
+  readonly random: Random;
+}
+
+type ScheduledUpdater<Result> = KeysUpdater<Result> & Pick<Updater<Result>, 'schedule'>;
+
+interface Update<Result> extends UpdatedKeys {
+  readonly namespace: Namespace;
+  readonly kind: 'each' | 'step';
+  readonly updater: ScheduledUpdater<Result>;
+  /**
+   * No further attempt begins after this. Each read and each commit still gets the full timeout, because a write that begins late could
+   * time out, and leave its outcome unknown.
+   */
+  readonly deadline: Deadline;
+}
+
+interface Found {
+  readonly answers: readonly ReadAnswer[];
+  /** Whether other transactions on these keys now wait for this one. */
+  readonly hasTurn?: boolean | undefined;
+}
+
+/** From the third attempt on, an update of an eventual key waits this long before it reads again. The replica that it reads may be behind. */
+const RETRY_MS = 2;
+const IDEMPOTENCY_KEY_LENGTH = 26;
+
+/**
+ * Every read-modify-write, of one key or of several: it locks the keys at this node, reads them, lets the caller decide, and commits the
+ * result on the condition that no key has changed. After a conflict, it reads and decides again.
+ *
+ * A strong namespace checks the versions of the keys. In an eventual one the store checks, in its transaction, that it has made no other
+ * write of them. So of two nodes that share a store, only one wins.
+ */
+export class Updates {
+  readonly #context: NodeContext;
+  readonly #parts: Parts;
+
+  constructor(context: NodeContext, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** @throws Conflict if other writes came first until the deadline, NotOneStep, and what `updater` throws */
+  async run<Result>(
+    name: string,
+    { read, replaced = [], unlocked = [] }: UpdatedKeys,
+    updater: ScheduledUpdater<Result>,
+    options: RequestOptions,
+  ): Promise<Result> {
+    const { catalog, clock } = this.#context;
+    const namespace = catalog.get(name) ?? (await this.#parts.namespaces.find(name, options));
+    const keys = [...read, ...replaced];
+    const kind = keys.length === 1 && read.length === 1 ? 'each' : 'step';
+    if (kind === 'step') ensureOneStep(catalog, namespace, keys, options);
+    const { timeoutMs } = options;
+    const update = { namespace, kind, read, replaced, updater, deadline: new Deadline(clock, timeoutMs) } as const;
+    const free = kind === 'step' && unlocked.length > 0 ? new Set(unlocked) : undefined;
+    const locked = free ? keys.filter((key) => !free.has(key)) : keys;
+    return await this.#parts.locks.hold({ namespace: name, isExclusive: true, timeoutMs }, locked, () =>
+      this.#untilCommitted(update, options.takesFields ? options : { ...options, takesFields: true }),
+    );
+  }
+
+  async #untilCommitted<Result>(update: Update<Result>, first: RequestOptions): Promise<Result> {
+    const { namespace, kind, read, updater, deadline } = update;
+    const isStrong = namespace.mode === 'strong';
+    let options = first;
+    for (let attempt = 1; ; attempt++) {
+      // Only a transaction with an idempotency key can get a turn on contended keys, and without turns a distant region would lose every
+      // conflict. The first attempt has none, which saves storing a receipt.
+      if (attempt === 2 && isStrong && kind === 'step')
+        options = { ...first, conditions: { idempotencyKey: this.#parts.random.id(IDEMPOTENCY_KEY_LENGTH) } };
+      if (attempt > 2 && !isStrong && kind === 'each') await sleep(this.#context.clock, RETRY_MS);
+      const { answers, hasTurn } = await this.#read(update, options);
+      const { result, writes } = await updater.decide(answers, namespace);
+      const checks = new Map(read.map((key, at) => [key, answers[at] as ReadAnswer]));
+      const commit = { kind, checks, operations: writes.flatMap((write) => operationsOf(write, update, checks)) };
+      try {
+        await this.#commit(namespace, commit, hasTurn, options);
+        return result;
+      } catch (error) {
+        if (!(error instanceof Conflict) || deadline.isOver) throw error;
+      }
+    }
+  }
+
+  async #read({ namespace, kind, read, updater }: Update<unknown>, options: RequestOptions): Promise<Found> {
+    const { reads, writes } = this.#parts;
+    if (kind === 'each') {
+      const readOne = () => reads.read(namespace.name, read[0] as string, options);
+      return { answers: [await (updater.schedule ? updater.schedule(readOne) : readOne())] };
+    }
+    if (namespace.mode !== 'strong') return { answers: await reads.readTogether(namespace, read, options, 1) };
+    const operations = read.map((key) => ({ key, action: 'get' as const }));
+    const { outcomes, hasTurn } = await writes.commit(namespace.name, { kind, operations, forUpdate: true }, options);
+    return { answers: outcomes as readonly ReadAnswer[], hasTurn };
+  }
+
+  /** The reads came from one moment, so an update that writes nothing need not check them. */
+  #commit(
+    { name }: Namespace,
+    commit: Commit,
+    hasTurn: Found['hasTurn'],
+    options: RequestOptions,
+  ): Promise<unknown> | undefined {
+    if (commit.operations.length > 0) return this.#parts.writes.commit(name, commit, options);
+    // The checks are then sent only to end the turn early. A failure is harmless, because the turn soon times out.
+    if (hasTurn) this.#parts.writes.commit(name, commit, options).catch(() => undefined);
+    return undefined;
+  }
+}
+
+function operationsOf(
+  { key, change, edits = [] }: KeyUpdated,
+  { replaced }: UpdatedKeys,
+  checks: ReadonlyMap<string, ReadAnswer>,
+): readonly CommitOperation[] {
+  const [edit, ...further] = edits;
+  const action: Change<PutValue> | undefined = change ?? (edit && { kind: 'edit', edit });
+  invariant(
+    checks.has(key) || (replaced?.includes(key) === true && edits.length === 0),
+    'an update writes only the keys that it has named, and edits only those that it has read',
+  );
+  return action ? [{ key, action, edits: change ? edits : further }] : [];
+}

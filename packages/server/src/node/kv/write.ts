@@ -1,0 +1,200 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { NO_SEQUENCE } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { EMPTY_VECTOR, join, withDot } from '@meridian/core/record/causality/version-vector';
+import type { Change } from '@meridian/core/record/mutation';
+import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import { countsAllRegions, type RecordWrites } from '../eventual/record-writes.ts';
+import type { CatalogWatch } from '../namespaces/catalog-watch.ts';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import type { WriteOutcome } from '../routing/outcomes.ts';
+import { begin, type RunningRequest } from '../runtime/deadline.ts';
+import { Conflict, NO_VALUES, type OperationAnswer, type PutValue } from '../service/key-values.ts';
+import { asFailure, mapAll, type Outcome } from '../service/outcome.ts';
+import { noteWrite, type RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { KeyWrite } from '../store/next-record.ts';
+import { refuseOutside } from '../store/readiness.ts';
+import { stalenessMsIn } from '../store/staleness.ts';
+import { headOf } from './answer-heads.ts';
+import { countingReads } from './atomic-batch-limits.ts';
+import type { Commit, CommitOperation, Committed, PreparedOperation } from './commit.ts';
+import type { OperationRecords } from './operation-records.ts';
+import type { Preparer } from './preparer.ts';
+import type { Reads } from './read.ts';
+import type { StrongKeyValues } from './strong-key-values.ts';
+import type { StrongTransactions } from './strong-transactions.ts';
+import type { Tokens } from './tokens.ts';
+
+export interface WriteParts {
+  readonly catalogWatch: CatalogWatch;
+  readonly namespaces: Namespaces;
+  readonly preparer: Preparer;
+  readonly reads: Reads;
+  readonly recordWrites: RecordWrites;
+  readonly strong: StrongKeyValues;
+  readonly strongTransactions: StrongTransactions;
+  readonly tokens: Tokens;
+  readonly operations: OperationRecords;
+}
+
+/** What all operations of one commit share. */
+interface Run {
+  readonly namespace: Namespace;
+  readonly session: SessionToken;
+  readonly request: RunningRequest;
+}
+
+type PreparedWrite = PreparedOperation & KeyWrite;
+type Mutations = readonly Outcome<PreparedWrite>[];
+
+/**
+ * Every write of a client is a commit: a single request, the writes of a batch, a step on several keys, or a transaction. Its keys go
+ * through these stages together:
+ *
+ * 1. **Find** the namespace, with its current settings.
+ * 2. **Prepare** each operation: check that the namespace allows it and has room for it, pack its value, and settle its lifetime
+ *    (`kv/preparer.ts`).
+ * 3. **Apply** the operations at the replicas of their keys. They are durable when this stage ends. In an eventual namespace that is the
+ *    work of `eventual/record-writes.ts`. In a strong one, `kv/strong-key-values.ts` or `kv/strong-transactions.ts` does it,
+ *    and also the last stage.
+ * 4. **Answer** with the tokens that the client's next requests send back.
+ *
+ * A restore (`admin/restore.ts`) prepares its values itself and goes straight to the third stage, so no quota refuses it.
+ */
+export class Writes {
+  readonly #context: NodeContext;
+  readonly #parts: WriteParts;
+
+  constructor(context: NodeContext, parts: WriteParts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /**
+   * Returns an outcome for each operation, in their order.
+   * @throws Conflict if a check fails, and any other failure of a commit that is atomic or has checks
+   */
+  async commit(name: string, commit: Commit, options: RequestOptions): Promise<Committed> {
+    refuseOutside(this.#context);
+    const { catalog, clock } = this.#context;
+    const { catalogWatch, namespaces, tokens, preparer, recordWrites, operations } = this.#parts;
+    // A step is atomic only in this node's store, or is a transaction, so it has no level to choose.
+    const hasOtherLevel = commit.kind === 'step' && options.level !== 'eventual';
+    const request = begin(clock, hasOtherLevel ? { ...options, level: 'eventual' } : options);
+    let committed: Committed;
+    try {
+      if (!catalogWatch.isFresh(request.deadline.startedAtMs)) await catalogWatch.untilFresh(request.deadline);
+      const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
+      const run = { namespace, session: tokens.openSession(request.session), request };
+
+      const sessionToStore = namespace.mode === 'strong' || request.level === 'session' ? run.session : EMPTY_VECTOR;
+      const preparing = preparer.prepareAll(namespace, commit, sessionToStore, request);
+      const prepared = preparing instanceof Promise ? await preparing : preparing;
+
+      if (commit.kind !== 'each') {
+        committed = await this.#applyAtomically(run, commit, prepared as readonly PreparedOperation[]);
+      } else if (namespace.mode === 'strong') {
+        committed = { outcomes: await this.#applyEachStrong(run, prepared as Mutations) };
+      } else {
+        const written = await recordWrites.writeEach(unrefused(prepared as Mutations), request);
+        committed = { outcomes: this.#answerEach(run, prepared, written) };
+      }
+    } catch (thrown) {
+      const failure = asFailure(thrown);
+      committed = { outcomes: commit.operations.map(() => failure), failure };
+    }
+    operations.addCommit(request, name, commit, committed);
+    throwFailureOf(commit, committed);
+    return committed;
+  }
+
+  #applyEachStrong(
+    { namespace, request }: Run,
+    prepared: Mutations,
+  ): Committed['outcomes'] | Promise<Committed['outcomes']> {
+    return mapAll<Outcome<PreparedWrite>, Outcome<OperationAnswer>>(prepared, (write) => {
+      if (write instanceof Error) return write;
+      const { asked, refusal } = write;
+      const asAsked = { asked: asked.action as Change<PutValue>, sawNoValue: asked.context === '', refusal };
+      return this.#parts.strong.write(namespace, write, asAsked, request).catch(asFailure);
+    });
+  }
+
+  /** `written` has an outcome for each operation that was not refused before. */
+  #answerEach(
+    run: Run,
+    prepared: readonly Outcome<PreparedOperation>[],
+    written: readonly Outcome<WriteOutcome>[],
+  ): Committed['outcomes'] {
+    const behindMs = stalenessMsIn(this.#context, run.namespace);
+    let next = 0;
+    return prepared.map((operation) => {
+      if (operation instanceof Error) return operation;
+      const outcome = written[next++] as Outcome<WriteOutcome>;
+      return outcome instanceof Error ? outcome : this.#answer(run, operation, outcome, behindMs);
+    });
+  }
+
+  async #applyAtomically(run: Run, commit: Commit, prepared: readonly PreparedOperation[]): Promise<Committed> {
+    const { namespace, session, request } = run;
+    const { strongTransactions, recordWrites, reads } = this.#parts;
+    if (namespace.mode === 'strong') return strongTransactions.commit(namespace, commit, prepared, session, request);
+    const written = await recordWrites.writeTogether(prepared, request, countingReads(request));
+    const behindMs = stalenessMsIn(this.#context, namespace);
+    // The checks of keys that are not written come last, and have no outcome.
+    const answers = mapAll<CommitOperation, Outcome<OperationAnswer>>(commit.operations, ({ action }, at) => {
+      const operation = prepared[at] as PreparedOperation;
+      const outcome = written[at] as WriteOutcome;
+      if (action !== 'get') return this.#answer(run, operation, outcome, behindMs);
+      // The writes are durable, so a value that cannot be shown must fail only its own read.
+      try {
+        const values = reads.plainValuesOf(namespace, operation.key, outcome.record, request);
+        if (!(values instanceof Promise)) return this.#answer(run, operation, outcome, behindMs, values);
+        return values.then((later) => this.#answer(run, operation, outcome, behindMs, later), asFailure);
+      } catch (thrown) {
+        return asFailure(thrown);
+      }
+    });
+    return { outcomes: answers instanceof Promise ? await answers : answers };
+  }
+
+  #answer(
+    { session, request }: Run,
+    { key }: PreparedOperation,
+    outcome: WriteOutcome,
+    behindMs: number | null,
+    values = NO_VALUES,
+  ): OperationAnswer {
+    const { served, sequence } = outcome;
+    const { level, deadline } = request;
+    noteWrite(request, served.store, sequence);
+    // If nothing was written, as when a create found a value, the client has in effect read the existing record. So its session token must
+    // cover that record.
+    const token =
+      sequence === NO_SEQUENCE ? join(session, outcome.seen) : withDot(session, { store: served.store, sequence });
+    // Below level quorum, the answer shows what one replica holds, which may be stale.
+    const stalenessMs = countsAllRegions(level) ? 0 : served.rounds === 0 ? behindMs : null;
+    return {
+      head: headOf(this.#parts.tokens, { key, context: outcome.context, token, stalenessMs }, served, level, deadline),
+      values,
+      existed: outcome.existed,
+      timeMs: outcome.timeMs,
+      region: served.region,
+      expiresAtMs: outcome.expiresAtMs,
+      counter: outcome.counter,
+    };
+  }
+}
+
+function unrefused(prepared: Mutations): readonly PreparedWrite[] {
+  const isWrite = (one: Outcome<PreparedWrite>): one is PreparedWrite => !(one instanceof Error);
+  return prepared.every(isWrite) ? prepared : prepared.filter(isWrite);
+}
+
+/** Keys that fail separately have their errors as outcomes. The only key of an update fails like an atomic commit. */
+function throwFailureOf({ kind, checks }: Commit, { outcomes, failure }: Committed): void {
+  const thrown = kind === 'each' ? checks && outcomes[0] : failure;
+  if (!(thrown instanceof Error)) return;
+  throw checks && thrown instanceof MeridianError && thrown.code === 'CONDITION_FAILED' ? new Conflict() : thrown;
+}

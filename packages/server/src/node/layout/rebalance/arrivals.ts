@@ -1,0 +1,210 @@
+import { sameBytes } from '@meridian/core/base/bytes';
+import { MeridianError } from '@meridian/core/base/errors';
+import {
+  endOfNamespace,
+  type NamespaceId,
+  namespaceIdOf,
+  type RecordKey,
+  recordKey,
+  type Sequence,
+  type StoreName,
+  storeNameOf,
+} from '@meridian/core/base/ids';
+import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import { CATALOG_NAMESPACE, isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
+import { NOTHING, plus } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
+import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { Peer } from '../../cluster/peer.ts';
+import type { AbsentRecords } from '../../eventual/absent-records.ts';
+import { takeOverFloors } from '../../gc/removed-elsewhere.ts';
+import { withoutPromises } from '../../namespaces/chosen-rows.ts';
+import { fingerprintOf } from '../../repair/compare-stores.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { pagesOf } from '../../store/pages.ts';
+import { changePositions } from '../../store/positions.ts';
+import { noteCopied } from './copied-data.ts';
+import { type Fingerprints, fingerprintsAt } from './fingerprints.ts';
+import { reachable } from './reachable-stores.ts';
+import { mustRejoin } from './rejoining.ts';
+
+const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
+const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
+/** The most records that one call fetches from a peer. */
+const FETCH_MAX = 256;
+/**
+ * Marks that this store has copied all keys that it gains in a change of the layout. Under this key, the store's metadata holds the id of
+ * that change (`RunningLayout.since`).
+ */
+const NOTE = 'layout-arrived';
+
+/**
+ * Copies the keys that an existing store gains in an online change of the layout. A new store is bootstrapped instead.
+ *
+ * This store's claims cover only the keys that it held before. They become true for the gained keys in two steps. First, every old replica
+ * starts to stream its new writes of those keys here. Then this store copies the earlier writes from every old replica. No write is missed,
+ * because only the old replicas accept clients' writes of those keys meanwhile.
+ */
+export class Arrivals {
+  readonly #context: NodeContext;
+  readonly #absentRecords: AbsentRecords;
+  #copied = NOTHING;
+
+  constructor(context: NodeContext, absentRecords: AbsentRecords) {
+    this.#context = context;
+    this.#absentRecords = absentRecords;
+  }
+
+  /** Whether this store may not have the record of a key yet, although other replicas do. */
+  mayLack(key: RecordKey): boolean {
+    const { catalog, filling } = this.#context;
+    const running = catalog.layout.latest?.running;
+    const isRejoining = running !== undefined && mustRejoin(this.#context, running);
+    return !filling.isFilled() || isRejoining || (this.#isOpen() && this.#isGained(key));
+  }
+
+  /**
+   * Whether this store may still lack keys that it gains in the current change of the layout. Every store has its gained keys once the
+   * phase `copying` is over. A cancelled change is an exception, because it can jump to a later phase before the copy is complete.
+   */
+  #isOpen(): boolean {
+    const { catalog, store } = this.#context;
+    const running = catalog.layout.latest?.running;
+    if (!running || !(running.isCancelled || running.phase === 'announced' || running.phase === 'copying'))
+      return false;
+    return store.note(NOTE) !== String(running.since);
+  }
+
+  #isGained(key: RecordKey): boolean {
+    const { catalog, hashes, self } = this.#context;
+    const { change } = catalog;
+    const namespace = catalog.byId(namespaceIdOf(key));
+    if (!change || !namespace || namespace === 'dropped' || change.isNew(self.store)) return false;
+    return change.isGained(self.store, namespace, partitionOf(hashes.text, key));
+  }
+
+  /** The namespaces in which this store gains keys. */
+  #gaining(): readonly Namespace[] {
+    const { catalog, self } = this.#context;
+    const { change } = catalog;
+    const partitions = Array.from({ length: PARTITIONS }, (_none, at) => at as Partition);
+    return catalog.held().filter((one) => partitions.some((partition) => change?.isGained(self.store, one, partition)));
+  }
+
+  /**
+   * Copies the keys that this store gains from all their old replicas, and returns whether the store now has them all. Returns false if the
+   * layout has entered another phase meanwhile, as when the change is cancelled, because the copy may then have skipped some of the keys.
+   * @throws REPLICA_UNAVAILABLE, CallFailed; the caller must then retry
+   */
+  async copy({ epoch, since }: RunningLayout): Promise<boolean> {
+    const { store, self, catalog } = this.#context;
+    const { change } = catalog;
+    if (!change || change.isNew(self.store)) return true;
+    const sources = reachable(this.#context, change.storesAtFirst());
+    if (this.#isOpen()) {
+      this.#copied = NOTHING;
+      const claimedBefore = sources.map(({ applied }) => applied);
+      const reports = () => sources.map(({ storeId, unfilledReports }) => `${storeId} ${unfilledReports}`).join();
+      const before = reports();
+      // Copy the catalog first, because this node may not know all namespaces yet.
+      for (const peer of sources) await this.#copyFrom(peer, CATALOG_NAMESPACE, since);
+      const gained = this.#gaining().map(({ id }) => id);
+      for (const peer of sources) for (const id of gained) await this.#copyFrom(peer, id, since);
+      await lowerClaimsOfRetired(this.#context, claimedBefore);
+      // Start over if a source store began to bootstrap again during the copy. `StreamReceiver` skips the gained keys in the stream of such
+      // a store, so this store may have missed some of their writes.
+      if (reports() !== before)
+        throw new MeridianError('REPLICA_UNAVAILABLE', 'A store was filled again while keys were copied from it.');
+      // Take over the peers' summaries of the keys that they have garbage-collected. The version vectors in these summaries are capped at
+      // this store's claims, so the claims must be lowered first, as done above.
+      const mayLack = (stores: readonly StoreName[]) => !sources.some(({ storeName }) => stores.includes(storeName));
+      await takeOverFloors(this.#context, gained, mayLack);
+      if (catalog.layout.epoch !== epoch) return false;
+      await store.setNote(NOTE, String(since));
+    }
+    // Remove the copied records that the old replicas have since garbage-collected. Any earlier, a late message could have brought an old
+    // value back. Now this store's claims cover the gained keys, so such a message is dropped as already seen.
+    for (const peer of sources) for (const { id } of this.#gaining()) await this.#removeAsAt(peer, id);
+    return true;
+  }
+
+  async #copyFrom(peer: Peer, id: NamespaceId, since: number): Promise<void> {
+    for await (const page of fingerprintsAt(this.#context, peer, recordKey(id, ''), endOfNamespace(id))) {
+      const wanted = await this.#differing(page);
+      const fetching: Promise<void>[] = [];
+      for (let at = 0; at < wanted.length; at += FETCH_MAX)
+        fetching.push(this.#fetch(peer, wanted.slice(at, at + FETCH_MAX)));
+      await Promise.all(fetching);
+      await this.#count(peer, page, since);
+    }
+  }
+
+  /**
+   * Adds the keys of one page from a peer to the reported progress of the copy. Every old replica sends the same keys, so a key is counted
+   * only when it comes from the first of its replicas that is not retired.
+   */
+  async #count({ storeName }: Peer, page: Fingerprints, since: number): Promise<void> {
+    const { catalog, localStore, store } = this.#context;
+    const counted = [...page.keys()].filter((key) => {
+      if (isInCatalog(key) || !this.#isGained(key)) return false;
+      return catalog.replicas(key).find((replica) => !catalog.layout.isWithout(replica.store))?.store === storeName;
+    });
+    const before = this.#copied;
+    for (const bytes of await localStore.readAllBytes(counted))
+      if (bytes) this.#copied = plus(this.#copied, { keys: 1, bytes: bytes.length });
+    if (this.#copied !== before) await noteCopied(store, since, this.#copied);
+  }
+
+  async #differing(page: Fingerprints): Promise<readonly RecordKey[]> {
+    const { localStore, hashes } = this.#context;
+    const keys = [...page.keys()].filter((key) => isInCatalog(key) || this.#isGained(key));
+    const own = await localStore.readAllBytes(keys);
+    return keys.filter((key, at) => {
+      const bytes = own[at];
+      return !bytes || !sameBytes(fingerprintOf(bytes, hashes), page.get(key) as Uint8Array);
+    });
+  }
+
+  async #fetch({ node }: Peer, keys: readonly RecordKey[]): Promise<void> {
+    const { calls, localStore } = this.#context;
+    const rows = await calls.call(node, OPTIONS.requestId, OPTIONS.timeoutMs, [FETCH, keys], fetchResult);
+    // For Paxos registers, merge only values that are known to be chosen. Values that were merely accepted reach this store later, when the
+    // phase `rewriting` proposes them again.
+    await localStore.merge(rows.flatMap(([key, bytes]) => withoutPromises({ key, bytes }) ?? []));
+  }
+
+  async #removeAsAt(peer: Peer, id: NamespaceId): Promise<void> {
+    const { store, catalog, clock } = this.#context;
+    const namespace = catalog.byId(id);
+    if (!namespace || namespace === 'dropped' || namespace.mode === 'strong') return;
+    for await (const rows of pagesOf(store, id, PAGE, clock)) {
+      const wasThere = (key: RecordKey) => catalog.replicas(key).some((replica) => replica.store === peer.storeName);
+      const gained = rows.map(({ key }) => key).filter((key) => this.#isGained(key) && wasThere(key));
+      if (gained.length > 0) await this.#absentRecords.removeAsAt(peer, gained, OPTIONS);
+    }
+  }
+}
+
+/**
+ * Keeps this store from claiming writes of a retired (lost) store that it does not have. Such a claim would make it drop those writes as
+ * already seen, if the retired store came back.
+ *
+ * This store has copied its gained keys from live peers only. For those keys, it has a retired store's writes only as far as the peers had
+ * them. So its claim is lowered to the lowest one that a peer had before the copy. The new claims are durable when this resolves.
+ */
+async function lowerClaimsOfRetired(
+  { store, catalog }: NodeContext,
+  claimedBefore: readonly VersionVector[],
+): Promise<void> {
+  if (catalog.layout.away().length === 0) return;
+  await changePositions(store, (view) =>
+    [...store.positions.keys()].flatMap((id) => {
+      const position = view.position(id);
+      const least = Math.min(...claimedBefore.map((claims) => sequenceIn(claims, id))) as Sequence;
+      if (!catalog.layout.isWithout(storeNameOf(id)) || !position || position.applied <= least) return [];
+      return [[id, { ...position, cursor: least, applied: least }] as const];
+    }),
+  );
+}

@@ -1,0 +1,58 @@
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import type { Peer } from '../../cluster/peer.ts';
+import type { NodeContext } from '../../store/context.ts';
+
+/**
+ * A barrier in a change of the layout: it tells when this store has merged all writes that the other stores had when they reached a phase.
+ * Every write that was acknowledged under the rules of the previous phase is then in this store too.
+ */
+export class CaughtUp {
+  readonly #context: NodeContext;
+  #epoch = 0;
+  /**
+   * For each other store, a sequence that it reported after it had entered the phase `#epoch`, which covers all its writes of earlier
+   * phases. This store is caught up once it has merged each store's writes up to that sequence.
+   */
+  #goal = new Map<StoreId, Sequence>();
+
+  constructor(context: NodeContext) {
+    this.#context = context;
+  }
+
+  isSince(epoch: number): boolean {
+    const { filling, coverage } = this.#context;
+    if (!filling.isFilled()) return false;
+    // Compute the goal again if a store has a new id, because no stream will ever reach the sequence of its old id.
+    const isOutdated = [...this.#goal.keys()].some((id) => !this.#others().some(([peer]) => peer?.storeId === id));
+    if (this.#epoch !== epoch || isOutdated) {
+      const goal = this.#goalOf(epoch);
+      if (!goal) return false;
+      this.#goal = goal;
+      this.#epoch = epoch;
+    }
+    return [...this.#goal].every(([id, sequence]) => coverage.appliedOf(id) >= sequence);
+  }
+
+  /** The live nodes of each other store, except for retired ones. */
+  #others(): readonly (readonly Peer[])[] {
+    const { peers, catalog } = this.#context;
+    return peers
+      .otherStores()
+      .filter(([name]) => !catalog.layout.isWithout(name))
+      .map(([, nodes]) => nodes.filter((peer) => peers.isLive(peer)));
+  }
+
+  /** The current sequence of each other store. `undefined` until all of them have entered the layout phase with the number `epoch`. */
+  #goalOf(epoch: number): Map<StoreId, Sequence> | undefined {
+    const goal = new Map<StoreId, Sequence>();
+    for (const nodes of this.#others()) {
+      const reached = nodes.filter(({ progress, storeId }) => progress.epoch >= epoch && storeId !== undefined);
+      if (reached.length === 0) return undefined;
+      for (const { storeId, sequence } of reached) {
+        const id = storeId as StoreId;
+        goal.set(id, Math.max(sequence, goal.get(id) ?? 0) as Sequence);
+      }
+    }
+    return goal;
+  }
+}

@@ -1,0 +1,102 @@
+import { sameBytes } from '@meridian/core/base/bytes';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { NamespaceId, StoreName } from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import type { StoredRow } from '../../../ports/store.ts';
+import type { Peer } from '../../cluster/peer.ts';
+import { fingerprintOf } from '../../repair/compare-stores.ts';
+import { replicasPerRegion } from '../../store/catalog.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { above, pagesOf } from '../../store/pages.ts';
+import { sendRows } from '../../store/send-rows.ts';
+import { fingerprintsAt } from './fingerprints.ts';
+import type { LeftoverBytes } from './leftover-bytes.ts';
+import { reachable } from './reachable-stores.ts';
+
+const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
+const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
+
+/** A row as it was read. It is deleted only if its bytes have not changed since. */
+type Row = Pick<StoredRow, 'key' | 'record'>;
+
+/**
+ * Deletes the rows for which this store is no longer a replica, including leftovers of earlier layouts. A record is deleted only after each
+ * new replica has either shown an identical copy or been sent the record.
+ * @throws REPLICA_UNAVAILABLE, CallFailed; the caller must then retry
+ */
+export async function cleanUp(context: NodeContext, leftoverBytes: LeftoverBytes): Promise<void> {
+  const { catalog, self } = context;
+  const stays = catalog.layout.latest?.running?.after.some(({ stores }) =>
+    stores.some(({ name }) => name === self.store),
+  );
+  if (!stays) await leftoverBytes.expect();
+  for (const { id, placement } of catalog.held())
+    await cleanNamespace(context, id, replicasPerRegion({ placement }, self.region) > 0 ? undefined : leftoverBytes);
+  await leftoverBytes.remove();
+}
+
+/**
+ * Deletes the rows of one namespace for which this store is no longer a replica. `leftoverBytes` is passed if the namespace has no replicas
+ * in this region, because the deleted data must then be erased from the store's files too.
+ */
+async function cleanNamespace(context: NodeContext, id: NamespaceId, leftoverBytes?: LeftoverBytes): Promise<void> {
+  const { store, catalog, clock } = context;
+  for await (const rows of pagesOf(store, id, PAGE, clock)) {
+    let left: readonly Row[] = rows.filter(({ key }) => !catalog.isHeldHere(key));
+    while (left.length > 0) {
+      // Check only ordinary records with the new replicas. Paxos registers need no check, because the earlier phase `rewriting` has already
+      // proposed their values to the new replicas.
+      const records = left.filter(({ record }) => !isRegisterBytes(record));
+      if (records.length > 0) await confirm(context, records);
+      await leftoverBytes?.expect();
+      left = await deleteRows(context, left);
+    }
+  }
+}
+
+async function confirm(context: NodeContext, rows: readonly Row[]): Promise<void> {
+  const { catalog } = context;
+  const stores = new Set<StoreName>(rows.flatMap(({ key }) => catalog.replicas(key).map(({ store }) => store)));
+  const peers = reachable(context, stores);
+  if (!rows.every(({ key }) => peers.some(({ storeName }) => catalog.isHeldBy(storeName, key))))
+    throw new MeridianError(
+      'REPLICA_UNAVAILABLE',
+      'All stores that are to take over some keys were retired, so this store keeps them until one is back.',
+    );
+  const confirmed = peers.map((peer) => {
+    const wanted = rows.filter(({ key }) => catalog.isHeldBy(peer.storeName, key));
+    return confirmAt(context, peer, wanted);
+  });
+  await Promise.all(confirmed);
+}
+
+async function confirmAt(context: NodeContext, peer: Peer, rows: readonly Row[]): Promise<void> {
+  const [first, last] = [rows[0], rows.at(-1)];
+  if (!first || !last) return;
+  const open = new Map(rows.map(({ key, record }) => [key, record]));
+  for await (const page of fingerprintsAt(context, peer, first.key, above(last.key)))
+    for (const [key, fingerprint] of page) {
+      const record = open.get(key);
+      if (record && sameBytes(fingerprint, fingerprintOf(record, context.hashes))) open.delete(key);
+    }
+  const missing = [...open].map(([key, bytes]) => ({ key, bytes }));
+  if (missing.length > 0) await sendRows(context.calls, peer.node, missing, OPTIONS);
+}
+
+/**
+ * Deletes the rows that are unchanged since they were read, and returns the changed ones for another attempt. A row can still change here:
+ * for example, a Paxos register is rewritten when the store learns late which value was chosen.
+ */
+async function deleteRows({ store, storeChunks, catalog }: NodeContext, rows: readonly Row[]): Promise<readonly Row[]> {
+  const keys = rows.map(({ key }) => key);
+  const changed = await store.update(keys, (view) => {
+    const left = rows.flatMap(({ key, record }, at) => {
+      const now = view.record(at);
+      return now === undefined || catalog.isHeldHere(key) ? [] : [{ key, record: now, isSame: sameBytes(now, record) }];
+    });
+    const writes = left.filter(({ isSame }) => isSame).map(({ key }) => ({ key, record: null }));
+    return { writes, result: left.filter(({ isSame }) => !isSame) };
+  });
+  storeChunks.onChange(keys);
+  return changed;
+}

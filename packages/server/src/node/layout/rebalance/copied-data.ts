@@ -1,0 +1,65 @@
+import type { StoreName } from '@meridian/core/base/ids';
+import { NOTHING, plus, type Size } from '@meridian/core/cluster/placement/plan/placement-groups';
+import type { Store } from '../../../ports/store.ts';
+import type { NodeContext } from '../../store/context.ts';
+
+/**
+ * The key in the store's metadata for its progress in a change of the layout. The value has the epoch (phase number) in which the change
+ * began, and the numbers of keys and bytes copied.
+ */
+const COPIED_NOTE = 'layout-copied';
+
+export function noteCopied(store: Store, since: number, { keys, bytes }: Size): Promise<void> {
+  return store.setNote(COPIED_NOTE, `${since} ${keys} ${bytes}`);
+}
+
+/**
+ * An estimate of the keys and bytes that a newly added store has received so far. `since` identifies the change of the layout that added
+ * it. The estimate changes constantly, so it is kept in memory only.
+ */
+const heldNow = new WeakMap<Store, Size & { readonly since: number }>();
+
+function notedHere({ store, catalog }: NodeContext): Size {
+  const running = catalog.layout.latest?.running;
+  if (!running || running.phase === 'stable') return NOTHING;
+  const [since, keys = 0, bytes = 0] = store.note(COPIED_NOTE)?.split(' ').map(Number) ?? [];
+  return since === running.since ? { keys, bytes } : NOTHING;
+}
+
+/** The keys and bytes that this store has received in the current change of the layout, not counting what it held before. */
+export function copiedHere(context: NodeContext): Size {
+  const running = context.catalog.layout.latest?.running;
+  const noted = notedHere(context);
+  const held = heldNow.get(context.store);
+  return held && held.since === running?.since && running.phase !== 'stable' && held.keys > noted.keys
+    ? { keys: held.keys, bytes: held.bytes }
+    : noted;
+}
+
+/**
+ * Records the progress of a new store: how much data it has received since the current change of the layout added it. Does nothing on other
+ * stores. The figure on disk is only ever raised, because the store counts its keys again from zero in each phase. Called every `PING_MS`.
+ */
+export async function noteFilled(context: NodeContext): Promise<void> {
+  const { store, catalog, storeChunks, self } = context;
+  const running = catalog.layout.latest?.running;
+  if (!running || running.phase === 'stable' || running.isCancelled) return;
+  if (running.before.some(({ stores }) => stores.some(({ name }) => name === self.store))) return;
+  const held = catalog.held().reduce((sum, { id }) => plus(sum, storeChunks.usage(id)), NOTHING);
+  if (held.keys > notedHere(context).keys) await noteCopied(store, running.since, held);
+  // The sizes per namespace come from a background scan, which lags far behind the incoming data. So also estimate the progress from the
+  // store's total number of records.
+  const { records } = await store.figures();
+  const keys = records - catalog.layout.rows;
+  const { planned = NOTHING, since } = running;
+  const bytes = planned.keys > 0 ? Math.round((planned.bytes / planned.keys) * keys) : 0;
+  heldNow.set(store, { since, keys, bytes });
+}
+
+/** The keys and bytes that all stores together have received in the current change, according to their latest pings. */
+export function copiedByAll(context: NodeContext): Size {
+  const byStore = new Map<StoreName, Size>([[context.self.store, copiedHere(context)]]);
+  for (const { storeName, copied } of context.peers.all())
+    if (copied.keys > (byStore.get(storeName)?.keys ?? 0)) byStore.set(storeName, copied);
+  return [...byStore.values()].reduce(plus, NOTHING);
+}

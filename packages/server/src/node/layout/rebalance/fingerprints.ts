@@ -1,0 +1,37 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { SCAN, scanResult } from '@meridian/core/protocol/calls';
+import type { Peer } from '../../cluster/peer.ts';
+import { restAfter } from '../../runtime/timing.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { above } from '../../store/pages.ts';
+
+const PAGE_ROWS_MAX = 1_000;
+const PAGE_BYTES_MAX = 4 * 1024 * 1024;
+const CALL_TIMEOUT_MS = 10_000;
+
+export type Fingerprints = ReadonlyMap<RecordKey, Uint8Array>;
+
+/**
+ * Yields the fingerprints (short hashes) of all records that a peer has between two keys, page by page. After each page it pauses for as
+ * long as the caller took to process it, which leaves time for client requests.
+ * @throws CallFailed, MeridianError
+ */
+export async function* fingerprintsAt(
+  { calls, clock }: NodeContext,
+  { node }: Peer,
+  first: RecordKey,
+  end: RecordKey,
+): AsyncGenerator<Fingerprints> {
+  for (let from = first; ; ) {
+    const call = [SCAN, from, end, PAGE_ROWS_MAX, PAGE_BYTES_MAX, null, true] as const;
+    const [, rows, isComplete] = await calls.call(node, 'layout', CALL_TIMEOUT_MS, call, scanResult);
+    // The pause after this page is as long as the caller's work on it. The wait for the peer's answer is not included, because client
+    // requests could run during that wait.
+    const startedAtMs = clock.monotonicMs();
+    yield new Map(rows);
+    const last = rows.at(-1);
+    if (isComplete || !last) return;
+    await restAfter(clock, startedAtMs);
+    from = above(last[0]);
+  }
+}

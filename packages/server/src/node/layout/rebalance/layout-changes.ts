@@ -1,0 +1,201 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { NamespaceId, StoreName } from '@meridian/core/base/ids';
+import {
+  type LayoutDefinition,
+  placedIn,
+  withCancel,
+  withChange,
+  withNextPhase,
+  withPause,
+} from '@meridian/core/cluster/definitions/layout-definition';
+import { isSamePlacement, type LayoutRegion, type Placement } from '@meridian/core/cluster/placement/layout';
+import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { problemsOfNewStores } from '@meridian/core/cluster/placement/plan/new-stores-check';
+import type { Size } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { problemOfRegions, problemsOfHistory } from '@meridian/core/cluster/placement/plan/ring-history-check';
+import type { RequestOptions } from '../../service/request.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { layoutProgress } from '../../store/layout-notes.ts';
+import type { LayoutAgreement } from '../layout-agreement.ts';
+import { namespacesLostWith } from '../only-replicas.ts';
+import { isStranded, losesDropped, refuseStranded } from '../stranded-namespaces.ts';
+
+const STEP_TIMEOUT_MS = 5_000;
+/**
+ * The shortest time between two attempts of this node to advance a change of the layout to its next phase. If another node makes an attempt
+ * meanwhile, both propose the same next phase, which is harmless.
+ */
+const STEP_AGAIN_MS = 1_000;
+
+/**
+ * Coordinates an online change of the layout: it begins the change, and advances it from phase to phase.
+ *
+ * Invariants:
+ * - Only one change runs at a time.
+ * - The next phase begins only when every store that is not retired has finished the current one, so stores are at most one phase apart.
+ * - The phase is in the layout's register and the stores report their own progress, so any node can take over from one that stopped.
+ */
+export class LayoutChanges {
+  readonly #context: NodeContext;
+  readonly #agreement: LayoutAgreement;
+  #isStepping = false;
+  #steppedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: NodeContext, agreement: LayoutAgreement) {
+    this.#context = context;
+    this.#agreement = agreement;
+  }
+
+  /**
+   * Begins a change to the layout `after`. `version` is the version of the agreed layout on which the change was planned, and `planned` is
+   * the amount of data that it is expected to move.
+   * @throws LAYOUT_CONFLICT if the layout has changed since or is changing, or a namespace would have no replicas,
+   * QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
+   */
+  async apply(
+    after: readonly LayoutRegion[],
+    version: number,
+    options: RequestOptions,
+    planned?: Size,
+  ): Promise<LayoutDefinition> {
+    const agreed = await this.#agreement.agreed(options);
+    const { placement, catalog } = this.#context;
+    const before = catalog.layout.latest?.running?.after ?? placement.layout.regions;
+    const problem = problemOfRegions(after);
+    const retired = catalog.layout.away().map(({ store }) => store);
+    const problems = problem
+      ? [problem]
+      : [...problemsOfHistory(before, after), ...problemsOfNewStores(before, after, retired)];
+    if (problems.length > 0) throw new MeridianError('LAYOUT_CONFLICT', problems.join(' '));
+    this.#ensureReady();
+    return this.#agreement.change(options, (found = agreed): LayoutDefinition => {
+      if (found.version !== version || (found.running?.phase ?? 'stable') !== 'stable')
+        throw new MeridianError(
+          'LAYOUT_CONFLICT',
+          `The layout has changed since this plan was made: it has version ${found.version} now. Plan again.`,
+          { version: found.version },
+        );
+      return this.#ensureReplicas(withChange(found, before, after, { planned, isRemoved: this.#isRemoved }));
+    });
+  }
+
+  /**
+   * Begins to move the keys of a namespace to the replicas of another placement. Nothing happens if it has that placement.
+   * @throws LAYOUT_CONFLICT if the layout is changing, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
+   */
+  async move({ id, placement: defined }: Namespace, placement: Placement, options: RequestOptions): Promise<void> {
+    const agreed = await this.#agreement.agreed(options);
+    this.#ensureReady();
+    await this.#agreement.change(options, (found = agreed) => {
+      const { running } = found;
+      if ((running?.phase ?? 'stable') !== 'stable')
+        throw new MeridianError('LAYOUT_CONFLICT', 'The layout is changing. Try again when that is done.');
+      const present = running ? placedIn(running, id, defined).placement : defined;
+      if (isSamePlacement(present, placement)) return undefined;
+      const regions = running?.after ?? this.#context.placement.layout.regions;
+      const details = { moved: { [id]: placement }, isRemoved: this.#isRemoved };
+      return this.#ensureReplicas(withChange(found, regions, regions, details));
+    });
+  }
+
+  readonly #isRemoved = (id: NamespaceId): boolean => this.#context.catalog.byId(id) === 'dropped';
+
+  #ensureReady(): void {
+    const waitsFor = this.waitsFor();
+    if (waitsFor.length === 0) return;
+    throw new MeridianError(
+      'LAYOUT_CONFLICT',
+      `The layout cannot change before all stores are up and have finished the last change: ${waitsFor.join(', ')}. Start those that are down, or retire lost ones: meridian layout retire STORE`,
+      { stores: waitsFor },
+    );
+  }
+
+  /**
+   * Refuses a change of the layout that would leave a namespace without replicas. The planner has checked that already, but a namespace may
+   * have been created since. Namespaces that are created after this check are caught by `cancelIfStranding`.
+   */
+  #ensureReplicas(definition: LayoutDefinition): LayoutDefinition {
+    const { running } = definition;
+    if (running)
+      refuseStranded(this.#context.catalog, ({ id, placement }, isDropped) =>
+        (isDropped ? losesDropped : isStranded)(id, placement, running),
+      );
+    return definition;
+  }
+
+  /**
+   * Pauses, resumes or cancels the current change of the layout. Client requests are served in any case. Does nothing if no change is
+   * running, or if it is already in the requested state.
+   * @throws LAYOUT_CONFLICT if it is too late to cancel; QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
+   */
+  async steer(action: 'pause' | 'resume' | 'cancel', options: RequestOptions): Promise<void> {
+    await this.#agreement.change(options, (found) => {
+      if (!found) return undefined;
+      if (action !== 'cancel') return withPause(found, action === 'pause');
+      if (found.running?.phase === 'cleaning' && !found.running.isCancelled)
+        throw new MeridianError(
+          'LAYOUT_CONFLICT',
+          'The change is almost done: the old replicas are deleting their data. To go back, apply the old layout as a new change.',
+        );
+      this.#refuseLoss(found);
+      return withCancel(found);
+    });
+  }
+
+  /** Refuses to cancel a change if the old layout has lost all replicas of some keys, because a store was retired during the change. */
+  #refuseLoss({ running }: LayoutDefinition): void {
+    const { catalog } = this.#context;
+    if (!running || running.phase === 'stable' || running.isCancelled) return;
+    const names = namespacesLostWith(catalog, undefined, 'before');
+    if (names.length === 0) return;
+    throw new MeridianError(
+      'LAYOUT_CONFLICT',
+      `The change cannot be cancelled: a retired store had the only replica of keys in ${names.join(', ')}.`,
+      { namespaces: names },
+    );
+  }
+
+  /** The stores that have not finished their work for the current phase. Retired stores are not waited for. */
+  waitsFor(): readonly StoreName[] {
+    const { placement, catalog, peers, self, store } = this.#context;
+    const { epoch } = catalog.layout;
+    const isReady = (name: StoreName): boolean => {
+      if (name === self.store) return layoutProgress(store, epoch).isDone;
+      const live = peers.nodesOf(name).filter((peer) => peers.isLive(peer));
+      return live.some(({ progress }) => progress.isDone) && live.every(({ progress }) => progress.epoch === epoch);
+    };
+    const stores = placement.allStores().map(({ name }) => name);
+    return stores.filter((name) => !catalog.layout.isWithout(name) && !isReady(name));
+  }
+
+  progress(): { readonly phase: LayoutPhase; readonly epoch: number; readonly waitsFor: readonly StoreName[] } {
+    const { layout } = this.#context.catalog;
+    return { phase: layout.latest?.running?.phase ?? 'stable', epoch: layout.epoch, waitsFor: this.waitsFor() };
+  }
+
+  /** Called every `PING_MS`. */
+  onTick(): void {
+    const { catalog, peers, self, clock, log } = this.#context;
+    if (!catalog.layout.isChanging || catalog.layout.latest?.running?.isPaused || this.#isStepping) return;
+    const nowMs = clock.monotonicMs();
+    // Only the live node with the lowest name advances the phase, so that proposals do not compete.
+    const isFirst = [...peers.all()].every((peer) => self.node < peer.node || !peers.isLive(peer));
+    if (!isFirst || nowMs - this.#steppedAtMs < STEP_AGAIN_MS || this.waitsFor().length > 0) return;
+    this.#steppedAtMs = nowMs;
+    this.#isStepping = true;
+    this.#step(catalog.layout.epoch)
+      .catch((error: unknown) =>
+        log.debug({ reason: (error as Error).message }, 'the next phase of the layout could not be written'),
+      )
+      .finally(() => {
+        this.#isStepping = false;
+      });
+  }
+
+  async #step(epoch: number): Promise<void> {
+    const options = { requestId: 'layout', level: 'strong', timeoutMs: STEP_TIMEOUT_MS } as const;
+    const stepped = await this.#agreement.change(options, (found) => found && withNextPhase(found, epoch));
+    if (stepped) this.#context.log.info({ phase: stepped.running?.phase }, 'the change of the layout has gone on');
+  }
+}

@@ -1,0 +1,51 @@
+import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
+import type { Transport } from '../../../ports/transport.ts';
+import type { NodeContext } from '../../store/context.ts';
+import type { LayoutNews } from './layout-news.ts';
+
+/** How long nodes that have left the layout stay connected after the change, so that they can learn that they have left. */
+const LEAVING_MS = 10_000;
+
+/** Keeps the transport's connections in line with the layout: connects to nodes that join, and disconnects from nodes that have left. */
+export class LayoutConnections {
+  readonly #context: NodeContext;
+  readonly #transport: Transport;
+  readonly #news: LayoutNews;
+  #leaving: readonly LayoutNode[] = [];
+  #remaining: readonly LayoutNode[] | undefined;
+  #changedAtMs = 0;
+
+  constructor(context: NodeContext, transport: Transport, news: LayoutNews) {
+    this.#context = context;
+    this.#transport = transport;
+    this.#news = news;
+  }
+
+  follow({ before, after, phase }: RunningLayout): void {
+    const old = before.flatMap(({ nodes }) => nodes);
+    const remaining = after.flatMap(({ nodes }) => nodes);
+    // Keep the old address of a node whose address changes, because it may use either one until the change is complete.
+    const moved = old.filter(({ name, peer }) => !remaining.some((node) => node.name === name && node.peer === peer));
+    this.#transport.follow([...remaining, ...moved]);
+    this.#remaining = phase === 'stable' ? remaining : undefined;
+    this.#leaving = moved.filter(({ name }) => !remaining.some((node) => node.name === name));
+    this.#changedAtMs = this.#context.clock.monotonicMs();
+    if (phase === 'stable' && !this.#isIn(remaining))
+      this.#context.log.info({}, 'this node has left the cluster and can be stopped');
+  }
+
+  #isIn(nodes: readonly LayoutNode[]): boolean {
+    return nodes.some(({ name }) => name === this.#context.self.node);
+  }
+
+  /** Called every `PING_MS`. */
+  onTick(): void {
+    const remaining = this.#remaining;
+    if (!remaining) return;
+    if (this.#context.clock.monotonicMs() - this.#changedAtMs >= LEAVING_MS) {
+      this.#remaining = undefined;
+      this.#transport.follow(remaining);
+    } else if (this.#isIn(remaining)) for (const { name } of this.#leaving) this.#news.tell(name);
+  }
+}

@@ -1,0 +1,100 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
+import { withoutPromises } from '../../namespaces/chosen-rows.ts';
+import { PING_MS } from '../../runtime/limits.ts';
+import { inBackground } from '../../runtime/timing.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { sendRows } from '../../store/send-rows.ts';
+import { fingerprintOf } from '../layout-agreement.ts';
+
+const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
+const CALL_TIMEOUT_MS = 5_000;
+const AGAIN_MS = 2_000;
+/**
+ * How long this node waits for a peer's pings to show a new phase of the layout, before it sends that peer the layout. Normally there is no
+ * need, because the node that begins a phase sends it to all others.
+ */
+const REPORTED_MS = 2 * PING_MS;
+
+/**
+ * Whether another node's layout is compatible with this node's:
+ * - `fits`: the other node is in the same phase as this node, or in the one before.
+ * - `ahead`: the other node is in a later phase, which this node must learn first.
+ * - `behind`: the other node is more than one phase behind, or knows only its cluster file, and that file does not have the old layout. It
+ *   might count the wrong replicas as a quorum.
+ */
+export type LayoutFit = 'fits' | 'ahead' | 'behind';
+
+/**
+ * Sends the agreed layout to nodes that are in an earlier phase, or do not know that their store was retired (declared lost). Such nodes
+ * cannot be left to read the layout themselves, because they may be unable to reach a quorum.
+ */
+export class LayoutNews {
+  readonly #context: NodeContext;
+  readonly #toldAtMs = new Map<NodeName, number>();
+  /**
+   * The epoch (the number of the layout's phase) at this node's last tick. `#epochSinceMs` is the time at which it first saw that epoch.
+   */
+  #epoch = 0;
+  #epochSinceMs = 0;
+
+  constructor(context: NodeContext) {
+    this.#context = context;
+  }
+
+  /** Compares this node's phase with `epoch`, the number of the phase in which `node` is. */
+  fitOf(node: NodeName, epoch: number): LayoutFit {
+    const { catalog, peers, hashes } = this.#context;
+    const own = catalog.layout.epoch;
+    if (epoch === own) return 'fits';
+    if (epoch > own) return 'ahead';
+    if (epoch < own - 1) return 'behind';
+    if (epoch > 0) return 'fits';
+    // The other node still places keys by its cluster file, because it has not heard of the first online change of the layout. That is safe
+    // only if its file has the old layout. The file of a joining node has the new layout, and that of a restarted node may have it too.
+    const before = catalog.layout.latest?.running?.before;
+    return before && peers.get(node)?.layout?.file === fingerprintOf(before, hashes) ? 'fits' : 'behind';
+  }
+
+  /** Called every `PING_MS`. */
+  onTick(): void {
+    const { catalog, clock, peers, placement, self } = this.#context;
+    // Tell connected nodes that their store is retired (declared lost), by sending them the layout. They may be unable to read it
+    // themselves, because that needs a majority.
+    for (const peer of peers.all()) if (peer.isUp && peers.isRetired(peer)) this.tell(peer.node);
+    // A node that has left the cluster does not send the layout to anyone, because the others no longer accept its messages.
+    if (catalog.layout.epoch === 0 || !placement.node(self.node)) return;
+    const { epoch } = catalog.layout;
+    const nowMs = clock.monotonicMs();
+    if (epoch > this.#epoch) this.#epochSinceMs = nowMs;
+    this.#epoch = epoch;
+    // Send the layout to nodes that are behind. Just after a phase begins, the others have had no time to report it, and every node would
+    // send the layout to all others. So for a short while, only nodes that also missed the previous phase count as behind.
+    const expected = nowMs - this.#epochSinceMs < REPORTED_MS ? epoch - 1 : epoch;
+    for (const { node, isUp, progress } of peers.all()) if (isUp && progress.epoch < expected) this.tell(node);
+  }
+
+  tell(node: NodeName): void {
+    const { clock, log } = this.#context;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - (this.#toldAtMs.get(node) ?? Number.NEGATIVE_INFINITY) < AGAIN_MS) return;
+    this.#toldAtMs.set(node, nowMs);
+    inBackground(log, 'sending the layout', this.#send(node));
+  }
+
+  async #send(node: NodeName): Promise<void> {
+    const { calls, localStore } = this.#context;
+    const bytes = await localStore.readBytes(LAYOUT_KEY);
+    const options = { requestId: 'layout', level: 'eventual', timeoutMs: CALL_TIMEOUT_MS } as const;
+    const row = bytes && withoutPromises({ key: LAYOUT_KEY, bytes });
+    if (row) await sendRows(calls, node, [row], options);
+  }
+
+  /** Fetches the layout from a node that is in a later phase than this one. */
+  async learnFrom(node: NodeName, timeoutMs: number): Promise<void> {
+    const { calls, catalog } = this.#context;
+    catalog.learnRows(await calls.call(node, 'layout', timeoutMs, [FETCH, [LAYOUT_KEY]], fetchResult));
+  }
+}

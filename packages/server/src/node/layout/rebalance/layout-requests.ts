@@ -1,0 +1,123 @@
+import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import { layoutFingerprint, type PlacedRegion, type Placement } from '@meridian/core/cluster/placement/layout';
+import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { NOTHING, plus, rounded, type Size } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { isDoneWithin } from '../../runtime/timing.ts';
+import type {
+  LayoutAction,
+  LayoutAnswer,
+  LayoutChangeStatus,
+  LayoutPlanAnswer,
+  LayoutService,
+  WantedRegion,
+} from '../../service/layout.ts';
+import type { RequestOptions } from '../../service/request.ts';
+import type { NodeContext } from '../../store/context.ts';
+import type { KnownStores } from '../../strong/registers/known-stores.ts';
+import type { LayoutAgreement } from '../layout-agreement.ts';
+import { evenedLayout, planChange } from '../layout-planning.ts';
+import { retireStore } from '../retirement.ts';
+import { copiedByAll } from './copied-data.ts';
+import type { LayoutChanges } from './layout-changes.ts';
+import { completeRegions } from './wanted-regions.ts';
+
+/** How long a new change waits for all stores to report that they have finished the previous one. That takes a few pings. */
+const SETTLE_MS_MAX = 3_000;
+
+/** Implements the layout API for operators: it shows the layout, plans, starts and steers changes of it, and retires stores. */
+export class LayoutRequests implements LayoutService {
+  readonly #context: NodeContext;
+  readonly #agreement: LayoutAgreement;
+  readonly #changes: LayoutChanges;
+  readonly #knownStores: KnownStores;
+
+  constructor(context: NodeContext, agreement: LayoutAgreement, changes: LayoutChanges, knownStores: KnownStores) {
+    this.#context = context;
+    this.#agreement = agreement;
+    this.#changes = changes;
+    this.#knownStores = knownStores;
+  }
+
+  async agreed(options: RequestOptions): Promise<LayoutAnswer> {
+    return this.#answerOf(await this.#agreement.agreed(options));
+  }
+
+  async retire(store: string, options: RequestOptions): Promise<LayoutAnswer> {
+    return this.#answerOf(await retireStore(this.#context, this.#agreement, this.#knownStores, store, options));
+  }
+
+  #answerOf(definition: LayoutDefinition): LayoutAnswer {
+    const { placement } = this.#context;
+    const regions = definition.regions.map((region) => ({
+      ...region,
+      nodes: region.stores.flatMap(({ name }) => placement.nodesOf(name)),
+    }));
+    const phase = definition.running?.phase ?? 'stable';
+    return { ...definition, regions, phase, differingNodes: this.#agreement.differingNodes() };
+  }
+
+  plan(regions: readonly PlacedRegion[] | undefined, options: RequestOptions): Promise<LayoutPlanAnswer> {
+    return planChange(this.#context, this.#agreement, regions, options);
+  }
+
+  /**
+   * Starts a change to the layout `wanted`. If that is omitted, it balances the data among the stores of each region, and does nothing if
+   * they are balanced already.
+   */
+  async change(
+    wanted: readonly WantedRegion[] | undefined,
+    version: number,
+    options: RequestOptions,
+  ): Promise<LayoutChangeStatus> {
+    // Plan the change first, because the planner refuses an impossible change and says why.
+    const { moves } = await planChange(this.#context, this.#agreement, wanted, options);
+    const { regions: present } = this.#context.placement.layout;
+    const regions = wanted
+      ? continuedLayout(present, completeRegions(wanted, present))
+      : await evenedLayout(this.#context);
+    if (!wanted && layoutFingerprint({ regions }) === layoutFingerprint({ regions: present })) return this.status();
+    await this.#settled();
+    await this.#changes.apply(regions, version, options, rounded(moves.reduce<Size>(plus, NOTHING)));
+    return this.status();
+  }
+
+  /** Starts to move a namespace to the replicas of another placement, while requests are served. @throws LAYOUT_CONFLICT */
+  async move(namespace: Namespace, placement: Placement, options: RequestOptions): Promise<void> {
+    await this.#settled();
+    await this.#changes.move(namespace, placement, options);
+  }
+
+  /** Waits briefly for all stores to report that the last change is complete. Otherwise a change right after another would be refused. */
+  async #settled(): Promise<void> {
+    await isDoneWithin(this.#context.clock, SETTLE_MS_MAX, () => this.#changes.waitsFor().length === 0);
+  }
+
+  async steer(action: LayoutAction, options: RequestOptions): Promise<LayoutChangeStatus> {
+    await this.#changes.steer(action, options);
+    return this.status();
+  }
+
+  status(): LayoutChangeStatus {
+    const { catalog, peers, self } = this.#context;
+    const { latest } = catalog.layout;
+    const { phase, waitsFor } = this.#changes.progress();
+    const { isPaused = false, isCancelled = false, reason, planned } = latest?.running ?? {};
+    return {
+      version: latest?.version ?? null,
+      phase,
+      isPaused: isPaused && phase !== 'stable',
+      isCancelled: isCancelled && phase !== 'stable',
+      ...(reason === undefined ? {} : { reason }),
+      step: CHANGE_PHASES.indexOf(phase) + 1,
+      steps: CHANGE_PHASES.length,
+      copied: copiedByAll(this.#context),
+      planned: (phase !== 'stable' && planned) || null,
+      waitingFor:
+        phase === 'stable'
+          ? []
+          : waitsFor.map((store) => ({ store, reachable: store === self.store || peers.isStoreLive(store) })),
+    };
+  }
+}

@@ -1,0 +1,69 @@
+import { expect, it, vi } from 'vitest';
+import type { NodeContext } from '../../store/context.ts';
+import { LeftoverBytes } from './leftover-bytes.ts';
+
+function bench() {
+  const notes = new Map<string, string>();
+  const warn = vi.fn();
+  const lifecycle = { isStopping: false };
+  const store = {
+    note: (name: string) => notes.get(name),
+    setNote: async (name: string, text: string) => void notes.set(name, text),
+    eraseRemoved: vi.fn(() => Promise.resolve()),
+  };
+  const context = { store, log: { warn }, lifecycle } as unknown as NodeContext;
+  return { store, notes, warn, lifecycle, leftoverBytes: new LeftoverBytes(context) };
+}
+
+it('erases them only if data has left the region', async () => {
+  const { leftoverBytes, store, notes } = bench();
+  await leftoverBytes.remove();
+  expect(store.eraseRemoved).not.toHaveBeenCalled();
+  await leftoverBytes.expect();
+  await leftoverBytes.remove();
+  await leftoverBytes.remove();
+  expect(store.eraseRemoved).toHaveBeenCalledTimes(1);
+  expect(notes.get('leftover-bytes')).toBe('');
+});
+
+it('erases them once more if records were removed meanwhile, and never twice at a time', async () => {
+  const { leftoverBytes, store } = bench();
+  let end = (): void => {};
+  store.eraseRemoved.mockImplementationOnce(
+    () =>
+      new Promise((resolve) => {
+        end = resolve;
+      }),
+  );
+  await leftoverBytes.expect();
+  const first = leftoverBytes.remove();
+  await expect.poll(() => store.eraseRemoved.mock.calls.length).toBe(1);
+  await leftoverBytes.expect();
+  const second = leftoverBytes.remove();
+  expect(store.eraseRemoved).toHaveBeenCalledTimes(1);
+  end();
+  await Promise.all([first, second]);
+  expect(store.eraseRemoved).toHaveBeenCalledTimes(2);
+  await leftoverBytes.remove();
+  expect(store.eraseRemoved).toHaveBeenCalledTimes(2);
+});
+
+it('tells if there is no room, and tries again when it is called again', async () => {
+  const { leftoverBytes, store, warn } = bench();
+  store.eraseRemoved.mockRejectedValueOnce(new Error('no room'));
+  await leftoverBytes.expect();
+  await leftoverBytes.remove();
+  expect(warn).toHaveBeenCalledWith({ reason: 'no room' }, expect.stringContaining('stay on the disk'));
+  await leftoverBytes.remove();
+  expect(store.eraseRemoved).toHaveBeenCalledTimes(2);
+  expect(warn).toHaveBeenCalledTimes(1);
+});
+
+it('does not say that it is done if the node stops', async () => {
+  const { leftoverBytes, store, lifecycle, warn } = bench();
+  store.eraseRemoved.mockRejectedValueOnce(new Error('the store is closed'));
+  await leftoverBytes.expect();
+  lifecycle.isStopping = true;
+  await expect(leftoverBytes.remove()).rejects.toThrow('closed');
+  expect(warn).not.toHaveBeenCalled();
+});

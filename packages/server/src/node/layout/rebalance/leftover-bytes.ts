@@ -1,0 +1,68 @@
+import type { NodeContext } from '../../store/context.ts';
+
+/**
+ * The key of a flag in the store's metadata. It is set while the store's files may still contain deleted data that must not stay in this
+ * region.
+ */
+const NOTE = 'leftover-bytes';
+const IS_DUE = 'due';
+
+/**
+ * Physically erases data that has moved out of this region. Deleting a record leaves its bytes in the store's files until a compaction, so
+ * this class forces a compaction. A flag on disk makes sure that the erasure happens even if the node restarts.
+ */
+export class LeftoverBytes {
+  readonly #context: NodeContext;
+  /**
+   * Whether more records may have been deleted since the latest erasure began. If so, the flag on disk that asks for an erasure must stay
+   * set when that erasure ends.
+   */
+  #isMoreExpected = false;
+  #removing: Promise<void> = Promise.resolve();
+
+  constructor(context: NodeContext) {
+    this.#context = context;
+  }
+
+  /**
+   * Call this before deleting records whose bytes must be erased. If the node stops before `remove` is done, its next start erases them.
+   */
+  async expect(): Promise<void> {
+    const { store } = this.#context;
+    this.#isMoreExpected = true;
+    if (store.eraseRemoved && !this.#isDue) await store.setNote(NOTE, IS_DUE);
+  }
+
+  get #isDue(): boolean {
+    return this.#context.store.note(NOTE) === IS_DUE;
+  }
+
+  /**
+   * Erases the bytes of deleted records, if `expect` was called. A failure is logged, and retried at the next start or change of the
+   * layout.
+   */
+  remove(): Promise<void> {
+    // Run erasures one after another: the one from startup may still be running when a change of the layout asks for the next.
+    const removed = this.#removing.then(() => this.#erase());
+    this.#removing = removed.catch(() => undefined);
+    return removed;
+  }
+
+  async #erase(): Promise<void> {
+    const { store, log } = this.#context;
+    if (!store.eraseRemoved || !this.#isDue) return;
+    this.#isMoreExpected = false;
+    try {
+      await store.eraseRemoved();
+    } catch (error) {
+      if (this.#context.lifecycle.isStopping) throw error;
+      const { message: reason } = error as Error;
+      log.warn(
+        { reason },
+        'bytes of data that has left this region stay on the disk until the next start of this node',
+      );
+      return;
+    }
+    if (!this.#isMoreExpected) await store.setNote(NOTE, '');
+  }
+}

@@ -1,0 +1,18 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { StoreName } from '@meridian/core/base/ids';
+import type { Peer } from '../../cluster/peer.ts';
+import type { NodeContext } from '../../store/context.ts';
+
+/**
+ * Returns a live node for each of `stores`, skipping this node's own store and retired stores.
+ * @throws REPLICA_UNAVAILABLE if one of them cannot be reached or is being filled
+ */
+export function reachable({ peers, self, catalog }: NodeContext, stores: Iterable<StoreName>): readonly Peer[] {
+  const wanted = [...stores].filter((name) => name !== self.store && !catalog.layout.isWithout(name));
+  return wanted.map((name) => {
+    const peer = peers.ofStore(name);
+    if (!peer || !peers.isLive(peer) || !peer.isFilled)
+      throw new MeridianError('REPLICA_UNAVAILABLE', `The store ${name} cannot be reached, or is being filled.`);
+    return peer;
+  });
+}

@@ -1,0 +1,40 @@
+import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import { describe, expect, it } from 'vitest';
+import type { NodeContext } from '../../store/context.ts';
+import type { StoreIdentity } from '../../store/identity.ts';
+import { mustRejoin, rejoin } from './rejoining.ts';
+
+const RUNNING: RunningLayout = { epoch: 9, phase: 'announced', before: [], after: [], since: 9 };
+
+/** `lastEpoch`: the one that the store has noted. `isNew`: whether the layout before did not have the store. */
+function joining({ lastEpoch, isNew }: { readonly lastEpoch: number; readonly isNew: boolean }) {
+  const notes = new Map([['layout-epoch', String(lastEpoch)]]);
+  const store = {
+    note: (name: string) => notes.get(name),
+    setNote: (name: string, value: string) => Promise.resolve(void notes.set(name, value)),
+  };
+  const context = {
+    store,
+    self: { store: 'us-2' },
+    catalog: { change: { isNew: () => isNew } },
+  } as unknown as NodeContext;
+  const identity = { renewRejoined: (note: () => Promise<void>) => void note() };
+  return {
+    mustRejoin: () => mustRejoin(context, RUNNING),
+    rejoin: () => rejoin(context, identity as unknown as StoreIdentity, RUNNING),
+  };
+}
+
+describe('a store that takes part in a change of the layout', () => {
+  it('has outdated claims if it had left the layout, until it has a new id', () => {
+    const store = joining({ lastEpoch: 7, isNew: true });
+    expect(store.mustRejoin()).toBe(true);
+    store.rejoin();
+    expect(store.mustRejoin()).toBe(false);
+  });
+
+  it('keeps its claims if it was in the layout before, or is new', () => {
+    expect(joining({ lastEpoch: 8, isNew: false }).mustRejoin()).toBe(false);
+    expect(joining({ lastEpoch: 0, isNew: true }).mustRejoin()).toBe(false);
+  });
+});

@@ -1,0 +1,31 @@
+import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import type { NodeContext } from '../../store/context.ts';
+import type { StoreIdentity } from '../../store/identity.ts';
+import { notedEpoch } from '../../store/layout-notes.ts';
+
+/**
+ * Marks that this store, which had left the cluster and is being added again, has taken its new id. Under this key, the store's metadata
+ * holds the id of the change of the layout that adds it (`RunningLayout.since`).
+ */
+const NOTE = 'rejoined-since';
+
+/**
+ * Whether this store had left the cluster, is being added again with its old disk, and has not yet taken a new id.
+ *
+ * Such a store needs a new id, because its claims date from before it left, and still cover the keys that it gave away and deleted. It
+ * would drop incoming records of those keys as already seen, including its own old writes. With a new id, it is filled (bootstrapped) like
+ * a new store.
+ */
+export function mustRejoin({ store, self, catalog }: NodeContext, { since }: RunningLayout): boolean {
+  const epochBefore = notedEpoch(store);
+  const wasAway = catalog.change?.isNew(self.store) === true && epochBefore > 0 && epochBefore < since;
+  return wasAway && store.note(NOTE) !== String(since);
+}
+
+/**
+ * Gives a store that rejoins the cluster a new id, which makes it bootstrap again. It takes part in the phases of the layout change only
+ * after it has that id.
+ */
+export function rejoin({ store }: NodeContext, identity: StoreIdentity, { since }: RunningLayout): void {
+  identity.renewRejoined(() => store.setNote(NOTE, String(since)));
+}

@@ -1,0 +1,50 @@
+import type { NamespaceId, RecordKey } from '@meridian/core/base/ids';
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { partitionOf } from '@meridian/core/cluster/placement/partition';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { Deadline } from '../../runtime/deadline.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { pagesOf } from '../../store/pages.ts';
+import type { Registers } from '../../strong/registers/registers.ts';
+
+const PAGE = { rowsMax: 512, bytesMax: 1024 * 1024 };
+const REWRITE_TIMEOUT_MS = 5_000;
+
+/**
+ * Hands the Paxos registers over to their new replicas, by proposing each moved register's value again. A value may have been chosen by the
+ * old replicas only, and a quorum of the new ones must have it before they decide alone.
+ *
+ * Every old replica does this for all its registers, because a single replica may lack some chosen values. Concurrent proposers of one
+ * register delay each other, so each store starts with the registers for which it is the first live replica.
+ * @throws QUORUM_UNAVAILABLE; the caller must then retry
+ */
+export async function rewriteMoved(context: NodeContext, registers: Registers): Promise<void> {
+  const { catalog, store, clock } = context;
+  const strong = catalog.held().filter(({ mode }) => mode === 'strong');
+  const ids = [CATALOG_NAMESPACE, ...strong.map(({ id }) => id)];
+  for (const isFirst of [true, false])
+    for (const id of ids)
+      for await (const rows of pagesOf(store, id, PAGE, clock)) {
+        const moved = rows
+          .filter(({ key, record }) => isRegisterBytes(record) && isMoved(context, id, key))
+          .filter(({ key }) => isFirstReplica(context, key) === isFirst);
+        await Promise.all(
+          moved.map(({ key }) => registers.spread(key, 'layout', new Deadline(context.clock, REWRITE_TIMEOUT_MS))),
+        );
+      }
+}
+
+function isFirstReplica({ catalog, peers, self }: NodeContext, key: RecordKey): boolean {
+  return (
+    catalog.replicas(key).find(({ store }) => store === self.store || peers.isStoreLive(store))?.store === self.store
+  );
+}
+
+function isMoved({ catalog, hashes }: NodeContext, id: NamespaceId, key: RecordKey): boolean {
+  const { change } = catalog;
+  if (!change) return false;
+  if (id === CATALOG_NAMESPACE) return change.isCatalogMoved;
+  const namespace = catalog.byId(id);
+  if (!namespace || namespace === 'dropped') return false;
+  return change.isMoved(namespace, partitionOf(hashes.text, key));
+}

@@ -1,0 +1,76 @@
+import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
+import type { LinkOwner } from '../../replication/link-owner.ts';
+import { inBackground } from '../../runtime/timing.ts';
+import type { NodeContext } from '../../store/context.ts';
+import type { StoreIdentity } from '../../store/identity.ts';
+import { layoutProgress, noteDone, notedEpoch, noteEpoch } from '../../store/layout-notes.ts';
+import { noteFilled } from './copied-data.ts';
+import { mustRejoin, rejoin } from './rejoining.ts';
+
+/** The name of the task of doing a store's work in each phase. If several nodes share the store, `LinkOwner` picks one to do it. */
+const TASK = 'layout';
+
+/**
+ * The work that a store must do in one phase. It resolves to `false` if it cannot finish yet, and is then called again. It must be
+ * idempotent, because the node may stop after doing the work and before recording that.
+ */
+export type PhaseWork = (layout: RunningLayout) => Promise<boolean>;
+
+interface StepParts {
+  readonly linkOwner: LinkOwner;
+  readonly works: Partial<Readonly<Record<LayoutPhase, PhaseWork>>>;
+  /** Starts to record on this store's disk that consensus has chosen the latest layout, if the node knows that only in memory. */
+  readonly saveChosen: () => void;
+  readonly identity: StoreIdentity;
+}
+
+/**
+ * Does this store's work for each phase of a change of the layout, and records its progress on disk. A phase is on disk before its work
+ * begins, and the work counts as done only if the phase is still the same when it ends.
+ */
+export class StoreSteps {
+  readonly #context: NodeContext;
+  readonly #parts: StepParts;
+  #isWorking = false;
+
+  constructor(context: NodeContext, parts: StepParts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** Called every `PING_MS`. */
+  onTick(): void {
+    const { catalog, store, log } = this.#context;
+    const running = catalog.layout.savedRunning;
+    if (catalog.layout.isChanging) inBackground(log, 'counting copied keys', noteFilled(this.#context));
+    // Save the latest layout to disk first. Otherwise a restart could take this store back to a phase that the others have left.
+    if ((running?.epoch ?? 0) < catalog.layout.epoch) this.#parts.saveChosen();
+    if (!running || this.#isWorking || running.epoch !== catalog.layout.epoch) return;
+    const noted = notedEpoch(store);
+    // Another node that shares this store has recorded a later phase than this node knows. Wait until peers send the newer layout.
+    if (noted > running.epoch) return;
+    if (layoutProgress(store, running.epoch).isDone || !this.#parts.linkOwner.isDoneHere(TASK)) return;
+    this.#isWorking = true;
+    const worked = this.#work(running, noted).finally(() => {
+      this.#isWorking = false;
+    });
+    inBackground(log, 'changing the layout', worked);
+  }
+
+  async #work(running: RunningLayout, epochBefore: number): Promise<void> {
+    const { store, filling, writesBlocked } = this.#context;
+    // Wait while the store is not ready for writes: its disk may still prove to be an old copy that lacks writes which peers have seen.
+    if (writesBlocked()) return;
+    if (mustRejoin(this.#context, running)) {
+      rejoin(this.#context, this.#parts.identity, running);
+      return;
+    }
+    if (epochBefore !== running.epoch) {
+      await filling.noteRunning();
+      await noteEpoch(store, running.epoch);
+    }
+    if ((await this.#parts.works[running.phase]?.(running)) === false) return;
+    if (this.#context.catalog.layout.epoch === running.epoch) await noteDone(store, running.epoch);
+  }
+}

@@ -1,0 +1,57 @@
+import { plainKeyOf } from '@meridian/core/base/ids';
+import { type RunningLayout, withCancel } from '@meridian/core/cluster/definitions/layout-definition';
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import type { Store } from '../../../ports/store.ts';
+import type { DefinitionRegisters } from '../../namespaces/definition-registers.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { pagesOf } from '../../store/pages.ts';
+import type { LayoutAgreement } from '../layout-agreement.ts';
+import { definesStranded, isStrandedBy, strandedText } from '../stranded-namespaces.ts';
+
+const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
+const OPTIONS = { requestId: 'layout', level: 'strong', timeoutMs: 5_000 } as const;
+
+/**
+ * Cancels a change of the layout if it would leave a namespace without replicas. The change was checked before it began, but a namespace
+ * may have been created just after that check.
+ *
+ * Every store runs this on the namespace definitions that it has accepted in Paxos. That finds every such namespace, because some store
+ * must have accepted its definition, and did so before it knew of the change. Afterwards it would have refused (`DurableAcceptor`).
+ *
+ * Returns whether the change may go on. @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN; the caller must then retry
+ */
+export async function cancelIfStranding(
+  { store, log }: NodeContext,
+  agreement: LayoutAgreement,
+  namespaces: DefinitionRegisters,
+  running: RunningLayout,
+): Promise<boolean> {
+  const names = await strandedBy(running, store, namespaces);
+  if (names.length === 0) return true;
+  const reason = strandedText(names);
+  await agreement.change(OPTIONS, (found) =>
+    found?.running?.epoch === running.epoch ? withCancel(found, reason) : undefined,
+  );
+  log.warn({ reason }, 'the change of the layout was cancelled');
+  return false;
+}
+
+async function strandedBy(
+  running: RunningLayout,
+  store: Store,
+  namespaces: DefinitionRegisters,
+): Promise<readonly string[]> {
+  const names: string[] = [];
+  for await (const rows of pagesOf(store, CATALOG_NAMESPACE, PAGE))
+    for (const { key, record } of rows) {
+      const value = isRegisterBytes(record) ? decodeRegister(record).accepted?.value : undefined;
+      if (!value || !definesStranded(key, value, running)) continue;
+      const name = plainKeyOf(key);
+      const { definition, version } = await namespaces.refresh(name, OPTIONS);
+      // The namespace is also at risk if the definition that this store has accepted is newer than the chosen one, because another node may
+      // still complete that Paxos round.
+      if (value.version > version || (definition && isStrandedBy(name, definition, running))) names.push(name);
+    }
+  return names;
+}

@@ -1,0 +1,51 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { LayoutNode, LayoutRegion } from '@meridian/core/cluster/placement/layout';
+import type { WantedRegion } from '../../service/layout.ts';
+
+/**
+ * Completes the requested regions with the coordinates and nodes of the current layout, where the request omits them.
+ * @throws INVALID_BODY if a store would have no node, or a node would change its store
+ */
+export function completeRegions(
+  wanted: readonly WantedRegion[],
+  present: readonly LayoutRegion[],
+): readonly LayoutRegion[] {
+  const regions = wanted.map((region): LayoutRegion => {
+    const known = present.find(({ name }) => name === region.name);
+    const stays = ({ store }: LayoutNode): boolean => region.stores.some(({ name }) => name === store);
+    return {
+      ...region,
+      latitude: region.latitude ?? known?.latitude ?? 0,
+      longitude: region.longitude ?? known?.longitude ?? 0,
+      nodes: region.nodes ?? known?.nodes.filter(stays) ?? [],
+    };
+  });
+  const problem = problemOfNodes(regions, present);
+  if (problem !== undefined) throw new MeridianError('INVALID_BODY', problem);
+  return regions;
+}
+
+function problemOfNodes(regions: readonly LayoutRegion[], present: readonly LayoutRegion[]): string | undefined {
+  const nodes = regions.flatMap((region) => region.nodes);
+  const before = new Map(present.flatMap((region) => region.nodes).map((node) => [node.name, node]));
+  for (const { name, stores, nodes: own } of regions) {
+    const without = stores.find((store) => own.every((node) => node.store !== store.name));
+    if (without) return `The store ${without.name} has no node. Add one with its addresses to the nodes of ${name}.`;
+    const stray = own.find((node) => stores.every((store) => store.name !== node.store));
+    if (stray) return `The node ${stray.name} has the store ${stray.store}, which is not among the stores of ${name}.`;
+  }
+  for (const [at, node] of nodes.entries()) {
+    const others = nodes.slice(0, at);
+    if (others.some(({ name }) => name === node.name)) return `Two nodes have the name ${node.name}.`;
+    const former = before.get(node.name);
+    const isKept = ({ name, peer, http }: LayoutNode): boolean =>
+      before.get(name)?.peer === peer && before.get(name)?.http === http;
+    const sharing = others.find(
+      (other) => !(isKept(node) && isKept(other)) && (other.peer === node.peer || other.http === node.http),
+    );
+    if (sharing) return `The nodes ${sharing.name} and ${node.name} have the same address.`;
+    if (former && (former.store !== node.store || former.region !== node.region))
+      return `The node ${node.name} has the store ${former.store} in ${former.region}. Use another name for a node with another store.`;
+  }
+  return undefined;
+}

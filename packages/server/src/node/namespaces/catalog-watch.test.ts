@@ -1,0 +1,61 @@
+import { ANSWER, CHANGES, PING, PONG, REQUEST } from '@meridian/core/protocol/messages';
+import { describe, expect, it } from 'vitest';
+import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { asks } from '../strong/registers/register-messages.testing.ts';
+
+/** Dropped, and made anew in another mode, by a node whose word does not reach ap-1. */
+async function makeAnew(cluster: TestCluster): Promise<void> {
+  await cluster.node('eu-1').service.drops.drop('locks', optionsOf());
+  await cluster.node('eu-1').service.namespaces.put('locks', { mode: 'strong' }, optionsOf());
+}
+
+describe('a namespace that was dropped and created again', () => {
+  it('is known within seconds to a node that is cut off only from the one that did it', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await cluster.node('us-1').service.namespaces.put('locks', {}, optionsOf());
+      await cluster.settle();
+      cluster.split('eu-1', 'ap-1');
+      await cluster.time.sleep(5_000);
+      await makeAnew(cluster);
+      await cluster.time.sleep(3_000);
+      const body = { body: new Uint8Array(1), contentType: 'text/plain' };
+      const creating = ['ap-1', 'us-1'].map((node) =>
+        codeOf(cluster.node(node).service.keyValues.create('locks', 'door', body, undefined, optionsOf())),
+      );
+      expect((await Promise.all(creating)).toSorted()).toEqual(['KEY_EXISTS', 'no error']);
+      expect(await cluster.node('ap-1').service.namespaces.find('locks', optionsOf())).toMatchObject({
+        mode: 'strong',
+      });
+    }));
+
+  it('is read before the first write of a node that was down at the time', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await cluster.node('us-1').service.namespaces.put('locks', {}, optionsOf());
+      await cluster.settle();
+      cluster.crash('ap-1');
+      await cluster.settle();
+      await makeAnew(cluster);
+      await cluster.put('us-1', 'door', 'ours', { in: 'locks' });
+      cluster.passes = (_from, _to, message) => message[0] !== CHANGES;
+      await cluster.start('ap-1');
+      const body = { body: new Uint8Array(1), contentType: 'text/plain' };
+      expect(
+        await codeOf(cluster.node('ap-1').service.keyValues.create('locks', 'door', body, undefined, optionsOf())),
+      ).toBe('KEY_EXISTS');
+    }));
+
+  it('is read once if peers keep reporting namespaces that this node does not know', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      let questions = 0;
+      cluster.passes = (from, to, message) => {
+        if (from === 'ap-1' && message[0] === REQUEST && asks(message[4], 'query')) questions += 1;
+        // Nothing of a definition reaches it.
+        return to !== 'ap-1' || message[0] === PING || message[0] === PONG || message[0] === ANSWER;
+      };
+      await cluster.node('us-1').service.namespaces.put('unheard', {}, optionsOf({ timeoutMs: 5_000 }));
+      await cluster.time.sleep(5_000);
+      const soon = questions;
+      await cluster.time.sleep(10_000);
+      expect([soon > 0, questions - soon]).toEqual([true, 0]);
+    }));
+});

@@ -1,0 +1,170 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
+import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
+import type { Peer } from '../cluster/peer.ts';
+import { Deadline } from '../runtime/deadline.ts';
+import { notReady } from '../runtime/errors.ts';
+import { PING_MS, SILENCE_MS } from '../runtime/limits.ts';
+import { sleep } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { untilReady } from '../store/readiness.ts';
+import type { Namespaces } from './namespaces.ts';
+
+const READ_TIMEOUT_MS = 5_000;
+/**
+ * The timeout for each of the two steps of rereading the namespace definitions: waiting for this node to be ready, and asking a majority.
+ * Writes wait for both steps.
+ */
+const ASK_MS_MAX = 1_000;
+/**
+ * The pause before the namespace definitions are reread from a majority. When a link comes back, several peers reconnect at nearly the same
+ * time. The pause lets one read serve for all of them.
+ */
+const SETTLE_MS = 20;
+const REQUEST_ID = 'catalog';
+
+/**
+ * Keeps this node from writing with an outdated definition of a namespace. It would otherwise write values without their expiry, or into a
+ * dropped namespace.
+ *
+ * A change of a definition reaches all connected nodes before it is acknowledged (`broadcastDefinition`). So a node can miss one only while
+ * it is cut off, suspended or down. After such an interruption, it rereads the definitions from a majority before its next write.
+ */
+export class CatalogWatch {
+  readonly #context: NodeContext;
+  readonly #namespaces: Namespaces;
+  /** The peers whose last ping had a different hash of the definitions than this node has. */
+  readonly #differing = new Map<NodeName, { readonly fingerprint: number; isChecked: boolean }>();
+  #isFresh: boolean;
+  #asking: Promise<void> | undefined;
+  /** Counts the interruptions (silent peers, suspensions of the process) in which this node may have missed a change of a definition. */
+  #gaps = 0;
+  #tickedAtMs: number;
+  /**
+   * True while a new store has yet to check its definition of the namespace "default" against a peer's, which it does at the first ping. It
+   * begins with the built-in definition, but the cluster may have replaced that one by restoring a backup.
+   */
+  #isUntaught: boolean;
+
+  constructor(context: NodeContext, namespaces: Namespaces) {
+    this.#context = context;
+    this.#namespaces = namespaces;
+    this.#isFresh = context.store.isNew || context.peers.count === 0;
+    this.#tickedAtMs = context.clock.monotonicMs();
+    // A peer that was silent may have changed a namespace meanwhile. A new store ignores its first contact with each peer, because it has
+    // no definitions yet that could be outdated.
+    context.peers.listen((silentMs) => (silentMs < Number.POSITIVE_INFINITY || !context.store.isNew) && this.#onGap());
+    this.#isUntaught = context.store.isNew;
+  }
+
+  /**
+   * Whether the namespace definitions count as current: nothing has cut this node off since its last attempt to reread them. `nowMs` is on
+   * the monotonic clock.
+   */
+  isFresh(nowMs: number): boolean {
+    return this.#isFresh && !this.#wasSuspended(nowMs);
+  }
+
+  /** Called every `PING_MS`. A tick that comes much too late reveals that the process was suspended. */
+  onTick(): void {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (this.#wasSuspended(nowMs)) this.#onGap();
+    this.#tickedAtMs = nowMs;
+  }
+
+  /** Whether the process, or its whole machine, was suspended: the last tick is then overdue. */
+  #wasSuspended(nowMs: number): boolean {
+    return nowMs - this.#tickedAtMs >= PING_MS + SILENCE_MS;
+  }
+
+  /**
+   * Waits for the definitions to be refreshed, for at most half of the remaining time. It never rejects: a node that is cut off goes on
+   * with the definitions that it has.
+   */
+  async untilFresh(deadline: Deadline): Promise<void> {
+    this.onTick();
+    this.#asking ??= this.#ask();
+    await deadline
+      .share(1 / 2)
+      .race(this.#asking, notReady)
+      .catch(() => undefined);
+  }
+
+  /**
+   * Called after an interruption in which this node may have missed a change of a namespace. It marks the definitions as stale, and starts
+   * to reread them. If they were stale already, the rereading is left to the read in progress, or to the next write.
+   */
+  #onGap(): void {
+    this.#gaps += 1;
+    if (!this.#isFresh) return;
+    this.#isFresh = false;
+    this.#asking = this.#ask();
+  }
+
+  async #ask(): Promise<void> {
+    const { clock } = this.#context;
+    for (let asked = -1; asked !== this.#gaps; ) {
+      await sleep(clock, SETTLE_MS);
+      asked = this.#gaps;
+      try {
+        // Wait until the node is ready. Before that, it has not heard from any peer that it could ask.
+        await untilReady(this.#context, new Deadline(clock, ASK_MS_MAX), notReady);
+        await this.#namespaces.refreshAll({ requestId: REQUEST_ID, timeoutMs: ASK_MS_MAX, level: 'strong' });
+      } catch {
+        // No majority answered, so this node is still cut off. It refreshes again when the next peer reconnects.
+      }
+    }
+    this.#isFresh = true;
+    this.#asking = undefined;
+  }
+
+  /**
+   * Fetches the definition of the namespace "default" from one peer, for a new store. A read from a majority would cost more, because it
+   * leaves a Paxos promise on the disks even for a definition that was never written.
+   */
+  async #learnFrom({ node }: Peer): Promise<void> {
+    const { calls, catalog } = this.#context;
+    const gaps = this.#gaps;
+    const wanted = [definitionKey(DEFAULT_NAMESPACE)];
+    const rows = await calls.call(node, REQUEST_ID, ASK_MS_MAX, [FETCH, wanted], fetchResult).catch(() => []);
+    catalog.learnRows(rows);
+    if (this.#gaps > gaps) {
+      await this.#ask();
+      return;
+    }
+    this.#isFresh = true;
+    this.#asking = undefined;
+  }
+
+  /**
+   * Compares a peer's hash of the definitions with this node's. If the same difference appears in two pings in a row, it is not just a
+   * change in flight, and the definitions are reread.
+   */
+  onPing(peer: Peer, fingerprint: number): void {
+    if (fingerprint === this.#context.catalog.fingerprint) {
+      this.#differing.delete(peer.node);
+      this.#isUntaught = false;
+      return;
+    }
+    if (this.#isUntaught) {
+      this.#isUntaught = false;
+      if (this.#isFresh) {
+        this.#isFresh = false;
+        this.#asking = this.#learnFrom(peer);
+      }
+    }
+    const before = this.#differing.get(peer.node);
+    if (before?.fingerprint !== fingerprint) {
+      this.#differing.set(peer.node, { fingerprint, isChecked: false });
+    } else if (!before.isChecked) {
+      // Reread the namespace definitions only once for each hash that the peer sends. The hashes may differ even afterwards, because the
+      // peer may know namespaces that were never used at this node.
+      before.isChecked = true;
+      const options = { requestId: REQUEST_ID, timeoutMs: READ_TIMEOUT_MS, level: 'strong' } as const;
+      this.#namespaces.refreshAll(options).catch(() => {
+        before.isChecked = false;
+      });
+    }
+  }
+}

@@ -1,0 +1,179 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { NodeName } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import {
+  SUBSCRIBERS,
+  type SubscribersCall,
+  type SubscribersResult,
+  subscribersResult,
+} from '@meridian/core/protocol/calls';
+import { EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
+import { vector } from '@meridian/core/protocol/message-fields';
+import type { Published } from '@meridian/core/protocol/messages';
+import { vectorOf } from '@meridian/core/protocol/vector-entries';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { CallFailed } from '../cluster/calls.ts';
+import type { Peer } from '../cluster/peer.ts';
+import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import { CHANNEL_LIMITS } from '../runtime/limits.ts';
+import type { Channel, ChannelService, ChannelSink, CountRequest, Subscription, Topic } from '../service/channels.ts';
+import type { RequestOptions } from '../service/request.ts';
+import { replicasPerRegion } from '../store/catalog.ts';
+import type { NodeContext } from '../store/context.ts';
+import { refuseOutside } from '../store/readiness.ts';
+import { Inbox } from './inbox.ts';
+import type { Relay } from './relay.ts';
+import { bytesOfMessage } from './run.ts';
+import { Subscriptions } from './subscriptions.ts';
+import { checkCounted } from './topics.ts';
+
+/**
+ * Publish and subscribe. Subscriptions are known only to their own node, and each message is broadcast to all nodes in the regions of its
+ * namespace. So a subscription gets messages from all regions as soon as it is confirmed, and no shared state needs repair after a crash.
+ */
+export class Channels implements ChannelService {
+  readonly #context: NodeContext;
+  readonly #namespaces: Namespaces;
+  readonly #relay: Relay;
+  readonly #subscriptions: Subscriptions;
+  readonly #inbox: Inbox;
+  #published = 0;
+
+  constructor(context: NodeContext, namespaces: Namespaces, relay: Relay) {
+    this.#context = context;
+    this.#namespaces = namespaces;
+    this.#relay = relay;
+    this.#inbox = new Inbox(context.coverage, context.clock);
+    this.#subscriptions = new Subscriptions(context.clock);
+  }
+
+  figures() {
+    const { subscriptions, delivered, dropped } = this.#subscriptions.figures;
+    return { subscriptions, published: this.#published, delivered, dropped: dropped + this.#relay.dropped };
+  }
+
+  publish(name: string, channel: Channel, body: Uint8Array, options: RequestOptions): number | Promise<number> {
+    checkName(channel);
+    return this.#in(name, options, (namespace) => {
+      this.#published += 1;
+      const after = options.lastWrites?.size ? new Map(options.lastWrites) : EMPTY_VECTOR;
+      // Later messages of this client follow this one anyway.
+      if (after.size > 0) options.lastWrites?.clear();
+      for (const peer of this.#context.peers.all())
+        if (this.#takesPart(peer, namespace)) this.#relay.send(peer.node, namespace.id, channel, body, after);
+      return this.#subscriptions.take(namespace.id, channel, body);
+    });
+  }
+
+  reach(name: string, channel: Channel): number {
+    const { catalog } = this.#context;
+    checkName(channel);
+    refuseOutside(this.#context);
+    const namespace = catalog.get(name);
+    return namespace ? this.#subscriptions.reach(namespace.id, channel) : 0;
+  }
+
+  subscribe(
+    name: string,
+    topic: Topic,
+    sink: ChannelSink,
+    options: RequestOptions,
+  ): Subscription | Promise<Subscription> {
+    checkName(topic);
+    return this.#in(name, options, (namespace) => {
+      this.#checkRegion(namespace);
+      return this.#subscriptions.add(namespace, topic, sink, options);
+    });
+  }
+
+  async count(name: string, asked: CountRequest, options: RequestOptions): Promise<ReadonlyMap<string, number>> {
+    const { peers } = this.#context;
+    const { kind, names, start } = asked;
+    checkCounted(names?.length ?? 0);
+    for (const one of [start, ...(names ?? [])]) checkName({ name: one });
+    const namespace = await this.#in(name, options, (found) => found);
+    const call: SubscribersCall = [SUBSCRIBERS, namespace.id, kind, names ?? null, start];
+    const own = this.onCall(call);
+    const others = [...peers.all()].filter((peer) => this.#takesPart(peer, namespace) && peers.isLive(peer));
+    const sums = new Map(own);
+    for (const counts of await Promise.all(others.map((peer) => this.#ask(peer, call, options))))
+      for (const [counted, count] of counts) sums.set(counted, (sums.get(counted) ?? 0) + count);
+    return sums;
+  }
+
+  /** Asks a peer for its subscription counts. A peer that has gone down meanwhile counts as having no subscribers. */
+  async #ask(peer: Peer, call: SubscribersCall, { requestId, timeoutMs }: RequestOptions): Promise<SubscribersResult> {
+    const { calls, peers } = this.#context;
+    try {
+      return await calls.call(peer.node, requestId, timeoutMs, call, subscribersResult);
+    } catch (error) {
+      if (!peers.isLive(peer) || (error instanceof MeridianError && error.code === 'SHUTTING_DOWN')) return [];
+      if (!(error instanceof CallFailed)) throw error;
+      throw new MeridianError('REPLICA_UNAVAILABLE', `${peer.node} has not told its subscribers in time. Try again.`);
+    }
+  }
+
+  /**
+   * Calls `use` with the namespace. The call is synchronous, unless the namespace is not yet known here.
+   */
+  #in<Result>(name: string, options: RequestOptions, use: (namespace: Namespace) => Result): Result | Promise<Result> {
+    const { catalog } = this.#context;
+    refuseOutside(this.#context);
+    const known = catalog.get(name);
+    return known ? use(known) : this.#namespaces.find(name, options).then(use);
+  }
+
+  #takesPart(peer: Peer, namespace: Namespace): boolean {
+    return replicasPerRegion(namespace, peer.region) > 0 && !this.#context.peers.isRetired(peer);
+  }
+
+  /** Refuses to subscribe in a region without replicas of the namespace, because its messages, like its keys, are not sent there. */
+  #checkRegion(namespace: Namespace): void {
+    const { self, placement } = this.#context;
+    if (replicasPerRegion(namespace, self.region) > 0) return;
+    const regions = placement.layout.regions.filter(({ name }) => replicasPerRegion(namespace, name) > 0);
+    throw new MeridianError(
+      'NOT_BUILT',
+      `The messages of "${namespace.name}" do not come to ${self.region}. Subscribe at a node in ${regions.map(({ name }) => name).join(' or ')}.`,
+    );
+  }
+
+  onPublished(from: NodeName, message: Published): void {
+    if (!this.#relay.isNew(from, message)) return;
+    let bytes = 0;
+    for (const [, , name, bodies] of message[3]) for (const body of bodies) bytes += bytesOfMessage(name, body);
+    const after = vectorOf(extraOf(message, EXTRA.after, vector) ?? []);
+    this.#inbox.take(from, { after, bytes, deliver: () => this.#deliver(message) });
+  }
+
+  #deliver(message: Published): void {
+    for (const [namespace, isShard, name, bodies] of message[3]) {
+      const channel: Channel = { kind: isShard ? 'shard' : 'channel', name };
+      for (const body of bodies) if (this.#subscriptions.take(namespace, channel, body) === 0) break;
+    }
+  }
+
+  onCall([, namespace, kind, names, start]: SubscribersCall): SubscribersResult {
+    return this.#subscriptions.in(namespace)?.count({ kind, names: names ?? undefined, start }) ?? [];
+  }
+
+  /**
+   * Ends the subscriptions that can get no more messages, for example in a dropped namespace, so that their clients do not wait in vain.
+   */
+  onTick(): void {
+    const { catalog } = this.#context;
+    this.#subscriptions.check(({ id, name }) => {
+      refuseOutside(this.#context);
+      const namespace = catalog.get(name);
+      if (namespace?.id !== id) throw namespaceNotFound(name, catalog.restorable());
+      this.#checkRegion(namespace);
+    });
+  }
+}
+
+function checkName({ name }: Pick<Topic, 'name'>): void {
+  const { nameBytesMax } = CHANNEL_LIMITS;
+  if (name.length > nameBytesMax)
+    throw new MeridianError('INVALID_KEY', `A channel or a pattern may have at most ${nameBytesMax} bytes.`);
+}

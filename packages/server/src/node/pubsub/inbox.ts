@@ -1,0 +1,68 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { Clock } from '../../ports/clock.ts';
+import { CHANNEL_LIMITS } from '../runtime/limits.ts';
+import type { Coverage } from '../store/coverage.ts';
+
+/** Messages that another node has sent together. */
+export interface Arrival {
+  /** The writes that their publishers had made before. */
+  readonly after: VersionVector;
+  readonly bytes: number;
+  readonly deliver: () => void;
+}
+
+interface Queue {
+  readonly arrivals: (Arrival & { readonly untilMs: number })[];
+  bytes: number;
+}
+
+/**
+ * Holds messages back until this store has the writes that came before them. Otherwise a subscriber that is told of a change would read the
+ * old value. The messages of one node keep their order. If replication is far behind, they are delivered without those writes.
+ */
+export class Inbox {
+  readonly #coverage: Coverage;
+  readonly #clock: Clock;
+  readonly #queues = new Map<NodeName, Queue>();
+
+  constructor(coverage: Coverage, clock: Clock) {
+    this.#coverage = coverage;
+    this.#clock = clock;
+  }
+
+  take(from: NodeName, arrival: Arrival): void {
+    const waiting = this.#queues.get(from);
+    if (!waiting && this.#hasWritesOf(arrival)) {
+      arrival.deliver();
+      return;
+    }
+    const queue = waiting ?? { arrivals: [], bytes: 0 };
+    queue.arrivals.push({ ...arrival, untilMs: this.#clock.monotonicMs() + CHANNEL_LIMITS.waitingMsMax });
+    queue.bytes += arrival.bytes;
+    if (!waiting) void this.#drain(from, queue);
+    else if (isFull(queue)) this.#coverage.onProgress();
+  }
+
+  async #drain(from: NodeName, queue: Queue): Promise<void> {
+    this.#queues.set(from, queue);
+    while (queue.arrivals.length > 0)
+      for (const next of queue.arrivals.splice(0)) {
+        await this.#coverage.wait(
+          () => isFull(queue) || this.#hasWritesOf(next),
+          next.untilMs - this.#clock.monotonicMs(),
+        );
+        queue.bytes -= next.bytes;
+        next.deliver();
+      }
+    this.#queues.delete(from);
+  }
+
+  #hasWritesOf({ after }: Arrival): boolean {
+    return this.#coverage.isListingCovered(after, () => true);
+  }
+}
+
+function isFull({ bytes }: Queue): boolean {
+  return bytes > CHANNEL_LIMITS.waitingBytesMax;
+}

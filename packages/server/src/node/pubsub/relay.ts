@@ -1,0 +1,143 @@
+import type { NamespaceId, NodeName } from '@meridian/core/base/ids';
+import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
+import { PUBLISHED, type Published } from '@meridian/core/protocol/messages';
+import { vectorEntries } from '@meridian/core/protocol/vector-entries';
+import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { Clock } from '../../ports/clock.ts';
+import type { Random } from '../../ports/random.ts';
+import type { Transport } from '../../ports/transport.ts';
+import { CHANNEL_LIMITS } from '../runtime/limits.ts';
+import type { Channel } from '../service/channels.ts';
+import { append, isContinued, RUN_BYTES, type Run } from './run.ts';
+
+/** The interval at which a busy link is polled, because the transport does not signal when its buffer has room again. */
+const RETRY_MS = 5;
+const ORIGIN_LENGTH = 12;
+
+interface QueuedRun extends Run {
+  readonly sinceMs: number;
+  /** The writes that its publishers had made before. */
+  after: VersionVector;
+}
+
+/** What one namespace has for one node. */
+interface Lane {
+  readonly runs: QueuedRun[];
+  bytes: number;
+}
+
+interface Queue {
+  /** In the order of their turns. None is empty. */
+  readonly lanes: Map<NamespaceId, Lane>;
+  bytes: number;
+}
+
+/**
+ * Sends published messages to other nodes, in batches. Messages share each link with replication. While a link is busy, they are queued
+ * here instead of in the transport, so that they do not delay replication. Messages that wait too long are dropped, and none is ever
+ * resent. Namespaces take turns, and a full queue drops only the messages of those that have their share of it.
+ */
+export class Relay {
+  /** The number of dropped messages. A message is counted once for each node that it could not be sent to. */
+  dropped = 0;
+  readonly #transport: Transport;
+  readonly #clock: Clock;
+  readonly #random: Random;
+  readonly #queues = new Map<NodeName, Queue>();
+  /** Identifies the last batch that was received from each node, in order to detect duplicates. */
+  readonly #taken = new Map<NodeName, { readonly origin: string; readonly number: number }>();
+  /** A random id of this process. Batch numbers start again after a restart, and the id keeps new batches from looking like duplicates. */
+  #origin: string | undefined;
+  #lastNumber = 0;
+
+  constructor(transport: Transport, clock: Clock, random: Random) {
+    this.#transport = transport;
+    this.#clock = clock;
+    this.#random = random;
+  }
+
+  send(to: NodeName, namespace: NamespaceId, channel: Channel, body: Uint8Array, after: VersionVector): void {
+    const queue = this.#queues.get(to) ?? this.#newQueue(to);
+    const lane = queue.lanes.get(namespace) ?? { runs: [], bytes: 0 };
+    const { waitingBytesMax } = CHANNEL_LIMITS;
+    if (queue.bytes >= waitingBytesMax && lane.bytes >= waitingBytesMax / queue.lanes.size) {
+      this.dropped += 1;
+      return;
+    }
+    let run = lane.runs.at(-1);
+    if (!run || !isContinued(run, namespace, channel)) {
+      run = { namespace, channel, bodies: [], bytes: 0, sinceMs: this.#clock.monotonicMs(), after };
+      lane.runs.push(run);
+      queue.lanes.set(namespace, lane);
+    }
+    run.after = join(run.after, after);
+    const bytes = append(run, body);
+    lane.bytes += bytes;
+    queue.bytes += bytes;
+  }
+
+  #newQueue(to: NodeName): Queue {
+    const queue: Queue = { lanes: new Map(), bytes: 0 };
+    this.#queues.set(to, queue);
+    this.#clock.soon(() => this.#drain(to, queue));
+    return queue;
+  }
+
+  #drain(to: NodeName, queue: Queue): void {
+    while (queue.lanes.size > 0 && this.#transport.bufferedBytes(to) < CHANNEL_LIMITS.linkBytesMax)
+      this.#sendBatch(to, nextBatch(queue));
+    const oldestMs = this.#clock.monotonicMs() - CHANNEL_LIMITS.waitingMsMax;
+    for (const namespace of queue.lanes.keys())
+      for (const { bodies } of takeWhile(queue, namespace, ({ sinceMs }) => sinceMs < oldestMs))
+        this.dropped += bodies.length;
+    if (queue.lanes.size === 0) this.#queues.delete(to);
+    else this.#clock.timer(RETRY_MS, () => this.#drain(to, queue));
+  }
+
+  #sendBatch(to: NodeName, batch: readonly QueuedRun[]): void {
+    this.#origin ??= this.#random.id(ORIGIN_LENGTH);
+    const runs = batch.map(
+      ({ namespace, channel, bodies }) => [namespace, channel.kind === 'shard', channel.name, bodies] as const,
+    );
+    const message: Published = [PUBLISHED, this.#origin, ++this.#lastNumber, runs];
+    const after = batch.reduce((all, run) => join(all, run.after), EMPTY_VECTOR);
+    if (this.#transport.send(to, after.size > 0 ? withExtras(message, [[EXTRA.after, vectorEntries(after)]]) : message))
+      return;
+    for (const { bodies } of batch) this.dropped += bodies.length;
+  }
+
+  /** Whether a batch is not a duplicate. The transport delivers batches in order, but may deliver one more than once. */
+  isNew(from: NodeName, [, origin, number]: Published): boolean {
+    const last = this.#taken.get(from);
+    if (last?.origin === origin && number <= last.number) return false;
+    this.#taken.set(from, { origin, number });
+    return true;
+  }
+}
+
+/** A namespace that has more than fits into the batch goes to the end of the queue. */
+function nextBatch(queue: Queue): readonly QueuedRun[] {
+  const batch: QueuedRun[] = [];
+  const restBytes = queue.bytes - RUN_BYTES;
+  for (const [namespace, lane] of queue.lanes) {
+    batch.push(...takeWhile(queue, namespace, () => queue.bytes > restBytes));
+    if (queue.bytes > restBytes) continue;
+    if (queue.lanes.delete(namespace)) queue.lanes.set(namespace, lane);
+    break;
+  }
+  return batch;
+}
+
+/** Removes the oldest runs of a namespace. */
+function takeWhile(queue: Queue, namespace: NamespaceId, isTaken: (run: QueuedRun) => boolean): readonly QueuedRun[] {
+  const lane = queue.lanes.get(namespace) as Lane;
+  let count = 0;
+  for (const run of lane.runs) {
+    if (!isTaken(run)) break;
+    count += 1;
+    lane.bytes -= run.bytes;
+    queue.bytes -= run.bytes;
+  }
+  if (count === lane.runs.length) queue.lanes.delete(namespace);
+  return lane.runs.splice(0, count);
+}

@@ -1,0 +1,108 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { CHANNEL_LIMITS } from '../runtime/limits.ts';
+import { type ChannelSink, type Delivery, type Topic, wantedToSubscribe } from '../service/channels.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { RightsCheck } from '../service/watch.ts';
+
+/** All subscribers of one topic in one namespace. */
+export interface Group {
+  readonly namespace: string;
+  readonly topic: Topic;
+  readonly members: Set<Subscriber>;
+}
+
+export interface SubscriberParts {
+  readonly figures: { delivered: number; dropped: number };
+  /** Removes the subscriber from all its groups. */
+  readonly onEnd: (subscriber: Subscriber) => void;
+}
+
+/** One connection with subscriptions. Its rights are checked before each delivery, because connections outlive tokens. */
+export class Subscriber {
+  readonly sink: ChannelSink;
+  readonly groups = new Set<Group>();
+  readonly #options: RequestOptions;
+  readonly #parts: SubscriberParts;
+  /** The client's identity at the last check of its rights. If the identity changes, all groups are checked again. */
+  #checked: RightsCheck | undefined;
+  /** The groups that were joined since the last check. They may have been authorized with an earlier token, so they are checked again. */
+  readonly #unchecked = new Set<Group>();
+  /** Set while the client's token is being verified. It buffers the messages that arrive until the result is known. */
+  #held: { readonly deliveries: (readonly [Group, Delivery])[]; bytes: number } | undefined;
+
+  constructor(sink: ChannelSink, options: RequestOptions, parts: SubscriberParts) {
+    this.sink = sink;
+    this.#options = options;
+    this.#parts = parts;
+  }
+
+  deliver(group: Group, delivery: Delivery, bytes: number): void {
+    this.checkRights();
+    const held = this.#held;
+    if (!held) {
+      this.#send(group, delivery);
+      return;
+    }
+    if (held.bytes >= CHANNEL_LIMITS.waitingBytesMax)
+      this.fail(new MeridianError('RATE_LIMITED', 'Too many messages have waited for the check of the token.'));
+    held.deliveries.push([group, delivery]);
+    held.bytes += bytes;
+  }
+
+  #send(group: Group, delivery: Delivery): void {
+    const isTaken = this.groups.has(group) && this.sink.deliver(delivery);
+    this.#parts.figures[isTaken ? 'delivered' : 'dropped'] += delivery.bodies.length;
+  }
+
+  /** Ends all of the client's subscriptions if it has lost the right to any of them. */
+  checkRights(): void {
+    if (this.#held) return;
+    try {
+      const client = this.sink.reidentify();
+      if (client instanceof Promise) void this.#checkLater(client);
+      else this.#check(client);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  async #checkLater(client: Promise<RightsCheck>): Promise<void> {
+    const deliveries: (readonly [Group, Delivery])[] = [];
+    this.#held = { deliveries, bytes: 0 };
+    try {
+      this.#check(await client);
+    } catch (error) {
+      this.fail(error);
+    }
+    this.#held = undefined;
+    for (const [group, delivery] of deliveries) this.#send(group, delivery);
+  }
+
+  #check(client: RightsCheck): void {
+    const isSame = client === this.#checked;
+    if (isSame && this.#unchecked.size === 0) return;
+    for (const { namespace, topic } of isSame ? this.#unchecked : this.groups)
+      for (const wanted of wantedToSubscribe(namespace, topic)) client.checkAhead(wanted, this.#options);
+    this.#checked = client;
+    this.#unchecked.clear();
+  }
+
+  join(group: Group): void {
+    this.groups.add(group);
+    this.#unchecked.add(group);
+    group.members.add(this);
+  }
+
+  /** Returns whether the subscriber was a member of the group. */
+  leave(group: Group): boolean {
+    this.#unchecked.delete(group);
+    group.members.delete(this);
+    return this.groups.delete(group);
+  }
+
+  fail(error: unknown): void {
+    if (this.groups.size === 0) return;
+    this.#parts.onEnd(this);
+    this.sink.fail(error);
+  }
+}

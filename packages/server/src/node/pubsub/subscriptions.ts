@@ -1,0 +1,155 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { NamespaceId } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { Clock } from '../../ports/clock.ts';
+import { CHANNEL_LIMITS } from '../runtime/limits.ts';
+import type { Channel, ChannelSink, Subscription, Topic } from '../service/channels.ts';
+import type { RequestOptions } from '../service/request.ts';
+import { append, isContinued, type Run } from './run.ts';
+import { type Group, Subscriber } from './subscriber.ts';
+import { Topics } from './topics.ts';
+
+/**
+ * Once this many deliveries are pending, they are flushed before another run is started. The work is then charged to the time slice of the
+ * client that publishes.
+ */
+const DUE_DELIVERIES = 1_024;
+
+interface DueRun extends Run {
+  readonly audience: readonly Group[];
+  readonly receivers: number;
+}
+
+/**
+ * The subscriptions at this node. Messages are batched until the end of the tick, so that each subscriber is called once per run of
+ * messages, and not once per message. Pending messages are flushed before a subscription is added or closed, so a message reaches the
+ * clients that were subscribed when it arrived.
+ */
+export class Subscriptions {
+  readonly figures = { subscriptions: 0, delivered: 0, dropped: 0 };
+  readonly #clock: Clock;
+  readonly #topics = new Map<NamespaceId, Topics>();
+  readonly #topicsOf = new WeakMap<Group, Topics>();
+  readonly #subscribers = new Map<ChannelSink, Subscriber>();
+  #due: DueRun[] = [];
+  #dueDeliveries = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  in(namespace: NamespaceId): Topics | undefined {
+    return this.#topics.get(namespace);
+  }
+
+  /** @throws RATE_LIMITED */
+  add({ id, name }: Namespace, topic: Topic, sink: ChannelSink, options: RequestOptions): Subscription {
+    this.#deliver();
+    const subscriber =
+      this.#subscribers.get(sink) ?? new Subscriber(sink, options, { figures: this.figures, onEnd: this.#onEnd });
+    const { subscriptionsMax, ownSubscriptionsMax } = CHANNEL_LIMITS;
+    if (subscriber.groups.size >= ownSubscriptionsMax)
+      throw new MeridianError(
+        'RATE_LIMITED',
+        `A connection may have ${ownSubscriptionsMax} subscriptions. End some, or use another connection.`,
+      );
+    if (this.figures.subscriptions >= subscriptionsMax) this.#makeRoomFor(id, subscriber);
+    const topics = this.#topics.get(id) ?? new Topics(id, name);
+    const group = topics.groupOf(topic);
+    this.#topics.set(id, topics);
+    this.#topicsOf.set(group, topics);
+    this.#subscribers.set(sink, subscriber);
+    subscriber.join(group);
+    topics.note(subscriber, 1);
+    this.figures.subscriptions += 1;
+    return {
+      close: () => {
+        this.#deliver();
+        this.#leave(subscriber, group);
+      },
+    };
+  }
+
+  /**
+   * One namespace may take all subscriptions of the node, but has to give them up to others that have fewer. Redis's protocol cannot tell a
+   * client that one of its subscriptions has ended, so a whole connection goes.
+   * @throws RATE_LIMITED
+   */
+  #makeRoomFor(namespace: NamespaceId, asking: Subscriber): void {
+    const full = new MeridianError(
+      'RATE_LIMITED',
+      `This node has ${CHANNEL_LIMITS.subscriptionsMax} subscriptions, which is its limit, and this namespace has its share of them. End some, or use another node.`,
+    );
+    const largest = [...this.#topics.values()].reduce((one, other) =>
+      other.subscriptions > one.subscriptions ? other : one,
+    );
+    // If a lead of one subscription were enough, two namespaces would keep evicting each other.
+    if (largest.subscriptions <= (this.#topics.get(namespace)?.subscriptions ?? 0) + 1) throw full;
+    const loser = largest.largestSubscriber;
+    if (loser === asking) throw full;
+    loser.fail(full);
+  }
+
+  readonly #onEnd = (subscriber: Subscriber): void => {
+    for (const group of subscriber.groups) this.#leave(subscriber, group);
+  };
+
+  #leave(subscriber: Subscriber, group: Group): void {
+    if (!subscriber.leave(group)) return;
+    this.figures.subscriptions -= 1;
+    if (subscriber.groups.size === 0) this.#subscribers.delete(subscriber.sink);
+    const topics = this.#topicsOf.get(group) as Topics;
+    topics.note(subscriber, -1);
+    if (group.members.size === 0) topics.remove(group);
+    if (topics.subscriptions === 0) this.#topics.delete(topics.id);
+  }
+
+  /** How many subscriptions get the messages of a channel. */
+  reach(namespace: NamespaceId, channel: Channel): number {
+    return receiversIn(this.#topics.get(namespace)?.audienceOf(channel) ?? []);
+  }
+
+  /** Queues a message for delivery at this node, and returns the number of subscriptions that will get it. */
+  take(namespace: NamespaceId, channel: Channel, body: Uint8Array): number {
+    let run = this.#due.at(-1);
+    if (!run || !isContinued(run, namespace, channel)) {
+      if (this.#dueDeliveries >= DUE_DELIVERIES) this.#deliver();
+      const audience = this.#topics.get(namespace)?.audienceOf(channel);
+      if (!audience?.length) return 0;
+      run = { namespace, channel, bodies: [], bytes: 0, audience, receivers: receiversIn(audience) };
+      this.#dueDeliveries += run.receivers;
+      if (this.#due.push(run) === 1) this.#clock.soon(this.#deliver);
+    }
+    append(run, body);
+    return run.receivers;
+  }
+
+  readonly #deliver = (): void => {
+    const due = this.#due;
+    if (due.length === 0) return;
+    this.#due = [];
+    this.#dueDeliveries = 0;
+    for (const { channel, bodies, bytes, audience } of due)
+      for (const group of audience) {
+        const { kind, name } = group.topic;
+        const delivery = { channel, pattern: kind === 'pattern' ? name : undefined, bodies };
+        for (const subscriber of group.members) subscriber.deliver(group, delivery, bytes);
+      }
+  };
+
+  /** Disconnects the subscribers that have lost their rights, and all subscribers in each namespace for which `check` throws. */
+  check(check: (topics: Topics) => void): void {
+    for (const topics of this.#topics.values()) {
+      try {
+        check(topics);
+      } catch (error) {
+        for (const { members } of topics.all()) for (const subscriber of members) subscriber.fail(error);
+      }
+    }
+    for (const subscriber of this.#subscribers.values()) subscriber.checkRights();
+  }
+}
+
+function receiversIn(audience: readonly Group[]): number {
+  return audience.reduce((sum, { members }) => sum + members.size, 0);
+}

@@ -1,0 +1,108 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { NamespaceId } from '@meridian/core/base/ids';
+import { CHANNEL_LIMITS } from '../runtime/limits.ts';
+import type { Channel, CountRequest, Pattern, Topic } from '../service/channels.ts';
+import type { Group, Subscriber } from './subscriber.ts';
+
+/** Each pattern counts as at least this many bytes towards the limit, because a shorter pattern is no cheaper to match. */
+const PATTERN_BYTES_MIN = 32;
+
+/** The topics of one namespace that have subscribers at this node. */
+export class Topics {
+  readonly id: NamespaceId;
+  readonly name: string;
+  readonly #groups: Readonly<Record<Topic['kind'], Map<string, Group>>> = {
+    channel: new Map(),
+    shard: new Map(),
+    pattern: new Map(),
+  };
+  #patternBytes = 0;
+  #subscriptions = 0;
+  /** How many of the subscriptions each subscriber has. */
+  readonly #held = new Map<Subscriber, number>();
+
+  constructor(id: NamespaceId, name: string) {
+    this.id = id;
+    this.name = name;
+  }
+
+  get subscriptions(): number {
+    return this.#subscriptions;
+  }
+
+  /** The subscriber with most subscriptions here. Of several, it is the latest. */
+  get largestSubscriber(): Subscriber {
+    return [...this.#held].reduce((one, other) => (other[1] >= one[1] ? other : one))[0];
+  }
+
+  /** Notes that a subscriber has joined or left a group. */
+  note(subscriber: Subscriber, change: 1 | -1): void {
+    const held = (this.#held.get(subscriber) ?? 0) + change;
+    if (held > 0) this.#held.set(subscriber, held);
+    else this.#held.delete(subscriber);
+    this.#subscriptions += change;
+  }
+
+  all(): readonly Group[] {
+    return Object.values(this.#groups).flatMap((groups) => [...groups.values()]);
+  }
+
+  /** Makes the group if it is missing. @throws RATE_LIMITED */
+  groupOf(topic: Topic): Group {
+    const known = this.#groups[topic.kind].get(topic.name);
+    if (known) return known;
+    const { patternBytesMax } = CHANNEL_LIMITS;
+    if (this.#patternBytes + patternBytesOf(topic) > patternBytesMax)
+      throw new MeridianError(
+        'RATE_LIMITED',
+        `The patterns of one namespace may have ${patternBytesMax} bytes at a node, because each message is compared with all. Subscribe to channels by name.`,
+      );
+    const group: Group = { namespace: this.name, topic, members: new Set() };
+    this.#groups[topic.kind].set(topic.name, group);
+    this.#patternBytes += patternBytesOf(topic);
+    return group;
+  }
+
+  remove({ topic }: Group): void {
+    this.#groups[topic.kind].delete(topic.name);
+    this.#patternBytes -= patternBytesOf(topic);
+  }
+
+  /** The groups that get the messages of a channel. */
+  audienceOf({ kind, name }: Channel): readonly Group[] {
+    const exact = this.#groups[kind].get(name);
+    const audience = exact ? [exact] : [];
+    if (kind === 'shard') return audience;
+    for (const group of this.#groups.pattern.values()) {
+      const pattern = group.topic as Pattern;
+      // Subscribers were authorized only for names with the prefix `start`, so the prefix is enforced here, whatever `matches` says.
+      if (name.startsWith(pattern.start) && pattern.matches(name)) audience.push(group);
+    }
+    return audience;
+  }
+
+  /** @throws VALUE_TOO_LARGE */
+  count({ kind, names, start }: CountRequest): readonly (readonly [name: string, subscriptions: number])[] {
+    const groups = this.#groups[kind];
+    const counts: (readonly [string, number])[] = [];
+    for (const name of names ? new Set(names) : groups.keys()) {
+      const group = name.startsWith(start) ? groups.get(name) : undefined;
+      if (group) checkCounted(counts.push([name, group.members.size]));
+    }
+    return counts;
+  }
+}
+
+function patternBytesOf({ kind, name }: Topic): number {
+  return kind === 'pattern' ? Math.max(PATTERN_BYTES_MIN, name.length) : 0;
+}
+
+/** @throws VALUE_TOO_LARGE */
+export function checkCounted(names: number): void {
+  const { countedMax } = CHANNEL_LIMITS;
+  if (names <= countedMax) return;
+  throw new MeridianError(
+    'VALUE_TOO_LARGE',
+    `A node counts or lists at most ${countedMax} channels at once. Name fewer, or give a pattern with a longer beginning.`,
+  );
+}

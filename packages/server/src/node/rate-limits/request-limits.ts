@@ -1,0 +1,103 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { addressBlock } from '@meridian/core/cluster/access/address-block';
+import { RateBuckets } from '@meridian/core/cluster/access/rate-buckets';
+import { type Rate, type RateLimits, rateOf } from '@meridian/core/cluster/access/rate-limits';
+import type { ReportedUsage } from '@meridian/core/protocol/extra-fields';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import { COUNTED_CLIENTS_MAX, PING_MS, REPORTED_CLIENTS_MAX } from '../runtime/limits.ts';
+import type { Caller } from '../service/request.ts';
+import type * as service from '../service/request-limits.ts';
+import type { LimitReached } from '../service/request-limits.ts';
+import type { ClientIdentity } from '../service/service.ts';
+import { LimitLog } from './limit-log.ts';
+
+/**
+ * A ping reports a client's usage to the peers only once it adds up to a twentieth of what the client may use between two pings. Usage is
+ * measured in time: 1,000 ms stand for the requests that the client may send in one second.
+ */
+const REPORTED_MS_MIN = PING_MS / 20;
+/**
+ * Each tick examines this many token buckets, and removes those of idle clients. Fewer new clients than this can arrive between two ticks,
+ * so the removal keeps up.
+ */
+const CHECKED_AT_TICK = 10_000;
+type LimitName = LimitReached['limit'];
+
+/**
+ * Enforces the rate limits of the cluster file, per address and per credential. A limit applies to a whole region: each node allows the
+ * full rate, and subtracts the usage that the region's other nodes report in their pings. So in the long run a client gets the same rate
+ * whether it uses one node or all.
+ */
+export class RequestLimits implements service.RequestLimits {
+  readonly #limits: RateLimits;
+  readonly #clock: Clock;
+  readonly #log: LimitLog;
+  readonly #addresses = new RateBuckets(COUNTED_CLIENTS_MAX);
+  readonly #clients = new RateBuckets(COUNTED_CLIENTS_MAX);
+  /** Requests that were refused, by limit. */
+  readonly refused: Record<LimitName, number> = { perAddress: 0, perToken: 0 };
+
+  constructor(limits: RateLimits, clock: Clock, log: Log) {
+    this.#limits = limits;
+    this.#clock = clock;
+    this.#log = new LimitLog(log);
+  }
+
+  countAddress(address: string, count: number, counted?: number): LimitReached | undefined {
+    const { perAddress } = this.#limits;
+    return perAddress && this.#count('perAddress', perAddress, addressBlock(address), count, counted);
+  }
+
+  countClient({ name, roles }: ClientIdentity, count: number, counted?: number): LimitReached | undefined {
+    const rate = rateOf(this.#limits, roles);
+    return rate && this.#count('perToken', rate, name, count, counted);
+  }
+
+  #count(limit: LimitName, rate: Rate, client: string, count: number, counted?: number): LimitReached | undefined {
+    const buckets = limit === 'perAddress' ? this.#addresses : this.#clients;
+    const waitMs = buckets.take(client, rate, count, this.#clock.monotonicMs(), counted);
+    return waitMs === 0 ? undefined : { ...rate, limit, client, waitMs };
+  }
+
+  refuse(reached: LimitReached, caller: Caller): MeridianError {
+    this.refused[reached.limit] += 1;
+    this.#log.refused(reached, caller, this.#clock.monotonicMs());
+    return tooManyRequests(reached);
+  }
+
+  /** Returns how much of their rate limits the clients have used since the last call, to be sent to the other nodes of the region. */
+  report(): ReportedUsage {
+    return [
+      this.#addresses.report(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
+      this.#clients.report(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
+    ];
+  }
+
+  onReport([byAddress, byName]: ReportedUsage): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#addresses.takeUsed(byAddress, nowMs);
+    this.#clients.takeUsed(byName, nowMs);
+  }
+
+  onTick(): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const buckets of [this.#addresses, this.#clients]) buckets.removeFull(CHECKED_AT_TICK, nowMs);
+    this.#log.onTick(nowMs);
+  }
+
+  stop(): void {
+    this.#log.finish();
+  }
+}
+
+function tooManyRequests({ limit, perSecond, burst, waitMs }: LimitReached): MeridianError {
+  const retryAfterSeconds = Math.ceil(waitMs / 1_000);
+  const who =
+    limit === 'perAddress' ? 'All clients at your address together' : 'All clients with your credentials together';
+  return new MeridianError(
+    'RATE_LIMITED',
+    `${who} may send ${perSecond} requests per second to this region. Nothing was done. Try again in ${retryAfterSeconds} s.`,
+    { limit, perSecond, burst, retryAfterSeconds },
+  );
+}

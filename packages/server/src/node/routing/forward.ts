@@ -1,0 +1,121 @@
+import { type ErrorCode, MeridianError } from '@meridian/core/base/errors';
+import type { RecordKey, StoreName } from '@meridian/core/base/ids';
+import type { Shape } from '@meridian/core/base/shape';
+import { preferenceList, type Replica } from '@meridian/core/cluster/placement/by-distance';
+import type { Call } from '@meridian/core/protocol/calls';
+import { CallFailed } from '../cluster/calls.ts';
+import type { Peer } from '../cluster/peer.ts';
+import type { RunningRequest } from '../runtime/deadline.ts';
+import { noReplicaReached, outcomeUnknown } from '../runtime/errors.ts';
+import { firstSuccess, roundMs } from '../runtime/timing.ts';
+import type { Hop } from '../service/key-values.ts';
+import type { NodeContext } from '../store/context.ts';
+
+export interface Forwarded<Result> {
+  readonly result: Result;
+  /** The node that served the request. */
+  readonly hop: Hop;
+}
+
+/** The errors by which a replica guarantees that it did nothing. After one of them, a write may safely go to the next replica. */
+export const NOTHING_DONE: ReadonlySet<ErrorCode> = new Set([
+  'QUORUM_UNAVAILABLE',
+  'REPLICA_UNAVAILABLE',
+  'SHUTTING_DOWN',
+  'STORE_FULL',
+  'STORE_UNAVAILABLE',
+]);
+
+/** How long a forwarded read waits for a replica, in addition to the round trips, before it asks the next one as well. */
+const PATIENCE_MS = 400;
+
+/**
+ * Sends a read that this node's store cannot serve to the replicas of the key, nearest first, until one serves it. A replica that
+ * hangs does not hold it up, because the next one is asked after a while.
+ * @throws REPLICA_UNAVAILABLE, or the error of the nearest replica that answered
+ */
+export async function forwardRead<Result>(
+  context: NodeContext,
+  key: RecordKey,
+  call: Call,
+  shape: Shape<Result>,
+  request: RunningRequest,
+): Promise<Forwarded<Result>> {
+  let refusal: unknown;
+  const attempts = [...targetsOf(context, key)].map((peer) => ({
+    patienceMs: PATIENCE_MS + 3 * (peer.rttMs ?? 0),
+    run: async () => {
+      try {
+        return await timed(peer, request, ({ node }) =>
+          context.calls.call(node, request.requestId, request.deadline.leftMs, call, shape),
+        );
+      } catch (error) {
+        if (error instanceof MeridianError) refusal ??= error;
+        throw error;
+      }
+    },
+  }));
+  const failure = () => refusal ?? noReplicaReached(context.catalog.replicas(key), 'Nothing was read.');
+  if (attempts.length === 0) throw failure();
+  return firstSuccess(context.clock, attempts).catch(() => {
+    throw failure();
+  });
+}
+
+/**
+ * Sends a write that this node's store cannot serve to the replicas of the key, nearest first, until one serves it. A write that a
+ * replica may have applied is sent to no other: it would be applied twice. `ask` makes the call to one node.
+ * @throws REPLICA_UNAVAILABLE, OUTCOME_UNKNOWN, or the error of the replica
+ */
+export async function forwardWrite<Result>(
+  context: NodeContext,
+  key: RecordKey,
+  request: RunningRequest,
+  ask: (peer: Peer) => Promise<Result>,
+  only?: StoreName,
+): Promise<Forwarded<Result>> {
+  const { catalog, metrics } = context;
+  metrics.writesPassedOn += 1;
+  let refusal: MeridianError | undefined;
+  for (const peer of targetsOf(context, key)) {
+    if (request.deadline.isOver) break;
+    if (only !== undefined && peer.storeName !== only) continue;
+    try {
+      return await timed(peer, request, ask);
+    } catch (error) {
+      if (error instanceof MeridianError && NOTHING_DONE.has(error.code)) refusal ??= error;
+      else if (!(error instanceof CallFailed)) throw error;
+      else if (error.wasSent)
+        throw outcomeUnknown(`The write was forwarded to ${peer.region}, which did not answer in time.`, {
+          region: peer.region,
+        });
+    }
+  }
+  throw refusal ?? noReplicaReached(catalog.replicas(key), 'Nothing was written.');
+}
+
+/**
+ * Yields one node for each replica, nearest first. Replicas that have gone quiet, and may just have stopped, come last. Whether a replica
+ * can serve is checked only when the caller asks for the next one.
+ */
+function* targetsOf({ catalog, peers, self }: NodeContext, key: RecordKey): Generator<Peer> {
+  const replicas = preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region));
+  const isHeard = ({ store }: Replica): boolean => {
+    const peer = peers.ofStore(store);
+    return peer !== undefined && !peers.isQuiet(peer);
+  };
+  const heard = replicas.filter(isHeard);
+  for (const { store } of [...heard, ...replicas.filter((replica) => !heard.includes(replica))])
+    if (peers.isStoreServing(store, replicas.length === 1)) yield peers.ofStore(store) as Peer;
+}
+
+async function timed<Result>(
+  peer: Peer,
+  { deadline }: RunningRequest,
+  ask: (peer: Peer) => Promise<Result>,
+): Promise<Forwarded<Result>> {
+  const { node, region } = peer;
+  const atMs = deadline.spentMs;
+  const result = await ask(peer);
+  return { result, hop: { node, region, round: 1, atMs: roundMs(atMs), ms: roundMs(deadline.spentMs - atMs) } };
+}

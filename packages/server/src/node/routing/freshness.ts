@@ -1,0 +1,31 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { RequestOptions } from '../service/request.ts';
+
+/** Whether an answer that is at most `stalenessMs` old meets the request's bound. `null` means unknown, which meets no bound. */
+export function isFreshEnough(stalenessMs: number | null, { maxStalenessMs }: RequestOptions): boolean {
+  return maxStalenessMs === undefined || (stalenessMs !== null && stalenessMs <= maxStalenessMs);
+}
+
+export function tooStale(stalenessMs: number | null, { maxStalenessMs }: RequestOptions): MeridianError {
+  const known =
+    stalenessMs === null ? 'How stale the answer would be is not known' : `The answer could be ${stalenessMs} ms stale`;
+  return new MeridianError(
+    'TOO_STALE',
+    `${known}, and at most ${maxStalenessMs} ms are allowed. A replica is only as fresh as its last report from every other one, which comes about each second while all can be reached. Try again later, or allow more.`,
+    stalenessMs === null ? {} : { stalenessMs },
+  );
+}
+
+/**
+ * Refuses a bound on staleness at the levels quorum and strong of an eventual namespace. A read from a majority cannot guarantee any bound,
+ * because the majority may lack writes that were made at lower levels, however old those writes are.
+ * @throws INVALID_PARAMETER
+ */
+export function refuseBoundOnMajority({ level, maxStalenessMs }: RequestOptions): void {
+  if (maxStalenessMs === undefined || level === 'eventual' || level === 'session') return;
+  throw new MeridianError(
+    'INVALID_PARAMETER',
+    `In an eventual namespace, "max-staleness" goes with the levels eventual and session, not with ${level}.`,
+    { parameter: 'max-staleness' },
+  );
+}

@@ -1,0 +1,52 @@
+import type { NodeName, RegionName, Sequence, StoreId } from '@meridian/core/base/ids';
+import type { Context } from '@meridian/core/record/causality/context';
+import type { VersionedRecord } from '@meridian/core/record/causality/record';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import type { Hop } from '../service/key-values.ts';
+
+/** How a request was served: by which node, and with how many replicas and messages. */
+export interface Served {
+  readonly node: NodeName;
+  readonly region: RegionName;
+  readonly store: StoreId;
+  /** How many replicas were asked, including this store. */
+  readonly asked: number;
+  readonly answered: number;
+  readonly hops: readonly Hop[];
+  /** How many sequential rounds of messages to other replicas the request took. */
+  readonly rounds: number;
+  readonly isByLease?: true | undefined;
+}
+
+export interface ReadOutcome extends Served {
+  readonly record: VersionedRecord | undefined;
+  /**
+   * Lets a store that is being filled find out which of its own values are deleted. It names the writes that the answering replica had
+   * merged before the read. If that replica has no record of the key, it must have deleted the values of those writes. Set only in that
+   * case, and only if the replica is itself filled.
+   */
+  readonly mergedBefore?: VersionVector | undefined;
+  readonly stalenessMs: number | null;
+}
+
+export interface WriteOutcome {
+  readonly served: Served;
+  /** The key's record afterwards, if this store has taken the write. */
+  readonly record?: VersionedRecord | undefined;
+  /** The sequence of the write at the store that took it. 0 if nothing was written. */
+  readonly sequence: Sequence;
+  /** The context to return to the client: the versions of the key that it has seen, including this write. */
+  readonly context: Context;
+  /** The counter's value after an increment, as a decimal string. */
+  readonly counter?: string | undefined;
+  /**
+   * The writes to add to the client's session token if nothing was written, as when a create found a value. They are those of the existing
+   * record. Empty if the write was made.
+   */
+  readonly seen: SessionToken;
+  readonly timeMs: number;
+  readonly expiresAtMs: number | null;
+  /** Whether the key had a live value before. */
+  readonly existed: boolean;
+}

@@ -1,0 +1,48 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { preferenceList } from '@meridian/core/cluster/placement/by-distance';
+import { READ, type ReadResult, readResult } from '@meridian/core/protocol/calls';
+import { vectorEntries } from '@meridian/core/protocol/vector-entries';
+import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import type { Peer } from '../cluster/peer.ts';
+import type { RunningRequest } from '../runtime/deadline.ts';
+import { HEDGE_MS } from '../runtime/limits.ts';
+import { roundMs } from '../runtime/timing.ts';
+import type { Hop } from '../service/key-values.ts';
+import type { NodeContext } from '../store/context.ts';
+
+/** One node for each other live replica, nearest first. Stores that are being filled come last, as they may lack the key. */
+export function liveReplicas(context: NodeContext, key: RecordKey): Peer[] {
+  const { catalog, peers, self } = context;
+  return preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region))
+    .filter(({ store }) => store !== self.store && peers.isStoreLive(store))
+    .map(({ store }) => peers.ofStore(store) as Peer)
+    .sort((a, b) => Number(b.isFilled) - Number(a.isFilled));
+}
+
+export function hopTo(context: NodeContext, peer: Peer, startedAtMs: number): Hop {
+  const ms = roundMs(context.clock.monotonicMs() - startedAtMs);
+  return { node: peer.node, region: peer.region, round: 1, atMs: 0, ms };
+}
+
+/** Asks another node what its store holds of a key. A read with a token may have to wait there, so it shares no call. */
+export function readFromPeer(
+  { calls, sharedCalls }: NodeContext,
+  peer: Peer,
+  key: RecordKey,
+  token: SessionToken | null,
+  request: RunningRequest,
+): Promise<ReadResult> {
+  if (!token) return sharedCalls.reads.ask(peer, key, request);
+  return calls.call(
+    peer.node,
+    request.requestId,
+    request.deadline.leftMs,
+    [READ, key, vectorEntries(token)],
+    readResult,
+  );
+}
+
+/** How long a peer may take to answer before others are asked too. */
+export function patienceFor({ rttMs = HEDGE_MS }: Peer): number {
+  return 1.5 * rttMs + HEDGE_MS;
+}

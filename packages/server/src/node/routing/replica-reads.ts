@@ -1,0 +1,131 @@
+import { MalformedBytes } from '@meridian/core/base/bytes';
+import { MeridianError } from '@meridian/core/base/errors';
+import type { RecordKey } from '@meridian/core/base/ids';
+import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import { decodeStored } from '@meridian/core/replication/stored-record';
+import { claimsOf, type Peer } from '../cluster/peer.ts';
+import type { Deadline, RunningRequest } from '../runtime/deadline.ts';
+import { noneInTime, noReplicaReached, storeTooSlow } from '../runtime/errors.ts';
+import { type Attempt, firstSuccess } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { damagedRecord, lostWithDamage } from '../store/store-errors.ts';
+import type { ReadOutcome } from './outcomes.ts';
+import { hopTo, liveReplicas, patienceFor, readFromPeer } from './peer-reads.ts';
+
+/**
+ * Reads of a key from one other replica, in namespaces of both modes. They are hedged: the nearest replica is asked first, and the next one
+ * as well if the first fails or is late. The first answer counts.
+ */
+
+/** What to read. With a `token`, only a replica that has everything that this session has seen may answer. */
+export interface ReplicaRead {
+  readonly key: RecordKey;
+  readonly token: SessionToken | null;
+  readonly request: RunningRequest;
+}
+
+/**
+ * How long a read waits for this node's own database before it asks other replicas too. Even a busy database in the same region answers in
+ * less time.
+ */
+const STORE_PATIENCE_MS = 250;
+
+/**
+ * Reads a key of which this store is no replica, from the nearest one that is.
+ * @throws REPLICA_UNAVAILABLE
+ */
+export function readNearest(context: NodeContext, read: ReplicaRead): Promise<ReadOutcome> {
+  const attempts = attemptsAtOthers(context, read);
+  if (attempts.length === 0) throw noReplicaReached(context.catalog.replicas(read.key));
+  return hedged(context, attempts, read.request.deadline, noneInTime);
+}
+
+/**
+ * Reads from the nearest replica that has finished its bootstrap. Returns `undefined` if none answers within half of the remaining time.
+ * @throws REPLICA_UNAVAILABLE instead, if this store may have lost the key with a damaged file
+ */
+export async function readFilled(context: NodeContext, read: ReplicaRead): Promise<ReadOutcome | undefined> {
+  // Check before the wait whether a damaged file may have held this key. The key may be recovered during the wait, but the caller's local
+  // read would still have missed it.
+  const isLost = context.lostKeys.has(read.key);
+  const none = () => (isLost ? Promise.reject(lostWithDamage()) : undefined);
+  const filled = liveReplicas(context, read.key).filter(({ isFilled }) => isFilled);
+  if (filled.length === 0) return none();
+  const attempts = filled.map((peer) => attemptAt(context, peer, read));
+  return hedged(context, attempts, read.request.deadline.share(1 / 2), noneInTime).catch(none);
+}
+
+/** Reads another replica if `error` says that this store's record of the key is damaged. Any other error is thrown again. */
+export function readUndamaged(context: NodeContext, read: ReplicaRead, error: unknown): Promise<ReadOutcome> {
+  if (!(error instanceof MalformedBytes)) throw error;
+  context.localStore.onDamaged(read.key);
+  const attempts = attemptsAtOthers(context, read);
+  if (attempts.length === 0) throw damagedRecord(read.key);
+  return hedged(context, attempts, read.request.deadline, noneInTime);
+}
+
+/**
+ * Waits for `here`, a read of this node's store. If that store is a shared database and is slow or down, other replicas are asked as well.
+ * `toAnswer` converts a replica's reply to the type of `here`.
+ */
+export async function hereFirst<Answer>(
+  context: NodeContext,
+  read: ReplicaRead,
+  here: Promise<Answer>,
+  toAnswer: (found: ReadOutcome) => Answer,
+): Promise<Answer> {
+  if (!context.store.shared) return here;
+  const { deadline } = read.request;
+  try {
+    return await deadline.share(1 / 2, STORE_PATIENCE_MS).race(here, storeTooSlow);
+  } catch {
+    const others = attemptsAtOthers(context, read).map(({ patienceMs, run }) => ({
+      patienceMs,
+      run: () => run().then(toAnswer),
+    }));
+    return hedged(context, [{ patienceMs: 0, run: () => here }, ...others], deadline, storeTooSlow);
+  }
+}
+
+/**
+ * Runs hedged attempts until the deadline, and resolves with the first success.
+ * @throws the last refusal of a replica, the error from `late`, or REPLICA_UNAVAILABLE
+ */
+export function hedged<Answer>(
+  { clock }: NodeContext,
+  attempts: readonly Attempt<Answer>[],
+  deadline: Deadline,
+  late: () => Error,
+): Promise<Answer> {
+  return deadline.race(firstSuccess(clock, attempts), late).catch((error: unknown) => {
+    throw error instanceof MeridianError ? error : noneInTime();
+  });
+}
+
+function attemptsAtOthers(context: NodeContext, read: ReplicaRead): readonly Attempt<ReadOutcome>[] {
+  return liveReplicas(context, read.key).map((peer) => attemptAt(context, peer, read));
+}
+
+/** One attempt of a hedged read, at `peer`. */
+export function attemptAt(context: NodeContext, peer: Peer, read: ReplicaRead): Attempt<ReadOutcome> {
+  return { patienceMs: patienceFor(peer), run: () => readAt(context, peer, read) };
+}
+
+async function readAt(context: NodeContext, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {
+  const startedAtMs = context.clock.monotonicMs();
+  const before = context.filling.isFilled() ? undefined : claimsOf(peer);
+  const [bytes, store, isFilled, stalenessMs] = await readFromPeer(context, peer, key, token, request);
+  const hop = hopTo(context, peer, startedAtMs);
+  return {
+    record: bytes ? decodeStored(bytes) : undefined,
+    mergedBefore: !bytes && isFilled && before?.id === store ? before.claims : undefined,
+    node: peer.node,
+    region: peer.region,
+    store,
+    asked: 1,
+    answered: 1,
+    hops: [hop],
+    rounds: 1,
+    stalenessMs: stalenessMs === null ? null : stalenessMs + Math.ceil(hop.ms),
+  };
+}

@@ -1,0 +1,85 @@
+import type { Clock } from '../../ports/clock.ts';
+import type { RequestOptions } from '../service/request.ts';
+import { within } from './timing.ts';
+
+/**
+ * The moment by which a piece of work must be done, on the monotonic clock. All stages of a request share one deadline, so each stage
+ * gets the time that the earlier ones have left, and no caller has to compute it.
+ */
+export class Deadline {
+  readonly startedAtMs: number;
+  /** The whole time that the work was given. */
+  readonly timeoutMs: number;
+  readonly #clock: Clock;
+
+  constructor(clock: Clock, timeoutMs: number) {
+    this.#clock = clock;
+    this.startedAtMs = clock.monotonicMs();
+    this.timeoutMs = timeoutMs;
+  }
+
+  /** The deadline as a time of the monotonic clock. */
+  get atMs(): number {
+    return this.startedAtMs + this.timeoutMs;
+  }
+
+  /** The time that is left. It is 0 once the deadline has passed. */
+  get leftMs(): number {
+    return Math.max(0, this.atMs - this.#clock.monotonicMs());
+  }
+
+  get spentMs(): number {
+    return this.#clock.monotonicMs() - this.startedAtMs;
+  }
+
+  get isOver(): boolean {
+    return this.leftMs === 0;
+  }
+
+  /**
+   * Returns an earlier deadline, for a stage that must leave time for the next. It allows the fraction `share` of the remaining time, but
+   * at most `limitMs`.
+   */
+  share(share: number, limitMs = Number.POSITIVE_INFINITY): Deadline {
+    return new Deadline(this.#clock, Math.min(limitMs, share * this.leftMs));
+  }
+
+  /** Resolves with the result of `work`, or rejects with the error from `late` if the deadline passes first. The work is not cancelled. */
+  race<Result>(work: Promise<Result>, late: () => Error): Promise<Result> {
+    return within(this.#clock, this.leftMs, work, late);
+  }
+}
+
+/**
+ * A request that the node has begun to work on. `timeoutMs` remains the total time that the client allowed, and `deadline` tracks how much
+ * of that time is left.
+ */
+export interface RunningRequest extends RequestOptions {
+  readonly deadline: Deadline;
+}
+
+/** Starts the deadline of a request. A request that already has one, because another part of the node passed it on, keeps it. */
+export function begin(clock: Clock, options: RequestOptions | RunningRequest): RunningRequest {
+  if ('deadline' in options) return options;
+  // A spread would be several times slower, and give requests many shapes. The type makes sure that no field is left out.
+  return {
+    requestId: options.requestId,
+    address: options.address,
+    level: options.level,
+    timeoutMs: options.timeoutMs,
+    isDefaultLevel: options.isDefaultLevel,
+    maxStalenessMs: options.maxStalenessMs,
+    takesFields: options.takesFields,
+    isOrderedWithUpdates: options.isOrderedWithUpdates,
+    takesPacked: options.takesPacked,
+    onUnpacking: options.onUnpacking,
+    inTurn: options.inTurn,
+    refusesOverlap: options.refusesOverlap,
+    lastWrites: options.lastWrites,
+    isLargeStep: options.isLargeStep,
+    isTentative: options.isTentative,
+    session: options.session,
+    conditions: options.conditions,
+    deadline: new Deadline(clock, options.timeoutMs),
+  } satisfies Record<keyof RunningRequest, unknown>;
+}

@@ -1,0 +1,103 @@
+import { type Figures, MeridianError } from '@meridian/core/base/errors';
+import type { RegionName } from '@meridian/core/base/ids';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
+import type { Quorum } from '@meridian/core/cluster/placement/quorum';
+import type { Store } from '../../ports/store.ts';
+
+/** Errors that several parts of a node throw. */
+
+export const NOT_READY = 'This store is still checking with its peers whether its disk is out of date.';
+
+/** The error for a request that reached too few replicas. `outcome` is a sentence that tells the client whether anything was done. */
+export function quorumUnavailable(
+  quorum: Quorum,
+  reached: number,
+  missing: readonly Replica[],
+  outcome = 'Nothing was written.',
+): MeridianError {
+  const required = requiredBeyond(quorum, reached);
+  const missingRegions = regionsOf(missing);
+  const named = missingRegions.length > 0 ? ` Missing: ${missingRegions.join(', ')}.` : '';
+  const detail = `The request needs ${required} replicas but reached ${reached}.${named} ${outcome} Try again later.`;
+  return new MeridianError('QUORUM_UNAVAILABLE', detail, { required, reached, missingRegions });
+}
+
+/**
+ * Builds the end of an error message about missing replicas. That is `outcome`, a sentence that says whether anything was done. If this
+ * node's own store is unavailable, a sentence that says so comes first, so that operators do not look for a network fault.
+ */
+export function whyMissing(
+  { filling, store }: { readonly filling: { isFilled(): boolean }; readonly store: Store },
+  outcome: string,
+): string {
+  if (!filling.isFilled())
+    return `The store of this node does not count until it has received what the others hold. ${outcome}`;
+  return store.shared?.isAnswering === false ? `The database of this node does not answer. ${outcome}` : outcome;
+}
+
+/**
+ * The number of required replicas to report in an error: always more than were `reached`. During a layout change a quorum is needed in
+ * both layouts, so a request can fail although it reached the nominal number.
+ */
+export function requiredBeyond({ required }: Quorum, reached: number): number {
+  return Math.max(required, reached + 1);
+}
+
+export function outcomeUnknown(reason: string, figures: Figures): MeridianError {
+  return new MeridianError(
+    'OUTCOME_UNKNOWN',
+    `${reason} The write may still be applied: read the key to find out.`,
+    figures,
+  );
+}
+
+export function noReplicaReached(replicas: readonly Replica[], outcome = 'Nothing was read.'): MeridianError {
+  const missingRegions = regionsOf(replicas);
+  const detail = `No replica of this key can be reached in ${missingRegions.join(', ')}. ${outcome} Try again later.`;
+  return new MeridianError('REPLICA_UNAVAILABLE', detail, { missingRegions });
+}
+
+/** The error for a peer that asks for a key of which this store is no replica. */
+export function noReplicaHere(): MeridianError {
+  return new MeridianError('REPLICA_UNAVAILABLE', 'This node holds no replica of the key. Ask another node.');
+}
+
+/** The error for a request to a node that is outside the layout. `why` is the phrase from `whyOutside`. */
+export function notInLayout(why: string): MeridianError {
+  return new MeridianError('REPLICA_UNAVAILABLE', `This node ${why}. Nothing was done. Ask another node.`);
+}
+
+export function notReady(): MeridianError {
+  return new MeridianError('REPLICA_UNAVAILABLE', `${NOT_READY} Try again in a moment.`);
+}
+
+export function notReadyToWrite(): MeridianError {
+  return new MeridianError('STORE_UNAVAILABLE', `${NOT_READY} Nothing was written. Try again in a moment.`);
+}
+
+export function notCovered(): MeridianError {
+  return new MeridianError(
+    'SESSION_NOT_COVERED',
+    'No replica that has everything this session has seen answered in time. Try again later.',
+  );
+}
+
+export function noneInTime(): MeridianError {
+  return new MeridianError('REPLICA_UNAVAILABLE', 'No replica answered in time. Try again later.');
+}
+
+export function storeTooSlow(): MeridianError {
+  return new MeridianError('REPLICA_UNAVAILABLE', 'The store of this node did not answer in time. Try again later.');
+}
+
+export function regionsOf(replicas: readonly Replica[]): readonly RegionName[] {
+  return [...new Set(replicas.map(({ region }) => region))];
+}
+
+/** For work that only this node's store can do, while its database does not answer. */
+export function storeAway(): MeridianError {
+  return new MeridianError(
+    'STORE_UNAVAILABLE',
+    'The database of this node does not answer. Nothing was done. Try again later.',
+  );
+}

@@ -1,0 +1,61 @@
+import type { CancelTimer, Clock } from '../../ports/clock.ts';
+import type { Deadline } from './deadline.ts';
+
+/** Work may fail early by this fraction of its timeout, so that it can share the timer of work that began just before. */
+const EARLY_BY_MAX = 0.005;
+
+interface SharedTimer {
+  readonly atMs: number;
+  /** What fails each piece of work. The entry is removed when the work ends. */
+  readonly failures: ((() => void) | undefined)[];
+  readonly cancel: CancelTimer;
+  running: number;
+}
+
+/** Like `Deadline.race`, with one timer for all work whose deadlines are almost the same, such as the writes of a batch. */
+export class SharedTimeouts {
+  readonly #clock: Clock;
+  #latest: SharedTimer | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  race<Result>(deadline: Deadline, work: Promise<Result>, late: () => Error): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      const timer = this.#timerFor(deadline);
+      const at = timer.failures.push(() => reject(late())) - 1;
+      timer.running += 1;
+      work.then(
+        (result) => {
+          this.#leave(timer, at);
+          resolve(result);
+        },
+        (error: unknown) => {
+          this.#leave(timer, at);
+          reject(error as Error);
+        },
+      );
+    });
+  }
+
+  #timerFor(deadline: Deadline): SharedTimer {
+    const { atMs, timeoutMs } = deadline;
+    const latest = this.#latest;
+    if (latest && latest.atMs <= atMs && atMs - latest.atMs <= EARLY_BY_MAX * timeoutMs) return latest;
+    const fire = (): void => {
+      if (this.#latest === timer) this.#latest = undefined;
+      for (const fail of timer.failures) fail?.();
+    };
+    const timer: SharedTimer = { atMs, failures: [], cancel: this.#clock.timer(deadline.leftMs, fire), running: 0 };
+    this.#latest = timer;
+    return timer;
+  }
+
+  #leave(timer: SharedTimer, at: number): void {
+    timer.failures[at] = undefined;
+    if (--timer.running > 0) return;
+    timer.cancel();
+    if (this.#latest === timer) this.#latest = undefined;
+  }
+}

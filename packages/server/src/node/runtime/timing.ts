@@ -1,0 +1,135 @@
+import type { Steps } from '@meridian/core/base/coroutine';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+
+export function sleep(clock: Pick<Clock, 'timer'>, ms: number): Promise<void> {
+  return new Promise((resolve) => void clock.timer(ms, resolve));
+}
+
+/** Resolves once the event loop has done its other work, such as answering requests. */
+export function yieldToOthers(clock: Pick<Clock, 'soon'>): Promise<void> {
+  return new Promise((resolve) => clock.soon(resolve));
+}
+
+/** Resolves with the result of `work`, or rejects with the error from `late` after `timeoutMs`. The work is not cancelled. */
+export function within<Result>(
+  clock: Clock,
+  timeoutMs: number,
+  work: Promise<Result>,
+  late: () => Error,
+): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    const cancelTimer = clock.timer(Math.max(0, timeoutMs), () => reject(late()));
+    work.then(
+      (result) => {
+        cancelTimer();
+        resolve(result);
+      },
+      (error: unknown) => {
+        cancelTimer();
+        reject(error as Error);
+      },
+    );
+  });
+}
+
+const POLL_MS = 50;
+
+/** Polls `isDone` until it is true, for at most `timeoutMs`. Returns its last result. */
+export async function isDoneWithin(clock: Clock, timeoutMs: number, isDone: () => boolean): Promise<boolean> {
+  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  while (!isDone() && clock.monotonicMs() < deadlineMs) await sleep(clock, POLL_MS);
+  return isDone();
+}
+
+export interface Attempt<Result> {
+  /** If there is no answer after this time, the next attempt starts as well. */
+  readonly patienceMs: number;
+  readonly run: () => Promise<Result>;
+}
+
+/**
+ * Hedges several attempts, and resolves with the first success. The next attempt starts when one fails or exceeds its `patienceMs`, so it
+ * must be safe to run them all. Rejects with the last failure when all have failed.
+ */
+export function firstSuccess<Result>(clock: Clock, attempts: readonly Attempt<Result>[]): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    let started = 0;
+    let failed = 0;
+    let isSettled = false;
+    let cancelTimer = (): void => {};
+    const startNext = (): void => {
+      const attempt = attempts[started];
+      if (isSettled || !attempt) return;
+      started += 1;
+      cancelTimer();
+      cancelTimer = clock.timer(attempt.patienceMs, startNext);
+      attempt.run().then(succeed, fail);
+    };
+    const succeed = (result: Result): void => {
+      isSettled = true;
+      cancelTimer();
+      resolve(result);
+    };
+    const fail = (error: unknown): void => {
+      failed += 1;
+      if (failed === attempts.length) {
+        isSettled = true;
+        cancelTimer();
+        reject(error instanceof Error ? error : new Error('an attempt failed'));
+      } else {
+        startNext();
+      }
+    };
+    startNext();
+  });
+}
+
+/** Pauses background work for as long as its last step took, which leaves half of the time to client requests. */
+export function restAfter(clock: Clock, startedAtMs: number): Promise<void> {
+  const tookMs = clock.monotonicMs() - startedAtMs;
+  return sleep(clock, Math.max(1, tookMs));
+}
+
+/**
+ * How long `inSteps` runs before it yields to the event loop. It is short because a node begins to refuse requests once they have waited a
+ * few times this long.
+ */
+const STEPS_MS = 10;
+
+/** Runs a long computation step by step, and yields to the event loop every `STEPS_MS` so that requests are served meanwhile. */
+export async function inSteps<Result>(clock: Clock, steps: Steps<Result>): Promise<Result> {
+  for (let startedAtMs = clock.monotonicMs(); ; ) {
+    const step = steps.next();
+    if (step.done) return step.value;
+    if (clock.monotonicMs() - startedAtMs < STEPS_MS) continue;
+    await yieldToOthers(clock);
+    startedAtMs = clock.monotonicMs();
+  }
+}
+
+/** Counts the consecutive failures of each kind of background work, separately for each logger. */
+const failures = new WeakMap<Log, Map<string, number>>();
+
+/**
+ * Logs failures of work that nobody awaits. Of consecutive failures, only the 1st, 2nd, 4th, 8th and so on are logged, because work that
+ * is retried constantly may fail for hours, for example on a full disk.
+ */
+export function inBackground(log: Log, what: string, work: Promise<unknown>): void {
+  const counts = failures.get(log) ?? new Map<string, number>();
+  failures.set(log, counts);
+  work.then(
+    () => counts.delete(what),
+    (error: unknown) => {
+      const times = (counts.get(what) ?? 0) + 1;
+      counts.set(what, times);
+      if (Number.isInteger(Math.log2(times)))
+        log.warn({ what, reason: (error as Error).message, times }, 'background work failed');
+    },
+  );
+}
+
+/** Rounds milliseconds to two decimals, for answers and logs. */
+export function roundMs(ms: number): number {
+  return Math.round(ms * 100) / 100;
+}

@@ -1,0 +1,317 @@
+import { type Sequence, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { memberSince } from '@meridian/core/cluster/placement/layout';
+import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Log } from '../../../ports/log.ts';
+import type { Random } from '../../../ports/random.ts';
+import type { Store } from '../../../ports/store.ts';
+import type { Peers } from '../../cluster/peers.ts';
+import { inBackground } from '../../runtime/timing.ts';
+import type { Catalog } from '../catalog.ts';
+import { changePositions } from '../positions.ts';
+import { wasReadUnfilled } from './sources.ts';
+
+/**
+ * The key in the store's metadata that holds the state of its fill (bootstrap). The value is the fingerprint of the layout under which the
+ * store was last filled, or one of `FORGETTING`, `FILLING_AGAIN` and `FILLED_RUNNING`.
+ */
+const FILLED_NOTE = 'filled-under-layout';
+/**
+ * The first state of a repeated fill (bootstrap): the store is resetting its replication positions. A node that restarts in this state
+ * resets them again.
+ */
+const FORGETTING = 'forgetting';
+/**
+ * The second state of a repeated fill (bootstrap): the replication positions are reset, and records are being copied. A random id is
+ * appended to this text, so that the end of one fill cannot be mistaken for the end of a later one.
+ */
+const FILLING_AGAIN = 'filling-anew';
+const FILL_ID_LENGTH = 8;
+/** The metadata key that is `yes` if the store's very first fill (bootstrap) was started over before it had ended. */
+const NEVER_FILLED_NOTE = 'never-filled';
+/**
+ * The state of a fully bootstrapped store in a cluster whose layout has been changed online. In this state, a changed cluster file starts
+ * no new bootstrap. None is needed, because an online change moves the records itself.
+ */
+const FILLED_RUNNING = 'filled-under-running-layout';
+/**
+ * How long a fill (bootstrap) waits before it logs the stores that it cannot reach. It waits because, just after this node has started,
+ * those stores may still be starting too.
+ */
+const MISSING_UNREPORTED_MS = 10_000;
+
+interface FillingParts {
+  readonly store: Store;
+  readonly peers: Peers;
+  readonly placement: PlacementTable;
+  readonly catalog: Catalog;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  /** Returns how far the peers had merged the writes of other stores. The fill takes over these claims for stores that no longer exist. */
+  readonly inheritedClaims: () => VersionVector;
+  /**
+   * The last step of a fill (bootstrap). It learns which deleted records the peers have garbage-collected, and removes them here too if
+   * this store held data before the fill. If it fails, it is called again later.
+   */
+  readonly removeAbsent: RemoveAbsent;
+}
+
+/**
+ * The last step of a fill (bootstrap), which removes the records that peers have garbage-collected. `heldData` is true if the store had
+ * records before this fill. `mayLack` says whether the fill may finish without hearing from the given stores.
+ */
+export type RemoveAbsent = (heldData: boolean, mayLack: (stores: readonly StoreName[]) => boolean) => Promise<void>;
+
+/**
+ * Tracks the fill (bootstrap) of this node's store, and decides when it is complete. A store is filled from its peers when it is new, has a
+ * new id, or must hold other keys than before. `replication/receiver.ts` copies the records.
+ *
+ * Invariants:
+ * - The store takes writes from the start, but counts in no quorum until the fill is complete.
+ * - A fill is complete only when every live store has been read. One store would not be enough: it may lack recent writes of the others.
+ * - The state of the fill is on disk, so it survives a restart and is the same for all nodes of a shared store.
+ */
+export class Filling {
+  readonly #parts: FillingParts;
+  readonly #fingerprint: string;
+  #followsRunning = false;
+  /** True during the last step of a fill: all records have been copied, and those that the peers have removed are being removed here. */
+  isEnding = false;
+  /** True from the start of a repeated fill (bootstrap) until the reset of the replication positions is on disk. */
+  #mustForget = false;
+  #isForgetting = false;
+  /**
+   * How many fills (bootstraps) this process has begun. An asynchronous step reads this number before and after it waits, to notice that a
+   * newer fill has begun meanwhile.
+   */
+  count = 0;
+  #missingSinceMs: number | undefined;
+  #isMissingReported = false;
+
+  /** `fingerprint` identifies the layout in this node's cluster file. */
+  constructor(parts: FillingParts, fingerprint: string) {
+    this.#parts = parts;
+    this.#fingerprint = fingerprint;
+  }
+
+  /**
+   * Whether the store's fill (bootstrap) is complete. The answer is read from the store's metadata each time, because another node that
+   * shares the store may finish the fill or begin a new one.
+   */
+  isFilled = (): boolean => {
+    const note = this.#parts.store.note(FILLED_NOTE);
+    return !this.#mustForget && (note === this.#fingerprint || (this.#followsRunning && note === FILLED_RUNNING));
+  };
+
+  /** Whether this disk has yet to complete its first fill (bootstrap). If so, it has never been part of a quorum. */
+  get isNeverFilled(): boolean {
+    const { store } = this.#parts;
+    const note = store.note(FILLED_NOTE);
+    if (note === undefined) return true;
+    return (note === FORGETTING || note.startsWith(FILLING_AGAIN)) && store.note(NEVER_FILLED_NOTE) === 'yes';
+  }
+
+  /**
+   * Call this when the node begins to take its layout from the cluster instead of its cluster file. After that, a change of the file no
+   * longer makes the store bootstrap again.
+   */
+  followRunning(): void {
+    this.#followsRunning = true;
+  }
+
+  /**
+   * Records on disk that this store, if its fill (bootstrap) is complete, needs no new fill when the cluster file changes. Call it after
+   * `followRunning`.
+   */
+  async noteRunning(): Promise<void> {
+    if (this.#parts.store.note(FILLED_NOTE) === this.#fingerprint)
+      await this.#parts.store.replaceNote(FILLED_NOTE, this.#fingerprint, FILLED_RUNNING);
+  }
+
+  /**
+   * At startup, begins a new fill (bootstrap) if the layout has changed, because the store may now be a replica of keys that it never
+   * received. Its replication positions still say that it has all writes, so they are reset.
+   *
+   * If the reset cannot be written, this rejects and the node must not start. With the old positions, sessions would miss writes, and
+   * merges would drop incoming records as already seen.
+   */
+  async start(): Promise<void> {
+    if (this.isFilled()) return;
+    const former = this.#parts.store.note(FILLED_NOTE);
+    if (former !== undefined && !former.startsWith(FILLING_AGAIN)) await this.begin('the layout has changed');
+    await this.check();
+  }
+
+  /** Begins to fill the store again from all peers. */
+  async begin(reason: string): Promise<void> {
+    this.count += 1;
+    this.#missingSinceMs = undefined;
+    this.#isMissingReported = false;
+    this.#mustForget = true;
+    await this.#forget(this.count);
+    this.#parts.log.warn({ reason }, 'this store is filled again from its peers, and counts in no quorum until then');
+  }
+
+  /**
+   * Resets the replication positions at the start of a fill (bootstrap), so that every peer is read from the beginning, whatever an earlier
+   * fill has read. If the write fails, `check` retries.
+   */
+  async #forget(fill: number): Promise<void> {
+    this.#isForgetting = true;
+    try {
+      const neverFilled = this.isNeverFilled ? 'yes' : '';
+      if ((this.#parts.store.note(NEVER_FILLED_NOTE) ?? '') !== neverFilled)
+        await this.#parts.store.setNote(NEVER_FILLED_NOTE, neverFilled);
+      await this.#parts.store.setNote(FILLED_NOTE, FORGETTING);
+      await this.#parts.store.forgetPositions();
+      await this.#parts.store.setNote(FILLED_NOTE, `${FILLING_AGAIN} ${this.#parts.random.id(FILL_ID_LENGTH)}`);
+      if (fill === this.count) this.#mustForget = false;
+    } finally {
+      this.#isForgetting = false;
+    }
+  }
+
+  /**
+   * Takes over the peers' claims about stores that no longer exist. Such stores send no stream that would raise this store's claims, but
+   * the fill (bootstrap) has copied their writes from the peers.
+   */
+  async #inheritClaims(fill: number): Promise<void> {
+    const living = new Set([this.#parts.store.id, ...[...this.#parts.peers.all()].map(({ storeId }) => storeId)]);
+    const gone = [...this.#parts.inheritedClaims()].filter(([store]) => !living.has(store));
+    if (gone.length === 0) return;
+    await changePositions(this.#parts.store, (view) =>
+      (fill === this.count ? gone : []).map(([store, sequence]) => {
+        const applied = Math.max(sequence, view.position(store)?.applied ?? 0) as Sequence;
+        return [store, { cursor: applied, applied, isFilled: true }];
+      }),
+    );
+  }
+
+  /**
+   * Whether this is a new store that cannot bootstrap, because it reaches none of the older stores that have the data. That is normal until
+   * an operator adds it to the layout, because only then does the cluster know it.
+   *
+   * Always false for the first stores of a cluster, which need no data. Also false for a store that has bootstrapped before, which has data
+   * to serve.
+   */
+  get isAlone(): boolean {
+    if (this.isFilled() || this.#parts.store.note(FILLED_NOTE) !== undefined) return false;
+    const older = this.#olderStores();
+    return older.length > 0 && !older.some((name) => this.#parts.peers.isStoreLive(name));
+  }
+
+  /** Called every `PING_MS`, and whenever a stream has made progress. */
+  onTick(): void {
+    if (!this.isFilled()) inBackground(this.#parts.log, 'filling', this.check());
+  }
+
+  /** Finishes the fill if enough stores have been read. */
+  async check(): Promise<void> {
+    if (this.isEnding || this.#isForgetting) return;
+    if (this.#mustForget) return this.#forget(this.count);
+    const note = this.#parts.store.note(FILLED_NOTE);
+    // Another node of this shared store began to reset the positions, and may have stopped halfway.
+    if (note === FORGETTING) return this.begin('another node of this store did not finish the fill');
+    // There is nothing to finish: the fill (bootstrap) is complete, or another node that shares this store has completed it under another
+    // layout.
+    if (note !== undefined && !note.startsWith(FILLING_AGAIN)) return;
+    const own = storeNameOf(this.#parts.store.id);
+    const others = this.#parts.placement
+      .allStores()
+      .filter(({ name }) => name !== own && this.#parts.peers.ofStore(name) !== undefined);
+    const filledFrom = new Set<StoreName>();
+    /** Stores that were read before their own fill was complete, so they may not have had all records. */
+    const unfilledFrom: StoreName[] = [];
+    const missing: StoreName[] = [];
+    for (const { name } of others) {
+      const peer = this.#parts.peers.ofStore(name);
+      const isLive = this.#parts.peers.isStoreLive(name);
+      const id = peer?.storeId;
+      const isRead = id !== undefined && this.#parts.store.positions.get(id)?.isFilled;
+      if (isRead && peer?.isFilled && !wasReadUnfilled(this.#parts.store, id)) filledFrom.add(name);
+      // The condition leaves out a live peer that was read during its own bootstrap and has finished since. Such a peer is being read a
+      // second time, so it falls through to the next branch, which waits.
+      else if (isRead && !(isLive && peer?.isFilled)) unfilledFrom.push(name);
+      else if (isLive) return;
+      else if (!this.#parts.peers.isBackWithNewDisk(name)) missing.push(name);
+    }
+    // A peer that was read during its own bootstrap may lack records that only an unreachable store has. So such peers count as read only
+    // if every store can be reached.
+    if (missing.length === 0) for (const name of unfilledFrom) filledFrom.add(name);
+    const unread = others.filter(({ name }) => !filledFrom.has(name)).map(({ name }) => name);
+    if (!this.#mayLack(unread) || !this.#hasReadOlder()) {
+      this.#reportMissing(missing);
+      return;
+    }
+    this.isEnding = true;
+    try {
+      await this.#end(this.count, note, filledFrom.size);
+    } finally {
+      this.isEnding = false;
+    }
+  }
+
+  /**
+   * Whether the fill has read at least one store that was in the cluster before this one, if there is any. Without this rule, several new
+   * and empty stores could fill each other and take themselves for a new cluster.
+   */
+  #hasReadOlder(): boolean {
+    const older = this.#olderStores();
+    const isRead = (id: StoreId | undefined) =>
+      id !== undefined && this.#parts.store.positions.get(id)?.isFilled === true;
+    return older.length === 0 || older.some((name) => isRead(this.#parts.peers.ofStore(name)?.storeId));
+  }
+
+  /** The stores that joined the layout earlier than this store. Empty for the first stores of a cluster. */
+  #olderStores(): readonly StoreName[] {
+    const own = storeNameOf(this.#parts.store.id);
+    const stores = this.#parts.placement.layout.regions.flatMap(({ stores: present, formerStores }) =>
+      present.map((store) => ({ name: store.name, since: memberSince(store, formerStores) })),
+    );
+    const ownSince = stores.find(({ name }) => name === own)?.since ?? 1;
+    return stores.filter(({ since }) => since < ownSince).map(({ name }) => name);
+  }
+
+  /** Logs one warning about the stores that block the fill, once it has been blocked for `MISSING_UNREPORTED_MS`. */
+  #reportMissing(missing: readonly StoreName[]): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    this.#missingSinceMs ??= nowMs;
+    if (this.#isMissingReported || nowMs - this.#missingSinceMs < MISSING_UNREPORTED_MS) return;
+    this.#isMissingReported = true;
+    const figures = { missing: missing.join(', ') };
+    this.#parts.log.warn(figures, 'this store counts in no quorum until the missing stores are there to fill it');
+  }
+
+  /** Runs the last steps of a fill, and then records on disk that the store is filled, unless a newer fill has begun meanwhile. */
+  async #end(fill: number, note: string | undefined, filledFrom: number): Promise<void> {
+    await this.#inheritClaims(fill);
+    await this.#parts.removeAbsent(note !== undefined, (stores) => this.#mayLack(stores));
+    if (fill !== this.count) return;
+    const filled = this.#followsRunning ? FILLED_RUNNING : this.#fingerprint;
+    if (!(await this.#parts.store.replaceNote(FILLED_NOTE, note, filled))) return;
+    this.#parts.log.info({ origins: filledFrom, sequence: this.#parts.store.sequence }, 'this store is filled');
+  }
+
+  /**
+   * Whether this store may finish its fill (bootstrap) without reading these peers. It must get every write that a quorum acknowledged. A
+   * quorum of q may have included this store's lost disk, which leaves q - 1 copies. So at most q - 2 peers may stay unread. Every unread
+   * peer counts, because any of them may share keys with this store.
+   *
+   * A new cluster follows the same rule, because it looks just like an old cluster of which only some stores have started. While a change
+   * of the layout needs quorums in both layouts, the rule must hold for each.
+   *
+   * One exception is a retired peer that is back with a new disk. It has no acknowledged write, so it may stay unread. Waiting for it would
+   * be a deadlock: it can be read only after a majority has taken it back, and that majority may need this store.
+   */
+  #mayLack(stores: readonly StoreName[]): boolean {
+    const unread = stores.filter((name) => !this.#parts.peers.isBackWithNewDisk(name));
+    return this.#parts.catalog.decidingLayouts().every(({ sources, replicaCounts }) => {
+      const counts = replicaCounts.filter((count) => count > 1);
+      const missingMax = Math.min(...counts.map((count) => Math.max(0, quorumOf(count) - 2)));
+      return unread.filter((name) => sources.includes(name)).length <= missingMax;
+    });
+  }
+}

@@ -1,0 +1,49 @@
+import { NO_SEQUENCE, type StoreId, storeNameOf } from '@meridian/core/base/ids';
+import { START_POSITION } from '@meridian/core/replication/change-stream';
+import type { Store } from '../../../ports/store.ts';
+import { changePositions } from '../positions.ts';
+
+// A store is filled (bootstrapped) by reading all records of its peers. This file remembers which peers were still being filled themselves
+// when they were read, because they may have more records once their own fill is complete.
+
+/**
+ * Prefix of the metadata keys that mark a peer as read too early: this store bootstrapped from it while the peer itself was still
+ * bootstrapping. There is one key per peer, and its value is the peer's store id.
+ */
+const READ_UNFILLED_PREFIX = 'taken-in-unfilled/';
+
+function readUnfilledNote(id: StoreId): string {
+  return READ_UNFILLED_PREFIX + storeNameOf(id);
+}
+
+/**
+ * Whether this store began to bootstrap from the peer `id` while that peer itself was still bootstrapping. If so, the peer may have more
+ * records by now.
+ */
+export function wasReadUnfilled(store: Store, id: StoreId): boolean {
+  return store.note(readUnfilledNote(id)) === id;
+}
+
+/**
+ * Marks on disk a peer that is itself still bootstrapping, so that this store reads it again once it has all its records. Call this before
+ * asking the peer `id` for all its records. The mark is cleared only when the peer has finished, and is about to be read from the
+ * beginning.
+ *
+ * The promise resolves when the change is durable. Returns `undefined` if nothing has to change.
+ */
+export function noteSource(store: Store, id: StoreId, isSourceFilled: boolean): Promise<void> | undefined {
+  if (!isSourceFilled) return wasReadUnfilled(store, id) ? undefined : store.setNote(readUnfilledNote(id), id);
+  const { cursor, isFilled: isRead } = store.positions.get(id) ?? START_POSITION;
+  if (cursor > 0 || isRead || !wasReadUnfilled(store, id)) return undefined;
+  return store.setNote(readUnfilledNote(id), '');
+}
+
+/**
+ * Resets the replication cursor for the store `id`, so that its next stream starts from the beginning. This store's claim about `id` is
+ * kept, because the writes that it covers are still merged here.
+ */
+export function readAgain(store: Store, id: StoreId): Promise<void> {
+  return changePositions(store, (view) => [
+    [id, { ...START_POSITION, applied: view.position(id)?.applied ?? NO_SEQUENCE }],
+  ]);
+}

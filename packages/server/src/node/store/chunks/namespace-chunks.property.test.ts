@@ -1,0 +1,78 @@
+import { endOfNamespace, type NamespaceId, type RecordKey, recordKey, type StoreName } from '@meridian/core/base/ids';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
+import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import type { Chunk } from '@meridian/core/replication/digests/chunk-list';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
+import type { Store } from '../../../ports/store.ts';
+import { onStore, type StoreAlone } from '../store.testing.ts';
+import { NamespaceChunks } from './namespace-chunks.ts';
+
+const ID = 'shop.1' as NamespaceId;
+const END = endOfNamespace(ID);
+const REPLICAS: readonly Replica[] = [{ store: 'us-1' as StoreName, region: 'us' as Replica['region'] }];
+
+/** Reads pages of a few rows, and takes its time before and after each. */
+function slowReader({ store, time }: StoreAlone): Store {
+  const scan: Store['scan'] = async (from, to) => {
+    await time.sleep(1);
+    const page = await store.scan(from, to, { rowsMax: 3, bytesMax: 1_000_000 });
+    await time.sleep(2);
+    return page;
+  };
+  return { scan } as Store;
+}
+
+function chunksOn(alone: StoreAlone, store: Store = alone.store): NamespaceChunks {
+  const rules = { hashes: xxh3Hashes, chunkKeys: 4, replicas: () => REPLICAS, onDamaged: () => undefined };
+  return new NamespaceChunks(ID, { store, clock: alone.clock, wallMs: () => 0, rules });
+}
+
+async function upToDate(chunks: NamespaceChunks): Promise<readonly Omit<Chunk, 'countedAtMs'>[]> {
+  const found: Omit<Chunk, 'countedAtMs'>[] = [];
+  for (let after = recordKey(ID, ''); after !== END; ) {
+    const { chunk } = await chunks.next(after);
+    const { countedAtMs: _countedAtMs, ...rest } = chunk;
+    found.push(rest);
+    after = chunk.upTo;
+  }
+  return found;
+}
+
+/** Writes a key, or removes it at version 0. */
+async function write(
+  { store, time }: StoreAlone,
+  chunks: NamespaceChunks,
+  key: RecordKey,
+  version: number,
+): Promise<void> {
+  const bytes = version === 0 ? null : encodeRecord(record([sibling(dot('a.1', version))]));
+  await store.update([key], () => ({ writes: [{ key, record: bytes }], result: undefined }));
+  // Readers may see a change before it is reported.
+  await time.sleep(3);
+  chunks.list.onChange(key);
+}
+
+describe('the chunks of a namespace', () => {
+  it('follow the store, whatever is written while they are counted', async () => {
+    const step = fc.tuple(fc.nat(40), fc.nat(3), fc.constantFrom('write', 'count', 'wait'));
+    const play = (steps: readonly [number, number, string][]) =>
+      onStore(async (alone) => {
+        const chunks = chunksOn(alone, slowReader(alone));
+        const counting: Promise<unknown>[] = [];
+        for (const [at, version, action] of steps) {
+          const key = recordKey(ID, `key-${at}`);
+          if (action === 'write') await write(alone, chunks, key, version);
+          else if (action === 'count') counting.push(chunks.count(key, version));
+          else await alone.time.sleep(version);
+        }
+        await Promise.all(counting);
+        expect(await upToDate(chunks)).toEqual(await upToDate(chunksOn(alone)));
+        const { keys } = chunks.list;
+        expect(keys).toBe((await alone.store.figures()).records);
+      });
+    await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 80 }), play), { numRuns: 300 });
+  });
+});

@@ -1,0 +1,98 @@
+import { endOfNamespace, type NamespaceId, type RecordKey } from '@meridian/core/base/ids';
+import { ChunkCount, type CountRules } from '@meridian/core/replication/digests/chunk-count';
+import { ChunkList, type PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
+import { ChunkReading } from '@meridian/core/replication/digests/chunk-reading';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Store } from '../../../ports/store.ts';
+import { yieldToOthers } from '../../runtime/timing.ts';
+import { above } from '../pages.ts';
+
+/** The limits of one page of rows. They are small enough that hashing a page blocks the event loop for only a millisecond or two. */
+const PAGE = { rowsMax: 512, bytesMax: 512 * 1024 };
+
+export interface CountParts {
+  readonly store: Store;
+  readonly clock: Clock;
+  /** The cluster's current time, which decides whether a value has expired. */
+  readonly wallMs: () => number;
+  readonly rules: CountRules;
+}
+
+/**
+ * Keeps the digests and sizes of one namespace, in chunks of adjacent keys. To "count" a chunk is to scan its records and compute these
+ * figures. A chunk that was written to is stale until it is counted again.
+ */
+export class NamespaceChunks {
+  readonly list: ChunkList;
+  readonly #parts: CountParts;
+  readonly #end: RecordKey;
+  /** The most recently queued scan of a chunk. Each new scan waits for it, so that only one runs at a time. */
+  #lastCount: Promise<unknown> = Promise.resolve();
+
+  constructor(namespace: NamespaceId, parts: CountParts) {
+    this.#parts = parts;
+    this.#end = endOfNamespace(namespace);
+    this.list = new ChunkList(namespace);
+  }
+
+  /**
+   * Returns the chunk that follows the key `after`. If its digests and sizes are stale, it recomputes them first.
+   * @throws StoreFailedError
+   */
+  async next(after: RecordKey): Promise<PlacedChunk> {
+    if (this.#chunkAfter(after).isStale) await this.count(after, 0);
+    return this.#chunkAfter(after);
+  }
+
+  #chunkAfter(key: RecordKey): PlacedChunk {
+    return this.list.at(this.list.placeOf(above(key))) as PlacedChunk;
+  }
+
+  /**
+   * Scans the chunk that follows the key `after`, to recompute its digests and sizes. New keys may have split the chunk into several. In
+   * that case the scan goes on through them for about `forMs`, and leaves the remaining ones for later. @throws StoreFailedError
+   */
+  count(after: RecordKey, forMs: number): Promise<void> {
+    const counted = this.#lastCount.then(() => this.#count(this.#chunkAfter(after), forMs));
+    this.#lastCount = counted.catch(() => undefined);
+    return counted;
+  }
+
+  async #count({ chunk, after }: PlacedChunk, forMs: number): Promise<void> {
+    const { store, clock } = this.#parts;
+    const untilMs = clock.monotonicMs() + forMs;
+    const reading = new ChunkReading(after);
+    this.list.reading = reading;
+    try {
+      let end = chunk.upTo;
+      let counted = this.#newCount();
+      let begins = after;
+      while (begins !== end) {
+        reading.isReading = true;
+        const { rows, isComplete } = await store.scan(above(reading.upTo), end === this.#end ? end : above(end), PAGE);
+        reading.isReading = false;
+        for (const { key, record } of rows) {
+          reading.upTo = key;
+          if (!counted.add(key, record)) continue;
+          this.list.put(begins, counted.end(key, clock.monotonicMs()), reading.endChunk(key));
+          begins = key;
+          counted = this.#newCount();
+        }
+        if (begins !== after && clock.monotonicMs() >= untilMs) return;
+        if (!isComplete) await yieldToOthers(clock);
+        else if (end === this.#end) {
+          this.list.put(begins, counted.end(end, clock.monotonicMs()), reading.endChunk(end));
+          return;
+        }
+        // The key that ended this chunk has been removed, so the chunk now extends to the end of the next one.
+        else if (begins !== end) end = this.#chunkAfter(end).chunk.upTo;
+      }
+    } finally {
+      this.list.reading = undefined;
+    }
+  }
+
+  #newCount(): ChunkCount {
+    return new ChunkCount(this.#parts.rules, this.#parts.wallMs());
+  }
+}

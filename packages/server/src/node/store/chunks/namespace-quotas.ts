@@ -1,0 +1,87 @@
+import type { NamespaceId, NodeName, StoreName } from '@meridian/core/base/ids';
+import type { LayoutRegion } from '@meridian/core/cluster/placement/layout';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import type { ReportedNamespaces } from '@meridian/core/protocol/extra-fields';
+import type { Peers } from '../../cluster/peers.ts';
+import { REPORTED_NAMESPACES_MAX } from '../../runtime/limits.ts';
+import type { QuotaUsage } from '../../service/status.ts';
+import { type Catalog, replicasPerRegion } from '../catalog.ts';
+import type { StoreChunks } from './store-chunks.ts';
+
+export interface NamespaceQuotasOptions {
+  readonly catalog: Catalog;
+  readonly storeChunks: StoreChunks;
+  readonly placement: PlacementTable;
+  readonly peers: Peers;
+  readonly storeName: StoreName;
+}
+
+/**
+ * Tracks how much of its quota each namespace uses. Each node measures the namespaces in its own store and reports their sizes in its
+ * pings, so that nodes without a replica of a namespace know its usage too.
+ */
+export class NamespaceQuotas {
+  readonly #options: NamespaceQuotasOptions;
+  /** For each peer, the bytes of namespaces in its store. */
+  readonly #reported = new Map<NodeName, Map<NamespaceId, number>>();
+  /** The index of the namespace with which the next ping's report begins. */
+  #reportedCount = 0;
+
+  constructor(options: NamespaceQuotasOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * The bytes that namespaces with a quota use in this store, for the next ping. If there are many, successive pings report them in
+   * batches.
+   */
+  report(): ReportedNamespaces {
+    const { catalog, storeChunks } = this.#options;
+    const limited = catalog.held().filter(({ quotaBytes }) => quotaBytes !== undefined);
+    if (this.#reportedCount >= limited.length) this.#reportedCount = 0;
+    const next = limited.slice(this.#reportedCount, this.#reportedCount + REPORTED_NAMESPACES_MAX);
+    this.#reportedCount += next.length;
+    return next.map(({ id }) => [id, storeChunks.usage(id).bytes]);
+  }
+
+  onReport(node: NodeName, reported: ReportedNamespaces): void {
+    const known = this.#reported.get(node) ?? new Map<NamespaceId, number>();
+    this.#reported.set(node, known);
+    for (const [id, bytes] of reported) known.set(id, bytes);
+  }
+
+  /**
+   * The size in bytes of one copy of the namespace. Every region with replicas holds a complete copy, but a region may lag behind, so the
+   * size in the region with the largest copy is used.
+   */
+  usedBytes(namespace: Namespace): number {
+    const { regions } = this.#options.placement.layout;
+    return Math.max(0, ...regions.map((region) => this.#copyIn(region, namespace)));
+  }
+
+  #copyIn({ name, stores }: LayoutRegion, namespace: Namespace): number {
+    const copies = Math.min(replicasPerRegion(namespace, name), stores.length);
+    if (copies === 0) return 0;
+    const bytes = stores.reduce((sum, store) => sum + this.#bytesIn(store.name, namespace.id), 0);
+    return Math.round(bytes / copies);
+  }
+
+  /**
+   * The bytes of a namespace in one store. An unreachable store counts as 0, because the data that it last reported may have been deleted.
+   */
+  #bytesIn(store: StoreName, id: NamespaceId): number {
+    const { peers, storeChunks, storeName } = this.#options;
+    const own = store === storeName ? storeChunks.usage(id).bytes : 0;
+    const live = peers.nodesOf(store).filter((peer) => peers.isLive(peer));
+    return Math.max(own, ...live.map(({ node }) => this.#reported.get(node)?.get(id) ?? 0));
+  }
+
+  /** The usage and the quota of each namespace that has a quota. */
+  usage(): readonly QuotaUsage[] {
+    return this.#options.catalog.all().flatMap((namespace) => {
+      const { name, quotaBytes } = namespace;
+      return quotaBytes === undefined ? [] : [{ name, bytes: this.usedBytes(namespace), quotaBytes }];
+    });
+  }
+}

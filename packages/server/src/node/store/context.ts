@@ -1,0 +1,134 @@
+import type { NodeName, RegionName, StoreId, StoreName } from '@meridian/core/base/ids';
+import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import type { AlertNews } from '../../ports/alerts.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Hashes } from '../../ports/hash.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Seal } from '../../ports/seal.ts';
+import type { Store } from '../../ports/store.ts';
+import type { Calls } from '../cluster/calls.ts';
+import type { ClusterClock } from '../cluster/cluster-clock.ts';
+import type { Unstreamed } from '../cluster/peer.ts';
+import type { Peers } from '../cluster/peers.ts';
+import type { Refusals } from '../cluster/refusals.ts';
+import type { sharedCallsOf } from '../cluster/shared-calls.ts';
+import type { Upgrade } from '../cluster/upgrade.ts';
+import type { RequestLimits } from '../rate-limits/request-limits.ts';
+import type { Filling } from './bootstrap/bootstrap.ts';
+import type { Catalog } from './catalog.ts';
+import type { NamespaceQuotas } from './chunks/namespace-quotas.ts';
+import type { StoreChunks } from './chunks/store-chunks.ts';
+import type { Coverage } from './coverage.ts';
+import type { LocalStore } from './local-store.ts';
+import type { LostKeys } from './lost-keys.ts';
+import type { Packer } from './value-compressor.ts';
+
+/** This node's name, region and store. */
+export interface Self {
+  readonly node: NodeName;
+  readonly region: RegionName;
+  readonly store: StoreName;
+  whoAmI(): { readonly node: NodeName; readonly region: RegionName; readonly store: StoreId };
+}
+
+/** The stage of startup or shutdown that this node is in. `MeridianNode` sets it, and the other parts only read it. */
+export interface Lifecycle {
+  /** Set once the node has loaded its state and listens for peers. */
+  isStarted: boolean;
+  /** The node is about to stop. It still serves, but reports that it is not ready. */
+  isLeaving: boolean;
+  /** Set once shutdown has begun. The node then starts no new work. */
+  isStopping: boolean;
+}
+
+/** Counters that the node increments as it works. Monitoring reads them. */
+export interface NodeMetrics {
+  readsLocal: number;
+  readsQuorum: number;
+  readsByLease: number;
+  readRepairs: number;
+  /** Reads at level `strong` that found differing replicas, and wrote the merged record back to a majority before answering. */
+  writeBacks: number;
+  writesAcknowledged: number;
+  writesPassedOn: number;
+  conflicts: number;
+  outcomesUnknown: number;
+  storesReplaced: number;
+  /** Completed anti-entropy comparisons with another store. */
+  comparisons: number;
+  /** Records that anti-entropy repair has changed, here or in the other store. */
+  recordsRepaired: number;
+  /** Records that were found corrupted on disk. `recordsReplaced` counts those that were then restored from other replicas. */
+  recordsDamaged: number;
+  recordsReplaced: number;
+  /** Files of the store that were found corrupted, including those whose repair was still unfinished when the node started. */
+  filesDamaged: number;
+}
+
+/**
+ * The dependencies that nearly every part of a node shares: its identity, store, peers, clocks and metrics. `buildContext` builds it
+ * once.
+ */
+export interface NodeContext {
+  readonly self: Self;
+  readonly lifecycle: Lifecycle;
+  readonly placement: PlacementTable;
+  /** A 32-bit hash of the layout. Nodes whose cluster files place keys in the same way have the same fingerprint. */
+  readonly layoutFingerprint: number;
+  readonly store: Store;
+  readonly localStore: LocalStore;
+  readonly lostKeys: LostKeys;
+  readonly packer: Packer;
+  readonly catalog: Catalog;
+  /** Digests, key counts and sizes of the store's key ranges, for anti-entropy repair and for quotas. */
+  readonly storeChunks: StoreChunks;
+  readonly coverage: Coverage;
+  readonly filling: Filling;
+  readonly peers: Peers;
+  readonly refusals: Refusals;
+  readonly calls: Calls;
+  readonly sharedCalls: ReturnType<typeof sharedCallsOf>;
+  /** The decoded records of keys that are read often. */
+  /** Tracks a rolling upgrade, and says whether features that the previous release lacks may be used yet. */
+  readonly upgrade: Upgrade;
+  /** The rate limits on clients. `undefined` if none are configured. */
+  readonly requestLimits: RequestLimits | undefined;
+  readonly quotas: NamespaceQuotas;
+  readonly clock: Clock;
+  /** For times that several nodes must agree on: when a value was written, and when it expires. */
+  readonly clusterClock: ClusterClock;
+  readonly seal: Seal;
+  readonly hashes: Hashes;
+  readonly log: Log;
+  readonly metrics: NodeMetrics;
+  /** Shares the state of alerts with peers. `undefined` if the cluster file names no receiver of alerts. */
+  readonly alertNews: AlertNews | undefined;
+  /** Lists problems of the adapters for operators, such as a certificate that is about to expire. Each is a phrase, as in `problemsOf`. */
+  readonly adapterProblems: () => readonly string[];
+  readonly unstreamed: () => Unstreamed;
+  /**
+   * While the store may not take writes, returns a promise to wait for. Otherwise it returns `undefined`. After a start, writes are blocked
+   * until the store has checked with its peers that it has lost none, or has taken a new id.
+   */
+  readonly writesBlocked: () => Promise<void> | undefined;
+}
+
+export function newMetrics(): NodeMetrics {
+  return {
+    readsLocal: 0,
+    readsQuorum: 0,
+    readsByLease: 0,
+    readRepairs: 0,
+    writeBacks: 0,
+    writesAcknowledged: 0,
+    writesPassedOn: 0,
+    conflicts: 0,
+    outcomesUnknown: 0,
+    storesReplaced: 0,
+    comparisons: 0,
+    recordsRepaired: 0,
+    recordsDamaged: 0,
+    recordsReplaced: 0,
+    filesDamaged: 0,
+  };
+}

@@ -1,0 +1,99 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { NO_SEQUENCE } from '@meridian/core/base/ids';
+import { LATEST, type LatestResult, latestResult } from '@meridian/core/protocol/calls';
+import { COMMITTED, type Committed } from '@meridian/core/protocol/messages';
+import type { CommitNotice, StoredRow, TransactionRef } from '../../ports/store.ts';
+import type { Transport } from '../../ports/transport.ts';
+import type { Peer } from '../cluster/peer.ts';
+import type { NodeContext } from './context.ts';
+
+/**
+ * The timeout and the number of attempts for asking another node of this shared store for the latest transaction that it knows. Both are
+ * small, because writes wait for the answer.
+ */
+const ASK_MS = 100;
+const ASKS_MAX = 3;
+
+/**
+ * Makes the nodes that share a store send each other their commits. Each node thus learns of a commit at once, and can replicate it to
+ * other stores and serve the sessions that wait for it. If a message is lost, the node finds the commit in the database a moment later.
+ */
+export function shareCommits(context: NodeContext, transport: Transport): void {
+  const { shared } = context.store;
+  shared?.onChange((notice) => sendCommit(context, transport, notice));
+  shared?.onReconnected(() => askForLatest(context));
+}
+
+/** Asks the connected nodes of this store for the latest transaction that each knows. This reveals a database that has lost commits. */
+async function askForLatest(context: NodeContext): Promise<readonly TransactionRef[]> {
+  const up = context.peers.sharingStore().filter(({ isUp }) => isUp);
+  const transactions = await Promise.all(up.map((peer) => latestOf(context, peer)));
+  return transactions.filter((latest) => latest !== undefined);
+}
+
+async function latestOf(context: NodeContext, { node }: Peer): Promise<TransactionRef | undefined> {
+  const { calls } = context;
+  for (let asked = 0; asked < ASKS_MAX; asked++) {
+    try {
+      const [id, version, transaction] = await calls.call(node, 'latest', ASK_MS, [LATEST], latestResult);
+      return { id, version, transaction };
+    } catch {
+      // Try again a few times, then go on without this node's answer, because a missing node must not keep the others from writing.
+    }
+  }
+  return undefined;
+}
+
+/**
+ * Tells another node of this shared store the latest database transaction that this node knows.
+ * @throws REPLICA_UNAVAILABLE if this node shares its store with no other
+ */
+export async function answerLatest(context: NodeContext): Promise<LatestResult> {
+  const latest = context.store.shared?.latest;
+  if (!latest) throw new MeridianError('REPLICA_UNAVAILABLE', 'This node shares its store with no other node.');
+  return [latest.id, latest.version, latest.transaction];
+}
+
+function sendCommit(
+  context: NodeContext,
+  transport: Transport,
+  { store, from, upTo, rows, changesState, transaction }: CommitNotice,
+): void {
+  const others = context.peers.sharingStore();
+  if (others.length === 0) return;
+  const entries = rows?.map(({ key, sequence, record }) => [key, sequence, record] as const) ?? null;
+  const { version, name, before } = transaction;
+  const message: Committed = [COMMITTED, store, from, upTo, entries, changesState, version, name, before];
+  for (const { node, isUp } of others) if (isUp) transport.send(node, message);
+}
+
+export function onCommitted(
+  context: NodeContext,
+  [, store, from, upTo, entries, changesState, version, name, before]: Committed,
+): void {
+  const { shared } = context.store;
+  if (!shared) return;
+  const rows = entries?.map(([key, sequence, record]): StoredRow => ({ key, sequence, record }));
+  shared.notice({ store, from, upTo, rows, changesState, transaction: { version, name, before } });
+  if (!changesState) return;
+  // Reload the store's state and wake waiting sessions. They may be waiting for claims, which can advance without any row changing.
+  shared.refresh().then(
+    () => context.coverage.onProgress(),
+    () => undefined,
+  );
+}
+
+/**
+ * Lets the adapter of a shared store confirm that it has missed no commit, even while the database does not answer. For that, it is told
+ * the highest sequence that the store's other nodes have reported, and the time of their oldest report.
+ */
+export function reportOthersProgress({ peers, store, clock }: NodeContext): void {
+  let reached = NO_SEQUENCE;
+  let asOfMs = clock.monotonicMs();
+  for (const { storeId, sequence, reportedAtMs } of peers.sharingStore()) {
+    if (storeId !== store.id) return;
+    if (sequence > reached) reached = sequence;
+    asOfMs = Math.min(asOfMs, reportedAtMs);
+  }
+  store.shared?.othersReached(reached, asOfMs);
+}

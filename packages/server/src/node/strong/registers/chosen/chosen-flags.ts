@@ -1,0 +1,312 @@
+import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { decodeBallots } from '@meridian/core/consensus/codec/register-codec';
+import { commit } from '@meridian/core/consensus/paxos/acceptor';
+import { type Ballot, compareBallots, sameBallot } from '@meridian/core/consensus/paxos/ballot';
+import type { RegisterState } from '@meridian/core/consensus/paxos/register';
+import type { CancelTimer, Clock } from '../../../../ports/clock.ts';
+import type { Log } from '../../../../ports/log.ts';
+import type { StoredRow } from '../../../../ports/store.ts';
+import { AgedMap } from '../../../runtime/aged-map.ts';
+import type { DurableAcceptor } from '../durable-acceptor.ts';
+
+/**
+ * How long the knowledge that a ballot is chosen (a *flag*) stays only in memory before it is written to the register's row. The delay
+ * saves disk writes: if the register accepts another value meanwhile, the flag is stored with that write. The remaining flags are
+ * written in batches.
+ */
+const KEPT_MS = 5_000;
+const LOOK_MS = 250;
+const OVERDUE_MS = KEPT_MS + 1_000;
+/** With more flags than this in memory, the oldest are written without waiting for `KEPT_MS`. */
+const KEYS_MAX = 32_768;
+/**
+ * With more chosen flags than this in memory, the oldest are dropped unwritten. That happens only if the store takes no writes. Reads
+ * at level `eventual` may then return older values, which that level allows.
+ */
+const KEYS_HELD_MAX = 2 * KEYS_MAX;
+const WRITTEN_AT_ONCE = 512;
+
+/** The in-memory note that a ballot of a register is chosen, kept until the register's row says so too. */
+export interface ChosenFlag {
+  readonly ballot: Ballot;
+  /**
+   * An earlier chosen ballot of the register. Until the value of `ballot` arrives, the row may still hold this earlier value, and reads
+   * need to know that it is chosen.
+   */
+  readonly earlier: Ballot | undefined;
+  /** When the flag was queued for writing to its row. */
+  readonly queuedAtMs: number;
+  /** When this node first learned of a chosen ballot that the register's row does not yet record as chosen. */
+  readonly sinceMs: number;
+  /**
+   * The value of the counter `ChosenFlags.#missedNotices` when the flag was created. If the counter has risen since, a replica may have
+   * missed the message that this ballot is chosen.
+   */
+  readonly missedNotices: number;
+  /** Whether all replicas are known to have accepted the ballot. */
+  isHeldByAll: boolean;
+}
+
+/**
+ * Keeps in memory which ballots are known to be chosen (a *flag* for each key), and writes the flags to the registers' rows in the
+ * background. No request waits for those writes, because reads at level `eventual` consult the flags in memory too. Once a flag is in
+ * its row, it survives a restart, and the store that proposed the value replicates the row to replicas that missed it.
+ *
+ * Invariants: only a chosen ballot is ever flagged, and a key's flag is never replaced by a lower ballot. Losing a flag is safe, and
+ * only makes eventual reads staler.
+ */
+export class ChosenFlags {
+  readonly #acceptor: DurableAcceptor;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #onKnown: (key: RecordKey, ballot: Ballot) => void;
+  readonly #onMissed: (key: RecordKey, ballot: Ballot) => void;
+  readonly #onUnwritten: (key: RecordKey) => void;
+  /** The flags that are not yet in their rows, oldest first. */
+  readonly #flags = new AgedMap<RecordKey, ChosenFlag>();
+  #isWriting = false;
+  /**
+   * The rows that replication can skip while they are being marked as chosen. Every replica has already accepted their ballots, and was
+   * told that they are chosen.
+   */
+  readonly #heldByAll = new Map<RecordKey, Ballot>();
+  /** Counts the events after which a replica may lack a notice that a ballot is chosen: failed sends and reconnects. */
+  #missedNotices = 0;
+  /** Set when writing flags has failed. It pauses further batches until the next timer tick. */
+  #hasFailed = false;
+  #failedAtMs = Number.NEGATIVE_INFINITY;
+  #cancelTimer: CancelTimer = () => {};
+  #isStopped = false;
+  #keptMs = KEPT_MS;
+
+  /**
+   * `onKnown` is called when the store that proposed a ballot reports it as chosen. `onMissed` is called when a chosen value must be read
+   * from other replicas. That happens if this store never accepted the value, or if its flag was dropped from memory before it was
+   * written. `onUnwritten` is called when a flag could be written to its row.
+   */
+  constructor(
+    acceptor: DurableAcceptor,
+    clock: Clock,
+    log: Log,
+    onKnown: (key: RecordKey, ballot: Ballot) => void,
+    onMissed: (key: RecordKey, ballot: Ballot) => void,
+    onUnwritten: (key: RecordKey) => void,
+  ) {
+    this.#onUnwritten = onUnwritten;
+    this.#acceptor = acceptor;
+    this.#clock = clock;
+    this.#log = log;
+    this.#onKnown = onKnown;
+    this.#onMissed = onMissed;
+  }
+
+  start(): void {
+    this.#cancelTimer = this.#clock.timer(LOOK_MS, () => {
+      this.#hasFailed = false;
+      this.#writeDue();
+      if (!this.#isStopped) this.start();
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelTimer();
+  }
+
+  get count(): number {
+    return this.#flags.size;
+  }
+
+  /** Whether a flag may have stayed in memory for much longer than `KEPT_MS`, because the disk is slow or has failed. */
+  get isOverdue(): boolean {
+    const { oldest } = this.#flags;
+    const flag = oldest === undefined ? undefined : this.#flags.get(oldest);
+    const dueMs = this.#clock.monotonicMs() - OVERDUE_MS;
+    return (flag !== undefined && flag.queuedAtMs < dueMs) || this.#failedAtMs > dueMs;
+  }
+
+  *keys(): Generator<RecordKey> {
+    for (const [key] of this.#flags) yield key;
+  }
+
+  /**
+   * From now on, writes chosen flags to their rows without the usual delay. A node calls this before it shuts down, because flags that
+   * are only in memory are not replicated.
+   */
+  hurry(): void {
+    this.#keptMs = 0;
+    this.#writeDue();
+  }
+
+  /**
+   * Flags a ballot as chosen. `isOfProposer` is true if the store that proposed the ballot reported this itself. That store will then
+   * replicate the value to all replicas.
+   */
+  add(key: RecordKey, ballot: Ballot, isOfProposer = true): void {
+    if (this.#isStopped) return;
+    if (isOfProposer) this.#onKnown(key, ballot);
+    const before = this.#flags.get(key);
+    // Notices can arrive late or twice. An old one must not replace the flag of a later ballot, or delay its write.
+    if (before && compareBallots(before.ballot, ballot) >= 0) return;
+    const earlier = before && (before.earlier ?? before.ballot);
+    const nowMs = this.#clock.monotonicMs();
+    this.#flags.put(key, {
+      ballot,
+      earlier,
+      queuedAtMs: nowMs,
+      sinceMs: before?.sinceMs ?? nowMs,
+      missedNotices: this.#missedNotices,
+      isHeldByAll: false,
+    });
+    // Write the flag at once for the cluster's definitions, such as namespaces. Nodes apply a definition only when its stored row says
+    // that it is chosen.
+    if (namespaceIdOf(key) === CATALOG_NAMESPACE) this.#write(new Map([[key, ballot]]));
+    else if (this.#flags.size > KEYS_MAX) this.#writeDue();
+    if (this.#flags.size > KEYS_HELD_MAX) this.#letGo();
+    this.#onUnwritten(key);
+  }
+
+  #letGo(): void {
+    for (let left = WRITTEN_AT_ONCE; left > 0; left--) {
+      const key = this.#flags.oldest as RecordKey;
+      const { ballot } = this.#flags.take(key) as ChosenFlag;
+      this.#onMissed(key, ballot);
+    }
+  }
+
+  /**
+   * Call this when a replica may have missed notices that ballots are chosen, or forgotten them in a restart. Replication normally skips
+   * rows whose value all replicas have. For the ballots now flagged in memory it will send the rows anyway, so that the replica learns
+   * that they are chosen.
+   */
+  onNoticeMissed(): void {
+    this.#missedNotices += 1;
+    this.#heldByAll.clear();
+  }
+
+  /** Called when all replicas have accepted this ballot. */
+  onHeldByAll(key: RecordKey, ballot: Ballot): void {
+    const flag = this.#flags.get(key);
+    if (flag && sameBallot(flag.ballot, ballot)) flag.isHeldByAll = true;
+  }
+
+  /**
+   * Filters the rows of a commit down to those that replication must send. A row is left out if the commit only marked its value as
+   * chosen, and all replicas have already accepted that value and were told that it is chosen. A replica that was disconnected still
+   * gets the row, when it catches up from the store's index of changes.
+   */
+  newToSome(rows: readonly StoredRow[]): readonly StoredRow[] {
+    if (this.#heldByAll.size === 0) return rows;
+    return rows.filter(({ key, record }) => {
+      const ballot = this.#heldByAll.get(key);
+      return !ballot || !sameBallot(decodeBallots(record).committed, ballot);
+    });
+  }
+
+  of(key: RecordKey): ChosenFlag | undefined {
+    return this.#flags.get(key);
+  }
+
+  /**
+   * Whether this node knows in memory that `ballot`, which the key's row has accepted, is chosen. The caller can pass the flag that the
+   * key had `before` it read the row. Otherwise a flag that was written to disk just after that read could be found neither in the row
+   * nor in memory.
+   */
+  has(key: RecordKey, ballot: Ballot, before?: ChosenFlag): boolean {
+    const flag = this.#flags.get(key);
+    if (flag) this.#onHeld(key, flag, ballot);
+    return isFlagged(flag, ballot) || isFlagged(before, ballot);
+  }
+
+  /** Forgets the previous chosen ballot (`earlier`) once the row has accepted the latest one. `held` is the row's accepted ballot. */
+  #onHeld(key: RecordKey, flag: ChosenFlag, held: Ballot | undefined): void {
+    if (flag.earlier && sameBallot(flag.ballot, held)) this.#flags.replace(key, { ...flag, earlier: undefined });
+  }
+
+  /** Returns the register's state with the key's in-memory flag applied, so that a flagged value appears as `committed`. */
+  withChosen(key: RecordKey, state: RegisterState): RegisterState {
+    const flag = this.#flags.get(key);
+    if (!flag) return state;
+    const { ballot, earlier } = flag;
+    this.#onHeld(key, flag, state.accepted?.ballot);
+    const isEarlier = earlier !== undefined && sameBallot(state.accepted?.ballot, earlier);
+    return commit(state, { kind: 'commit', ballot: isEarlier ? earlier : ballot }).state;
+  }
+
+  /**
+   * Frees the in-memory flag once the key's row makes it redundant. Called for each register row that was written to disk.
+   * - The whole flag is dropped if the row marks its ballot, or a later one, as chosen.
+   * - Otherwise its `earlier` ballot is dropped if the row marks that ballot as chosen, or has moved on to a later one.
+   */
+  onRow(key: RecordKey, accepted: Ballot | undefined, committed: Ballot | undefined): void {
+    const flag = this.#flags.get(key);
+    if (!flag) return;
+    const { ballot, earlier } = flag;
+    if (committed && compareBallots(ballot, committed) <= 0) {
+      this.#flags.take(key);
+      return;
+    }
+    // The notice has overtaken the value.
+    if (sameBallot(accepted, ballot)) this.#onUnwritten(key);
+    const isPast =
+      earlier &&
+      ((committed && compareBallots(earlier, committed) <= 0) || (accepted && compareBallots(earlier, accepted) < 0));
+    if (isPast) this.#flags.replace(key, { ...flag, earlier: undefined });
+  }
+
+  #writeDue(): void {
+    if (this.#isWriting || this.#hasFailed || this.#isStopped) return;
+    const dueMs = this.#clock.monotonicMs() - this.#keptMs;
+    const taken = new Map<RecordKey, Ballot>();
+    for (const [key, { ballot, queuedAtMs }] of this.#flags) {
+      const isDue = queuedAtMs <= dueMs || this.#flags.size - taken.size > KEYS_MAX;
+      if (!isDue || taken.size >= WRITTEN_AT_ONCE) break;
+      taken.set(key, ballot);
+    }
+    if (taken.size > 0) this.#write(taken);
+  }
+
+  /** Writes these flags to their rows. If the write fails, they are queued again and retried when they are next due. */
+  #write(taken: ReadonlyMap<RecordKey, Ballot>): void {
+    this.#isWriting = true;
+    const acceptedHere = new Set<RecordKey>();
+    for (const [key, ballot] of taken) {
+      const flag = this.#flags.get(key);
+      if (flag?.isHeldByAll) acceptedHere.add(key);
+      if (flag?.isHeldByAll && flag.missedNotices === this.#missedNotices) this.#heldByAll.set(key, ballot);
+    }
+    this.#acceptor
+      .flagAsChosen(taken)
+      .then(
+        (missed) => {
+          for (const [key, ballot] of taken) if (this.#isLatest(key, ballot)) this.#flags.take(key);
+          // If this store had accepted the value, another of its nodes has removed the row since. Proposing the tombstone again would
+          // restart its removal at the other replicas, and so for ever.
+          for (const key of missed) if (!acceptedHere.has(key)) this.#onMissed(key, taken.get(key) as Ballot);
+        },
+        (error: unknown) => {
+          this.#hasFailed = true;
+          this.#failedAtMs = this.#clock.monotonicMs();
+          this.#log.debug({ reason: (error as Error).message }, 'cannot write which values are chosen');
+          const queuedAtMs = this.#clock.monotonicMs();
+          for (const [key, ballot] of taken)
+            if (this.#isLatest(key, ballot))
+              this.#flags.put(key, { ...(this.#flags.get(key) as ChosenFlag), queuedAtMs });
+        },
+      )
+      .finally(() => {
+        this.#isWriting = false;
+        this.#heldByAll.clear();
+        this.#writeDue();
+      });
+  }
+
+  #isLatest(key: RecordKey, ballot: Ballot): boolean {
+    return sameBallot(this.#flags.get(key)?.ballot, ballot);
+  }
+}
+
+function isFlagged(flag: ChosenFlag | undefined, ballot: Ballot): boolean {
+  return flag !== undefined && (sameBallot(flag.ballot, ballot) || sameBallot(flag.earlier, ballot));
+}

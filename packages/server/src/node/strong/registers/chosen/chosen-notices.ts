@@ -1,0 +1,113 @@
+import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import { PendingBatch } from '@meridian/core/base/pending-batch';
+import { type Ballot, type ProposerId, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
+import { CHOSEN, type ChosenBallots } from '@meridian/core/protocol/messages';
+import type { Transport } from '../../../../ports/transport.ts';
+import type { Peer } from '../../../cluster/peer.ts';
+import type { NodeContext } from '../../../store/context.ts';
+import type { ChosenFlags } from './chosen-flags.ts';
+
+/** Messages that tell other replicas which ballots are chosen are collected for this long, and then sent in one batch. */
+const TELL_MS = 5;
+const ENTRIES_MAX = 2_048;
+
+/** The chosen ballots of one proposer, for one message. */
+interface Entries {
+  readonly keys: RecordKey[];
+  readonly rounds: number[];
+}
+
+/**
+ * Notifies the other replicas that a ballot is chosen, so that their reads at level `eventual` show its value. Delivery is best effort:
+ * if a notice is lost, replication brings the value later.
+ */
+export class ChosenNotices {
+  readonly #context: NodeContext;
+  readonly #transport: Transport;
+  readonly #flags: ChosenFlags;
+  readonly #pending = new PendingBatch<Map<NodeName, Map<ProposerId, Entries>>>({
+    create: () => new Map(),
+    schedule: (send) => this.#context.clock.timer(TELL_MS, send),
+    send: (byNode) => {
+      for (const [node, byProposer] of byNode) this.#send(node, byProposer);
+    },
+  });
+  /** Called for each ballot that other nodes report as chosen. */
+  onOthers: (key: RecordKey, ballot: Ballot) => void = () => {};
+
+  constructor(context: NodeContext, transport: Transport, flags: ChosenFlags) {
+    this.#context = context;
+    this.#transport = transport;
+    this.#flags = flags;
+  }
+
+  /**
+   * Flags a ballot as chosen on this node, and queues notices for the other replicas. `isMissingHere` is true if this store has not
+   * accepted the ballot.
+   */
+  tell(key: RecordKey, ballot: Ballot, isMissingHere = false): void {
+    const { catalog, peers } = this.#context;
+    const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
+    this.#flags.add(key, ballot, isOwn && !isMissingHere);
+    // If this store proposed the value but has not accepted it, do not tell the replicas that it is chosen. They would rely on this
+    // store to replicate the value, which it cannot do. Left untold, one of them proposes the value again (`UnfinishedProposals`).
+    if (isOwn && isMissingHere) {
+      peers.onUntold();
+      return;
+    }
+    // Notify every node of each store. Several nodes can share one store (PostgreSQL), and each keeps in its own memory which ballots
+    // are chosen.
+    for (const { store } of catalog.holders(key)) {
+      for (const peer of peers.nodesOf(store)) if (peer.isUp) this.#add(peer.node, key, ballot);
+    }
+  }
+
+  #add(node: NodeName, key: RecordKey, { round, proposer }: Ballot): void {
+    const byNode = this.#pending.open();
+    const byProposer = byNode.get(node) ?? new Map<ProposerId, Entries>();
+    byNode.set(node, byProposer);
+    const entries = byProposer.get(proposer) ?? { keys: [], rounds: [] };
+    byProposer.set(proposer, entries);
+    entries.keys.push(key);
+    entries.rounds.push(round);
+    if (entries.keys.length < ENTRIES_MAX) return;
+    byNode.delete(node);
+    this.#send(node, byProposer);
+  }
+
+  onChosen(peer: Peer, [, proposer, keys, rounds]: ChosenBallots): void {
+    const isOfProposer = proposerStoreOf(proposer) === peer.storeId;
+    keys.forEach((key, at) => {
+      const round = rounds[at];
+      if (round === undefined || !this.#context.catalog.isHeldHere(key)) return;
+      const ballot = { round, proposer };
+      this.onOthers(key, ballot);
+      this.#flags.add(key, ballot, isOfProposer);
+    });
+  }
+
+  /**
+   * Called when a peer reconnects, or subscribes to this store's changes again. The peer may have missed messages that ballots are
+   * chosen, or forgotten them in a restart.
+   */
+  onReturn(): void {
+    this.#flags.onNoticeMissed();
+  }
+
+  /** Called when all replicas have accepted the ballot. They are also told that it is chosen, so replication need not send them the row. */
+  onHeldByAll(key: RecordKey, ballot: Ballot): void {
+    this.#flags.onHeldByAll(key, ballot);
+  }
+
+  stop(): void {
+    this.#pending.flush();
+  }
+
+  #send(node: NodeName, byProposer: ReadonlyMap<ProposerId, Entries>): void {
+    for (const [proposer, { keys, rounds }] of byProposer)
+      if (!this.#transport.send(node, [CHOSEN, proposer, keys, rounds])) {
+        this.#flags.onNoticeMissed();
+        this.#context.peers.onUntold();
+      }
+  }
+}

@@ -1,0 +1,66 @@
+import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
+import type { Clock } from '../../../../ports/clock.ts';
+import { yieldToOthers } from '../../../runtime/timing.ts';
+import type { DurableAcceptor } from '../durable-acceptor.ts';
+import type { ChosenFlags } from './chosen-flags.ts';
+
+/** A namespace counts as watched for this long after a watcher has asked. Watchers ask at least once a second. */
+const WATCHED_MS = 10_000;
+const WRITTEN_AT_ONCE = 512;
+
+/**
+ * Writes the chosen flags of watched namespaces to their rows at once, because watchers see only what the rows say. If that fails, or the
+ * value has not arrived yet, the flag stays in `ChosenFlags`, which deals with it as with any other.
+ */
+export class PromptFlags {
+  readonly #flags: ChosenFlags;
+  readonly #acceptor: DurableAcceptor;
+  readonly #clock: Clock;
+  readonly #watchedUntilMs = new Map<NamespaceId, number>();
+  /** The keys of this turn of the event loop. */
+  #due: Set<RecordKey> | undefined;
+  #written: Promise<unknown> = Promise.resolve();
+
+  constructor(flags: ChosenFlags, acceptor: DurableAcceptor, clock: Clock) {
+    this.#flags = flags;
+    this.#acceptor = acceptor;
+    this.#clock = clock;
+  }
+
+  /** Resolves once the rows show what this node knows to be chosen now, or writing them has failed. */
+  watch(id: NamespaceId): Promise<unknown> {
+    const wasWatched = this.#isWatched(id);
+    this.#watchedUntilMs.set(id, this.#clock.monotonicMs() + WATCHED_MS);
+    if (!wasWatched) for (const key of this.#flags.keys()) this.onUnwritten(key);
+    return this.#written;
+  }
+
+  onUnwritten(key: RecordKey): void {
+    if (this.#watchedUntilMs.size === 0 || !this.#isWatched(namespaceIdOf(key))) return;
+    if (!this.#due) {
+      const due = new Set<RecordKey>();
+      this.#due = due;
+      this.#written = yieldToOthers(this.#clock).then(() => this.#write([...due]));
+    }
+    this.#due.add(key);
+  }
+
+  #isWatched(id: NamespaceId): boolean {
+    if ((this.#watchedUntilMs.get(id) ?? Number.NEGATIVE_INFINITY) > this.#clock.monotonicMs()) return true;
+    this.#watchedUntilMs.delete(id);
+    return false;
+  }
+
+  #write(keys: readonly RecordKey[]): Promise<unknown> {
+    this.#due = undefined;
+    const ballots = keys.flatMap((key): [RecordKey, Ballot][] => {
+      const flag = this.#flags.of(key);
+      return flag ? [[key, flag.ballot]] : [];
+    });
+    const writes: Promise<unknown>[] = [];
+    for (let at = 0; at < ballots.length; at += WRITTEN_AT_ONCE)
+      writes.push(this.#acceptor.flagAsChosen(new Map(ballots.slice(at, at + WRITTEN_AT_ONCE))));
+    return Promise.allSettled(writes);
+  }
+}

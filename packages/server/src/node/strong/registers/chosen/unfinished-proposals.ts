@@ -1,0 +1,218 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { type Ballot, sameBallot } from '@meridian/core/consensus/paxos/ballot';
+import type { CancelTimer } from '../../../../ports/clock.ts';
+import type { Random } from '../../../../ports/random.ts';
+import type { StoredRow } from '../../../../ports/store.ts';
+import { Deadline } from '../../../runtime/deadline.ts';
+import { yieldToOthers } from '../../../runtime/timing.ts';
+import type { NodeContext } from '../../../store/context.ts';
+import { pagesOf } from '../../../store/pages.ts';
+import type { Registers } from '../registers.ts';
+import type { ChosenFlags } from './chosen-flags.ts';
+
+/**
+ * If a proposal was accepted this long ago and is still not known to be chosen, this node finishes it, because its proposer may have
+ * died.
+ */
+const UNSETTLED_MS = 3_000;
+const LOOK_MS = 1_000;
+/** How many unfinished proposals are resolved concurrently. The number is low, so that client requests are not slowed down. */
+const AT_ONCE = 64;
+/** How many unfinished proposals are tracked in memory. Any beyond that are found later, by a scan of the store. */
+const KEYS_MAX = 20_000;
+const PAGE = { rowsMax: 512, bytesMax: 1024 * 1024 };
+const READ_TIMEOUT_MS = 5_000;
+
+interface Unsettled {
+  readonly ballot: Ballot;
+  /**
+   * Whether the row notes that this store may have missed the value (`RegisterState.missed`). Such an entry is resolved only by a
+   * quorum read, and not by a message that the ballot is chosen.
+   */
+  readonly isMissed: boolean;
+  readonly seenAtMs: number;
+}
+
+/**
+ * Finishes Paxos proposals whose proposer died, or whose notice of being chosen was lost. A read through consensus finds out whether the
+ * value was chosen, or gets it chosen, and then all replicas learn the result. Without this, reads at level `eventual` would show the
+ * previous value until a client writes the key or reads it at a stronger level.
+ */
+export class UnfinishedProposals {
+  readonly #context: NodeContext;
+  readonly #registers: Registers;
+  readonly #random: Random;
+  readonly #flags: () => ChosenFlags;
+  /** The unfinished proposal of each key, oldest first. */
+  readonly #unsettled = new Map<RecordKey, Unsettled>();
+  #hasMore = true;
+  #isScanning = false;
+  /** The proposals that are being finished. */
+  readonly #running = new Set<{ readonly key: RecordKey }>();
+  #settledAtMs = Number.NEGATIVE_INFINITY;
+  #cancelTimer: CancelTimer = () => {};
+  #isStopped = false;
+  /** Called with each page of a scan, so that others need no scan of their own. */
+  onScanned: (rows: readonly StoredRow[]) => void = () => {};
+
+  constructor(context: NodeContext, registers: Registers, random: Random, flags: () => ChosenFlags) {
+    this.#flags = flags;
+    this.#context = context;
+    this.#registers = registers;
+    this.#random = random;
+  }
+
+  start(): void {
+    // The delay is random, so that one replica usually checks first and finishes the proposals for all.
+    const delayMs = LOOK_MS + (this.#random.uint32() % LOOK_MS);
+    this.#cancelTimer = this.#context.clock.timer(delayMs, () => {
+      this.#look();
+      if (!this.#isStopped) this.start();
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelTimer();
+  }
+
+  get count(): number {
+    return this.#unsettled.size;
+  }
+
+  /** Whether a value may have been chosen long ago, although no store replicates it yet. That holds until after the retry of a failure. */
+  get isOverdue(): boolean {
+    const hasJustSettled = this.#context.clock.monotonicMs() - this.#settledAtMs < UNSETTLED_MS + 2 * LOOK_MS;
+    return !this.knowsAll || this.#running.size > 0 || hasJustSettled;
+  }
+
+  /** Whether `keys` has every unfinished proposal of the store. */
+  get knowsAll(): boolean {
+    return !this.#hasMore && !this.#isScanning;
+  }
+
+  *keys(): Generator<RecordKey> {
+    yield* this.#unsettled.keys();
+    for (const { key } of this.#running) yield key;
+  }
+
+  scanAgain(): void {
+    this.#hasMore = true;
+  }
+
+  mayHave(key: RecordKey): boolean {
+    return this.#unsettled.has(key) || this.#hasMore;
+  }
+
+  note(key: RecordKey, ballot: Ballot, isMissed = false): void {
+    const before = this.#unsettled.get(key);
+    if (sameBallot(before?.ballot, ballot) && before?.isMissed === isMissed) return;
+    if (before) this.#unsettled.delete(key);
+    if (this.#unsettled.size >= KEYS_MAX) this.#hasMore = true;
+    else this.#unsettled.set(key, { ballot, isMissed, seenAtMs: this.#context.clock.monotonicMs() });
+  }
+
+  /**
+   * Stops tracking a proposal whose ballot is now known to be chosen. The key stays tracked if its entry is for another ballot, or for a
+   * value that this store may have missed.
+   */
+  forget(key: RecordKey, chosen: Ballot): void {
+    const noted = this.#unsettled.get(key);
+    if (!noted?.isMissed && sameBallot(noted?.ballot, chosen)) this.#unsettled.delete(key);
+  }
+
+  /**
+   * Called with the rows of every commit. Starts tracking accepted proposals that are not known to be chosen, and stops tracking those
+   * that a later proposal has replaced.
+   *
+   * A proposal stays tracked even if its row now marks it as chosen. Its proposer's store may lack the value, and then nobody would
+   * replicate the value to the replicas that missed it.
+   */
+  onRows(rows: readonly StoredRow[]): void {
+    for (const { key, record } of rows) {
+      if (!isRegisterBytes(record)) continue;
+      const { accepted, committed, missed } = decodeBallots(record);
+      if (missed) this.note(key, missed, true);
+      else if (accepted && accepted !== committed && !this.#flags().has(key, accepted)) this.note(key, accepted);
+      else if (!sameBallot(this.#unsettled.get(key)?.ballot, accepted)) this.#unsettled.delete(key);
+      this.#flags().onRow(key, accepted, committed);
+    }
+  }
+
+  #look(): void {
+    const { filling } = this.#context;
+    if (!filling.isFilled()) return;
+    if (this.#hasMore && !this.#isScanning && this.#unsettled.size < KEYS_MAX / 2) this.#scan();
+    this.#settleDue();
+  }
+
+  #settleDue(): void {
+    const dueMs = this.#context.clock.monotonicMs() - UNSETTLED_MS;
+    for (const [key, unsettled] of this.#unsettled) {
+      if (unsettled.seenAtMs > dueMs || this.#running.size >= AT_ONCE || this.#isStopped) break;
+      this.#unsettled.delete(key);
+      this.#settle(key, unsettled);
+    }
+  }
+
+  #settle(key: RecordKey, { ballot, isMissed }: Unsettled): void {
+    const { catalog } = this.#context;
+    if (!catalog.isReplicaHere(key)) {
+      // This store is not a replica of the key, so it cannot resolve the proposal. But a layout change may be about to make it one, if it
+      // already receives the key's rows. In that case, keep tracking a value that it may have missed.
+      if (isMissed && catalog.isHeldHere(key)) this.note(key, ballot, true);
+      return;
+    }
+    const running = { key };
+    this.#running.add(running);
+    this.#registers
+      .settle(key, ballot, 'settle', new Deadline(this.#context.clock, READ_TIMEOUT_MS))
+      .then(
+        (missed) => {
+          if (missed) this.note(key, missed, true);
+        },
+        // If no majority answers, the proposal is tracked again and retried later.
+        () => this.note(key, ballot, isMissed),
+      )
+      .finally(() => {
+        this.#running.delete(running);
+        this.#settledAtMs = this.#context.clock.monotonicMs();
+        this.#settleDue();
+      });
+  }
+
+  /** Scans the store for unfinished proposals. This runs after the node starts, and after there were too many to track in memory. */
+  #scan(): void {
+    this.#isScanning = true;
+    this.#hasMore = false;
+    this.#scanAll()
+      .catch((error: unknown) => {
+        this.#hasMore = true;
+        this.#context.log.warn({ reason: (error as Error).message }, 'cannot look for unfinished proposals');
+      })
+      .finally(() => {
+        this.#isScanning = false;
+      });
+  }
+
+  async #scanAll(): Promise<void> {
+    const { catalog, store, clock } = this.#context;
+    const strong = catalog.held().filter(({ mode }) => mode === 'strong');
+    for (const id of [CATALOG_NAMESPACE, ...strong.map((namespace) => namespace.id)])
+      for await (const rows of pagesOf(store, id, PAGE)) {
+        for (const { key, record } of rows) if (isRegisterBytes(record)) this.#noteUnsettled(key, record);
+        this.onScanned(rows);
+        // Yield after each page, so that client requests can run.
+        await yieldToOthers(clock);
+        if (this.#isStopped) return;
+      }
+  }
+
+  #noteUnsettled(key: RecordKey, record: Uint8Array): void {
+    const { accepted, committed, missed } = decodeBallots(record);
+    if (missed) this.note(key, missed, true);
+    else if (accepted && accepted !== committed) this.note(key, accepted);
+  }
+}

@@ -1,0 +1,255 @@
+import { tagsIn, versionTagOf } from '@meridian/core/base/entity-tags';
+import { MeridianError } from '@meridian/core/base/errors';
+import { type RecordKey, recordKey, type StoreId } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { IDEMPOTENCY_KEY_LENGTH, REQUEST_ID_LENGTH_MAX } from '@meridian/core/consensus/paxos/applied-requests';
+import type { ChangeRequest, Condition } from '@meridian/core/consensus/paxos/change';
+import { RECEIPT_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
+import type { ReceiptPlace } from '@meridian/core/consensus/transactions/transaction';
+import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import { type Edit, isReleasedEdit } from '@meridian/core/record/edits/edit';
+import type { Change } from '@meridian/core/record/mutation';
+import type { Hashes } from '../../../ports/hash.ts';
+import type { Seal } from '../../../ports/seal.ts';
+import type { PutValue } from '../../service/key-values.ts';
+import type { WriteConditions } from '../../service/request.ts';
+
+/** The maximum number of entity tags in one `If-Match` header. */
+const TAGS_MAX = 64;
+const IDEMPOTENCY_KEY_BYTES_MAX = 256;
+/** The length of the hash of a request's content, in characters. Each has 6 bits, which makes 72 bits. */
+const FINGERPRINT_LENGTH = REQUEST_ID_LENGTH_MAX - IDEMPOTENCY_KEY_LENGTH;
+/** The length, in characters, of the MAC at the end of a string that `Seal.seal` returns. */
+const MAC_LENGTH = 22;
+const utf8 = new TextEncoder();
+
+/**
+ * The entity tag (`ETag`) of a register's version, without quotes. Versions start at 1 again when a namespace is dropped and recreated.
+ * So the tag also includes the namespace's generation, which differs after each recreation.
+ */
+export function registerTag({ id, name }: Namespace, version: number): string {
+  return `v${version}.${id.slice(name.length + 1)}`;
+}
+
+/**
+ * Marks a client's context token as coming from a read that found no value. The mark is an extra entry in the token's version vector. It
+ * keeps the context valid after the key's tombstone was removed and its version forgotten.
+ */
+export const ABSENT_ENTRY = '-' as StoreId;
+
+/** Stands for the context of a client that knows only that the key has no value, and not whether it had one before. */
+export const NO_VALUE = Symbol('no value');
+
+/**
+ * Builds the precondition of a write from its `If-Match` and `If-None-Match` headers and its context token (`seen`). The context names
+ * the version that the client has read, and the write must not overwrite a later one.
+ * @throws INVALID_PARAMETER
+ */
+export function conditionOf(
+  namespace: Namespace,
+  { ifMatch, ifNoneMatch }: WriteConditions = {},
+  seen: VersionVector | typeof NO_VALUE | undefined,
+  isCreate: boolean,
+): Condition {
+  if (ifMatch !== undefined && (ifNoneMatch !== undefined || isCreate))
+    throw new MeridianError('INVALID_PARAMETER', 'A change takes "If-Match" or "If-None-Match", not both.');
+  if (seen === NO_VALUE) return ifMatch === undefined ? { kind: 'absent' } : { kind: 'versions', versions: [] };
+  const version = seen && Math.max(0, ...seen.values());
+  const removed = seen?.has(ABSENT_ENTRY) ? { orRemoved: true } : undefined;
+  if (isCreate) return { ...absentSince(version), ...removed };
+  if (ifNoneMatch !== undefined) {
+    if (ifNoneMatch.trim() !== '*')
+      throw new MeridianError(
+        'INVALID_PARAMETER',
+        'For a change, "If-None-Match" must be "*": it applies only if there is no live value.',
+        { parameter: 'If-None-Match' },
+      );
+    return { ...absentSince(version), ...removed };
+  }
+  if (ifMatch !== undefined)
+    return ifMatch.trim() === '*' ? presentAs(version) : versionsOf(namespace, ifMatch, version);
+  return version === undefined ? { kind: 'always' } : { kind: 'seen', version, ...removed };
+}
+
+function absentSince(version: number | undefined): Condition & { readonly kind: 'absent' } {
+  return version === undefined ? { kind: 'absent' } : { kind: 'absent', seen: version };
+}
+
+/**
+ * The condition for `If-Match: *`. Any live value matches, unless the client's context names a version. Then only that version does, so
+ * that the client cannot overwrite a value that it has not seen.
+ */
+function presentAs(version: number | undefined): Condition {
+  if (version === undefined) return { kind: 'present' };
+  return { kind: 'versions', versions: version === 0 ? [] : [version] };
+}
+
+/**
+ * The condition for an `If-Match` header with a list of entity tags. Tags of other namespaces match nothing. If the client also sent a
+ * context, only the version that it names (`seen`) can match.
+ */
+function versionsOf(namespace: Namespace, header: string, seen: number | undefined): Condition {
+  const versions: number[] = [];
+  for (const sent of tagsIn(header)) {
+    const tag = versionTagOf(sent);
+    const version = versionIn(tag);
+    if (version !== undefined && registerTag(namespace, version) === tag) versions.push(version);
+    if (versions.length > TAGS_MAX)
+      throw new MeridianError('INVALID_PARAMETER', `"If-Match" has more than ${TAGS_MAX} tags. Send fewer.`, {
+        parameter: 'If-Match',
+      });
+  }
+  return { kind: 'versions', versions: seen === undefined ? versions : versions.filter((version) => version === seen) };
+}
+
+/**
+ * The content of a client's write request. Its hash shows whether a request with a known idempotency key is a retry or a different
+ * request.
+ */
+export interface Asked {
+  readonly change: Change<PutValue>;
+  readonly condition: Condition;
+}
+
+interface Hashing {
+  readonly seal: Seal;
+  readonly hashes: Hashes;
+}
+
+/** The first protocol version whose nodes look for a request under its `lastingIdOf`. */
+export const LASTING_IDS_SINCE = 13;
+
+/**
+ * Computes the ids by which a register recognizes retries of a request: the one to store, and all others that it may have been stored
+ * under. `storesLasting` says whether the lasting id may be stored, because all nodes know it.
+ * @throws INVALID_PARAMETER
+ */
+export function requestIdsOf(
+  { seal, hashes }: Hashing,
+  { id, formerIds = [] }: Pick<Namespace, 'id' | 'formerIds'>,
+  key: string,
+  idempotencyKey: string,
+  asked: Asked,
+  storesLasting: boolean,
+): Pick<ChangeRequest, 'idempotencyId' | 'otherIds'> {
+  const [keyed, ...others] = [id, ...formerIds.toReversed()].flatMap((namespace) =>
+    [seal, ...(seal.others ?? [])].map(
+      (one) => requestIdOf({ seal: one, hashes }, recordKey(namespace, key), idempotencyKey, asked) as string,
+    ),
+  ) as [string, ...string[]];
+  const lasting = lastingIdOf(hashes, idempotencyKey, asked);
+  const [idempotencyId, second] = storesLasting ? [lasting, keyed] : [keyed, lasting];
+  return { idempotencyId, otherIds: [second, ...others].slice(0, OTHER_IDS_MAX) };
+}
+
+/**
+ * The id of a request that stays the same in a restored namespace, and in a cluster with another secret. It needs no secret: a register
+ * compares it only with its own few requests, and whoever could make two of them alike may write the key anyway.
+ */
+function lastingIdOf(hashes: Hashes, idempotencyKey: string, asked: Asked): string {
+  const digits = (text: string, length: number): string =>
+    hashes.text(text).toString(36).padStart(length, '0').slice(-length);
+  const keyText = ['a', 'b'].map((half) => digits(half + idempotencyKey, IDEMPOTENCY_KEY_LENGTH / 2)).join('');
+  return keyText + digits(textOf(hashes, asked), FINGERPRINT_LENGTH);
+}
+
+/**
+ * The condition by which a request is recognized. Entity tags from before a restore match no version any more, but a retry that carries
+ * them is still the same request.
+ */
+export function conditionAsAsked(condition: Condition, { ifMatch }: WriteConditions = {}): Condition {
+  if (condition.kind !== 'versions' || condition.versions.length > 0 || ifMatch === undefined) return condition;
+  return { kind: 'versions', versions: tagsIn(ifMatch).flatMap((tag) => versionIn(versionTagOf(tag)) ?? []) };
+}
+
+function versionIn(tag: string): number | undefined {
+  const digits = /^v([1-9][0-9]{0,15})\./.exec(tag)?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
+/**
+ * The id of a request before `LASTING_IDS_SINCE`: a hash of its idempotency key, followed by a hash of its content, both keyed with the
+ * cluster's secret. The second hash detects a key that is reused for a different request. Returns `null` without an idempotency key.
+ * @throws INVALID_PARAMETER
+ */
+export function requestIdOf(
+  { seal, hashes }: Hashing,
+  key: RecordKey,
+  idempotencyKey: string | undefined,
+  asked: Asked,
+): string | null {
+  if (idempotencyKey === undefined) return null;
+  const bytes = bytesOfIdempotencyKey(idempotencyKey);
+  const keyText = macOf(seal, `request\0${key}`, bytes).slice(0, IDEMPOTENCY_KEY_LENGTH);
+  return keyText + macOf(seal, 'asked', utf8.encode(textOf(hashes, asked))).slice(0, FINGERPRINT_LENGTH);
+}
+
+/** @throws INVALID_PARAMETER */
+function bytesOfIdempotencyKey(idempotencyKey: string): Uint8Array {
+  const bytes = utf8.encode(idempotencyKey);
+  if (bytes.length > 0 && bytes.length <= IDEMPOTENCY_KEY_BYTES_MAX) return bytes;
+  throw new MeridianError('INVALID_PARAMETER', `"Idempotency-Key" must have 1 to ${IDEMPOTENCY_KEY_BYTES_MAX} bytes.`, {
+    parameter: 'Idempotency-Key',
+  });
+}
+
+/** One operation of a transaction, as the client has sent it. */
+export interface AskedStep {
+  readonly key: string;
+  readonly action: 'get' | 'check' | Change<PutValue>;
+  readonly condition: Condition;
+}
+
+/**
+ * Finds the receipt of a transaction. Its key must not depend on the cluster's secret, or a retry during a rotation would look elsewhere. It
+ * is the idempotency key itself, so no two of them share a receipt. @throws INVALID_PARAMETER
+ */
+export function receiptPlaceOf(hashes: Hashes, idempotencyKey: string, steps: readonly AskedStep[]): ReceiptPlace {
+  bytesOfIdempotencyKey(idempotencyKey);
+  const texts = steps.map(({ key, action, condition }) =>
+    typeof action === 'string'
+      ? [key, action, condition.kind, versionsIn(condition)]
+      : [key, textOf(hashes, { change: action, condition })],
+  );
+  return { key: RECEIPT_PREFIX + idempotencyKey.toWellFormed(), id: hashes.text(JSON.stringify(texts)).toString(36) };
+}
+
+function macOf(seal: Seal, purpose: string, payload: Uint8Array): string {
+  return seal.seal(purpose, payload).slice(-MAC_LENGTH);
+}
+
+/**
+ * Serializes a request for hashing. Registers store the hash, so the text must be the same for every retry, on every node and in every
+ * release.
+ */
+function textOf(hashes: Hashes, { change, condition }: Asked): string {
+  const asked = [change.kind === 'edit' ? change.edit.kind : change.kind, condition.kind, versionsIn(condition)];
+  if (change.kind === 'delete') return JSON.stringify(asked);
+  if (change.kind === 'edit') return JSON.stringify([...asked, ...fieldsOf(hashes, change.edit)]);
+  const { value } = change;
+  return JSON.stringify([...asked, hashes.bytes(value.body).toString(16), value.contentType, lifetimeIn(value)]);
+}
+
+function fieldsOf(hashes: Hashes, edit: Edit): readonly (number | string | null | undefined)[] {
+  const lifetime = edit.ttlMs === null ? 'for ever' : edit.ttlMs;
+  if (edit.kind === 'touch') return [lifetime];
+  if (edit.kind === 'increment')
+    return [isReleasedEdit(edit) ? Number(edit.by) : String(edit.by), edit.min, edit.max, lifetime];
+  if (edit.kind === 'increment-fields') return [hashes.bytes(edit.steps).toString(16), lifetime];
+  const patch = hashes.bytes(edit.patch).toString(16);
+  return isReleasedEdit(edit) ? [patch] : [patch, lifetime, Number(edit.create === true)];
+}
+
+/** The lifetime that a put asks for, in the form that goes into the request's hash. `null` if the request names none. */
+function lifetimeIn({ ttlSeconds, expiresAtMs }: PutValue): number | string | null {
+  if (expiresAtMs !== undefined) return `until ${expiresAtMs}`;
+  return ttlSeconds === null ? 'for ever' : (ttlSeconds ?? null);
+}
+
+/** Lists the register versions that a condition refers to. */
+export function versionsIn(condition: Condition): readonly number[] {
+  if (condition.kind === 'versions') return condition.versions;
+  if (condition.kind === 'seen') return [condition.version];
+  return condition.kind === 'absent' && condition.seen !== undefined ? [condition.seen] : [];
+}

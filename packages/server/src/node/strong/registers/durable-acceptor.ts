@@ -1,0 +1,333 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { NodeName, RecordKey, StoreId } from '@meridian/core/base/ids';
+import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
+import {
+  bytesOnceChosen,
+  decodeRegister,
+  encodeRegister,
+  encodeRegisterValue,
+} from '@meridian/core/consensus/codec/register-codec';
+import { decodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
+import { encodeReplies } from '@meridian/core/consensus/codec/register-reply-codec';
+import { type AcceptorStep, accept, commit, prepare, query } from '@meridian/core/consensus/paxos/acceptor';
+import { type Ballot, compareBallots, sameBallot, ZERO_BALLOT } from '@meridian/core/consensus/paxos/ballot';
+import { type Floor, NO_FLOOR, stateAbove } from '@meridian/core/consensus/paxos/floor';
+import type { AddChosen } from '@meridian/core/consensus/paxos/merge-register';
+import type { Accept, Prepare, Query, Question, Reply } from '@meridian/core/consensus/paxos/messages';
+import { acceptsNotes } from '@meridian/core/consensus/paxos/messages';
+import { withReaders } from '@meridian/core/consensus/paxos/readers';
+import { EMPTY_REGISTER, type RegisterState, type RegisterValue } from '@meridian/core/consensus/paxos/register';
+import { assertFollows } from '@meridian/core/consensus/paxos/register-invariants';
+import type { FencedRegisterResult, RegisterCall } from '@meridian/core/protocol/calls';
+import type { RecordWrite, UpdateView } from '../../../ports/store.ts';
+import { Deadline } from '../../runtime/deadline.ts';
+import { notReady } from '../../runtime/errors.ts';
+import { LEASE_HELD_MS, RECORD_BYTES_MAX } from '../../runtime/limits.ts';
+import { wasEverHeld } from '../../store/backup-holds.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { untilReady } from '../../store/readiness.ts';
+import { floorOf } from '../../store/register-floors.ts';
+import { asMeridianError } from '../../store/store-errors.ts';
+import { CommitWatch } from './commit-watch.ts';
+import type { KnownStores } from './known-stores.ts';
+
+/** A proposer's message that an acceptor can answer only after a write to its disk. */
+type WritingQuestion = Prepare | Accept;
+
+const nothing = (): void => undefined;
+
+/**
+ * The Paxos acceptor of this store. It answers the *questions* of proposers: prepare, accept, and the query of a read.
+ * `consensus/paxos/acceptor.ts` makes the decisions, and this class stores them.
+ *
+ * Invariants:
+ * 1. A promise or an acceptance is on disk before the reply is sent.
+ * 2. A store that is being filled (bootstrapped from its peers) answers nothing, because it may have lost earlier promises.
+ * 3. A reply names every store that held a read lease from this one when the accepted value became visible.
+ */
+export class DurableAcceptor {
+  readonly commits: CommitWatch;
+  readonly #context: NodeContext;
+  readonly #stores: KnownStores;
+  readonly #addChosen: AddChosen;
+  readonly #mayAccept: (key: RecordKey, value: RegisterValue | null) => boolean;
+  readonly #readersOf: (key: RecordKey) => readonly StoreId[] | undefined;
+
+  constructor(
+    context: NodeContext,
+    stores: KnownStores,
+    addChosen: AddChosen,
+    mayAccept: (key: RecordKey, value: RegisterValue | null) => boolean,
+    readersOf: (key: RecordKey) => readonly StoreId[] | undefined,
+  ) {
+    this.commits = new CommitWatch(context.clock);
+    this.#readersOf = readersOf;
+    this.#mayAccept = mayAccept;
+    this.#context = context;
+    this.#stores = stores;
+    this.#addChosen = addChosen;
+  }
+
+  async onCall(from: NodeName, [, keys, bytes]: RegisterCall, timeoutMs: number): Promise<FencedRegisterResult> {
+    // Refuse a peer until its handshake has arrived, because the handshake may reveal that this store's disk has lost writes. A store
+    // that has lost writes may have lost promises too, and must not vote.
+    if (this.#context.peers.get(from)?.storeId === undefined)
+      throw new MeridianError(
+        'REPLICA_UNAVAILABLE',
+        'The asking node has not greeted this one yet. Try again in a moment.',
+      );
+    const questions = decodeQuestions(bytes, keys.length);
+    const replies = await this.answer(keys, questions, timeoutMs);
+    const result = [this.#context.store.id, encodeReplies(questions, withoutOversize(replies))] as const;
+    const named: [number, readonly StoreId[]][] = [];
+    replies.forEach((reply, at) => {
+      if (reply && 'readers' in reply && reply.readers) named.push([at, reply.readers]);
+    });
+    return named.length === 0 ? result : [...result, named];
+  }
+
+  /**
+   * Answers one Paxos message (prepare, accept or query) for each key, and returns the replies in the same order. A reply is
+   * `undefined` if this store does not hold the key, if `mayAccept` rejects the value, if the message lists a retired store among the
+   * replicas, or if the disk failed. After a disk failure, the promise or acceptance may have been stored nevertheless.
+   * @throws REPLICA_UNAVAILABLE if the store cannot act as an acceptor now, STORE_UNAVAILABLE
+   */
+  async answer(
+    keys: readonly RecordKey[],
+    questions: readonly Question[],
+    timeoutMs: number,
+  ): Promise<readonly (Reply | undefined)[]> {
+    const { catalog } = this.#context;
+    if (this.#context.writesBlocked())
+      await untilReady(this.#context, new Deadline(this.#context.clock, timeoutMs), notReady);
+    this.#ensureFilled();
+    const replies = new Array<Reply | undefined>(questions.length).fill(undefined);
+    const changed = new Set<RecordKey>();
+    const changes: WritingQuestion[] = [];
+    const places: number[] = [];
+    const singly: number[] = [];
+    questions.forEach((question, at) => {
+      const key = keys[at] as RecordKey;
+      if (!catalog.isHeldHere(key) || this.#isWithRetired(key, question)) return;
+      if (question.kind === 'accept' && !this.#mayAccept(key, question.value)) return;
+      // Two kinds of message are answered outside the batched commit: queries, because they write nothing, and further messages for a
+      // key that is already in the batch, because one commit can write a key only once.
+      if (question.kind === 'query' || changed.has(key)) singly.push(at);
+      else {
+        changed.add(key);
+        changes.push(question);
+        places.push(at);
+      }
+    });
+    const answering = changes.length > 0 ? [this.#changeAll([...changed], changes, places, replies)] : [];
+    for (const at of singly) {
+      const reply = this.#answerSingly(keys[at] as RecordKey, questions[at] as Question);
+      if (!(reply instanceof Promise)) {
+        replies[at] = reply;
+        continue;
+      }
+      const taken = (later: Reply): void => {
+        replies[at] = later;
+      };
+      // If handling a message fails, its reply stays `undefined`.
+      answering.push(reply.then(taken, nothing));
+    }
+    if (answering.length > 0) {
+      // A write that a backup holds back says nothing about the disk.
+      const commits = changes.some(acceptsNotes) && wasEverHeld(this.#context.store) ? undefined : this.commits;
+      commits?.onBegin();
+      await Promise.all(answering);
+      commits?.onEnd();
+    }
+    // Other processes of a shared store grant leases too, so reload the list of leases if the cached copy is too old.
+    const reading = this.#context.store.shared?.refreshNotes(LEASE_HELD_MS);
+    if (reading) await reading.catch(asMeridianError);
+    // Look up the holders of read leases only after the commit. A store that got its lease during the commit may have read the old
+    // value, so the proposer must be told to wait for that store too.
+    return replies.map((reply, at) => withReaders(reply, this.#readersOf(keys[at] as RecordKey)));
+  }
+
+  /**
+   * Whether the proposer still counts a retired store (one taken out of the cluster) among the replicas. Such a message gets no reply,
+   * because a quorum with the retired store could bring a deleted value back: it may have missed tombstones that were since removed here.
+   * Keys of the cluster's own definitions are exempt, because their tombstones are never removed.
+   */
+  #isWithRetired(key: RecordKey, { members }: Question): boolean {
+    const { layout } = this.#context.catalog;
+    return layout.hasRetired && !isInCatalog(key) && members.some(({ id }) => layout.isRetired(id));
+  }
+
+  /**
+   * Answers one Paxos message outside the batched commit. A query whose row can be read at once is answered synchronously. Such a query
+   * returns `undefined` instead of throwing if the row cannot be decoded or the store is being bootstrapped.
+   */
+  #answerSingly(key: RecordKey, question: Question): Reply | undefined | Promise<Reply> {
+    if (question.kind === 'query') return this.#query(key, question);
+    return this.#decide(key, question);
+  }
+
+  #query(key: RecordKey, question: Query): Reply | undefined | Promise<Reply> {
+    const bytes = this.#context.localStore.readBytes(key);
+    if (bytes instanceof Promise) return bytes.then((later) => this.#held(key, question, later));
+    try {
+      return this.#held(key, question, bytes);
+    } catch {
+      return undefined;
+    }
+  }
+
+  #held(key: RecordKey, question: Query, bytes: Uint8Array | undefined): Reply {
+    this.#ensureFilled();
+    // Report a value as chosen even if this node knows that only in memory so far. Otherwise every read would think that this replica has
+    // not been told, and would notify all replicas again, until the row is updated.
+    const { clusterClock, store } = this.#context;
+    const state = this.#registerOf(key, bytes);
+    return query(state, question, this.#stores.idOf, clusterClock.wallMs(), floorFor(store, key, state)).reply;
+  }
+
+  /** Writes the promises and acceptances of one call in one commit. If one register cannot be decoded or updated, the others still are. */
+  #changeAll(
+    keys: readonly RecordKey[],
+    changes: readonly WritingQuestion[],
+    places: readonly number[],
+    replies: (Reply | undefined)[],
+  ): Promise<void> {
+    return this.#context.localStore
+      .update(keys, (view) => {
+        this.#ensureFilled();
+        const writes: RecordWrite[] = [];
+        const result: (Reply | undefined)[] = [];
+        keys.forEach((key, index) => {
+          const question = changes[index] as WritingQuestion;
+          try {
+            const { state, reply, changed } = this.#step(view, key, index, question);
+            if (changed) writes.push({ key, record: encodeRegister(state) });
+            result.push(reply);
+          } catch (error) {
+            this.#context.log.error({ reason: (error as Error).message }, 'cannot read or write a register');
+            result.push(undefined);
+          }
+        });
+        return { writes, result };
+      })
+      .then((made) => {
+        places.forEach((at, index) => {
+          replies[at] = made[index];
+        });
+      }, nothing);
+  }
+
+  /**
+   * Throws while the store is being bootstrapped from its peers, because it may have lost promises that it made earlier. The check is
+   * repeated right before each reply, because another node on the same shared store may have detected such a loss meanwhile.
+   */
+  #ensureFilled(): void {
+    if (!this.#context.filling.isFilled())
+      throw new MeridianError(
+        'REPLICA_UNAVAILABLE',
+        'This store does not answer until it has received what the others hold. Try again later.',
+      );
+  }
+
+  #step(view: UpdateView, key: RecordKey, at: number, question: WritingQuestion): AcceptorStep<Reply> {
+    const before = this.#registerOf(key, view.record(at));
+    const floor = floorFor(view, key, before);
+    const step =
+      question.kind === 'accept'
+        ? accept(before, question, this.#stores.idOf, floor)
+        : prepare(before, question, this.#stores.idOf, this.#context.clusterClock.wallMs(), floor);
+    if (step.changed) assertFollows(before, step.state);
+    return step;
+  }
+
+  /**
+   * Decodes a register, and marks its value as chosen if this node has learned that but not yet written it to the row. The mark must be
+   * set before the next accept overwrites the value, because the proposer of that accept may not know that the value was chosen.
+   */
+  #registerOf(key: RecordKey, bytes: Uint8Array | undefined): RegisterState | undefined {
+    return bytes && this.#addChosen(key, decodeRegister(bytes));
+  }
+
+  #decide(key: RecordKey, question: WritingQuestion): Promise<Reply> {
+    return this.#context.localStore.update([key], (view) => {
+      this.#ensureFilled();
+      const { state, reply, changed } = this.#step(view, key, 0, question);
+      return { writes: changed ? [{ key, record: encodeRegister(state) }] : [], result: reply };
+    });
+  }
+
+  /** The highest round that this replica has promised for the key. A ballot with a higher round will not be refused here. */
+  async promisedRound(key: RecordKey): Promise<number> {
+    const { localStore, store } = this.#context;
+    const bytes = await localStore.readBytes(key);
+    const state = bytes && decodeRegister(bytes);
+    return stateAbove(floorFor(store, key, state), state).promised.round;
+  }
+
+  /** Reads this replica's state of a register, including the in-memory knowledge that its value is chosen. */
+  async held(key: RecordKey): Promise<RegisterState> {
+    return this.#registerOf(key, await this.#context.localStore.readBytes(key)) ?? EMPTY_REGISTER;
+  }
+
+  /**
+   * Clears the row's note that this replica may have missed the value with this ballot (`RegisterState.missed`). Call it once a quorum
+   * read has found the key absent, which proves that the value was deleted and not missed.
+   */
+  forgetMissed(key: RecordKey, ballot: Ballot): Promise<void> {
+    return this.#context.localStore.update([key], (view) => {
+      const bytes = view.record(0);
+      const state = bytes && decodeRegister(bytes);
+      if (!state || !sameBallot(state.missed, ballot)) return { writes: [], result: undefined };
+      return { writes: [{ key, record: encodeRegister({ ...state, missed: undefined }) }], result: undefined };
+    });
+  }
+
+  /**
+   * Durably marks these ballots as chosen in their rows. Resolves with the keys whose chosen value is missing here, because this store
+   * has accepted only an older ballot or none.
+   */
+  flagAsChosen(chosen: ReadonlyMap<RecordKey, Ballot>): Promise<readonly RecordKey[]> {
+    const keys = [...chosen.keys()];
+    return this.#context.localStore.update(keys, (view) => {
+      const missed: RecordKey[] = [];
+      const writes = keys.flatMap((key, at) => {
+        const bytes = view.record(at);
+        const ballot = chosen.get(key) as Ballot;
+        const record = bytes && bytesOnceChosen(bytes, ballot);
+        if (record) return [{ key, record }];
+        const before = bytes ? decodeRegister(bytes) : EMPTY_REGISTER;
+        if (compareBallots(before.accepted?.ballot ?? ZERO_BALLOT, ballot) < 0) missed.push(key);
+        const { state } = commit(this.#addChosen(key, before), { kind: 'commit', ballot });
+        return state === before ? [] : [{ key, record: encodeRegister(state) }];
+      });
+      return { writes, result: missed };
+    });
+  }
+}
+
+/**
+ * The round and version that a register must exceed, because its key may have been deleted and its row removed. They are the highest of
+ * all registers that this store has removed from the namespace. A register with an accepted value needs no such bound (`NO_FLOOR`),
+ * because its own row says which ballots and versions it has used.
+ */
+function floorFor(view: Pick<UpdateView, 'note'>, key: RecordKey, state: RegisterState | undefined): Floor {
+  return state?.accepted ? NO_FLOOR : floorOf(view, key);
+}
+
+/**
+ * Drops the replies that do not fit into one response. Many small questions can have large replies, and a response that is too large for
+ * a network frame would not arrive at all. The proposer can ask again for the missing replies.
+ */
+function withoutOversize(replies: readonly (Reply | undefined)[]): readonly (Reply | undefined)[] {
+  if (replies.length === 1) return replies;
+  let bytes = 0;
+  return replies.map((reply) => {
+    if (reply?.kind !== 'held' && reply?.kind !== 'promised') return reply;
+    const value = reply.accepted?.value ?? null;
+    // This is cheap: the value keeps the bytes that it was decoded from, so nothing is encoded again.
+    const length = value === null ? 0 : encodeRegisterValue(value).length;
+    if (bytes > 0 && bytes + length > RECORD_BYTES_MAX) return undefined;
+    bytes += length;
+    return reply;
+  });
+}

@@ -1,0 +1,222 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { invariant } from '@meridian/core/base/invariant';
+import { type Ballot, compareBallots } from '@meridian/core/consensus/paxos/ballot';
+import { isUsable, type Reservation } from '@meridian/core/consensus/paxos/cache-entry';
+import type { Step } from '@meridian/core/consensus/paxos/operation';
+import { startErrand, startLook, startReserved } from '@meridian/core/consensus/paxos/proposer';
+import { isAbsent, type Proposal, type RegisterValue } from '@meridian/core/consensus/paxos/register';
+import { reservationFrom, reservedValue } from '@meridian/core/consensus/paxos/reservation';
+import { tidied } from '@meridian/core/consensus/transactions/traces';
+import type { NodeContext } from '../../../store/context.ts';
+import { floorOf } from '../../../store/register-floors.ts';
+import type { BallotCache } from '../proposing/ballot-cache.ts';
+import type { KeyQueues } from '../proposing/key-queues.ts';
+import { type OperationCall, ROUNDS_AHEAD, type RunOutcome } from '../proposing/operation-run.ts';
+import type { ReplicaSet } from '../proposing/replica-set.ts';
+
+/** The parts of the proposer that transactions share with changes of single keys. */
+export interface Proposing {
+  readonly cache: BallotCache;
+  readonly queues: KeyQueues;
+  readonly replicasOf: (key: RecordKey) => ReplicaSet;
+  /** Runs a Paxos operation with these replicas, and does not retry it if the layout changes. */
+  readonly runOnce: (replicas: ReplicaSet, call: OperationCall, first: Step) => Promise<RunOutcome>;
+  readonly promisedRound: (call: OperationCall) => Promise<number>;
+  /** The last proposal that this store knows to be chosen. `undefined` if there is none, or the store does not answer at once. */
+  readonly chosenHere: (key: RecordKey) => Promise<Proposal | undefined>;
+}
+
+export interface Reserved {
+  readonly key: RecordKey;
+  readonly replicas: ReplicaSet;
+  readonly reservation: Reservation;
+  /** How many rounds the reservation took: 0 if the ballot was cached, and more than 1 if another proposer competed for the key. */
+  readonly rounds: number;
+}
+
+interface Chosen {
+  readonly value: RegisterValue | null;
+  readonly ballot: Ballot | undefined;
+}
+
+/**
+ * The Paxos rounds that transactions need. Unlike changes of single keys, these rounds also work on keys of which this store is not a
+ * replica. In that case the replicas are not told that the value is chosen, because this store cannot replicate the value. Instead, a
+ * replica proposes the value again when it tidies the traces.
+ */
+export class Errands {
+  readonly #context: NodeContext;
+  readonly #proposing: Proposing;
+  /** The reservations that were proposed with, or returned to the cache. */
+  readonly #spent = new WeakSet<Reservation>();
+
+  constructor(context: NodeContext, proposing: Proposing) {
+    this.#context = context;
+    this.#proposing = proposing;
+  }
+
+  replicasOf(key: RecordKey): ReplicaSet {
+    return this.#proposing.replicasOf(key);
+  }
+
+  get queues(): KeyQueues {
+    return this.#proposing.queues;
+  }
+
+  /** Removes the key's ballot from the cache, and returns it as a reservation if the ballot is still usable. */
+  cached(key: RecordKey): Reserved | undefined {
+    const entry = this.#proposing.cache.take(key);
+    if (!entry) return undefined;
+    const replicas = this.replicasOf(key);
+    const { members, round, wallMs } = replicas.attempt(0);
+    const mayBeRemoved =
+      isAbsent(entry.proposal?.value ?? null) && entry.ballot.round <= floorOf(this.#context.store, key).round;
+    if (mayBeRemoved || !isUsable(entry, replicas.proposer.id, members, round, wallMs)) return undefined;
+    // Use the current list of members where possible, because messages are batched into one round only if they have the same list.
+    return {
+      key,
+      replicas,
+      reservation: reservationFrom(entry.members.length === members.length ? { ...entry, members } : entry),
+      rounds: 0,
+    };
+  }
+
+  isCached(key: RecordKey): boolean {
+    const cached = this.cached(key);
+    if (cached) this.putBack(cached);
+    return cached !== undefined;
+  }
+
+  /** Runs phase 1 of Paxos, to get promises for a ballot above `promisedRound`. @throws QUORUM_UNAVAILABLE, RATE_LIMITED */
+  async reserve(call: OperationCall, promisedRound: number): Promise<Reserved> {
+    const { key } = call;
+    const { replicas, done } = await this.#inForce(call, (current) => {
+      current.ensureReachable('Nothing was written.');
+      return startErrand(current.proposer, current.attempt(promisedRound + ROUNDS_AHEAD), 'reserve');
+    });
+    if (done.result.kind !== 'reserved') throw new Error('a reservation ended with another result');
+    return { key, replicas, reservation: done.result.reservation, rounds: done.result.rounds };
+  }
+
+  /** Returns an unused reservation to the cache, so that the next change of the key can use its ballot. */
+  putBack({ key, replicas, reservation }: Reserved): void {
+    this.#spend(reservation);
+    const { ballot, proposal, members, floor, isSettled } = reservation;
+    if (isSettled && this.replicasOf(key) === replicas)
+      this.#proposing.cache.put(key, { ballot, proposal, members, floor });
+  }
+
+  /** Two proposals under one ballot could have two values chosen, or bring back an intent that was dropped. */
+  #spend(reservation: Reservation): void {
+    invariant(!this.#spent.has(reservation), 'rule 1 of transactions: a reserved ballot is used only once');
+    this.#spent.add(reservation);
+  }
+
+  /**
+   * Proposes a value under a reservation, which cannot be used again. `true` means that the value is chosen. `false` means that the outcome
+   * is unknown: the value may have been chosen, or may still be chosen later.
+   */
+  async propose(
+    { key, replicas, reservation }: Reserved,
+    value: RegisterValue,
+    call: Omit<OperationCall, 'key'>,
+  ): Promise<boolean> {
+    this.#spend(reservation);
+    const first = startReserved(replicas.proposer, replicas.attempt(reservation.ballot.round), reservation, value);
+    const outcome = await this.#proposing.runOnce(replicas, { ...call, key }, first).catch(() => undefined);
+    const { catalog } = this.#context;
+    if (!outcome || !catalog.isInForce(key, replicas.replicas, replicas.quorum)) return false;
+    // Cache the next ballot only on a replica, because other nodes would not learn that another proposer has overtaken the ballot.
+    if (outcome.done.cache && catalog.isReplicaHere(key)) this.#proposing.cache.put(key, outcome.done.cache);
+    return true;
+  }
+
+  /**
+   * Settles what became of the proposal under `ballot`, by returning a value that is chosen under that ballot or a higher one. If the
+   * returned value lacks what was proposed, so will all later values. This call bypasses the key's queue, because the changes in that queue
+   * may be waiting for its result.
+   */
+  async fenced(call: OperationCall, ballot: Ballot): Promise<RegisterValue | null> {
+    // Any such value will do, so try the local store first. On a busy key, a read from far away would have to compete with the writers.
+    const known = await this.#proposing.chosenHere(call.key);
+    if (known && compareBallots(known.ballot, ballot) >= 0) return known.value;
+    const read = await this.#chosen(call, (replicas) => startLook(replicas.proposer, replicas.attempt(0)));
+    if (read.ballot && compareBallots(read.ballot, ballot) >= 0) return read.value;
+    return (await this.#rewriteCached(call, ballot)) ?? this.rewrite(call, ballot.round);
+  }
+
+  /**
+   * Makes a fence in a single round, if the cache has a ballot above `ballot`. That is common, because a transaction that runs into an
+   * intent puts its own reserved ballot back into the cache.
+   */
+  async #rewriteCached(call: OperationCall, ballot: Ballot): Promise<RegisterValue | undefined> {
+    const cached = this.cached(call.key);
+    if (!cached || compareBallots(cached.reservation.ballot, ballot) <= 0) return undefined;
+    const { id, fateOf } = cached.replicas.proposer;
+    const value = reservedValue(cached.reservation, fateOf, id, this.#context.clusterClock.wallMs());
+    return (await this.propose(cached, value, call)) ? value : undefined;
+  }
+
+  /** Makes a fence: proposes the current value again under a ballot above `round`, without the traces that are no longer needed. */
+  async rewrite(call: OperationCall, round = 0): Promise<RegisterValue | null> {
+    this.#proposing.cache.take(call.key);
+    const aboveRound = Math.max(round, await this.#proposing.promisedRound(call)) + ROUNDS_AHEAD;
+    const fence = (replicas: ReplicaSet): Step => startErrand(replicas.proposer, replicas.attempt(aboveRound), 'fence');
+    const { value, ballot } = await this.#chosen(call, fence);
+    invariant(value !== null, 'rule 10 of transactions: a fence on a key without a row stands on a blank tombstone');
+    invariant(
+      ballot !== undefined && ballot.round > round,
+      'rule 4 of transactions: a fence is chosen above the ballot of the intent that it keeps out',
+    );
+    return value;
+  }
+
+  /**
+   * Removes the traces that are no longer needed from the key's value, with a new proposal if necessary, and returns the resulting value.
+   * If earlier changes of the key have left a chosen proposal in the cache that satisfies `isEnough`, its value is returned without any
+   * round, so that the next change of the key need not wait.
+   */
+  tidy(call: OperationCall, isEnough?: (chosen: Proposal) => boolean): Promise<RegisterValue | null> {
+    const { key, deadline } = call;
+    return this.queues.run(key, deadline, async () => {
+      const cached = this.cached(key);
+      const chosen = cached?.reservation.proposal;
+      if (cached && chosen && isEnough?.(chosen)) {
+        this.putBack(cached);
+        return chosen.value;
+      }
+      // If the cached value has nothing to tidy, a full round is still needed, because that value may be older than the traces.
+      const stored = chosen?.value ?? null;
+      const value = tidied(stored, cached?.replicas.proposer.fateOf);
+      if (cached && value && value !== stored && (await this.propose(cached, value, call))) return value;
+      const aboveRound = (await this.#proposing.promisedRound(call)) + ROUNDS_AHEAD;
+      const { done } = await this.#inForce(call, (replicas) =>
+        startErrand(replicas.proposer, replicas.attempt(aboveRound), 'tidy'),
+      );
+      if (done.cache) this.#proposing.cache.put(key, done.cache);
+      return chosenBy(done).value;
+    });
+  }
+
+  async #chosen(call: OperationCall, start: (replicas: ReplicaSet) => Step): Promise<Chosen> {
+    return chosenBy((await this.#inForce(call, start)).done);
+  }
+
+  /** Runs an operation, and retries it if the layout has changed the key's replicas or quorum in the meantime. */
+  async #inForce(
+    call: OperationCall,
+    start: (replicas: ReplicaSet) => Step,
+  ): Promise<RunOutcome & { readonly replicas: ReplicaSet }> {
+    for (;;) {
+      const replicas = this.replicasOf(call.key);
+      const outcome = await this.#proposing.runOnce(replicas, call, start(replicas));
+      if (this.#context.catalog.isInForce(call.key, replicas.replicas, replicas.quorum))
+        return { ...outcome, replicas };
+    }
+  }
+}
+
+function chosenBy({ result }: RunOutcome['done']): Chosen {
+  if (result.kind !== 'read') throw new Error('a read ended with another result');
+  return { value: result.value, ballot: result.ballot };
+}

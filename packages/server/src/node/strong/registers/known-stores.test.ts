@@ -1,0 +1,65 @@
+import type { NodeName, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
+import { GREETING } from '@meridian/core/protocol/messages';
+import { describe, expect, it } from 'vitest';
+import { onAcceptor } from './durable-acceptor.testing.ts';
+
+const US = 'us-1' as StoreName;
+const EU = 'eu-1' as StoreName;
+const FIRST = 'eu-1.bbbb' as StoreId;
+const SECOND = 'eu-1.cccc' as StoreId;
+
+describe('the ids by which a store knows the others', () => {
+  it('are unknown at first, except its own', () =>
+    onAcceptor(async ({ known, store }) => {
+      expect(known.idOf(EU)).toBeUndefined();
+      expect(known.idOf('mars-1' as StoreName)).toBeUndefined();
+      expect(known.idOf(US)).toBe(store.id);
+      await store.renewId();
+      expect(known.idOf(US)).toBe(store.id);
+    }));
+
+  it('are kept over a restart, until a store greets with a new id', () =>
+    onAcceptor(async (acceptor) => {
+      await acceptor.known.learn(FIRST);
+      await acceptor.known.learn(SECOND);
+      expect(acceptor.known.idOf(EU)).toBe(SECOND);
+      const { known, peers } = acceptor.restarted();
+      expect(known.idOf(EU)).toBe(SECOND);
+      const peer = peers.get('eu-1' as NodeName);
+      if (peer) peers.greeted(peer, [GREETING, EU, 'eu-1.dddd' as StoreId, 5 as Sequence, true, []]);
+      expect(known.idOf(EU)).toBe('eu-1.dddd');
+    }));
+
+  it('never go back to the id of a replaced store, whoever still uses it', () =>
+    onAcceptor(async ({ known, peers, store }) => {
+      const peer = peers.get('eu-1' as NodeName);
+      if (!peer) throw new Error('eu-1 is no peer');
+      const greeted = (id: StoreId) => peers.greeted(peer, [GREETING, EU, id, 5 as Sequence, true, []]);
+      await known.learn(FIRST);
+      greeted(FIRST);
+      expect(known.idOf(EU)).toBe(FIRST);
+      // Learned by another node of this store: this one hears nothing of eu-1 meanwhile.
+      await store.setNote(`known-store/${EU}`, SECOND);
+      expect(known.idOf(EU)).toBe(SECOND);
+      greeted('eu-1.dddd' as StoreId);
+      expect(known.idOf(EU)).toBe('eu-1.dddd');
+      greeted(FIRST);
+      expect(known.idOf(EU)).toBe(SECOND);
+    }));
+
+  it('are on disk when they are learned, and are written once', () =>
+    onAcceptor(async (acceptor) => {
+      await acceptor.known.learn(FIRST);
+      expect(acceptor.restarted().known.idOf(EU)).toBe(FIRST);
+      const startedAtMs = acceptor.time.nowMs;
+      await acceptor.known.learn(FIRST);
+      expect(acceptor.time.nowMs).toBe(startedAtMs);
+    }));
+
+  it('are not learned if the disk fails', () =>
+    onAcceptor(async (acceptor) => {
+      acceptor.disk.isFull = true;
+      await expect(acceptor.known.learn(FIRST)).rejects.toThrow();
+      expect(acceptor.restarted().known.idOf(EU)).toBeUndefined();
+    }));
+});

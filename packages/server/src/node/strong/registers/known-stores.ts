@@ -1,0 +1,88 @@
+import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import type { Store } from '../../../ports/store.ts';
+import type { Peers } from '../../cluster/peers.ts';
+
+const NOTE_PREFIX = 'known-store/';
+
+/** What this node has learned of another store. */
+interface Learned {
+  readonly note: string;
+  /** The other store's id, as it was last read from this store's disk. */
+  id: StoreId | undefined;
+  /** The other store's earlier ids, which this process has seen replaced by a newer one. */
+  readonly former: Set<StoreId>;
+}
+
+/**
+ * Called before this store sends any data to the store `id`, which may be the replacement of a lost disk. It waits until earlier read
+ * leases have expired (`Grantor.meet`). `write` saves the id on disk, and is `undefined` if the id is already saved.
+ */
+type Meet = (id: StoreId, write: (() => Promise<void>) | undefined) => Promise<void>;
+
+/**
+ * Remembers the current id of every peer store, so that the votes of lost disks are not counted. A store gets a new id when its disk is
+ * replaced.
+ *
+ * Invariant: once this store has learned of a replaced disk, its acceptor never again joins a quorum that counts promises of the lost
+ * disk. The ids are saved on disk, so that this holds after a restart too. If several nodes share this store, it also holds for those
+ * that have not heard from the replacement themselves.
+ */
+export class KnownStores {
+  readonly #store: Store;
+  readonly #peers: Peers;
+  readonly #learned = new Map<StoreName, Learned>();
+  /** This store's id, with the store name parsed from it. */
+  #own: { readonly id: StoreId; readonly name: StoreName };
+
+  readonly #meet: Meet;
+
+  constructor(store: Store, peers: Peers, meet: Meet) {
+    this.#meet = meet;
+    this.#store = store;
+    this.#peers = peers;
+    this.#own = { id: store.id, name: storeNameOf(store.id) };
+    for (const [name] of peers.otherStores()) this.#add(name);
+  }
+
+  #add(name: StoreName): Learned {
+    const note = NOTE_PREFIX + name;
+    const learned = { note, id: this.#store.note(note) as StoreId | undefined, former: new Set<StoreId>() };
+    this.#learned.set(name, learned);
+    return learned;
+  }
+
+  /** The id of the store with this name, which may be this one; `undefined` if none is known. */
+  idOf = (name: StoreName): StoreId | undefined => {
+    const { id: ownId } = this.#store;
+    if (this.#own.id !== ownId) this.#own = { id: ownId, name: storeNameOf(ownId) };
+    if (name === this.#own.name) return ownId;
+    // The store may have joined the cluster after this node started, and then has no entry yet.
+    const learned = this.#learned.get(name) ?? (this.#peers.ofStore(name) && this.#add(name));
+    if (!learned) return this.#store.note(NOTE_PREFIX + name) as StoreId | undefined;
+    const id = this.#store.note(learned.note) as StoreId | undefined;
+    if (id !== learned.id) {
+      if (learned.id !== undefined) learned.former.add(learned.id);
+      learned.id = id;
+    }
+    const told = this.#peers.ofStore(name)?.storeId;
+    return told === undefined || learned.former.has(told) ? id : told;
+  };
+
+  /** Records the id of another store. It is durable when the promise resolves. */
+  async learn(id: StoreId): Promise<void> {
+    const note = NOTE_PREFIX + storeNameOf(id);
+    await this.#meet(id, this.#store.note(note) === id ? undefined : () => this.#store.setNote(note, id));
+  }
+
+  /**
+   * Whether this process is sure to use the latest id of every peer store. Another node that shares this database may have saved a newer
+   * id. So a saved id that differs from the one in use makes this `false`, unless the saved id is known to be older. It is older if the
+   * peer reports having merged writes made under that id.
+   */
+  get areAsNoted(): boolean {
+    return this.#peers.otherStores().every(([name]) => {
+      const noted = this.#store.note(NOTE_PREFIX + name) as StoreId | undefined;
+      return noted === undefined || noted === this.idOf(name) || this.#peers.ofStore(name)?.applied.has(noted) === true;
+    });
+  }
+}

@@ -1,0 +1,65 @@
+import type { NamespaceId, StoreId } from '@meridian/core/base/ids';
+import { inBackground } from '../../../runtime/timing.ts';
+import type { NodeContext } from '../../../store/context.ts';
+
+const NOTE = 'leases';
+/**
+ * How long a store stays in the on-disk list of possible lease holders after its last request for a read lease. This is much longer
+ * than a lease lasts, so that the list is seldom rewritten.
+ */
+const KEPT_MS = 60_000;
+
+/**
+ * The durable list of (namespace, reader) pairs that may hold a read lease from this store.
+ *
+ * Invariant: a lease is granted only if its pair is on disk. So after a restart the store knows who may still hold a lease, even if the
+ * namespace's settings have changed meanwhile.
+ */
+export class GrantNote {
+  readonly #context: Pick<NodeContext, 'store' | 'clock' | 'log'>;
+  /** When a lease was last requested for each (namespace, reader) pair. */
+  readonly #wanted = new Map<string, number>();
+  /** The (namespace, reader) pairs that are known to be on disk. Only these may be granted a lease. */
+  #durable: ReadonlySet<string>;
+  #isWriting = false;
+
+  constructor(context: Pick<NodeContext, 'store' | 'clock' | 'log'>) {
+    this.#context = context;
+    this.#durable = new Set(JSON.parse(context.store.note(NOTE) ?? '[]') as readonly string[]);
+    for (const pair of this.#durable) this.#wanted.set(pair, context.clock.monotonicMs());
+  }
+
+  pairs(): readonly (readonly [NamespaceId, StoreId])[] {
+    return [...this.#durable].map((pair) => pair.split(' ') as [NamespaceId, StoreId]);
+  }
+
+  /**
+   * Records that the store `reader` wants a read lease in the namespace. Returns whether the pair is already in the list on disk, which
+   * it must be before the lease is granted. If it is not, a later `update` writes it.
+   */
+  keep(namespace: NamespaceId, reader: StoreId): boolean {
+    const pair = `${namespace} ${reader}`;
+    this.#wanted.set(pair, this.#context.clock.monotonicMs());
+    return this.#durable.has(pair);
+  }
+
+  update(): void {
+    const { store, clock, log } = this.#context;
+    for (const [pair, atMs] of this.#wanted) if (clock.monotonicMs() - atMs > KEPT_MS) this.#wanted.delete(pair);
+    const pairs = [...this.#wanted.keys()];
+    const staying = pairs.filter((pair) => this.#durable.has(pair));
+    if (this.#isWriting || (staying.length === pairs.length && staying.length === this.#durable.size)) return;
+    this.#durable = new Set(staying);
+    this.#isWriting = true;
+    const written = store.setNote(NOTE, JSON.stringify(pairs)).then(() => {
+      this.#durable = new Set(pairs);
+    });
+    inBackground(
+      log,
+      'noting leases',
+      written.finally(() => {
+        this.#isWriting = false;
+      }),
+    );
+  }
+}

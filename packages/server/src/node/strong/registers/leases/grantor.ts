@@ -1,0 +1,59 @@
+import {
+  type NamespaceId,
+  type NodeName,
+  namespaceIdOf,
+  type RecordKey,
+  type StoreId,
+  storeNameOf,
+} from '@meridian/core/base/ids';
+import type { EndLeaseCall, LeaseCall, LeaseResult } from '@meridian/core/protocol/calls';
+import type { Catalog } from '../../../store/catalog.ts';
+
+/**
+ * How long a lease holder gets no new read lease after it has blocked a write. The pause applies if the holder tries to renew a lease
+ * that a proposer asked to end. Such a holder is running but does not acknowledge writes, so a new lease would block writes again.
+ */
+export const PAUSE_MS = 10_000;
+
+/**
+ * Grants read leases, each for one namespace. A lease lets another store, the *reader*, serve strong reads from its own rows.
+ *
+ * Invariant: while a lease lasts, this store's acceptor names the reader in every reply, so that proposers wait until the reader has
+ * accepted their value too.
+ */
+export interface Grantor {
+  /** Whether any lease is granted, in any namespace. */
+  readonly hasReaders: boolean;
+  /** The stores that hold a read lease from this store in the namespace. */
+  readersIn(namespace: NamespaceId): readonly StoreId[];
+  onLease(from: NodeName, call: LeaseCall): LeaseResult | Promise<LeaseResult>;
+  /**
+   * Stops renewing a read lease, at the request of a proposer that cannot reach the lease holder. Resolves with this store's id once
+   * the lease has expired.
+   */
+  onEnd(call: EndLeaseCall): Promise<StoreId>;
+  onTick(): void;
+  /**
+   * Whether the read leases that this store granted under earlier layouts have all expired. `epoch` is the version number of the new
+   * layout, and must already be saved on this store's disk.
+   */
+  isOverIn(epoch: number): boolean;
+  /**
+   * Waits out earlier read leases before a peer is bootstrapped from this store. The peer may replace a lost disk, and would then not
+   * tell proposers about the leases that the lost disk granted.
+   *
+   * `write` saves the peer's id, and is `undefined` if the id is already on disk. Resolves once all leases that were granted before the
+   * id was saved have expired.
+   */
+  meet(id: StoreId, write: (() => Promise<void>) | undefined): Promise<void>;
+}
+
+/**
+ * The replicas of the key that hold a read lease from this store, or `undefined` if there are none. Call this only after the accepted
+ * value is visible to reads. An earlier call would miss a replica that gets its lease in between and still reads the old value.
+ */
+export function readersOf(grantor: Grantor, catalog: Catalog, key: RecordKey): readonly StoreId[] | undefined {
+  if (!grantor.hasReaders) return undefined;
+  const readers = grantor.readersIn(namespaceIdOf(key)).filter((id) => catalog.isHeldBy(storeNameOf(id), key));
+  return readers.length > 0 ? readers : undefined;
+}

@@ -1,0 +1,143 @@
+import type { NamespaceId, NodeName, StoreId } from '@meridian/core/base/ids';
+import type { EndLeaseCall, LeaseCall, LeaseResult } from '@meridian/core/protocol/calls';
+import type { Random } from '../../../../ports/random.ts';
+import { LEASE_KEPT_MS } from '../../../runtime/limits.ts';
+import type { NodeContext } from '../../../store/context.ts';
+import { GrantNote } from './grant-note.ts';
+import { type Grantor, PAUSE_MS } from './grantor.ts';
+import type { LeaseView } from './lease-view.ts';
+
+interface Grant {
+  /**
+   * Identifies the lease, and is never reused, even after a restart. A renewal keeps the number, so an unchanged number proves that the
+   * lease has not lapsed in between.
+   */
+  readonly number: string;
+  untilMs: number;
+  /**
+   * The process that renewed the lease last. The lease holder can be a store that several processes share. So if this process releases
+   * the lease, it still lasts until `othersUntilMs`, because the other processes may rely on their own earlier renewals.
+   */
+  run: string | undefined;
+  othersUntilMs: number;
+  /** Set once a proposer has asked to end the lease. It is then no longer renewed. */
+  isEnding: boolean;
+  /** The reader gets no new lease in this namespace before this time. */
+  pausedUntilMs: number;
+}
+
+/** The read leases that an embedded store has granted. Only one process uses such a store, so the leases are kept in its memory. */
+export class Grants implements Grantor {
+  readonly #context: NodeContext;
+  readonly #view: LeaseView;
+  readonly #random: Random;
+  readonly #note: GrantNote;
+  readonly #grants = new Map<NamespaceId, Map<StoreId, Grant>>();
+
+  /**
+   * Leases granted before a restart are no longer in memory. So every store in the on-disk list of possible holders (`GrantNote`) is
+   * assumed to hold a lease for a full `LEASE_KEPT_MS` from now.
+   */
+  constructor(context: NodeContext, view: LeaseView, random: Random) {
+    this.#context = context;
+    this.#view = view;
+    this.#random = random;
+    this.#note = new GrantNote(context);
+    for (const [namespace, reader] of this.#note.pairs()) this.#begin(namespace, reader, undefined);
+  }
+
+  get #nowMs(): number {
+    return this.#context.clock.monotonicMs();
+  }
+
+  #begin(namespace: NamespaceId, reader: StoreId, run: string | undefined): Grant {
+    const grant = {
+      number: this.#random.id(16),
+      untilMs: this.#nowMs + LEASE_KEPT_MS,
+      run,
+      othersUntilMs: 0,
+      isEnding: false,
+      pausedUntilMs: 0,
+    };
+    this.#grants.set(namespace, (this.#grants.get(namespace) ?? new Map<StoreId, Grant>()).set(reader, grant));
+    return grant;
+  }
+
+  onTick(): void {
+    for (const [namespace, grants] of this.#grants) {
+      for (const [reader, { untilMs, pausedUntilMs }] of grants)
+        if (Math.max(untilMs, pausedUntilMs) <= this.#nowMs) grants.delete(reader);
+      if (grants.size === 0) this.#grants.delete(namespace);
+    }
+    this.#note.update();
+  }
+
+  onLease(from: NodeName, [, reader, run, view, namespaces]: LeaseCall): LeaseResult {
+    if (namespaces.length === 0) this.#release(reader, run);
+    const mayGrant = this.#view.mayGrant(from, view);
+    return namespaces.map((namespace) => (mayGrant ? this.#grant(namespace, reader, run) : null));
+  }
+
+  #grant(namespace: NamespaceId, reader: StoreId, run: string): string | null {
+    if (!this.#note.keep(namespace, reader)) return null;
+    const grant = this.#grants.get(namespace)?.get(reader);
+    if (grant && grant.pausedUntilMs > this.#nowMs) return null;
+    if (!grant || grant.untilMs <= this.#nowMs) return this.#begin(namespace, reader, run).number;
+    if (grant.isEnding) {
+      grant.pausedUntilMs = grant.untilMs + PAUSE_MS;
+      return null;
+    }
+    if (grant.run !== run) grant.othersUntilMs = grant.untilMs;
+    grant.run = run;
+    grant.untilMs = this.#nowMs + LEASE_KEPT_MS;
+    return grant.number;
+  }
+
+  #release(reader: StoreId, run: string): void {
+    for (const grants of this.#grants.values()) {
+      const grant = grants.get(reader);
+      if (grant?.run === run) grant.untilMs = grant.othersUntilMs;
+    }
+  }
+
+  get hasReaders(): boolean {
+    return this.#grants.size > 0;
+  }
+
+  readersIn(namespace: NamespaceId): readonly StoreId[] {
+    const grants = [...(this.#grants.get(namespace) ?? [])];
+    return grants.filter(([, { untilMs }]) => untilMs > this.#nowMs).map(([reader]) => reader);
+  }
+
+  async onEnd([, reader, namespace]: EndLeaseCall): Promise<StoreId> {
+    const grant = this.#grants.get(namespace)?.get(reader);
+    if (grant) {
+      grant.isEnding = true;
+      await this.#untilOver(grant);
+    }
+    return this.#context.store.id;
+  }
+
+  isOverIn(): boolean {
+    return this.#all().every(({ untilMs }) => untilMs <= this.#nowMs);
+  }
+
+  async meet(_id: StoreId, write: (() => Promise<void>) | undefined): Promise<void> {
+    if (!write) return;
+    await this.#view.suspendedFor(async () => {
+      for (const grant of this.#all()) await this.#untilOver(grant);
+      await write();
+    });
+  }
+
+  #all(): readonly Grant[] {
+    return [...this.#grants.values()].flatMap((grants) => [...grants.values()]);
+  }
+
+  async #untilOver(grant: Grant): Promise<void> {
+    while (grant.untilMs > this.#nowMs)
+      await new Promise<void>(
+        (resolve) => void this.#context.clock.timer(Math.max(1, grant.untilMs - this.#nowMs), resolve),
+      );
+  }
+}

@@ -1,0 +1,124 @@
+import type { NamespaceId, StoreName } from '@meridian/core/base/ids';
+import { type Namespace, readsLocallyIn } from '@meridian/core/cluster/placement/namespace';
+import { LEASE, type LeaseCall, leaseResult } from '@meridian/core/protocol/calls';
+import type { Random } from '../../../../ports/random.ts';
+import type { Peer } from '../../../cluster/peer.ts';
+import { LEASE_HELD_MS } from '../../../runtime/limits.ts';
+import { inBackground } from '../../../runtime/timing.ts';
+import { replicasPerRegion } from '../../../store/catalog.ts';
+import type { NodeContext } from '../../../store/context.ts';
+import { type LeaseView, SHARED_LEASES_NOTE } from './lease-view.ts';
+
+/**
+ * A read lease that another store has granted to this one for one namespace. A renewal updates this object in place, while a lease that
+ * is granted after a lapse gets a new object. So finding the same object again proves that the lease was held without a gap.
+ */
+export interface Lease {
+  readonly grantor: StoreName;
+  readonly number: string;
+  untilMs: number;
+}
+
+/** The read leases that this store obtained under one layout and one set of store ids. `view` is the hash of both. */
+interface Term {
+  readonly view: string;
+  readonly leases: Map<NamespaceId, Map<StoreName, Lease>>;
+}
+
+/**
+ * The read leases that this store holds. On each heartbeat it renews them with the other replicas, for every namespace whose
+ * `localReads` setting includes this store's region. All leases are dropped when the layout or the id of any store changes.
+ */
+export class HeldLeases {
+  readonly #context: NodeContext;
+  readonly #view: LeaseView;
+  readonly #random: Random;
+  readonly #isSlow: () => boolean;
+  #run: string | undefined;
+  #term: Term | undefined;
+  #isStopped = false;
+
+  constructor(context: NodeContext, view: LeaseView, random: Random, isSlow: () => boolean) {
+    this.#isSlow = isSlow;
+    this.#context = context;
+    this.#view = view;
+    this.#random = random;
+  }
+
+  onTick(): void {
+    const { catalog, self, peers, localStore, store, log } = this.#context;
+    const wanted = catalog
+      .all()
+      .filter((namespace) => readsLocallyIn(namespace, self.region) && replicasPerRegion(namespace, self.region) > 0);
+    // Ask for no leases while this store's writes fail or are slow, because every write in the namespace waits for all lease holders.
+    const view =
+      wanted.length === 0 || this.#isStopped || localStore.failure !== undefined || this.#isSlow()
+        ? undefined
+        : this.#view.fingerprint();
+    if (view !== this.#term?.view) this.drop();
+    if (view === undefined) return;
+    if (store.shared && store.note(SHARED_LEASES_NOTE) === undefined) {
+      inBackground(log, 'noting leases', store.replaceNote(SHARED_LEASES_NOTE, undefined, '[]'));
+      return;
+    }
+    this.#term ??= { view, leases: new Map() };
+    for (const id of this.#term.leases.keys()) if (!wanted.some((one) => one.id === id)) this.#term.leases.delete(id);
+    for (const peer of peers.all()) {
+      const there = wanted.filter((namespace) => replicasPerRegion(namespace, peer.region) > 0);
+      if (there.length > 0 && !peers.sharesStore(peer)) void this.#ask(peer, there, this.#term);
+    }
+  }
+
+  async #ask({ node, storeName: grantor }: Peer, namespaces: readonly Namespace[], term: Term): Promise<void> {
+    const { calls, clock, store } = this.#context;
+    const ids = namespaces.map(({ id }) => id);
+    // A lease is unsafe once a peer's disk is known to be replaced. If several processes share this store, another one may have learned
+    // that since this process last read the store's metadata. So count the lease's time from that read, and not from now.
+    const askedAtMs = store.shared?.notesAsOfMs ?? clock.monotonicMs();
+    const numbers = await calls
+      .call(node, 'lease', LEASE_HELD_MS, this.#callFor(term.view, ids), leaseResult)
+      .catch(() => []);
+    const untilMs = askedAtMs + LEASE_HELD_MS;
+    if (term !== this.#term) return;
+    for (const [at, id] of ids.entries()) {
+      const number = numbers[at];
+      if (!number) continue;
+      const leases = term.leases.get(id) ?? new Map<StoreName, Lease>();
+      term.leases.set(id, leases);
+      const held = leases.get(grantor);
+      if (held?.number === number) held.untilMs = Math.max(held.untilMs, untilMs);
+      else leases.set(grantor, { grantor, number, untilMs });
+    }
+  }
+
+  #callFor(view: string, namespaces: readonly NamespaceId[]): LeaseCall {
+    this.#run ??= this.#random.id(16);
+    return [LEASE, this.#context.store.id, this.#run, view, namespaces];
+  }
+
+  /** Whether this store has asked for leases. */
+  get isReader(): boolean {
+    return this.#term !== undefined;
+  }
+
+  /** The unexpired leases that this store holds in the namespace. */
+  in(namespace: NamespaceId): readonly Lease[] {
+    const nowMs = this.#context.clock.monotonicMs();
+    return [...(this.#term?.leases.get(namespace)?.values() ?? [])].filter(({ untilMs }) => untilMs > nowMs);
+  }
+
+  /** Discards all leases, including those whose requests are still in flight. No later read relies on them. */
+  drop(): void {
+    this.#term = undefined;
+  }
+
+  /** Tells the stores that granted this store's read leases to end them now, so that writes need not wait for the leases to expire. */
+  stop(): void {
+    const { calls, peers } = this.#context;
+    this.#isStopped = true;
+    if (!this.#term) return;
+    this.drop();
+    for (const { node } of peers.all())
+      calls.call(node, 'lease', LEASE_HELD_MS, this.#callFor('', []), leaseResult).catch(() => undefined);
+  }
+}

@@ -1,0 +1,68 @@
+import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import type { OpenLease } from '@meridian/core/consensus/paxos/readers';
+import { END_LEASE, type EndLeaseCall, endLeaseResult } from '@meridian/core/protocol/calls';
+import { LEASE_KEPT_MS } from '../../../runtime/limits.ts';
+import type { NodeContext } from '../../../store/context.ts';
+import type { Grantor } from './grantor.ts';
+
+/**
+ * How many calls to end the same read lease may be in flight. Without this bound, thousands of blocked writes would each call the store
+ * that granted the lease, and would use up the limit on pending calls to that healthy peer.
+ */
+const CALLS_MAX = 64;
+
+interface Calls {
+  running: number;
+  /**
+   * The result of one shared call to end the lease, for all operations that found `CALLS_MAX` calls in flight. It is sent when one of
+   * those returns. The operations cannot share a call already in flight, because the call must be sent after their values were accepted:
+   * an earlier call could be about an earlier lease.
+   */
+  next: PromiseWithResolvers<boolean> | undefined;
+}
+
+/**
+ * Lets a proposer get past a holder of a read lease that does not answer. The proposer asks the store that granted the lease (the
+ * *grantor*) to stop renewing it, and waits until the lease has expired.
+ */
+export class LeaseEnds {
+  readonly #context: NodeContext;
+  readonly #grants: Grantor;
+  readonly #calls = new Map<string, Calls>();
+
+  constructor(context: NodeContext, grants: Grantor) {
+    this.#context = context;
+    this.#grants = grants;
+  }
+
+  /**
+   * Asks the grantor to end the lease. Resolves with `true` once the grantor confirms that it has expired, and with `false` if the call
+   * fails.
+   */
+  async end(key: RecordKey, lease: OpenLease, requestId: string): Promise<boolean> {
+    const name = `${lease.grantor.id} ${lease.reader} ${namespaceIdOf(key)}`;
+    const calls = this.#calls.get(name) ?? { running: 0, next: undefined };
+    this.#calls.set(name, calls);
+    if (calls.running >= CALLS_MAX) {
+      calls.next ??= Promise.withResolvers();
+      return calls.next.promise;
+    }
+    calls.running += 1;
+    const isOver = await this.#ask(key, lease, requestId);
+    calls.running -= 1;
+    const { next } = calls;
+    calls.next = undefined;
+    next?.resolve(this.end(key, lease, requestId));
+    if (calls.running === 0) this.#calls.delete(name);
+    return isOver;
+  }
+
+  async #ask(key: RecordKey, { grantor, reader }: OpenLease, requestId: string): Promise<boolean> {
+    const { self, peers, calls } = this.#context;
+    const call: EndLeaseCall = [END_LEASE, reader, namespaceIdOf(key)];
+    if (grantor.name === self.store) return (await this.#grants.onEnd(call)) === grantor.id;
+    const node = peers.ofStore(grantor.name)?.node;
+    const answer = node && calls.call(node, requestId, 2 * LEASE_KEPT_MS, call, endLeaseResult).catch(() => undefined);
+    return (await answer) === grantor.id;
+  }
+}

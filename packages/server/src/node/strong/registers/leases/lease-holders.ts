@@ -1,0 +1,21 @@
+import { storeNameOf } from '@meridian/core/base/ids';
+import type { LeaseHolders } from '../../../service/status.ts';
+import type { NodeContext } from '../../../store/context.ts';
+import type { Grantor } from './grantor.ts';
+import type { HeldLeases } from './held-leases.ts';
+
+/**
+ * Lists the regions that hold read leases, as far as this store knows, for each namespace with the setting `localReads`. These are the
+ * regions of the stores to which this store has granted a lease, plus this store's region if it holds a lease itself.
+ */
+export function leaseHolders(
+  { catalog, peers, self }: NodeContext,
+  grants: Grantor,
+  held: HeldLeases,
+): readonly LeaseHolders[] {
+  return catalog.all().flatMap(({ id, name, localReads }) => {
+    if (localReads === undefined) return [];
+    const others = grants.readersIn(id).flatMap((reader) => peers.ofStore(storeNameOf(reader))?.region ?? []);
+    return { name, regions: [...new Set([...(held.in(id).length > 0 ? [self.region] : []), ...others])] };
+  });
+}

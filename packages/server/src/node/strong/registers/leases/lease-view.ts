@@ -1,0 +1,58 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import type { NodeContext } from '../../../store/context.ts';
+import { notedEpoch } from '../../../store/layout-notes.ts';
+import type { KnownStores } from '../known-stores.ts';
+
+/**
+ * The name of the metadata entry in which a shared store lists the leases that it has granted (`SharedGrants`). The entry exists from the
+ * first time that the store grants or requests a lease.
+ */
+export const SHARED_LEASES_NOTE = 'shared-leases';
+
+/**
+ * Decides whether one store may grant a read lease to another. Both must know the same layout, and the same id (that is, the same disk)
+ * for every store. Only then is the majority that grants leases sure to overlap every majority that can choose a value.
+ */
+export class LeaseView {
+  readonly #context: NodeContext;
+  readonly #stores: KnownStores;
+  #suspensions = 0;
+
+  constructor(context: NodeContext, stores: KnownStores) {
+    this.#context = context;
+    this.#stores = stores;
+  }
+
+  /**
+   * A hash of the layout's epoch (its version number) and of all store ids. A read lease is granted only if both stores compute the
+   * same hash. Returns `undefined` while this store may neither grant nor hold leases.
+   */
+  fingerprint(): string | undefined {
+    const { store, catalog, localStore, peers, hashes } = this.#context;
+    if (this.#suspensions > 0 || catalog.layout.isChanging || !localStore.isSurelyFilled()) return undefined;
+    // Another process of this shared store may already have recorded a later layout or a newer store id than this one knows.
+    if (store.shared && (notedEpoch(store) > catalog.layout.epoch || !this.#stores.areAsNoted)) return undefined;
+    const others = peers.otherStores().map(([name]) => this.#stores.idOf(name) ?? name);
+    const ids = [store.id, ...others].sort((one, other) => (one < other ? -1 : 1));
+    return hashes.text(`${catalog.layout.epoch} ${ids.join(' ')}`).toString(36);
+  }
+
+  /** Whether this store may grant read leases to a node. `fingerprint` is that node's hash of the layout and the store ids. */
+  mayGrant(node: NodeName, fingerprint: string): boolean {
+    const { peers } = this.#context;
+    const reader = peers.get(node);
+    if (fingerprint !== this.fingerprint() || !reader || peers.isRetired(reader)) return false;
+    // Grant no lease to a reader that some live peer cannot reach: each write from that peer would wait for the lease to expire.
+    return ![...peers.all()].some((peer) => peers.isLive(peer) && peer.layout?.unreachable.includes(reader.storeName));
+  }
+
+  /** Runs `work`, and meanwhile keeps this store from granting or requesting leases. */
+  async suspendedFor(work: () => Promise<void>): Promise<void> {
+    this.#suspensions += 1;
+    try {
+      await work();
+    } finally {
+      this.#suspensions -= 1;
+    }
+  }
+}

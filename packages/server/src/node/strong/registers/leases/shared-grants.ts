@@ -1,0 +1,181 @@
+import type { NamespaceId, NodeName, StoreId } from '@meridian/core/base/ids';
+import type { EndLeaseCall, LeaseCall, LeaseResult } from '@meridian/core/protocol/calls';
+import type { Random } from '../../../../ports/random.ts';
+import { LEASE_KEPT_MS } from '../../../runtime/limits.ts';
+import { inBackground, sleep } from '../../../runtime/timing.ts';
+import type { NodeContext } from '../../../store/context.ts';
+import { asMeridianError } from '../../../store/store-errors.ts';
+import { type Grantor, PAUSE_MS } from './grantor.ts';
+import { type LeaseView, SHARED_LEASES_NOTE } from './lease-view.ts';
+
+interface NotedLease {
+  readonly namespace: NamespaceId;
+  readonly reader: StoreId;
+  readonly number: string;
+  readonly renewals: number;
+  /** Set once a proposer has asked to end the lease. It is then no longer renewed. */
+  readonly isEnding: boolean;
+}
+
+type Leases = readonly NotedLease[];
+
+/**
+ * The read leases that a shared store (one database behind several nodes) has granted. Any number of processes may answer for the store,
+ * even two under one node name, so the list of leases is kept in the database. The list holds no times, because the processes share no
+ * clock. Instead, each process measures from when it first saw a lease or a renewal.
+ *
+ * Invariants:
+ * 1. Every process reports a lease holder to proposers before the lease takes effect. Processes cache the list for up to `LEASE_HELD_MS`,
+ *    so a new lease is granted only after it has been in the list for `LEASE_KEPT_MS`.
+ * 2. Each renewal is a transaction. A lease has expired once it has not been renewed for `LEASE_KEPT_MS`.
+ */
+export class SharedGrants implements Grantor {
+  readonly #context: NodeContext;
+  readonly #view: LeaseView;
+  readonly #random: Random;
+  #note: { readonly text: string | undefined; readonly leases: Leases } = { text: undefined, leases: [] };
+  /** When this process first saw each lease, and each renewal of a lease. */
+  readonly #leasesSeenAtMs = new Map<string, number>();
+  /** When this process first saw each id of another store, and each epoch of the layout. */
+  readonly #changesSeenAtMs = new Map<string, number>();
+  readonly #pausedUntilMs = new Map<StoreId, number>();
+  #isRemoving = false;
+
+  constructor(context: NodeContext, view: LeaseView, random: Random) {
+    this.#context = context;
+    this.#view = view;
+    this.#random = random;
+  }
+
+  get #leases(): Leases {
+    const text = this.#context.store.note(SHARED_LEASES_NOTE);
+    if (text !== this.#note.text) this.#note = { text, leases: leasesIn(text) };
+    return this.#note.leases;
+  }
+
+  get hasReaders(): boolean {
+    return this.#leases.length > 0;
+  }
+
+  readersIn(namespace: NamespaceId): readonly StoreId[] {
+    return this.#leases.filter((lease) => lease.namespace === namespace).map(({ reader }) => reader);
+  }
+
+  async onLease(from: NodeName, [, reader, , view, namespaces]: LeaseCall): Promise<LeaseResult> {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (this.#leases.some((lease) => lease.reader === reader && lease.isEnding))
+      this.#pausedUntilMs.set(reader, nowMs + PAUSE_MS);
+    const isPaused = (this.#pausedUntilMs.get(reader) ?? 0) > nowMs;
+    if (namespaces.length === 0 || isPaused || !this.#view.mayGrant(from, view)) return [];
+    const fresh = namespaces.map((namespace) => ({
+      namespace,
+      reader,
+      number: this.#random.id(16),
+      renewals: 0,
+      isEnding: false,
+    }));
+    const leases = await this.#change((before) => [
+      ...before.map((lease) =>
+        lease.isEnding || !fresh.some((one) => isSame(one, lease)) ? lease : { ...lease, renewals: lease.renewals + 1 },
+      ),
+      ...fresh.filter((one) => !before.some((lease) => isSame(one, lease))),
+    ]);
+    // Check again: the transaction may have revealed that another process has recorded a replaced disk or a new layout.
+    if (!this.#view.mayGrant(from, view)) return [];
+    return fresh.map((wanted) => {
+      const lease = leases.find((one) => isSame(one, wanted)) as NotedLease;
+      // Start the renewal's countdown to expiry now; the result is not needed. Otherwise it would start only at the next heartbeat, and a
+      // write that waits for the lease to expire would wait longer.
+      this.#leftMs(this.#leasesSeenAtMs, renewalOf(lease));
+      return !lease.isEnding && this.#leftMs(this.#leasesSeenAtMs, lease.number) <= 0 ? lease.number : null;
+    });
+  }
+
+  async onEnd([, reader, namespace]: EndLeaseCall): Promise<StoreId> {
+    const isMeant = (lease: NotedLease): boolean => isSame(lease, { namespace, reader });
+    const { id } = this.#context.store;
+    const leases = await this.#change((before) =>
+      before.map((one) => (isMeant(one) ? { ...one, isEnding: true } : one)),
+    );
+    const lease = leases.find(isMeant);
+    if (lease) await this.#sleep(this.#leftMs(this.#leasesSeenAtMs, renewalOf(lease)));
+    return id;
+  }
+
+  /** Deletes expired leases from the database. */
+  onTick(): void {
+    const { clock, log } = this.#context;
+    const leases = this.#leases;
+    const names = new Set(leases.flatMap((lease) => [lease.number, renewalOf(lease)]));
+    for (const name of this.#leasesSeenAtMs.keys()) if (!names.has(name)) this.#leasesSeenAtMs.delete(name);
+    for (const [reader, untilMs] of this.#pausedUntilMs)
+      if (untilMs <= clock.monotonicMs()) this.#pausedUntilMs.delete(reader);
+    const over = leases.map(renewalOf).filter((renewal) => this.#leftMs(this.#leasesSeenAtMs, renewal) <= 0);
+    if (over.length === 0 || this.#isRemoving) return;
+    this.#isRemoving = true;
+    const removing = this.#change((before) => before.filter((lease) => !over.includes(renewalOf(lease))));
+    inBackground(
+      log,
+      'removing leases',
+      removing.finally(() => {
+        this.#isRemoving = false;
+      }),
+    );
+  }
+
+  isOverIn(epoch: number): boolean {
+    return this.#leftAfterMs(`epoch ${epoch}`) <= 0;
+  }
+
+  async meet(id: StoreId, write: (() => Promise<void>) | undefined): Promise<void> {
+    if (write) {
+      await write();
+      this.#changesSeenAtMs.delete(id);
+    }
+    await this.#sleep(this.#leftAfterMs(id));
+  }
+
+  /**
+   * How long to wait until all read leases from before a change of the cluster have expired. `change` names a new layout or a new store
+   * id, which must already be saved in the database. Returns 0 if this store has never granted or requested a lease.
+   */
+  #leftAfterMs(change: string): number {
+    const leftMs = this.#leftMs(this.#changesSeenAtMs, change);
+    return this.#context.store.note(SHARED_LEASES_NOTE) === undefined ? 0 : leftMs;
+  }
+
+  /**
+   * Counts down `LEASE_KEPT_MS` from the first call with this `name`, and returns the time left. The name is that of a lease, a renewal,
+   * a layout's epoch or a store id.
+   */
+  #leftMs(seenAtMs: Map<string, number>, name: string): number {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (!seenAtMs.has(name)) seenAtMs.set(name, nowMs);
+    return (seenAtMs.get(name) as number) + LEASE_KEPT_MS - nowMs;
+  }
+
+  async #sleep(ms: number): Promise<void> {
+    if (ms > 0) await sleep(this.#context.clock, ms);
+  }
+
+  /** Updates the list of leases in one transaction, and returns the new list. */
+  #change(change: (before: Leases) => Leases): Promise<Leases> {
+    const changing = this.#context.store.update([], (view) => {
+      const result = change(leasesIn(view.note(SHARED_LEASES_NOTE)));
+      return { writes: [], notes: new Map([[SHARED_LEASES_NOTE, JSON.stringify(result)]]), result };
+    });
+    return changing.catch(asMeridianError);
+  }
+}
+
+function leasesIn(text: string | undefined): Leases {
+  return JSON.parse(text ?? '[]') as Leases;
+}
+
+function isSame(one: NotedLease, other: Pick<NotedLease, 'namespace' | 'reader'>): boolean {
+  return one.namespace === other.namespace && one.reader === other.reader;
+}
+
+function renewalOf({ number, renewals }: NotedLease): string {
+  return `${number} ${renewals}`;
+}

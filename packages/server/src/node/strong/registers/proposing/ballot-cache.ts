@@ -1,0 +1,58 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { type Ballot, compareBallots } from '@meridian/core/consensus/paxos/ballot';
+import type { CacheEntry } from '@meridian/core/consensus/paxos/cache-entry';
+import { AgedMap } from '../../../runtime/aged-map.ts';
+
+/** The most registers for which a promised ballot is cached. The next change of such a register takes one round instead of two. */
+const ENTRIES_MAX = 65_536;
+const BYTES_MAX = 32 * 1024 * 1024;
+/** The estimated memory of a cache entry without its value: the key, the ballot and the list of replicas. */
+const ENTRY_BYTES = 400;
+/** The estimated memory of one entry in a value's list of applied requests, which detects retries. The list can have a thousand entries. */
+const REQUEST_BYTES = 160;
+
+interface Held {
+  readonly entry: CacheEntry;
+  readonly bytes: number;
+}
+
+/**
+ * Caches the ballot that the replicas have already promised for this node's next change of a register, so that the change can skip the
+ * prepare round. The oldest entry is evicted first.
+ *
+ * Invariant: a ballot leaves the cache before it is used, so that it is never proposed with two values.
+ */
+export class BallotCache {
+  readonly #held = new AgedMap<RecordKey, Held>();
+  #bytes = 0;
+
+  /** Removes and returns the key's cached ballot. It may be used for one accept only, whatever the outcome of that accept. */
+  take(key: RecordKey): CacheEntry | undefined {
+    const held = this.#held.take(key);
+    this.#bytes -= held?.bytes ?? 0;
+    return held?.entry;
+  }
+
+  /** Drops the key's cached ballot if it is below `ballot`, because the replicas would refuse it. */
+  dropBelow(key: RecordKey, ballot: Ballot): void {
+    const held = this.#held.get(key);
+    if (held && compareBallots(held.entry.ballot, ballot) < 0) this.take(key);
+  }
+
+  put(key: RecordKey, entry: CacheEntry): void {
+    const bytes = bytesOf(entry);
+    this.#bytes += bytes - (this.#held.get(key)?.bytes ?? 0);
+    this.#held.put(key, { entry, bytes });
+    while (this.#held.size > ENTRIES_MAX || this.#bytes > BYTES_MAX) this.take(this.#held.oldest as RecordKey);
+  }
+
+  clear(): void {
+    this.#held.clear();
+    this.#bytes = 0;
+  }
+}
+
+function bytesOf({ proposal }: CacheEntry): number {
+  const value = proposal?.value;
+  return value ? ENTRY_BYTES + (value.body?.length ?? 0) + value.requests.length * REQUEST_BYTES : ENTRY_BYTES;
+}

@@ -1,0 +1,91 @@
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
+import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
+import type { NodeContext } from '../../../store/context.ts';
+
+/**
+ * A replica counts as near if the round trip to it is at most this long. If all replicas are near, a read first asks only a quorum,
+ * because asking the others afterwards adds little delay.
+ */
+const NEAR_MS = 5;
+/**
+ * How long an estimate of round-trip times is cached. Thousands of operations can use it in that time, and an outdated estimate can
+ * only delay an operation.
+ */
+const KEPT_MS = 10;
+
+interface Kept<Answer> {
+  readonly atMs: number;
+  readonly answer: Answer;
+}
+
+interface Rtts {
+  /** The shortest round trip ever measured to each replica, in ascending order. */
+  readonly shortest: readonly number[];
+  readonly slowestMs: number;
+}
+
+/** Estimates round-trip times to a key's replicas from this node's measurements. Proposers derive timeouts and backoffs from them. */
+export class Distances {
+  readonly #context: NodeContext;
+  readonly #rtts = new WeakMap<readonly Replica[], Kept<Rtts>>();
+  readonly #enough = new WeakMap<Members, Kept<Members>>();
+
+  constructor(context: NodeContext) {
+    this.#context = context;
+  }
+
+  /**
+   * The best-case round-trip time to the farthest replica, or 0 if none was measured. It uses the shortest time ever measured to each
+   * replica. A recent measurement can be as long as an outage was, and would make competing proposers back off for that long.
+   */
+  farthestMs(places: readonly Replica[]): number {
+    return this.#rttsTo(places).shortest.at(-1) ?? 0;
+  }
+
+  /** The best-case time to hear from `required` replicas, by the shortest round trips ever measured. */
+  nearestMs(places: readonly Replica[], required: number): number {
+    return this.#rttsTo(places).shortest[required - 1] ?? 0;
+  }
+
+  /** The round-trip time to the slowest of these replicas, by the latest measurement of each. The timeout of a round is derived from it. */
+  slowestMs(places: readonly Replica[]): number {
+    return this.#rttsTo(places).slowestMs;
+  }
+
+  #rttsTo(places: readonly Replica[]): Rtts {
+    return this.#kept(this.#rtts, places, () => {
+      const peers = places.map(({ store }) => this.#context.peers.ofStore(store));
+      const shortest = peers.map((peer) => peer?.nearestRttMs ?? 0).sort((one, other) => one - other);
+      return { shortest, slowestMs: Math.max(0, ...peers.map((peer) => peer?.rttMs ?? 0)) };
+    });
+  }
+
+  /** Chooses the replicas that a read asks first: the nearest `required` ones if all are near, and otherwise all. */
+  enoughOf(members: Members, required: number): Members {
+    if (members.length <= required) return members;
+    return this.#kept(this.#enough, members, () => this.#nearest(members)?.slice(0, required) ?? members);
+  }
+
+  /** Sorts the replicas by distance, nearest first. Returns `undefined` if any of them is far away or down. */
+  #nearest(members: Members): Members | undefined {
+    const { self, peers } = this.#context;
+    const near: { readonly member: Member; readonly rttMs: number }[] = [];
+    for (const member of members) {
+      const peer = member.name === self.store ? undefined : peers.ofStore(member.name);
+      const rttMs = member.name === self.store ? 0 : peer && peers.isLive(peer) ? peer.nearestRttMs : undefined;
+      if (rttMs === undefined || rttMs > NEAR_MS) return undefined;
+      near.push({ member, rttMs });
+    }
+    return near.sort((one, other) => one.rttMs - other.rttMs).map(({ member }) => member);
+  }
+
+  /** Caches the result of `find` for `KEPT_MS`. The cache key is the array of replicas, which all keys with the same replicas share. */
+  #kept<Of extends object, Answer>(known: WeakMap<Of, Kept<Answer>>, of: Of, find: () => Answer): Answer {
+    const nowMs = this.#context.clock.monotonicMs();
+    const before = known.get(of);
+    if (before && nowMs - before.atMs < KEPT_MS) return before.answer;
+    const answer = find();
+    known.set(of, { atMs: nowMs, answer });
+    return answer;
+  }
+}

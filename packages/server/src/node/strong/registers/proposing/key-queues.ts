@@ -1,0 +1,215 @@
+import { type Figures, MeridianError } from '@meridian/core/base/errors';
+import type { RecordKey } from '@meridian/core/base/ids';
+import type { Clock } from '../../../../ports/clock.ts';
+import type { Deadline } from '../../../runtime/deadline.ts';
+import { CHANGE_BYTES_PENDING_MAX, SMALL_BYTES, WRITES_PENDING_MAX } from '../../../runtime/limits.ts';
+
+/** How many changes of one key may be queued at this node. */
+export const WAITING_MAX = 1_000;
+
+/** A queued change that is taken out of the queue and proposed in one batch with the running change of its key. */
+export interface Companion<Change, Answer> {
+  readonly change: Change;
+  readonly deadline: Deadline;
+  readonly settle: (answer: Promise<Answer>) => void;
+}
+
+interface Waiting {
+  readonly begin: () => void;
+  /** The change, if it may be batched with an earlier one. `undefined` if it must run alone. */
+  readonly change: unknown;
+  readonly deadline: Deadline;
+  /** Completes this queued change with the answer of the batch that it has joined. */
+  readonly settle: (answer: Promise<unknown>) => void;
+}
+
+/** What the queue needs to know about the replicas of a key. */
+interface Deciding {
+  /** The shortest time that a round can take. */
+  readonly roundMs: number;
+  /**
+   * Checks that a quorum can be reached. `outcome` is a sentence for the error, which tells the client that nothing was done.
+   * @throws QUORUM_UNAVAILABLE
+   */
+  ensureReachable(outcome: string): void;
+}
+
+type Work<Result> = () => Promise<Result>;
+
+interface WorkOptions {
+  /** The memory that the change holds until it is done. It counts against `CHANGE_BYTES_PENDING_MAX`. */
+  readonly bytes?: number;
+  /** Set this if the change may be batched with an earlier one of the same key: see `companions`. */
+  readonly change?: unknown;
+}
+
+/** An empty queue, shared by all keys that have one running change and none waiting, which is the usual case. It is never modified. */
+const NOBODY: Waiting[] = [];
+
+/**
+ * Runs this node's changes of one key one after another, in the order of their arrival. If they ran concurrently, they would compete as
+ * Paxos proposers and interrupt each other, so each would take longer. The queues are bounded in number of changes and in bytes.
+ */
+export class KeyQueues {
+  readonly #clock: Clock;
+  readonly #replicasOf: (key: RecordKey) => Deciding;
+  readonly #waiting = new Map<RecordKey, Waiting[]>();
+  /** The number of running and queued changes, over all keys. */
+  #pending = 0;
+  #pendingBytes = 0;
+
+  constructor(clock: Clock, replicasOf: (key: RecordKey) => Deciding) {
+    this.#clock = clock;
+    this.#replicasOf = replicasOf;
+  }
+
+  /**
+   * Runs `work` when all earlier changes of the key are done.
+   * @throws RATE_LIMITED if the queues are full, or if the deadline passes while the change is queued
+   * @throws QUORUM_UNAVAILABLE if the deadline passes while the change is queued and no quorum can be reached
+   */
+  run<Result>(
+    key: RecordKey,
+    deadline: Deadline,
+    work: Work<Result>,
+    { bytes = 0, change }: WorkOptions = {},
+  ): Promise<Result> {
+    const isTooMuch = bytes > SMALL_BYTES && this.#pendingBytes + bytes > CHANGE_BYTES_PENDING_MAX;
+    if (this.#pending >= WRITES_PENDING_MAX || isTooMuch) {
+      const figures = { changesPending: this.#pending, bytesPending: this.#pendingBytes };
+      return refused('Too many changes wait at this node.', figures);
+    }
+    const waiting = this.#waiting.get(key);
+    if (waiting && waiting.length >= WAITING_MAX) {
+      const figures = { waiting: waiting.length };
+      return refused('Too many changes of this key wait at this node.', figures);
+    }
+    this.#pending += 1;
+    this.#pendingBytes += bytes;
+    if (waiting) return this.#wait(key, deadline, work, bytes, change);
+    this.#waiting.set(key, NOBODY);
+    return this.#work(key, work, bytes);
+  }
+
+  /**
+   * Runs `work` once it is first in the queues of all `keys`. It joins them all at once, so two calls never wait for each other.
+   * @throws like `run`
+   */
+  async runOnAll<Result>(keys: readonly RecordKey[], deadline: Deadline, work: Work<Result>): Promise<Result> {
+    const end = Promise.withResolvers<void>();
+    const firstIn = (key: RecordKey) =>
+      new Promise<void>((resolve, reject) => {
+        const hold = (): Promise<void> => {
+          resolve();
+          return end.promise;
+        };
+        this.run(key, deadline, hold).catch(reject);
+      });
+    try {
+      await Promise.all(keys.map(firstIn));
+      return await work();
+    } finally {
+      end.resolve();
+    }
+  }
+
+  isBusy(key: RecordKey): boolean {
+    return this.#waiting.has(key);
+  }
+
+  /**
+   * Takes changes from the head of the key's queue, to be proposed in one batch with the running change. Stops at the first change that
+   * does not qualify. A change qualifies if it may be batched and has time left for a Paxos round. It must also have at most twice as
+   * much time left as the running change, because the whole batch fails at the running change's deadline.
+   */
+  companions<Change, Answer>(
+    key: RecordKey,
+    { leftMs }: Deadline,
+    countMax: number,
+  ): readonly Companion<Change, Answer>[] {
+    const waiting = this.#waiting.get(key) ?? NOBODY;
+    const { roundMs } = this.#replicasOf(key);
+    const isFit = (next: Waiting | undefined): boolean =>
+      next?.change !== undefined && next.deadline.leftMs > roundMs && next.deadline.leftMs <= 2 * leftMs;
+    const first = waiting.slice(0, countMax).findIndex((next) => !isFit(next));
+    return waiting
+      .splice(0, first === -1 ? countMax : first)
+      .map(({ change, deadline, settle }) => ({ change: change as Change, deadline, settle }));
+  }
+
+  #wait<Result>(
+    key: RecordKey,
+    deadline: Deadline,
+    work: Work<Result>,
+    bytes: number,
+    change: unknown,
+  ): Promise<Result> {
+    const late = (): unknown => this.#lateness(key, deadline.timeoutMs);
+    return new Promise((resolve, reject) => {
+      const tell = (result: Promise<Result>): void => {
+        cancelTimer();
+        result.then(resolve, (error: unknown) => reject(hasFoundNoQuorum(error) ? late() : error));
+      };
+      const entry: Waiting = {
+        change,
+        deadline,
+        begin: () => {
+          // Do not start a change that has no time left for one Paxos round, because it could only end with an unknown outcome.
+          const begin = () => (deadline.leftMs > this.#replicasOf(key).roundMs ? work() : Promise.reject(late()));
+          tell(this.#work(key, begin, bytes));
+        },
+        settle: (answer) => tell((answer as Promise<Result>).finally(() => this.#leave(bytes))),
+      };
+      const cancelTimer = this.#clock.timer(deadline.leftMs, () => {
+        this.#waiting.set(
+          key,
+          (this.#waiting.get(key) ?? NOBODY).filter((other) => other !== entry),
+        );
+        this.#leave(bytes);
+        reject(late());
+      });
+      const others = this.#waiting.get(key) ?? NOBODY;
+      if (others === NOBODY) this.#waiting.set(key, [entry]);
+      else others.push(entry);
+    });
+  }
+
+  /**
+   * The error for a change that ran out of time in its queue. It is QUORUM_UNAVAILABLE if no quorum can be reached, because that is
+   * then why the queue was slow. Otherwise it is RATE_LIMITED.
+   */
+  #lateness(key: RecordKey, timeoutMs: number): unknown {
+    try {
+      this.#replicasOf(key).ensureReachable('Nothing was written.');
+    } catch (error) {
+      return error;
+    }
+    const detail = `The changes of this key that came before took longer than ${timeoutMs} ms. Nothing was written. Try again later.`;
+    return new MeridianError('RATE_LIMITED', detail, { timeoutMs });
+  }
+
+  async #work<Result>(key: RecordKey, work: Work<Result>, bytes: number): Promise<Result> {
+    try {
+      return await work();
+    } finally {
+      this.#leave(bytes);
+      const next = this.#waiting.get(key)?.shift();
+      if (next) next.begin();
+      else this.#waiting.delete(key);
+    }
+  }
+
+  #leave(bytes: number): void {
+    this.#pending -= 1;
+    this.#pendingBytes -= bytes;
+  }
+}
+
+function hasFoundNoQuorum(error: unknown): boolean {
+  return error instanceof MeridianError && error.code === 'QUORUM_UNAVAILABLE';
+}
+
+function refused(reason: string, figures: Figures): Promise<never> {
+  const detail = `${reason} Nothing was written. Try again later.`;
+  return Promise.reject(new MeridianError('RATE_LIMITED', detail, figures));
+}

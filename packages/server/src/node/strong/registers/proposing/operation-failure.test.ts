@@ -1,0 +1,34 @@
+import type { RegionName, StoreName } from '@meridian/core/base/ids';
+import { majorityOf } from '@meridian/core/cluster/placement/quorum';
+import { expect, it } from 'vitest';
+import { operationFailure } from './operation-failure.ts';
+import type { ReplicaSet } from './replica-set.ts';
+
+const STORES = ['us', 'eu', 'ap'];
+
+/** Three replicas in three regions, of which some are away. */
+function failure(away: readonly string[], answered: readonly string[]): string {
+  const replicas = {
+    quorum: majorityOf(STORES.length),
+    size: STORES.length,
+    isEnoughWithout: (missing: readonly unknown[]) => STORES.length - missing.length >= 2,
+    missing: (hasAnswered = (_store: string) => true) =>
+      STORES.filter((store) => away.includes(store) || !hasAnswered(store)).map((store) => ({
+        store: store as StoreName,
+        region: store as RegionName,
+      })),
+  } as unknown as ReplicaSet;
+  const names = answered as readonly StoreName[];
+  const error = operationFailure({ replicas, answered: names, isRead: true, isDoubtful: false, isWritableHere: true });
+  return `${error.code}: ${error.message}`;
+}
+
+it('a failed operation blames replicas that are away, too little time, or other changes', () => {
+  expect(failure(['eu', 'ap'], ['us'])).toBe(
+    'QUORUM_UNAVAILABLE: The request needs 2 replicas but reached 1. Missing: eu, ap. Nothing was read. Try again later.',
+  );
+  expect(failure([], ['us'])).toBe(
+    'QUORUM_UNAVAILABLE: Enough replicas can be reached, but only 1 of 2 answered in the time of this request. Nothing was read. Try again later, or allow more time.',
+  );
+  expect(failure(['ap'], ['us', 'eu'])).toMatch(/^RATE_LIMITED: Other changes of this key came first/);
+});

@@ -1,0 +1,42 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { StoreName } from '@meridian/core/base/ids';
+import { isEnough } from '@meridian/core/cluster/placement/quorum';
+import { outcomeUnknown, quorumUnavailable, regionsOf } from '../../../runtime/errors.ts';
+import type { ReplicaSet } from './replica-set.ts';
+
+/** An operation that ended without a result. */
+interface FailedOperation {
+  readonly replicas: ReplicaSet;
+  readonly answered: readonly StoreName[];
+  readonly isRead: boolean;
+  /** Whether a change may have been applied. */
+  readonly isDoubtful: boolean;
+  readonly isWritableHere: boolean;
+}
+
+/**
+ * Builds the error for a register operation that ended without a result: OUTCOME_UNKNOWN if a change may have been applied, RATE_LIMITED
+ * if competing changes kept winning, and QUORUM_UNAVAILABLE if too few replicas answered.
+ */
+export function operationFailure(operation: FailedOperation): MeridianError {
+  const { replicas, answered, isRead, isDoubtful, isWritableHere } = operation;
+  const { quorum } = replicas;
+  const unreachable = replicas.missing();
+  const isReachable = replicas.isEnoughWithout(unreachable);
+  const haveAnswered = isEnough(quorum, new Set(answered));
+  const missing = haveAnswered ? unreachable : replicas.missing((store) => answered.includes(store));
+  const reached = Math.min(replicas.size - missing.length, answered.length);
+  const figures = { required: quorum.required, reached, missingRegions: regionsOf(missing) };
+  if (isDoubtful) return outcomeUnknown('The replicas that answered did not decide the change.', figures);
+  const outcome = isRead ? 'Nothing was read.' : 'Nothing was written.';
+  if (haveAnswered && isReachable) {
+    const detail = `Other changes of this key came first until the time of this request was over. ${outcome} Try again later.`;
+    return new MeridianError('RATE_LIMITED', detail, figures);
+  }
+  const own = isRead || isWritableHere ? '' : 'The store of this node takes no writes. ';
+  if (isReachable && own === '') {
+    const detail = `Enough replicas can be reached, but only ${reached} of ${quorum.required} answered in the time of this request. ${outcome} Try again later, or allow more time.`;
+    return new MeridianError('QUORUM_UNAVAILABLE', detail, figures);
+  }
+  return quorumUnavailable(quorum, reached, missing, own + outcome);
+}

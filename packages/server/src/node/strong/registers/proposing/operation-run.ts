@@ -1,0 +1,306 @@
+import { backoffMs } from '@meridian/core/base/backoff';
+import type { MeridianError } from '@meridian/core/base/errors';
+import type { RecordKey, StoreName } from '@meridian/core/base/ids';
+import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
+import type { Members } from '@meridian/core/consensus/paxos/messages';
+import {
+  type Done,
+  type Operation,
+  type Outgoing,
+  retrying,
+  type Step,
+} from '@meridian/core/consensus/paxos/operation';
+import { onAnswers, onLeaseOver, outcomeIfStopped, retry, settleNow } from '@meridian/core/consensus/paxos/proposer';
+import { type OpenLease, openLeases } from '@meridian/core/consensus/paxos/readers';
+import type { TransactionAttempt } from '@meridian/core/consensus/paxos/register';
+import type { CancelTimer, Clock } from '../../../../ports/clock.ts';
+import type { Random } from '../../../../ports/random.ts';
+import type { Deadline } from '../../../runtime/deadline.ts';
+import type { Hop } from '../../../service/key-values.ts';
+import { operationFailure } from './operation-failure.ts';
+import type { ReplicaSet } from './replica-set.ts';
+import type { Participant, Rounds, TimedAnswer } from './rounds.ts';
+
+/** The dependencies that all register operations of a node share. */
+export interface RunContext {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly self: StoreName;
+  readonly rounds: Rounds;
+  /** Whether this node's own store takes writes, as far as the node knows. */
+  readonly isWritableHere: () => boolean;
+  /** Asks the store that granted a read lease to let it expire, and resolves with whether the lease has expired. See `LeaseEnds.end`. */
+  readonly endLease: (key: RecordKey, lease: OpenLease, requestId: string) => Promise<boolean>;
+  /** Decides the attempt of a transaction whose intent is in the way. */
+  readonly decide: (attempt: TransactionAttempt, call: OperationCall) => Promise<unknown>;
+}
+
+export interface OperationCall {
+  readonly key: RecordKey;
+  readonly requestId: string;
+  readonly deadline: Deadline;
+}
+
+export interface RunOutcome {
+  readonly done: Done;
+  /**
+   * The chosen ballot, if this node's own store has not accepted its value and so cannot replicate it. `done.chosen` is then `null`, so
+   * that the other replicas are not notified, and one of them proposes the value again.
+   */
+  readonly chosenButNotHere?: Ballot | undefined;
+  readonly hops: readonly Hop[];
+  readonly asked: number;
+  readonly answered: number;
+}
+
+/** If the replies of a majority differ, a read waits this long for the remaining replicas before it starts a second round. */
+const SETTLE_AFTER_MS = 5;
+/**
+ * After its ballot was refused, a proposer backs off for a random time. The upper bound starts at this value plus two round trips, and
+ * doubles with each retry, up to a limit.
+ */
+const BACKOFF_MS = 4;
+const BACKOFF_MS_MAX = 400;
+/**
+ * How far a retry raises its ballot's round above the highest round seen. The n-th retry adds `ROUNDS_AHEAD` * 2^n, with n at most
+ * `RETRIES_AHEAD_MAX`. Adding one is not enough, because a busy competitor would pass that round before a distant node's message arrives.
+ */
+export const ROUNDS_AHEAD = 8;
+const RETRIES_AHEAD_MAX = 10;
+
+/**
+ * Runs one read or change of a register, from its first message to its outcome. Core's state machine decides each step. This class sends
+ * the messages, feeds it the replies, backs off and retries. A run always ends by its deadline.
+ */
+export class OperationRun implements Participant {
+  readonly key: RecordKey;
+  readonly requestId: string;
+  readonly #context: RunContext;
+  readonly #replicas: ReplicaSet;
+  readonly deadline: Deadline;
+  readonly #hops: Hop[] = [];
+  #asked: Members = [];
+  readonly #answered: StoreName[] = [];
+  #operation: Operation;
+  /** The latest accept that was sent to this node's own store, while it is unanswered. */
+  #own: Outgoing | undefined;
+  /**
+   * Whether the latest accept that this node's own store answered ended in a refusal or a failure, so that the store may lack the value.
+   */
+  #isMissingHere = false;
+  #retries = 0;
+  /**
+   * The read leases that the operation has asked to end during the current round of messages. The value is `true` while the store that
+   * granted the lease has not answered.
+   */
+  #ending: Map<string, boolean> | undefined;
+  /** The outcome, once it is decided. The run may then still wait for the reply of this node's own store. */
+  #done: Done | undefined;
+  isOver = false;
+  #cancelDeadline: CancelTimer | undefined;
+  #cancelTimer: CancelTimer | undefined;
+  readonly #outcome = Promise.withResolvers<RunOutcome>();
+
+  private constructor(
+    context: RunContext,
+    replicas: ReplicaSet,
+    { key, requestId, deadline }: OperationCall,
+    first: Step,
+  ) {
+    this.key = key;
+    this.requestId = requestId;
+    this.#context = context;
+    this.#replicas = replicas;
+    this.deadline = deadline;
+    this.#operation = first.operation;
+  }
+
+  /**
+   * Runs an operation from its `first` step, and resolves with its outcome.
+   * @throws QUORUM_UNAVAILABLE or RATE_LIMITED if nothing can have happened, otherwise OUTCOME_UNKNOWN
+   */
+  static run(context: RunContext, replicas: ReplicaSet, call: OperationCall, first: Step): Promise<RunOutcome> {
+    const run = new OperationRun(context, replicas, call, first);
+    run.#take(first);
+    return run.#outcome.promise;
+  }
+
+  #take(step: Step): void {
+    this.#operation = step.operation;
+    if (step.kind === 'done') this.#finish(step);
+    else if (step.kind === 'blocked') void this.#unblock(step.by);
+    else if (step.kind === 'retry') this.#retry(step.aboveRound, step.reason === 'failed');
+    else {
+      if (step.send) this.#send(step.send);
+      else this.watchDeadline();
+      if (step.canSettle) this.#after(SETTLE_AFTER_MS, () => this.#take(settleNow(this.#operation)));
+      for (const lease of openLeases(step.operation.phase)) void this.#endLease(lease);
+    }
+  }
+
+  /**
+   * Asks the store that granted a read lease to let it expire, because the lease holder does not answer. If leases still block the
+   * operation once all such requests have returned, the operation retries.
+   */
+  async #endLease(lease: OpenLease): Promise<void> {
+    this.#ending ??= new Map();
+    const ending = this.#ending;
+    const name = `${lease.grantor.id} ${lease.reader}`;
+    if (ending.has(name)) return;
+    ending.set(name, true);
+    this.watchDeadline();
+    const isOver = await this.#context.endLease(this.key, lease, this.requestId);
+    ending.set(name, false);
+    // The answer that the lease has expired counts only in the round of messages that asked for it, because by a later round the same
+    // holder may have been granted a new lease.
+    const isAwaited = (): boolean => !this.isOver && this.#ending === ending && this.#operation.phase.kind !== 'over';
+    if (isOver && isAwaited()) this.#take(onLeaseOver(this.#operation, lease));
+    if (isAwaited() && ![...ending.values()].includes(true) && openLeases(this.#operation.phase).length > 0)
+      this.#take(retrying(this.#operation, []));
+  }
+
+  async #unblock(attempt: TransactionAttempt): Promise<void> {
+    const { key, requestId, deadline } = this;
+    this.watchDeadline();
+    const isDecided = await this.#context.decide(attempt, { key, requestId, deadline }).then(
+      () => true,
+      () => false,
+    );
+    if (this.isOver) return;
+    if (isDecided) this.#take(retry(this.#operation, this.#replicas.attempt(this.#operation.seenRound)));
+    else this.#giveUp();
+  }
+
+  #send(outgoing: Outgoing): void {
+    this.#ending = undefined;
+    this.#cancelTimer?.();
+    if (outgoing.message.kind === 'accept' && outgoing.to.some(({ name }) => name === this.#context.self))
+      this.#own = outgoing;
+    this.#context.rounds.ask(this, this.#replicas, outgoing);
+  }
+
+  onAnswers(question: Outgoing, asked: Members, answers: readonly TimedAnswer[]): void {
+    if (asked !== this.#asked) this.#asked = union(this.#asked, asked);
+    for (const answer of answers) this.#note(question, answer);
+    if (!this.#done) this.#take(onAnswers(this.#operation, answers));
+    else if (!this.#own) this.#tell(this.#done);
+  }
+
+  #note(question: Outgoing, { member, reply, sentAtMs, ms }: TimedAnswer): void {
+    const { name } = member;
+    if (question === this.#own && name === this.#context.self) {
+      this.#own = undefined;
+      this.#isMissingHere = reply?.kind !== 'accepted';
+    }
+    if (!reply || this.#done) return;
+    if (!this.#answered.includes(name)) this.#answered.push(name);
+    const hop = this.#replicas.hopOf(name, question.round, sentAtMs - this.deadline.startedAtMs, ms);
+    if (hop) this.#hops.push(hop);
+  }
+
+  /**
+   * Schedules a retry after a random backoff. If the attempt failed and no quorum can be reached, it gives up at once instead, because a
+   * retry would only delay the error. An intent is never proposed again.
+   */
+  #retry(aboveRound: number, isFailure: boolean): void {
+    if (this.#operation.errand === 'propose' || (isFailure && !this.#replicas.isReachable)) {
+      this.#giveUp();
+      return;
+    }
+    this.watchDeadline();
+    this.#retries += 1;
+    const bound = this.#backoffBoundMs();
+    const ahead = ROUNDS_AHEAD * 2 ** Math.min(this.#retries, RETRIES_AHEAD_MAX);
+    this.#after((this.#context.random.uint32() / 2 ** 32) * bound, () =>
+      this.#take(retry(this.#operation, this.#replicas.attempt(aboveRound + ahead))),
+    );
+  }
+
+  /**
+   * The upper bound of the random backoff. It leaves a competing proposer time for about two rounds, even if that proposer is far away.
+   * With a shorter backoff, the proposer that is nearer to a majority would interrupt the distant one every time. The first retry of a
+   * read waits less, because it only queries again and so interrupts nobody.
+   */
+  #backoffBoundMs(): number {
+    const asksOnly = this.#isRead && this.#retries < 2;
+    const unitMs = BACKOFF_MS + (asksOnly ? 0 : 2 * this.#replicas.farthestMs());
+    return backoffMs(this.#retries - 1, unitMs, Math.max(BACKOFF_MS_MAX, 2 * unitMs));
+  }
+
+  get #isRead(): boolean {
+    return this.#operation.changes.length === 0 && this.#operation.errand === undefined;
+  }
+
+  #after(delayMs: number, next: () => void): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = this.#context.clock.timer(delayMs, next);
+  }
+
+  /**
+   * Starts the deadline timer, unless it is running. It is started on demand, because most operations end in one round, long before the
+   * deadline.
+   */
+  watchDeadline(): void {
+    const { clock } = this.#context;
+    this.#cancelDeadline ??= clock.timer(this.deadline.leftMs, () => {
+      if (this.#done) this.#tell(this.#done);
+      else this.#giveUp();
+    });
+  }
+
+  /**
+   * Ends a decided operation, but first waits until this node's own store has answered the accept. That store must have the value,
+   * because it is the one that replicates the value to replicas that missed it.
+   *
+   * If it did not accept the value, the other replicas are not told that the value is chosen. One of them then finds the proposal
+   * unfinished, proposes it again, and takes over replicating it.
+   */
+  #finish(done: Done): void {
+    this.#cancelTimer?.();
+    if (done.result.kind === 'unknown') {
+      this.#end();
+      this.#outcome.reject(this.#failure(true));
+      return;
+    }
+    this.#done = done;
+    if (this.#own) this.watchDeadline();
+    else this.#tell(done);
+  }
+
+  #tell(done: Done): void {
+    this.#end();
+    const isReplica = this.#operation.errand === undefined || this.#replicas.has(this.#context.self);
+    const isHere = isReplica && !this.#isMissingHere && this.#own === undefined;
+    const chosenButNotHere = isHere ? undefined : (done.chosen ?? undefined);
+    const toTell = chosenButNotHere ? { ...done, chosen: null } : done;
+    this.#outcome.resolve({
+      done: toTell,
+      chosenButNotHere,
+      hops: this.#hops,
+      asked: this.#asked.length,
+      answered: this.#answered.length,
+    });
+  }
+
+  #giveUp(): void {
+    this.#end();
+    this.#outcome.reject(this.#failure(!this.#isRead && outcomeIfStopped(this.#operation) === 'unknown'));
+  }
+
+  #end(): void {
+    this.isOver = true;
+    this.#cancelDeadline?.();
+    this.#cancelTimer?.();
+  }
+
+  #failure(isDoubtful: boolean): MeridianError {
+    const isWritableHere = this.#context.isWritableHere();
+    const answered = this.#answered;
+    return operationFailure({ replicas: this.#replicas, answered, isRead: this.#isRead, isDoubtful, isWritableHere });
+  }
+}
+
+function union(some: Members, others: Members): Members {
+  if (some.length === 0) return others;
+  return [...some, ...others.filter(({ name }) => !some.some((member) => member.name === name))];
+}

@@ -1,0 +1,35 @@
+import type { StoreId, StoreName } from '@meridian/core/base/ids';
+import { type ProposerId, proposerIdFor, Rounds } from '@meridian/core/consensus/paxos/ballot';
+import type { Random } from '../../../../ports/random.ts';
+import type { Store } from '../../../../ports/store.ts';
+import { Fates } from '../intents/status-cache.ts';
+import type { KnownStores } from '../known-stores.ts';
+
+const LIFE_LENGTH = 16;
+
+/** This node's identity as a Paxos proposer: its proposer id, its counter of rounds, and what it knows of transactions and of other stores' ids. */
+export class ProposerIdentity {
+  readonly rounds = new Rounds();
+  readonly fates = new Fates();
+  readonly #store: Store;
+  readonly #known: KnownStores;
+  readonly #life: string;
+  #own: { readonly store: StoreId; readonly proposer: ProposerId } | undefined;
+
+  constructor(store: Store, known: KnownStores, random: Random) {
+    this.#store = store;
+    this.#known = known;
+    this.#life = random.id(LIFE_LENGTH);
+  }
+
+  /** The proposer id. It changes with each start of the process and with each new id of the store, so that no ballot is used twice. */
+  get id(): ProposerId {
+    const { id } = this.#store;
+    if (this.#own?.store !== id) this.#own = { store: id, proposer: proposerIdFor(id, this.#life) };
+    return this.#own.proposer;
+  }
+
+  idOf(name: StoreName): StoreId | undefined {
+    return this.#known.idOf(name);
+  }
+}

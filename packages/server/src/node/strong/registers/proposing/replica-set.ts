@@ -1,0 +1,167 @@
+import type { StoreId, StoreName } from '@meridian/core/base/ids';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
+import { isEnough, type Quorum } from '@meridian/core/cluster/placement/quorum';
+import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
+import type { Attempt, Proposer } from '@meridian/core/consensus/paxos/operation';
+import { quorumUnavailable, whyMissing } from '../../../runtime/errors.ts';
+import { roundMs } from '../../../runtime/timing.ts';
+import type { Hop } from '../../../service/key-values.ts';
+import type { NodeContext } from '../../../store/context.ts';
+import { isReachable } from '../../../store/readiness.ts';
+import type { Distances } from './distances.ts';
+import type { ProposerIdentity } from './proposer-identity.ts';
+
+/** How long a proposer waits for the replies to a round of Paxos messages, in addition to the time allowed for network round trips. */
+const PATIENCE_MS = 400;
+
+/** What this node knows of the replicas at the moment. */
+interface Snapshot {
+  /** The replicas whose store ids are known, except retired ones that may not vote. */
+  readonly members: Members;
+  /** Whether a quorum of the replicas can probably be reached. */
+  readonly isReachable: boolean;
+}
+
+/**
+ * A proposer's view of a key's replicas: their store ids, their quorum, and whether and how fast they can be reached. Keys with the
+ * same replicas share one instance, so that their Paxos messages can be batched (`Rounds`).
+ */
+export class ReplicaSet {
+  readonly quorum: Quorum;
+  readonly #context: NodeContext;
+  readonly replicas: readonly Replica[];
+  readonly #identity: ProposerIdentity;
+  readonly #distances: Distances;
+  readonly #mayAsk: (id: StoreId) => boolean;
+  #proposer: Proposer | undefined;
+  #members: Members = [];
+  #snapshot: Snapshot | undefined;
+
+  /** `quorum` says which sets of replicas can decide. `mayAsk` says whether the store with a given id may vote. */
+  constructor(
+    context: NodeContext,
+    replicas: readonly Replica[],
+    identity: ProposerIdentity,
+    distances: Distances,
+    quorum: Quorum,
+    mayAsk: (id: StoreId) => boolean,
+  ) {
+    this.#mayAsk = mayAsk;
+    this.quorum = quorum;
+    this.#context = context;
+    this.replicas = replicas;
+    this.#identity = identity;
+    this.#distances = distances;
+  }
+
+  get size(): number {
+    return this.replicas.length;
+  }
+
+  has(name: StoreName): boolean {
+    return this.replicas.some(({ store }) => store === name);
+  }
+
+  get proposer(): Proposer {
+    const { id } = this.#identity;
+    if (this.#proposer?.id !== id)
+      this.#proposer = {
+        id,
+        quorum: this.quorum,
+        packing: this.#context.packer.atOnce,
+        fateOf: this.#identity.fates.of,
+      };
+    return this.#proposer;
+  }
+
+  /** Returns the current snapshot. It is computed at most once in each turn of the event loop, in which many operations can begin. */
+  #now(): Snapshot {
+    if (!this.#snapshot) {
+      this.#snapshot = { members: this.#knownMembers(), isReachable: this.isEnoughWithout(this.missing()) };
+      this.#context.clock.soon(() => {
+        this.#snapshot = undefined;
+      });
+    }
+    return this.#snapshot;
+  }
+
+  /**
+   * Lists the replicas that may vote. Returns the same array object as long as their ids stay the same, because Paxos messages are
+   * batched only if they go to identical member objects.
+   */
+  #knownMembers(): Members {
+    const members: Member[] = [];
+    for (const { store: name } of this.replicas) {
+      const id = this.#identity.idOf(name);
+      if (id !== undefined && this.#mayAsk(id)) members.push({ name, id });
+    }
+    const before = this.#members;
+    const isSame = members.length === before.length && members.every(({ id }, at) => id === before[at]?.id);
+    if (!isSame) this.#members = members;
+    return this.#members;
+  }
+
+  attempt(aboveRound: number): Attempt {
+    const wallMs = this.#context.clusterClock.wallMs();
+    return { round: this.#identity.rounds.above(aboveRound), wallMs, members: this.#now().members };
+  }
+
+  /** How long a round waits for answers. */
+  patienceMs(): number {
+    return PATIENCE_MS + 3 * this.#distances.slowestMs(this.replicas);
+  }
+
+  /** The shortest time that a round can take. */
+  get roundMs(): number {
+    return this.#distances.nearestMs(this.replicas, this.quorum.required);
+  }
+
+  /** The round trip to the farthest replica. */
+  farthestMs(): number {
+    return this.#distances.farthestMs(this.replicas);
+  }
+
+  /**
+   * Chooses the replicas that a read asks first. If all replicas are near, that is just a quorum. It is all replicas if any is far
+   * away, or while a layout change requires a quorum in both the old and the new layout.
+   */
+  enoughOf(members: Members): Members {
+    return this.quorum.layouts ? members : this.#distances.enoughOf(members, this.quorum.required);
+  }
+
+  get isReachable(): boolean {
+    return this.#now().isReachable;
+  }
+
+  /**
+   * Checks that a quorum can be reached. `outcome` is a sentence for the error, which tells the client that nothing was done.
+   * @throws QUORUM_UNAVAILABLE
+   */
+  ensureReachable(outcome: string): void {
+    if (this.isReachable) return;
+    const missing = this.missing();
+    // Check again without the cached snapshot, because a peer may have become reachable since it was taken.
+    if (this.isEnoughWithout(missing)) return;
+    throw quorumUnavailable(this.quorum, this.size - missing.length, missing, whyMissing(this.#context, outcome));
+  }
+
+  /** Whether the replicas that are not in `missing` form a quorum. */
+  isEnoughWithout(missing: readonly Replica[]): boolean {
+    const isMissing = (store: StoreName): boolean => missing.some((replica) => replica.store === store);
+    return isEnough(this.quorum, { size: this.size - missing.length, has: (store) => !isMissing(store) });
+  }
+
+  /** The replicas that cannot be reached, or that have not answered according to `hasAnswered`. */
+  missing(hasAnswered: (store: StoreName) => boolean = () => true): readonly Replica[] {
+    return this.replicas.filter(
+      ({ store }) => !isReachable(this.#context, store, this.quorum.required) || !hasAnswered(store),
+    );
+  }
+
+  /** Describes one message exchange with a replica, for the request's trace. Returns `undefined` for this node's own store. */
+  hopOf(name: StoreName, rounds: number, atMs: number, ms: number): Hop | undefined {
+    const { peers, self } = this.#context;
+    const peer = name === self.store ? undefined : peers.ofStore(name);
+    return peer && { node: peer.node, region: peer.region, round: rounds, atMs: roundMs(atMs), ms: roundMs(ms) };
+  }
+}

@@ -1,0 +1,281 @@
+import type { RecordKey, StoreName } from '@meridian/core/base/ids';
+import { withBytes } from '@meridian/core/consensus/codec/register-codec';
+import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
+import type { Answer, Member, Members, Question, Reply } from '@meridian/core/consensus/paxos/messages';
+import { acceptsNotes } from '@meridian/core/consensus/paxos/messages';
+import type { Outgoing } from '@meridian/core/consensus/paxos/operation';
+import { REGISTERS_MAX } from '@meridian/core/protocol/calls';
+import type { CancelTimer, Clock } from '../../../../ports/clock.ts';
+import type { Deadline } from '../../../runtime/deadline.ts';
+import type { AskReplicas } from './ask-replicas.ts';
+import type { ReplicaSet } from './replica-set.ts';
+
+/** Once the values in one batch of Paxos messages (a `Round`) reach this size, further operations go into another batch. */
+const BYTES_MAX = 1024 * 1024;
+/** A read may first query only a quorum of the replicas. It waits this long, plus two round trips, before it queries the rest. */
+const SPARE_MS = 10;
+/** Under load, a replica that no quorum needs gets the accepts of this much time together, and so syncs its disk once for them. */
+const PACE_MS = 5;
+
+/** An operation on one register, as seen by the round that carries its messages. */
+export interface Participant {
+  readonly key: RecordKey;
+  readonly requestId: string;
+  readonly deadline: Pick<Deadline, 'atMs'>;
+  readonly isOver: boolean;
+  /** Tells the operation to start its own deadline timer, because the round's timeout is later than its deadline. */
+  watchDeadline(): void;
+  /**
+   * Delivers replies to the operation. `asked` are the replicas that the round has asked. `answers` is empty if the round timed out
+   * without any.
+   */
+  onAnswers(question: Outgoing, asked: Members, answers: readonly TimedAnswer[]): void;
+}
+
+export interface TimedAnswer extends Answer {
+  /** When the question was sent. */
+  readonly sentAtMs: number;
+  readonly ms: number;
+}
+
+interface Entry {
+  readonly participant: Participant;
+  readonly outgoing: Outgoing;
+}
+
+/** The answer of one replica about all keys of a round; `replies` is `undefined` if the call failed. */
+interface GroupAnswer {
+  readonly member: Member;
+  readonly replies: readonly (Reply | undefined)[] | undefined;
+  readonly ms: number;
+}
+
+/** What rounds need from their node. */
+export interface RoundContext {
+  readonly clock: Clock;
+  readonly self: StoreName;
+  readonly askReplicas: AskReplicas;
+  /** Whether backups hold this cluster's stores. Accepts that may be held back then get rounds of their own, so that they delay no others. */
+  readonly hasHolds?: () => boolean;
+  /** Called when all replicas have accepted a ballot, after the operation has processed the last reply. */
+  readonly onHeldByAll: (key: RecordKey, ballot: Ballot) => void;
+}
+
+/**
+ * Batches the Paxos messages of register operations. Operations that send the same kind of message to the same replicas in one turn of
+ * the event loop share a round: one message to each replica, one commit there, and one timer. This batching is most of what makes strong
+ * operations cheap.
+ */
+export class Rounds {
+  readonly #context: RoundContext;
+  /** The rounds that are still collecting operations. They are sent at the end of this turn of the event loop. */
+  #next = new Map<ReplicaSet, Round[]>();
+  /** The calls that wait for the end of the present interval of `PACE_MS`. It is `undefined` if no interval is running. */
+  #paced: (() => void)[] | undefined;
+
+  constructor(context: RoundContext) {
+    this.#context = context;
+  }
+
+  ask(participant: Participant, replicas: ReplicaSet, outgoing: Outgoing): void {
+    const { clock } = this.#context;
+    const question = encodedQuestion(outgoing.message);
+    if (!question) {
+      const failed = outgoing.to.map((member) => ({ member, reply: undefined, sentAtMs: 0, ms: 0 }));
+      clock.soon(() => participant.onAnswers(outgoing, outgoing.to, failed));
+      return;
+    }
+    if (this.#next.size === 0) clock.soon(() => this.#beginAll());
+    const rounds = this.#next.get(replicas) ?? [];
+    this.#next.set(replicas, rounds);
+    let round = rounds.find((one) => one.takes(outgoing));
+    if (!round) {
+      round = new Round(this, this.#context, replicas, outgoing);
+      rounds.push(round);
+    }
+    round.add({ participant, outgoing }, question);
+  }
+
+  /** Makes a call at once if there was none in the last `PACE_MS`, and otherwise together with the others of this interval. */
+  pace(call: () => void): void {
+    if (this.#paced) {
+      this.#paced.push(call);
+      return;
+    }
+    this.#beginInterval();
+    call();
+  }
+
+  #beginInterval(): void {
+    const calls: (() => void)[] = [];
+    this.#paced = calls;
+    this.#context.clock.timer(PACE_MS, () => {
+      this.#paced = undefined;
+      if (calls.length > 0) this.#beginInterval();
+      for (const call of calls) call();
+    });
+  }
+
+  #beginAll(): void {
+    const begun = this.#next;
+    // Allocate a new map, because `clear` holds on to memory in V8. A cleared hash table points to its successor, so one table in the old
+    // generation keeps all later tables and their contents alive until the next major collection.
+    this.#next = new Map();
+    for (const rounds of begun.values()) for (const round of rounds) round.begin();
+  }
+}
+
+/** One batch of Paxos messages: the same kind (prepare, accept or query) for one or more keys, sent to the same replicas. */
+class Round {
+  readonly #rounds: Rounds;
+  readonly #context: RoundContext;
+  readonly #replicas: ReplicaSet;
+  readonly #kind: Question['kind'];
+  readonly #hasNotes: boolean;
+  readonly #to: Members;
+  readonly #repliesNeeded: number;
+  /** The replicas that this round asks. For a query this may be only a quorum of `#to` (see `begin`). */
+  #asked: Members;
+  readonly #entries: Entry[] = [];
+  readonly #keys: RecordKey[] = [];
+  readonly #questions: Question[] = [];
+  readonly #answers: GroupAnswer[] = [];
+  #bytes = 0;
+  #sentAtMs = 0;
+  /**
+   * Whether the first replies have been passed on to the operations. Replies are held back until there are enough to decide, too many
+   * calls have failed, or the round times out. After that, each reply is passed on as it arrives.
+   */
+  #isHandedOver = false;
+  #cancelTimer: CancelTimer = () => {};
+
+  constructor(rounds: Rounds, context: RoundContext, replicas: ReplicaSet, { message, to, repliesNeeded }: Outgoing) {
+    this.#rounds = rounds;
+    this.#asked = to;
+    this.#context = context;
+    this.#replicas = replicas;
+    this.#kind = message.kind;
+    this.#hasNotes = acceptsNotes(message);
+    this.#to = to;
+    this.#repliesNeeded = repliesNeeded;
+  }
+
+  takes({ message, to, repliesNeeded }: Outgoing): boolean {
+    if (message.kind !== this.#kind || repliesNeeded !== this.#repliesNeeded) return false;
+    if (acceptsNotes(message) !== this.#hasNotes && this.#context.hasHolds?.()) return false;
+    if (this.#keys.length >= REGISTERS_MAX || this.#bytes >= BYTES_MAX) return false;
+    return to === this.#to || (to.length === this.#to.length && to.every((member, at) => member === this.#to[at]));
+  }
+
+  add(entry: Entry, question: Question): void {
+    this.#entries.push(entry);
+    this.#keys.push(entry.participant.key);
+    this.#questions.push(question);
+    if (question.kind === 'accept') this.#bytes += question.value?.body?.length ?? 0;
+  }
+
+  /**
+   * Sends the batch of messages. A read (`query`) goes first to just a quorum if all replicas are near and live, and the layout is not
+   * changing. That saves work at the others. If the first replies do not decide it, the others are asked, which is quick because they are
+   * near. An accept goes to all, but those beyond such a quorum are paced.
+   */
+  begin(): void {
+    const { clock, askReplicas } = this.#context;
+    const isQuery = this.#kind === 'query';
+    if (isQuery) this.#asked = this.#replicas.enoughOf(this.#to);
+    const { requestId } = (this.#entries[0] as Entry).participant;
+    const patienceMs = this.#replicas.patienceMs();
+    this.#sentAtMs = clock.monotonicMs();
+    const needed = this.#kind === 'accept' ? this.#replicas.enoughOf(this.#to) : this.#asked;
+    for (const member of this.#asked) {
+      const ask = (): void => {
+        const asking = askReplicas.ask(member.name, this.#keys, this.#questions, requestId, patienceMs);
+        void asking.then((replies) => this.#onAnswer({ member, replies, ms: clock.monotonicMs() - this.#sentAtMs }));
+      };
+      if (needed.includes(member) || this.#isOwn(member)) ask();
+      else this.#rounds.pace(ask);
+    }
+    this.#cancelTimer = clock.timer(isQuery ? SPARE_MS + 2 * this.#replicas.farthestMs() : patienceMs, () =>
+      this.#handOver(),
+    );
+    const endMs = this.#sentAtMs + patienceMs;
+    for (const { participant } of this.#entries) if (participant.deadline.atMs < endMs) participant.watchDeadline();
+  }
+
+  #onAnswer(answer: GroupAnswer): void {
+    this.#answers.push(answer);
+    if (this.#isHandedOver) this.#tell([answer]);
+    else if (this.#isEnough() || this.#isImpossible()) this.#handOver();
+    if (this.#kind === 'accept' && this.#answers.length === this.#replicas.size)
+      this.#context.clock.soon(() => this.#tellHeldByAll());
+  }
+
+  /**
+   * Whether enough replicas have answered to pass the replies on. For an accept, this node's own store must have answered too, because
+   * the operation waits for that store in any case (`OperationRun.#finish`).
+   */
+  #isEnough(): boolean {
+    let count = 0;
+    let isOwnOpen = this.#kind === 'accept' && this.#asked.some(this.#isOwn);
+    for (const { member, replies } of this.#answers) {
+      if (replies) count += 1;
+      if (member.name === this.#context.self) isOwnOpen = false;
+    }
+    return count >= this.#repliesNeeded && !isOwnOpen;
+  }
+
+  readonly #isOwn = ({ name }: Member): boolean => name === this.#context.self;
+
+  /** Whether so many calls have failed that the remaining replicas cannot give enough replies. */
+  #isImpossible(): boolean {
+    const failed = this.#answers.filter(({ replies }) => replies === undefined).length;
+    return this.#asked.length - failed < this.#repliesNeeded;
+  }
+
+  #handOver(): void {
+    this.#cancelTimer();
+    this.#isHandedOver = true;
+    this.#tell(this.#answers);
+    if (this.#asked.length < this.#to.length) this.#askOthers();
+  }
+
+  /** Queries the replicas that were left out at first, for the operations that the first answers did not decide. */
+  #askOthers(): void {
+    const to = this.#to.filter((member) => !this.#asked.includes(member));
+    for (const { participant, outgoing } of this.#entries)
+      if (!participant.isOver) this.#rounds.ask(participant, this.#replicas, { ...outgoing, to, repliesNeeded: 1 });
+  }
+
+  #tell(answers: readonly GroupAnswer[]): void {
+    const sentAtMs = this.#sentAtMs;
+    for (let at = 0; at < this.#entries.length; at++) {
+      const { participant, outgoing } = this.#entries[at] as Entry;
+      if (participant.isOver) continue;
+      participant.onAnswers(
+        outgoing,
+        this.#asked,
+        answers.map(({ member, replies, ms }) => ({ member, reply: replies?.[at], sentAtMs, ms })),
+      );
+    }
+  }
+
+  #tellHeldByAll(): void {
+    for (let at = 0; at < this.#keys.length; at++) {
+      const question = this.#questions[at] as Question;
+      if (question.kind === 'accept' && this.#answers.every(({ replies }) => replies?.[at]?.kind === 'accepted'))
+        this.#context.onHeldByAll(this.#keys[at] as RecordKey, question.ballot);
+    }
+  }
+}
+
+/** Encodes the value of an accept once for all replicas. Returns `undefined` if the value exceeds the limits of the encoding. */
+function encodedQuestion(question: Question): Question | undefined {
+  if (question.kind !== 'accept' || question.value === null) return question;
+  const { kind, ballot, value, next, members, chosen } = question;
+  try {
+    return { kind, ballot, value: withBytes(value), next, members, chosen };
+  } catch (error) {
+    if (error instanceof RangeError) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,394 @@
+import type { RecordKey, StoreId, StoreName } from '@meridian/core/base/ids';
+import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
+import { haveSameStores } from '@meridian/core/cluster/placement/quorum';
+import { CHANGES_TOGETHER_MAX } from '@meridian/core/consensus/paxos/applied-requests';
+import { type Ballot, compareBallots, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
+import { cannotBeRemoved } from '@meridian/core/consensus/paxos/cache-entry';
+import type { ChangeRequest, Verdict } from '@meridian/core/consensus/paxos/change';
+import type { Found, Step } from '@meridian/core/consensus/paxos/operation';
+import { startChanges, startIdentity, startRead } from '@meridian/core/consensus/paxos/proposer';
+import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
+import { addReply, replyAt } from '@meridian/core/consensus/paxos/tally';
+import { valueIn } from '@meridian/core/record/mutation';
+import type { Random } from '../../../ports/random.ts';
+import type { Deadline } from '../../runtime/deadline.ts';
+import { outcomeUnknown } from '../../runtime/errors.ts';
+import { LEASE_HELD_MS } from '../../runtime/limits.ts';
+import type { Hop } from '../../service/key-values.ts';
+import { wasEverHeld } from '../../store/backup-holds.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { storeWithin } from '../../store/readiness.ts';
+import { floorOf } from '../../store/register-floors.ts';
+import type { ChosenNotices } from './chosen/chosen-notices.ts';
+import type { DurableAcceptor } from './durable-acceptor.ts';
+import { Decisions } from './intents/decisions.ts';
+import { Errands } from './intents/intent-proposer.ts';
+import type { Fates } from './intents/status-cache.ts';
+import type { KnownStores } from './known-stores.ts';
+import type { LeaseEnds } from './leases/lease-ends.ts';
+import { AskReplicas } from './proposing/ask-replicas.ts';
+import { BallotCache } from './proposing/ballot-cache.ts';
+import { Distances } from './proposing/distances.ts';
+import { KeyQueues } from './proposing/key-queues.ts';
+import {
+  type OperationCall,
+  OperationRun,
+  ROUNDS_AHEAD,
+  type RunContext,
+  type RunOutcome,
+} from './proposing/operation-run.ts';
+import { ProposerIdentity } from './proposing/proposer-identity.ts';
+import { ReplicaSet } from './proposing/replica-set.ts';
+import { Rounds } from './proposing/rounds.ts';
+
+/**
+ * Before it picks a ballot, a write reads which round the local replica has promised. It waits at most this long for that read, because
+ * the round is only a hint that avoids a refused ballot.
+ */
+const HINT_MS_MAX = 100;
+
+export interface RegisterAnswer {
+  readonly value: RegisterValue | null;
+  readonly store: StoreId;
+  readonly rounds: number;
+  readonly asked: number;
+  readonly answered: number;
+  readonly hops: readonly Hop[];
+  readonly found?: Found | undefined;
+  readonly isByLease?: true;
+}
+
+export interface ChangeAnswer extends RegisterAnswer {
+  readonly verdict: Verdict;
+  /** The ballot with which `value` was chosen; `null` for a register that was never written. */
+  readonly chosen: Ballot | null;
+}
+
+/**
+ * The Paxos proposer of this node. It reads and changes the registers (keys of strong namespaces) of which its store is a replica.
+ *
+ * Invariants:
+ * 1. Changes of one key run one after another on this node, and a cached ballot is used at most once.
+ * 2. A result is returned only if the quorum that decided it is still valid for the key. If the layout has changed meanwhile, the
+ *    operation is first repeated with the new replicas.
+ */
+export class Registers {
+  readonly fates: Fates;
+  readonly errands: Errands;
+  readonly decisions: Decisions;
+  readonly #context: NodeContext;
+  readonly #acceptor: DurableAcceptor;
+  readonly #notices: ChosenNotices;
+  readonly #cache = new BallotCache();
+  readonly #queues: KeyQueues;
+  readonly #identity: ProposerIdentity;
+  readonly #distances: Distances;
+  readonly #replicas = new WeakMap<readonly Replica[], ReplicaSet>();
+  readonly #runContext: RunContext;
+  readonly #askReplicas: AskReplicas;
+
+  constructor(
+    context: NodeContext,
+    acceptor: DurableAcceptor,
+    knownStores: KnownStores,
+    notices: ChosenNotices,
+    leaseEnds: LeaseEnds,
+    random: Random,
+  ) {
+    const { clock, self, localStore } = context;
+    this.#context = context;
+    this.#acceptor = acceptor;
+    this.#notices = notices;
+    this.#identity = new ProposerIdentity(context.store, knownStores, random);
+    this.#distances = new Distances(context);
+    this.#queues = new KeyQueues(clock, (key) => this.#replicasOf(key));
+    const askReplicas = new AskReplicas(context, acceptor);
+    this.#askReplicas = askReplicas;
+    const rounds = new Rounds({
+      clock,
+      self: self.store,
+      askReplicas,
+      hasHolds: () => wasEverHeld(context.store),
+      onHeldByAll: (key, ballot) => {
+        // Replication skips a row that all replicas are reported to have. So do not report this while a layout change is adding replicas
+        // of the key, because the new replicas still need the row.
+        const { catalog } = context;
+        if (!catalog.layout.isChanging || haveSameStores(catalog.holders(key), catalog.replicas(key)))
+          notices.onHeldByAll(key, ballot);
+      },
+    });
+    this.#runContext = {
+      clock,
+      random,
+      self: self.store,
+      rounds,
+      isWritableHere: () => localStore.failure === undefined,
+      endLease: (...lease) => leaseEnds.end(...lease),
+      decide: (attempt, call) => this.decisions.decide(attempt, call),
+    };
+    this.fates = this.#identity.fates;
+    this.errands = new Errands(context, {
+      cache: this.#cache,
+      queues: this.#queues,
+      replicasOf: (key) => this.#replicasOf(key),
+      runOnce: async (replicas, call, first) =>
+        this.#announced(call, await OperationRun.run(this.#runContext, replicas, call, first)),
+      promisedRound: ({ key, deadline }) => this.#promisedRound(key, deadline),
+      chosenHere: (key) =>
+        storeWithin(context, HINT_MS_MAX, acceptor.held(key)).then(
+          ({ committed }) => committed,
+          () => undefined,
+        ),
+    });
+    this.decisions = new Decisions(this.errands, this.fates);
+    // Drop a cached ballot when another proposer gets a higher ballot chosen. The replicas would refuse the cached one, and the write
+    // would then have to back off and retry.
+    notices.onOthers = (key, ballot) => this.#cache.dropBelow(key, ballot);
+  }
+
+  /**
+   * Reads a register from a quorum. The read is linearizable.
+   * @throws QUORUM_UNAVAILABLE
+   */
+  async read(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterAnswer> {
+    return this.#answerOf(await this.#read({ key, requestId, deadline }));
+  }
+
+  /**
+   * Sends the query of a finished read to those replicas in `stores` that have not answered it yet. Returns the earlier replies
+   * (`queries`) together with the new ones. Does not throw.
+   */
+  async askAlso(
+    key: RecordKey,
+    queries: Found['queries'],
+    stores: readonly StoreName[],
+    requestId: string,
+  ): Promise<Found['queries']> {
+    const { members } = queries;
+    const open = members.filter(({ name }, at) => stores.includes(name) && !replyAt(queries, at));
+    let replies = queries;
+    await Promise.all(
+      open.map(async ({ name, id }) => {
+        const [reply] =
+          (await this.#askReplicas.ask(name, [key], [{ kind: 'query', members }], requestId, LEASE_HELD_MS)) ?? [];
+        if (reply?.kind === 'held') replies = addReply(replies, id, reply);
+      }),
+    );
+    return replies;
+  }
+
+  #read(call: OperationCall): Promise<RunOutcome> {
+    const replicas = this.#replicasOf(call.key);
+    replicas.ensureReachable('Nothing was read.');
+    return this.#run(replicas, call, startRead(replicas.proposer, replicas.attempt(0)));
+  }
+
+  /** Runs one operation to its end, and notifies the other replicas of the ballot that was chosen. */
+  async #run(replicas: ReplicaSet, call: OperationCall, first: Step): Promise<RunOutcome> {
+    const { catalog } = this.#context;
+    const outcome = this.#announced(call, await OperationRun.run(this.#runContext, replicas, call, first));
+    if (catalog.isInForce(call.key, replicas.replicas, replicas.quorum)) return outcome;
+    // The layout changed during the operation. The result must also hold among the new replicas before the client is answered.
+    return this.#repeat(call, outcome);
+  }
+
+  #announced({ key }: OperationCall, outcome: RunOutcome): RunOutcome {
+    const { peers, self } = this.#context;
+    const { chosen, behind } = outcome.done;
+    if (chosen) this.#notices.tell(key, chosen, behind.includes(self.store));
+    if (outcome.chosenButNotHere) peers.onUntold();
+    return outcome;
+  }
+
+  /**
+   * Repeats an operation after a layout change. A read runs again. For a write, the register's current value is proposed to the new
+   * replicas.
+   */
+  async #repeat(call: OperationCall, outcome: RunOutcome): Promise<RunOutcome> {
+    if (outcome.done.result.kind === 'read') return this.#read(call);
+    await this.#proposeAgain(call).catch(() => {
+      throw outcomeUnknown('The layout changed meanwhile, and the new replicas did not confirm the change.', {});
+    });
+    return { ...outcome, done: { ...outcome.done, cache: undefined } };
+  }
+
+  async #proposeAgain(call: OperationCall): Promise<RunOutcome> {
+    const replicas = this.#replicasOf(call.key);
+    const floor = await this.#promisedRound(call.key, call.deadline);
+    const first = startIdentity(replicas.proposer, replicas.attempt(floor));
+    return this.#run(replicas, call, first);
+  }
+
+  /**
+   * Makes sure that a majority of the current replicas has the register's value or a later one, by proposing it again if necessary.
+   * Knowing that the value is chosen is not enough, because it may have been chosen by the replicas of an earlier layout.
+   * @throws QUORUM_UNAVAILABLE
+   */
+  async spread(key: RecordKey, requestId: string, deadline: Deadline): Promise<void> {
+    await this.#queues.run(key, deadline, async () => {
+      const { done } = await this.#read({ key, requestId, deadline });
+      if (done.isSpread) return;
+      await this.#proposeAgain({ key, requestId, deadline });
+    });
+  }
+
+  /** Drops all cached ballots when the layout changes. They were promised by the old replicas, and the new ones have promised nothing. */
+  onLayoutChange(): void {
+    this.#cache.clear();
+  }
+
+  /**
+   * Resolves the unfinished proposal with ballot `noted`. Afterwards the proposal is either chosen or can never be, and all replicas
+   * learn which.
+   *
+   * Lagging replicas get a chosen value by replication from its proposer's store, even after a long absence. But that store may be gone,
+   * or may lack the value itself. So this node proposes the value again if necessary, which makes its own store the one that replicates
+   * it.
+   *
+   * Returns the ballot of a value that this store may still have missed, if there is one.
+   * @throws QUORUM_UNAVAILABLE
+   */
+  async settle(key: RecordKey, noted: Ballot, requestId: string, deadline: Deadline): Promise<Ballot | undefined> {
+    await this.#settle(key, noted, requestId, deadline);
+    return (await this.#acceptor.held(key)).missed;
+  }
+
+  async #settle(key: RecordKey, noted: Ballot, requestId: string, deadline: Deadline): Promise<void> {
+    const { chosen, result } = (await this.#read({ key, requestId, deadline })).done;
+    const isAbsent = !chosen && result.kind === 'read' && result.value === null;
+    const { accepted, committed } = await this.#acceptor.held(key);
+    // Propose nothing for an absent key. Its rows may have been removed, and the replicas would create them again to store their
+    // promises.
+    if (isAbsent && !accepted) return this.#acceptor.forgetMissed(key, noted);
+    const ballot = chosen ?? noted;
+    const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
+    // Skip the new proposal if it is not needed. A value that this store proposed is replicated from here, but only while the local row's
+    // latest proposal is marked as chosen. Another store's value is skipped only if the read had no chosen ballot to announce, and the
+    // local row has already accepted a later one.
+    const order = accepted ? compareBallots(accepted.ballot, ballot) : -1;
+    if (isOwn ? accepted === committed && order >= 0 : !chosen && order > 0) return;
+    await this.#queues.run(key, deadline, () => this.#proposeAgain({ key, requestId, deadline }));
+  }
+
+  /**
+   * Applies one change to a register, after this node's earlier changes of the same key. The answer is linearizable, even if the
+   * condition fails. Queued increments are batched into one proposal, because otherwise a busy key could take only one increment for
+   * each round trip between regions.
+   * @throws QUORUM_UNAVAILABLE if nothing can have happened, OUTCOME_UNKNOWN, RATE_LIMITED
+   */
+  change(key: RecordKey, request: ChangeRequest, requestId: string, deadline: Deadline): Promise<ChangeAnswer> {
+    const bytes = valueIn(request.change)?.body.length ?? 0;
+    const change = request.change.kind === 'edit' && request.change.edit.kind === 'increment' ? request : undefined;
+    const work = () =>
+      change
+        ? this.#incrementWithOthers(key, request, requestId, deadline)
+        : this.#change(key, [request], requestId, deadline).then(firstOf);
+    return this.#queues.run(key, deadline, work, { bytes, change });
+  }
+
+  #incrementWithOthers(
+    key: RecordKey,
+    request: ChangeRequest,
+    requestId: string,
+    deadline: Deadline,
+  ): Promise<ChangeAnswer> {
+    const others = this.#queues.companions<ChangeRequest, ChangeAnswer>(key, deadline, CHANGES_TOGETHER_MAX - 1);
+    const requests = [request, ...others.map(({ change }) => change)];
+    const answers = this.#change(key, requests, requestId, deadline);
+    for (const [at, other] of others.entries()) {
+      const answer = answers.then((all) => all[at + 1] as ChangeAnswer);
+      const late = () =>
+        outcomeUnknown('It was sent together with other increments of this key, and no answer came in time.', {});
+      other.settle(other.deadline.race(answer, late));
+    }
+    return answers.then(firstOf);
+  }
+
+  /** Proposes a batch of changes of one key as a single value, and returns one answer for each request. */
+  async #change(
+    key: RecordKey,
+    requests: readonly ChangeRequest[],
+    requestId: string,
+    deadline: Deadline,
+  ): Promise<readonly ChangeAnswer[]> {
+    const replicas = this.#replicasOf(key);
+    replicas.ensureReachable('Nothing was written.');
+    const entry = this.#cache.take(key);
+    const floor = floorOf(this.#context.store, key);
+    const isAboveFloor = entry !== undefined && entry.ballot.round > floor.round;
+    // Without a usable cached ballot, start above the round that the local replica has promised. Reading that round from the local
+    // store is cheaper than having a ballot refused.
+    const promised = isAboveFloor ? 0 : await this.#promisedRound(key, deadline);
+    const cached = isAboveFloor || (entry && cannotBeRemoved(entry, promised)) ? entry : undefined;
+    const aboveRound = Math.max(promised === 0 ? 0 : promised + ROUNDS_AHEAD, floor.round);
+    const first = startChanges(
+      replicas.proposer,
+      this.#withVersionBase(key, requests),
+      replicas.attempt(aboveRound),
+      cached,
+    );
+    const call = { key, requestId, deadline };
+    const outcome = await this.#run(replicas, call, first);
+    const { result, cache } = outcome.done;
+    if (cache) this.#cache.put(key, cache);
+    if (result.kind !== 'change') throw new Error('a change ended with the result of a read');
+    const chosen = outcome.done.chosen ?? outcome.chosenButNotHere ?? null;
+    const { value, store, rounds, asked, answered, hops } = this.#answerOf(outcome);
+    return result.verdicts.map((verdict) => ({ value, store, rounds, asked, answered, hops, verdict, chosen }));
+  }
+
+  #withVersionBase(key: RecordKey, requests: readonly ChangeRequest[]): readonly ChangeRequest[] {
+    const base = this.#context.catalog.versionBaseOf(key);
+    if (base === 0) return requests;
+    return requests.map((request) => ({ ...request, versionBase: Math.max(base, request.versionBase ?? 0) }));
+  }
+
+  #replicasOf(key: RecordKey): ReplicaSet {
+    const { catalog } = this.#context;
+    const places = catalog.replicas(key);
+    let replicas = this.#replicas.get(places);
+    if (!replicas) {
+      // Retired stores may still vote on the keys of the catalog (the cluster's definitions, such as namespaces). This is safe because
+      // the tombstones of those keys are never removed, so a stale store cannot bring a deleted value back.
+      const isOfCatalog = isInCatalog(key);
+      const mayAsk = (id: StoreId) => isOfCatalog || !catalog.layout.isRetired(id);
+      const quorum = catalog.quorum(places);
+      replicas = new ReplicaSet(this.#context, places, this.#identity, this.#distances, quorum, mayAsk);
+      this.#replicas.set(places, replicas);
+    }
+    return replicas;
+  }
+
+  /**
+   * Reads the round that the local replica has promised. Returns 0 if a shared store's database is slow or down, because a majority of
+   * the other replicas can decide without it.
+   */
+  #promisedRound(key: RecordKey, deadline: Deadline): Promise<number> {
+    const promised = storeWithin(
+      this.#context,
+      Math.min(HINT_MS_MAX, deadline.leftMs / 4),
+      this.#acceptor.promisedRound(key),
+    );
+    return this.#context.store.shared ? promised.catch(() => 0) : promised;
+  }
+
+  #answerOf({ done, hops, asked, answered }: RunOutcome): RegisterAnswer {
+    const { result } = done;
+    const isKnown = result.kind === 'read' || result.kind === 'change';
+    return {
+      value: isKnown ? result.value : null,
+      store: this.#context.store.id,
+      // With a single replica no messages are exchanged, so no rounds are reported.
+      rounds: isKnown && asked > 1 ? result.rounds : 0,
+      asked,
+      answered,
+      hops,
+      found: done.found,
+    };
+  }
+}
+
+function firstOf(answers: readonly ChangeAnswer[]): ChangeAnswer {
+  return answers[0] as ChangeAnswer;
+}

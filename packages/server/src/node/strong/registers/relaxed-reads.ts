@@ -1,0 +1,121 @@
+import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
+import type { Proposal, RegisterValue } from '@meridian/core/consensus/paxos/register';
+import { unlessBlank } from '@meridian/core/consensus/transactions/traces';
+import { isFreshEnough } from '../../routing/freshness.ts';
+import type { ReadOutcome, Served } from '../../routing/outcomes.ts';
+import { hereFirst, readFilled, readNearest, readUndamaged } from '../../routing/replica-reads.ts';
+import type { RunningRequest } from '../../runtime/deadline.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { stalenessMs } from '../../store/staleness.ts';
+import type { ChosenFlag, ChosenFlags } from './chosen/chosen-flags.ts';
+import type { UnfinishedProposals } from './chosen/unfinished-proposals.ts';
+import type { VisibleRegister } from './chosen/visible-register.ts';
+
+export interface RelaxedAnswer {
+  readonly value: RegisterValue | null;
+  readonly served: Served;
+  readonly stalenessMs: number | null;
+}
+
+/** What the node knew just before it read a register's row: the key's latest chosen ballot, and the store's replication lag. */
+interface KnownBefore {
+  readonly flag: ChosenFlag | undefined;
+  readonly behindMs: number | null;
+}
+
+/**
+ * Serves reads of strong keys at level `eventual`, from the nearest replica and without a round trip to a majority. Such a read may be
+ * stale, but it returns only a value that is known to be chosen, never one that was merely accepted.
+ */
+export class RelaxedReads {
+  readonly #context: NodeContext;
+  readonly #flags: ChosenFlags;
+  readonly #unfinished: UnfinishedProposals;
+  readonly #view: VisibleRegister;
+
+  constructor(context: NodeContext, flags: ChosenFlags, view: VisibleRegister, unfinished: UnfinishedProposals) {
+    this.#context = context;
+    this.#flags = flags;
+    this.#view = view;
+    this.#unfinished = unfinished;
+  }
+
+  async read(key: RecordKey, request: RunningRequest): Promise<RelaxedAnswer> {
+    const { catalog, localStore, filling } = this.#context;
+    const read = { key, token: null, request };
+    const isHeldHere = catalog.isReplicaHere(key);
+    // A store that is still being bootstrapped may lack the key. So it asks the complete replicas first, and answers itself only if none
+    // does.
+    const elsewhere = !isHeldHere
+      ? await readNearest(this.#context, read)
+      : filling.isFilled()
+        ? undefined
+        : await readFilled(this.#context, read);
+    if (elsewhere) return answerOf(elsewhere);
+    const before = { flag: this.#flags.of(key), behindMs: stalenessMs(this.#context, namespaceIdOf(key)) };
+    try {
+      const reading = localStore.readBytes(key);
+      if (!(reading instanceof Promise)) return this.#answerHere(key, reading, before);
+      const here = reading.then((bytes) => this.#answerHere(key, bytes, before));
+      return await hereFirst(this.#context, read, here, answerOf);
+    } catch (error) {
+      return answerOf(await readUndamaged(this.#context, read, error));
+    }
+  }
+
+  /**
+   * Serves a read with bounded staleness from the local store. Returns `undefined` if the local store is not provably fresh enough. The
+   * read is not forwarded to another single replica, because that replica could not state its staleness exactly, and asking a majority
+   * takes about as long.
+   */
+  async readFresh(key: RecordKey, request: RunningRequest): Promise<RelaxedAnswer | undefined> {
+    const { catalog, filling } = this.#context;
+    const behindMs = stalenessMs(this.#context, namespaceIdOf(key));
+    if (!catalog.isReplicaHere(key) || !filling.isFilled() || !isFreshEnough(behindMs, request)) return undefined;
+    const answer = await this.read(key, request);
+    // The staleness is unknown if this store may have missed a value of the key, or has accepted one that it does not know to be
+    // chosen. Such a value may have been chosen long ago.
+    const isSure = answer.served.rounds === 0 && !this.#unfinished.mayHave(key);
+    return isSure && isFreshEnough(answer.stalenessMs, request) ? answer : undefined;
+  }
+
+  #answerHere(key: RecordKey, bytes: Uint8Array | undefined, before: KnownBefore): RelaxedAnswer {
+    const { self, metrics } = this.#context;
+    metrics.readsLocal += 1;
+    const served = { ...self.whoAmI(), asked: 1, answered: 1, hops: [], rounds: 0 };
+    const shown = this.#shown(key, bytes, before.flag);
+    return {
+      value: unlessBlank(shown?.value ?? null),
+      served,
+      stalenessMs: this.#stalenessMs(key, shown, before.behindMs),
+    };
+  }
+
+  /**
+   * How stale the returned value may be. This is the store's replication lag. If the node knows that a later value is chosen but has not
+   * received it, the time since it learned that is added.
+   */
+  #stalenessMs(key: RecordKey, shown: Proposal | undefined, behindMs: number | null): number | null {
+    // An intent may have committed long ago.
+    if (shown?.value?.traces?.intent?.next) return null;
+    const flag = this.#flags.of(key);
+    if (behindMs === null || !flag || (shown && compareBallots(shown.ballot, flag.ballot) >= 0)) return behindMs;
+    return behindMs + Math.round(this.#context.clock.monotonicMs() - flag.sinceMs);
+  }
+
+  #shown(key: RecordKey, bytes: Uint8Array | undefined, before: ChosenFlag | undefined): Proposal | undefined {
+    if (!bytes) return undefined;
+    const { accepted, committed } = this.#view.of(key, decodeRegister(bytes), before);
+    if (accepted && accepted !== committed) this.#unfinished.note(key, accepted.ballot);
+    return committed;
+  }
+}
+
+/** Converts the answer of another replica, which sends the chosen value as a record with one sibling. */
+function answerOf({ record, stalenessMs: behindMs, ...served }: ReadOutcome): RelaxedAnswer {
+  const sibling = record?.siblings[0];
+  const value = sibling ? { ...sibling, version: sibling.dot.sequence, writer: sibling.dot.store, requests: [] } : null;
+  return { value, served, stalenessMs: behindMs };
+}

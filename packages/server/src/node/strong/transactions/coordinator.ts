@@ -1,0 +1,361 @@
+import { backoffMs } from '@meridian/core/base/backoff';
+import { MeridianError } from '@meridian/core/base/errors';
+import { plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
+import { invariant } from '@meridian/core/base/invariant';
+import { isRemembered, mayBeForgotten, ownRequestId } from '@meridian/core/consensus/paxos/applied-requests';
+import { NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
+import type { RegisterValue, TransactionAttempt } from '@meridian/core/consensus/paxos/register';
+import { reservedValue, valueReadBy } from '@meridian/core/consensus/paxos/reservation';
+import { assertProposable } from '@meridian/core/consensus/transactions/attempt-invariants';
+import { evaluate, type Setting, type Values } from '@meridian/core/consensus/transactions/evaluate';
+import { RECEIPT_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
+import { ballotOf, hasIntent, isCommitted, NO_TRACES, withTraces } from '@meridian/core/consensus/transactions/traces';
+import {
+  isReadOnly,
+  keysOf,
+  namedKeys,
+  TRANSACTION_BYTES_MAX,
+  type Transaction,
+  type TransactionOutcome,
+} from '@meridian/core/consensus/transactions/transaction';
+import type { Random } from '../../../ports/random.ts';
+import { outcomeUnknown } from '../../runtime/errors.ts';
+import { sleep } from '../../runtime/timing.ts';
+import type { NodeContext } from '../../store/context.ts';
+import type { Reserved } from '../registers/intents/intent-proposer.ts';
+import type { HotKeys } from './hot-keys.ts';
+import type { TraceTidying } from './intent-resolver.ts';
+import { callFor, type IntentParts, type NamespaceCall } from './parts.ts';
+import type { Peeks, Snapshots } from './snapshots.ts';
+
+/** Backpressure for tidying: once the notes on a key list more than this many keys in total, transactions on that key are refused. */
+const NOTED_KEYS_MAX = 5_000;
+/** After its intents were refused, a coordinator waits for up to this many round trips, so that the meeting node can write first. */
+const YIELDED_ROUNDS = 6;
+/** A read for update uses its promises instead of queries only if more than this many round trips fit before its deadline. */
+const PATIENT_ROUNDS = 4;
+const BACKOFF_MS = 4;
+const BACKOFF_MS_MAX = 16 * BACKOFF_MS;
+
+type Outcomes = readonly TransactionOutcome[];
+/** Recent answers of the nearest replicas, by key, so that these replicas need not be asked again. */
+type KnownPeeks = ReadonlyMap<string, Peeks[number]>;
+
+interface Parts extends IntentParts {
+  readonly snapshots: Snapshots;
+  readonly traceTidying: TraceTidying;
+  readonly hotKeys: HotKeys;
+  readonly random: Random;
+}
+
+/** The transactions that are batched into one attempt, and the union of their keys. */
+interface Group extends NamespaceCall {
+  readonly transactions: readonly Transaction[];
+  readonly keys: readonly string[];
+}
+
+/** Runs transactions: reserves a ballot for each key, computes all values, and proposes them as intents. */
+export class Coordinator {
+  readonly #context: NodeContext;
+  readonly #parts: Parts;
+
+  constructor(context: NodeContext, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** Answers a read-only transaction from a snapshot. Returns `undefined` if the keys change too often for a snapshot to succeed. */
+  async read(transaction: Transaction, call: NamespaceCall): Promise<TransactionOutcome | undefined> {
+    const keys = namedKeys(transaction);
+    const reserving = (peeks: Peeks) => this.#readAndReserve(transaction, peeks, call);
+    const values = await this.#parts.snapshots.take(keys, call, transaction.isForUpdate ? reserving : undefined);
+    if (values === 'too-large') return { kind: values };
+    if (!values) return undefined;
+    const { outcomes, written } = evaluate([transaction], values, this.#setting(call, keys));
+    invariant(written.size === 0, 'rule 7 of transactions: a snapshot answers only a transaction that writes nothing');
+    return outcomes[0];
+  }
+
+  /**
+   * Reads the keys of a read for update, and reserves their ballots for the commit. Promises include the key's value, so a key whose ballot
+   * is reserved here usually needs no separate query.
+   */
+  async #readAndReserve(
+    transaction: Transaction,
+    peeks: Peeks,
+    call: NamespaceCall,
+  ): Promise<readonly (RegisterValue | null)[]> {
+    const { tracedReads } = this.#parts;
+    const keys = namedKeys(transaction);
+    const lacking = this.#unreserved(keysOf(transaction), call);
+    // Waiting for the promises must leave time to fall back on queries. If the deadline is too near for that, send both in parallel.
+    const waits = call.deadline.leftMs > PATIENT_ROUNDS * this.#roundMs(call, keys);
+    const known = new Map(peeks.map((peeked, at) => [keys[at] as string, peeked]));
+    const reserving = this.#reserveForCache(
+      lacking,
+      waits ? { ...call, deadline: call.deadline.share(1 / 2) } : call,
+      known,
+    );
+    const values = await Promise.all(
+      keys.map(async (key) => {
+        const reserved = waits && lacking.includes(key) ? (await reserving)[lacking.indexOf(key)] : undefined;
+        const value = reserved && valueReadBy(reserved.reservation);
+        return value === undefined
+          ? tracedReads.read(callFor(call, key))
+          : tracedReads.shown(value, callFor(call, key));
+      }),
+    );
+    await reserving;
+    return values;
+  }
+
+  /** Reserves ballots in advance and caches them, so that the commit takes only one round. Never rejects. */
+  async reserveAhead(keys: readonly string[], call: NamespaceCall): Promise<void> {
+    await this.#reserveForCache(this.#unreserved(keys, call), call);
+  }
+
+  /** The keys that have no ballot in the cache, and no change under way that would put one there. */
+  #unreserved(keys: readonly string[], { namespace }: NamespaceCall): readonly string[] {
+    const { errands } = this.#parts;
+    const isLacking = (key: RecordKey): boolean => !errands.queues.isBusy(key) && !errands.isCached(key);
+    return keys.filter((key) => isLacking(recordKey(namespace, key)));
+  }
+
+  /**
+   * Reserves ballots and puts them into the cache. The cache owns the returned reservations, so the caller may read them, but must not
+   * propose with them. Returns an empty list if any reservation fails.
+   */
+  async #reserveForCache(
+    keys: readonly string[],
+    call: NamespaceCall,
+    known?: KnownPeeks,
+  ): Promise<readonly Reserved[]> {
+    if (keys.length === 0) return [];
+    const reserve = async (): Promise<readonly Reserved[]> => {
+      const reserved = await this.#reserve(keys, call, TRANSACTION_BYTES_MAX, known);
+      if (reserved === 'too-large') return [];
+      this.#putBack(reserved);
+      return reserved;
+    };
+    const recordKeys = keys.map((key) => recordKey(call.namespace, key));
+    return this.#parts.errands.queues.runOnAll(recordKeys, call.deadline, reserve).catch(() => []);
+  }
+
+  /**
+   * Commits a batch of transactions in order, each atomically, and retries after conflicts. Before each attempt, `mustLeave` is asked
+   * whether another node should run the batch instead. If so, the result is `undefined`, and nothing was written.
+   * @throws QUORUM_UNAVAILABLE or RATE_LIMITED if nothing was written, OUTCOME_UNKNOWN
+   */
+  commit(
+    transactions: readonly Transaction[],
+    call: NamespaceCall,
+    mustLeave: () => boolean,
+  ): Promise<Outcomes | undefined> {
+    const keys = [...new Set(transactions.flatMap(keysOf))];
+    const recordKeys = keys.map((key) => recordKey(call.namespace, key));
+    // Keep the keys locked until the outcome is known. This node's next change of a key may erase this request's id from the value, and
+    // `#findOut` needs that id.
+    return this.#parts.errands.queues.runOnAll(recordKeys, call.deadline, async () => {
+      for (let tries = 0; ; tries++) {
+        if (mustLeave()) return undefined;
+        if (tries > 1) await this.#backOff(call, keys, tries - 2);
+        if (call.deadline.leftMs <= this.#roundMs(call, keys)) throw tooLate(call);
+        const outcomes = await this.#attempt({ ...call, transactions, keys }, tries);
+        if (outcomes) return outcomes;
+      }
+    });
+  }
+
+  #roundMs({ namespace }: NamespaceCall, [key = '']: readonly string[]): number {
+    return this.#parts.errands.replicasOf(recordKey(namespace, key)).roundMs;
+  }
+
+  #backOff(call: NamespaceCall, keys: readonly string[], times: number): Promise<void> {
+    const boundMs = backoffMs(times, BACKOFF_MS, BACKOFF_MS_MAX) + 4 * this.#roundMs(call, keys);
+    return sleep(
+      this.#context.clock,
+      Math.min(call.deadline.leftMs, (this.#parts.random.uint32() / 2 ** 32) * boundMs),
+    );
+  }
+
+  /** Returns `undefined` if nothing was written, and another attempt must follow. */
+  async #attempt(group: Group, tries: number): Promise<Outcomes | undefined> {
+    const { transactions, keys } = group;
+    // Rule 1: reserve the ballots of all keys before computing any value.
+    const reserved = await this.#reserve(keys, group, transactions.length * TRANSACTION_BYTES_MAX);
+    if (reserved === 'too-large') {
+      if (transactions.length > 1) throw busy('The transactions that wait for these keys have too many large values.');
+      return [{ kind: reserved }];
+    }
+    const setting = this.#setting(group, keys);
+    const before = await this.#valuesOf(reserved, group, setting);
+    if (!before) return undefined;
+    const { outcomes, written } = evaluate(transactions, before, setting);
+    if (written.size === 0 && !transactions.every(isReadOnly)) {
+      // Rule 7: the reserved values are not a consistent snapshot, so an outcome without writes, such as a refusal, must be confirmed by
+      // one.
+      const snapshot = await this.#parts.snapshots.take(keys, group);
+      const confirmed = snapshot instanceof Map ? evaluate(transactions, snapshot, setting) : undefined;
+      if (confirmed?.written.size === 0) {
+        this.#putBack(reserved);
+        return confirmed.outcomes;
+      }
+      if (confirmed && tries === 0) return undefined;
+    }
+    if (group.deadline.leftMs <= this.#roundMs(group, keys)) throw tooLate(group);
+    const rounds = reserved.map(({ reservation }) => reservation.ballot.round);
+    const attempt = { id: setting.ownId, proposer: setting.proposer, keys, rounds };
+    if (reserved.some(({ reservation }) => reservation.ballot.proposer !== attempt.proposer)) return undefined;
+    return (await this.#propose(attempt, reserved, before, written, group)) ? outcomes : undefined;
+  }
+
+  async #reserve(
+    keys: readonly string[],
+    call: NamespaceCall,
+    bytesMax: number,
+    known?: KnownPeeks,
+  ): Promise<readonly Reserved[] | 'too-large'> {
+    const { errands, snapshots, hotKeys } = this.#parts;
+    const cached = keys.map((key) => errands.cached(recordKey(call.namespace, key)));
+    const lacking = keys.filter((_key, at) => !cached[at]);
+    if (lacking.length === 0) return cached as Reserved[];
+    const unknown = lacking.filter((key) => !known?.has(key));
+    const peeks = await snapshots.peekAll(unknown, call, false, bytesMax);
+    if (peeks === 'too-large') return peeks;
+    const hintOf = (key: string): number => (known?.get(key) ?? peeks[unknown.indexOf(key)])?.promisedRound ?? 0;
+    const reserved = await Promise.all(
+      keys.map(async (key, at) => cached[at] ?? errands.reserve(callFor(call, key), hintOf(key))),
+    );
+    for (const { key, rounds } of reserved) if (rounds > 1) hotKeys.mark(key);
+    return reserved;
+  }
+
+  #putBack(reserved: readonly Reserved[]): void {
+    for (const one of reserved) this.#parts.errands.putBack(one);
+  }
+
+  /**
+   * Returns the current values of the reserved keys. No change may pass an undecided intent (rule 3), so if a key has one, this method gets
+   * that intent's attempt decided, and returns `undefined` to make the caller retry.
+   */
+  async #valuesOf(
+    reserved: readonly Reserved[],
+    call: NamespaceCall,
+    { proposer, wallMs }: Setting,
+  ): Promise<Values | undefined> {
+    const { fates, decisions, hotKeys } = this.#parts;
+    const values = new Map(
+      reserved.map(({ key, reservation }) => [plainKeyOf(key), reservedValue(reservation, fates.of, proposer, wallMs)]),
+    );
+    const open = [...values].flatMap(([key, { traces }]) =>
+      traces?.intent ? { ...traces.intent, of: callFor(call, key) } : [],
+    );
+    if (open.length === 0) {
+      if ([...values.values()].some(isCrowded))
+        throw busy('One of the keys was in too many large transactions just now.');
+      return values;
+    }
+    // Return the ballots to the cache. A fence can then use its key's ballot, and caches the next ballot for the retry.
+    this.#putBack(reserved);
+    for (const { of } of open) hotKeys.mark(of.key);
+    await Promise.all(open.map(({ attempt, of }) => decisions.decide(attempt, of)));
+    return undefined;
+  }
+
+  #setting({ namespace }: NamespaceCall, [plainKey = '']: readonly string[]): Setting {
+    const key = recordKey(namespace, plainKey);
+    const replicas = this.#parts.errands.replicasOf(key);
+    const { id: proposer, packing } = replicas.proposer;
+    const { round, wallMs } = replicas.attempt(0);
+    return {
+      proposer,
+      ownId: ownRequestId(proposer, round),
+      wallMs,
+      packing,
+      versionBase: this.#context.catalog.versionBaseOf(key),
+    };
+  }
+
+  /**
+   * Proposes an intent for every key, including keys that are only read (rule 2). Returns whether the attempt has committed, which it has
+   * once all its intents are chosen.
+   */
+  async #propose(
+    attempt: TransactionAttempt,
+    reserved: readonly Reserved[],
+    before: Values,
+    written: Values,
+    call: NamespaceCall,
+  ): Promise<boolean> {
+    const { errands, hotKeys, traceTidying } = this.#parts;
+    const ballots = reserved.map(({ reservation }) => reservation.ballot);
+    assertProposable(attempt, ballots, before, written);
+    const isSingle = reserved.length === 1;
+    const proposing = reserved.map((one) => {
+      const key = plainKeyOf(one.key);
+      const [value, next] = [before.get(key) as RegisterValue, written.get(key)];
+      const intent = { attempt, next: next && withTraces(next, undefined) };
+      const { notes } = value.traces ?? NO_TRACES;
+      // A single key needs no intent.
+      return errands.propose(one, isSingle ? (next ?? value) : withTraces(value, { intent, notes }), call);
+    });
+    const areChosen = await Promise.all(proposing);
+    for (const [at, { key }] of reserved.entries()) if (!areChosen[at]) hotKeys.mark(key);
+    const hasCommitted = !areChosen.includes(false) || (await this.#findOut(attempt, written, call));
+    if (!isSingle) traceTidying.onEnded(call.namespace, attempt, hasCommitted);
+    return hasCommitted;
+  }
+
+  /**
+   * Finds out whether an attempt has committed although not all its proposals succeeded (rule 8). A refused intent may still be chosen, and
+   * other nodes may since have resolved the attempt and removed its traces. So the last evidence is the request id in a written key.
+   */
+  async #findOut(attempt: TransactionAttempt, written: Values, call: NamespaceCall): Promise<boolean> {
+    const { errands, decisions, tracedReads } = this.#parts;
+    const witness = [...written.keys()].find((key) => !key.startsWith(RECEIPT_PREFIX));
+    if (written.size === 0) return false;
+    invariant(
+      witness === undefined || isRemembered(written.get(witness) ?? null, attempt.id),
+      'rule 8 of transactions: a written key remembers the request id of its attempt',
+    );
+    const ofKey = callFor(call, witness ?? (attempt.keys[0] as string));
+    const isSingle = attempt.keys.length === 1;
+    // Coordinators that fence at the same time would preempt each other again. So wait for the meeting node to write first, after which
+    // this node usually needs only to read.
+    if (this.#parts.hotKeys.meetingPeer())
+      await sleep(
+        this.#context.clock,
+        Math.min(call.deadline.leftMs / 4, YIELDED_ROUNDS * this.#roundMs(call, attempt.keys)),
+      );
+    try {
+      if (!isSingle && isCommitted(await decisions.decide(attempt, ofKey))) return true;
+      // An attempt that writes only its receipt is safe to retry: if it did commit, the retry finds the receipt.
+      if (witness === undefined) return false;
+      const fenced = await errands.fenced(ofKey, ballotOf(attempt, attempt.keys.indexOf(witness)));
+      // If the fenced value still has the intent, it may predate the intent's resolution, so read the current value.
+      const value = hasIntent(fenced, attempt.id) ? await tracedReads.stored(ofKey) : fenced;
+      if (isRemembered(value, attempt.id)) return true;
+      if (value && !mayBeForgotten(value, (written.get(witness) as RegisterValue).version, NO_FLOOR)) return false;
+    } catch (error) {
+      if (!(error instanceof MeridianError)) throw error;
+    }
+    throw outcomeUnknown(
+      'The replicas that answered did not decide the transaction. It is applied wholly or not at all.',
+      {},
+    );
+  }
+}
+
+function isCrowded({ traces }: RegisterValue): boolean {
+  return (traces?.notes ?? []).reduce((sum, { keys }) => sum + keys.length, 0) > NOTED_KEYS_MAX;
+}
+
+function busy(reason: string): MeridianError {
+  return new MeridianError('RATE_LIMITED', `${reason} Nothing was written. Try again later.`);
+}
+
+export function tooLate({ deadline }: Pick<NamespaceCall, 'deadline'>): MeridianError {
+  return busy(
+    `The transaction could not commit within ${deadline.timeoutMs} ms, because other changes of its keys came first, or its replicas are too far away.`,
+  );
+}

@@ -1,0 +1,80 @@
+import type { NamespaceId } from '@meridian/core/base/ids';
+import { decodeResults, encodeResults } from '@meridian/core/consensus/codec/transaction-codec';
+import type { VerdictKind } from '@meridian/core/consensus/paxos/change';
+import type {
+  StepResult,
+  Transaction,
+  TransactionOutcome,
+  TransactionStep,
+} from '@meridian/core/consensus/transactions/transaction';
+import { TRANSACT, type TransactCall, type TransactResult } from '@meridian/core/protocol/calls';
+import { detailedEditEntries, detailedEditOf } from '@meridian/core/protocol/edit-entries';
+import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import { checkPacked } from '@meridian/core/record/codec/compressed-value';
+import { type Change, DELETE, valueIn } from '@meridian/core/record/mutation';
+import { conditionFromWire, versionsToWire } from '../registers/register-requests.ts';
+
+type SentChange = NonNullable<TransactCall[2][number][2]>;
+
+export interface Routed {
+  readonly outcome: TransactionOutcome;
+  /** Whether other transactions on these keys now wait for this client's next transaction. */
+  readonly hasTurn: boolean;
+}
+
+export function transactCall(
+  namespace: NamespaceId,
+  transaction: Transaction,
+  hotKeys: readonly string[],
+): TransactCall {
+  const { steps, session, receipt, isForUpdate, isOnlyRepeat } = transaction;
+  const sent = steps.map(
+    ({ key, action, condition }) =>
+      [
+        key,
+        action === 'get',
+        typeof action === 'string' ? null : sentChange(action),
+        condition.kind,
+        versionsToWire(condition),
+      ] as const,
+  );
+  const place = receipt ? ([receipt.key, receipt.id] as const) : null;
+  return [TRANSACT, namespace, sent, vectorEntries(session), place, isForUpdate, isOnlyRepeat, hotKeys];
+}
+
+function sentChange(change: Change): SentChange {
+  const value = valueIn(change);
+  if (value) return [[value.body, value.contentType, value.ttlMs, value.expiresAtMs ?? null], null];
+  return [null, change.kind === 'edit' ? detailedEditEntries(change.edit) : null];
+}
+
+/** @throws MalformedBytes */
+export function transactionIn([, , sent, session, place, isForUpdate, isOnlyRepeat]: TransactCall): Transaction {
+  const steps = sent.map(([key, isGet, change, kind, versions]): TransactionStep => {
+    const action = change ? changeIn(change) : isGet ? 'get' : 'check';
+    return { key, action, condition: conditionFromWire(kind, versions) };
+  });
+  const receipt = place ? { key: place[0], id: place[1] } : undefined;
+  return { steps, session: vectorOf(session), receipt, isForUpdate, isOnlyRepeat };
+}
+
+function changeIn([value, edit]: SentChange): Change {
+  if (!value) return edit ? { kind: 'edit', edit: detailedEditOf(edit) } : DELETE;
+  const [body, contentType, ttlMs, expiresAtMs] = value;
+  checkPacked({ body, contentType });
+  return { kind: 'put', value: { body, contentType, ttlMs, expiresAtMs: expiresAtMs ?? undefined } };
+}
+
+export function sentOutcome({ outcome, hasTurn }: Routed, hotKeys: readonly string[]): TransactResult {
+  if (outcome.kind === 'failed')
+    return [outcome.kind, encodeResults([outcome.result]), outcome.at, outcome.reason, hasTurn, hotKeys];
+  return [outcome.kind, encodeResults('results' in outcome ? outcome.results : []), 0, '', hasTurn, hotKeys];
+}
+
+export function outcomeIn([sent, bytes, at, reason, hasTurn]: TransactResult): Routed {
+  const kind = sent as TransactionOutcome['kind'];
+  const results = decodeResults(bytes);
+  if (kind === 'failed')
+    return { outcome: { kind, at, reason: reason as VerdictKind, result: results[0] as StepResult }, hasTurn };
+  return { outcome: kind === 'applied' || kind === 'repeated' ? { kind, results } : { kind }, hasTurn };
+}

@@ -1,0 +1,29 @@
+import type { NamespaceId } from '@meridian/core/base/ids';
+import { recordKey } from '@meridian/core/base/ids';
+import type { Deadline } from '../../runtime/deadline.ts';
+import type { DurableAcceptor } from '../registers/durable-acceptor.ts';
+import type { Decisions } from '../registers/intents/decisions.ts';
+import type { Errands } from '../registers/intents/intent-proposer.ts';
+import type { Fates } from '../registers/intents/status-cache.ts';
+import type { TracedReads } from '../registers/intents/traced-reads.ts';
+import type { OperationCall } from '../registers/proposing/operation-run.ts';
+
+/** What transactions need from the registers. */
+export interface IntentParts {
+  readonly errands: Errands;
+  readonly decisions: Decisions;
+  readonly fates: Fates;
+  readonly tracedReads: TracedReads;
+  readonly acceptor: DurableAcceptor;
+}
+
+/** The context of a request that works on several keys of one namespace. */
+export interface NamespaceCall {
+  readonly namespace: NamespaceId;
+  readonly requestId: string;
+  readonly deadline: Deadline;
+}
+
+export function callFor({ namespace, requestId, deadline }: NamespaceCall, key: string): OperationCall {
+  return { key: recordKey(namespace, key), requestId, deadline };
+}

@@ -1,0 +1,98 @@
+import { invariant } from '@meridian/core/base/invariant';
+import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
+import type { Values } from '@meridian/core/consensus/transactions/evaluate';
+import { blank, isCommitted, resolved } from '@meridian/core/consensus/transactions/traces';
+import { TRANSACTION_BYTES_MAX } from '@meridian/core/consensus/transactions/transaction';
+import { plainBytesOf } from '@meridian/core/record/codec/compressed-value';
+import type { Peeked } from '../registers/intents/traced-reads.ts';
+import { callFor, type IntentParts, type NamespaceCall } from './parts.ts';
+
+const COLLECTS_MAX = 2;
+/** Keys are peeked at in batches of this size, so that a request for many large values is refused before they are all in memory. */
+const PEEKS_AT_ONCE = 16;
+/** The timeout for peeking at the nearest replica. A slower replica is skipped, because a majority can answer without it. */
+const PEEK_MS_MAX = 500;
+
+export type Peeks = readonly (Peeked | undefined)[];
+
+/** Reads all keys linearizably, as clients see them. `peeks` has the latest answers of the nearest replicas, and is empty for one key. */
+type Collect = (peeks: Peeks) => Promise<readonly (RegisterValue | null)[]>;
+
+/**
+ * Takes a consistent snapshot of several keys without writing, by a double collect (rule 7). The versions are read first from the nearest
+ * replica, and then linearizably. If both reads agree, all keys had these versions at one moment between the two reads.
+ */
+export class Snapshots {
+  readonly #parts: IntentParts;
+
+  constructor(parts: IntentParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Returns a snapshot, or `undefined` if the keys keep changing. `firstCollect`, if given, does the first round of linearizable reads.
+   * @throws QUORUM_UNAVAILABLE
+   */
+  async take(
+    keys: readonly string[],
+    call: NamespaceCall,
+    firstCollect?: Collect,
+  ): Promise<Values | 'too-large' | undefined> {
+    const collect: Collect = () => Promise.all(keys.map((key) => this.#parts.tracedReads.read(callFor(call, key))));
+    if (keys.length === 1) return valuesOf(keys, await (firstCollect ?? collect)([]));
+    const first = await this.peekAll(keys, call, true);
+    if (first === 'too-large') return first;
+    let peeks = first;
+    let earlier: readonly (RegisterValue | null)[] = peeks.map((peeked) => this.#shownBy(peeked));
+    for (let collects = 0; collects < COLLECTS_MAX; collects++) {
+      const values = await ((collects === 0 && firstCollect) || collect)(peeks);
+      // A key without a row has no version to compare, and may have been created and removed between the reads. Every replica must agree to
+      // a removal, so a second peek at the nearest replica's count of removals detects that.
+      const later = values.includes(null) ? await this.peekAll(keys, call, true) : peeks;
+      if (later === 'too-large') return later;
+      const isUnchanged = (value: RegisterValue | null, at: number): boolean =>
+        value ? earlier[at]?.version === value.version : hasRemovedNothing(peeks[at], later[at]);
+      if (values.every(isUnchanged)) return valuesOf(keys, values);
+      [earlier, peeks] = [values, later];
+    }
+    return undefined;
+  }
+
+  #shownBy(peeked: Peeked | undefined): RegisterValue | null {
+    const value = peeked?.value ?? null;
+    const intent = value?.traces?.intent;
+    return value && intent && isCommitted(this.#parts.fates.of(intent.attempt.id)) ? resolved(value) : value;
+  }
+
+  async peekAll(
+    keys: readonly string[],
+    call: NamespaceCall,
+    withRemovals: boolean,
+    bytesMax = TRANSACTION_BYTES_MAX,
+  ): Promise<Peeks | 'too-large'> {
+    const soon = { ...call, deadline: call.deadline.share(1 / 4, PEEK_MS_MAX) };
+    const peeks: (Peeked | undefined)[] = [];
+    let bytes = 0;
+    for (let at = 0; at < keys.length; at += PEEKS_AT_ONCE) {
+      const some = keys.slice(at, at + PEEKS_AT_ONCE);
+      for (const peeked of await Promise.all(
+        some.map((key) => this.#parts.tracedReads.peek(callFor(soon, key), withRemovals)),
+      )) {
+        const value = this.#shownBy(peeked);
+        bytes += value ? plainBytesOf(value) : 0;
+        peeks.push(peeked);
+      }
+      if (bytes > bytesMax) return 'too-large';
+    }
+    return peeks;
+  }
+}
+
+function hasRemovedNothing(before: Peeked | undefined, after: Peeked | undefined): boolean {
+  return typeof before?.removals === 'string' && before.removals === after?.removals;
+}
+
+function valuesOf(keys: readonly string[], values: readonly (RegisterValue | null)[]): Values {
+  invariant(values.length === keys.length, 'rule 7 of transactions: a snapshot has collected every key');
+  return new Map(keys.map((key, at) => [key, values[at] ?? blank(0)]));
+}

@@ -1,0 +1,134 @@
+import { MalformedBytes } from '@meridian/core/base/bytes';
+import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import {
+  hasIntentInRegister,
+  hasTracesInRegister,
+  isRegisterBytes,
+} from '@meridian/core/consensus/codec/register-codec';
+import { NO_TRACES } from '@meridian/core/consensus/transactions/traces';
+import type { StoredRow } from '../../../ports/store.ts';
+import { inBackground } from '../../runtime/timing.ts';
+import type { NodeContext } from '../../store/context.ts';
+import type { TraceTidying } from './intent-resolver.ts';
+import type { IntentParts } from './parts.ts';
+
+/** The interval at which a row with an intent is inspected. An attempt that is found in two consecutive inspections is tidied. */
+const LOOK_MS = 2_000;
+/** A row that has only notes skips this many intervals before each inspection, as coordinators keep notes for some seconds on purpose. */
+const PASSES_MAX = 2;
+const AT_ONCE = 256;
+/** At most this many rows are tracked in memory. Further rows with traces are found later, by a scan of the store. */
+const KEYS_MAX = 100_000;
+
+interface Traced {
+  readonly sinceMs: number;
+  /** The ids of the attempts that the previous inspection found in the row. */
+  readonly ids: readonly string[];
+  readonly passes: number;
+  hasIntent: boolean;
+}
+
+/** Cleans up after coordinators that may have died, by tidying the traces that have stayed in this store for several seconds. */
+export class TraceSweep {
+  readonly #context: NodeContext;
+  readonly #parts: IntentParts;
+  readonly #tidying: TraceTidying;
+  readonly #scanAgain: () => void;
+  /** The rows with traces, ordered so that the row that has waited longest for an inspection comes first. */
+  readonly #traced = new Map<RecordKey, Traced>();
+  #hasMore = false;
+  #running = 0;
+
+  constructor(context: NodeContext, parts: IntentParts, tidying: TraceTidying, scanAgain: () => void) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#tidying = tidying;
+    this.#scanAgain = scanAgain;
+  }
+
+  /** How many rows of this store have traces. */
+  get count(): number {
+    return this.#traced.size;
+  }
+
+  /** Whether it tracks all rows with traces, as far as the store has been scanned. */
+  get knowsAll(): boolean {
+    return !this.#hasMore;
+  }
+
+  *keysWithIntents(): Generator<RecordKey> {
+    for (const [key, { hasIntent }] of this.#traced) if (hasIntent) yield key;
+  }
+
+  onRows(rows: readonly StoredRow[]): void {
+    for (const { key, record } of rows) {
+      const found = tracesIn(record);
+      if (!found) {
+        if (this.#traced.size > 0) this.#traced.delete(key);
+        continue;
+      }
+      const traced = this.#traced.get(key);
+      if (traced) traced.hasIntent = found === 'intent';
+      else this.#note(key, [], found === 'intent');
+    }
+  }
+
+  #note(key: RecordKey, ids: readonly string[], hasIntent: boolean, passes = 0): void {
+    if (this.#traced.size >= KEYS_MAX) this.#hasMore = true;
+    else this.#traced.set(key, { sinceMs: this.#context.clock.monotonicMs(), ids, passes, hasIntent });
+  }
+
+  onTick(): void {
+    const { clock, log, lifecycle } = this.#context;
+    if (this.#hasMore && this.#traced.size < KEYS_MAX / 2) {
+      this.#hasMore = false;
+      this.#scanAgain();
+    }
+    for (const [key, { sinceMs, ids, passes, hasIntent }] of this.#traced) {
+      if (sinceMs > clock.monotonicMs() - LOOK_MS || this.#running >= AT_ONCE || lifecycle.isStopping) break;
+      this.#traced.delete(key);
+      const isPassedOver = !hasIntent && passes < PASSES_MAX;
+      this.#note(key, ids, hasIntent, isPassedOver ? passes + 1 : 0);
+      if (isPassedOver) continue;
+      this.#running += 1;
+      inBackground(
+        log,
+        'tidying the traces of transactions',
+        this.#look(key, ids).finally(() => this.#onLooked()),
+      );
+    }
+  }
+
+  #onLooked(): void {
+    this.#running -= 1;
+    this.onTick();
+  }
+
+  async #look(key: RecordKey, before: readonly string[]): Promise<void> {
+    const { acceptor, fates } = this.#parts;
+    const state = this.#context.catalog.isHeldHere(key) ? await acceptor.held(key) : undefined;
+    const { intent, notes } = state?.accepted?.value?.traces ?? NO_TRACES;
+    const attempts = intent ? [intent.attempt, ...notes] : notes;
+    this.#traced.delete(key);
+    if (attempts.length > 0)
+      this.#note(
+        key,
+        attempts.map(({ id }) => id),
+        intent !== undefined,
+      );
+    for (const { id } of notes) fates.learn(id, 'committed');
+    const old = attempts.filter(({ id }) => before.includes(id));
+    await Promise.all(old.map((attempt) => this.#tidying.tidy(namespaceIdOf(key), attempt)));
+  }
+}
+
+/** Tells which traces a row has. A damaged row counts as having none, because repair will replace it, and the sweep then sees it again. */
+function tracesIn(record: Uint8Array): 'intent' | 'notes' | undefined {
+  try {
+    if (!isRegisterBytes(record) || !hasTracesInRegister(record)) return undefined;
+    return hasIntentInRegister(record) ? 'intent' : 'notes';
+  } catch (error) {
+    if (error instanceof MalformedBytes) return undefined;
+    throw error;
+  }
+}

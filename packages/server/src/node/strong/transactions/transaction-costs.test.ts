@@ -1,0 +1,149 @@
+import { decodeQuestions, encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
+import type { Question } from '@meridian/core/consensus/paxos/messages';
+import { REGISTER } from '@meridian/core/protocol/calls';
+import { PING, PONG, REQUEST } from '@meridian/core/protocol/messages';
+import { describe, expect, it } from 'vitest';
+import { measuredRttMs } from '../../../config/wan-places.ts';
+import { optionsOf, type TestCluster, valuesOf } from '../../cluster.testing.ts';
+import { isAccept } from '../registers/register-messages.testing.ts';
+import { add, inBank, msOf, numbersIn, put, transact } from './transactions.testing.ts';
+
+const PLACES: Readonly<Record<string, string>> = { 'us-1': 'us-east', 'eu-1': 'eu-central', 'ap-1': 'ap-northeast' };
+const TRANSFER = [add('a', -1), add('b', 1)];
+
+function rttMs(from: string, to: string): number {
+  return measuredRttMs(PLACES[from] as string, PLACES[to] as string) ?? 0;
+}
+
+/** Plays with the demo's delays, on the accounts `a` and `b`, which `writer` has written last. */
+function withAccounts(writer: string, play: (cluster: TestCluster) => Promise<void>): Promise<void> {
+  return inBank(
+    async (cluster) => {
+      await transact(cluster, writer, [put('a', 10), put('b', 10)]);
+      await cluster.settle();
+      await play(cluster);
+    },
+    {},
+    ({ simulated }) => {
+      simulated.network.delayMs = (from, to) => rttMs(from, to) / 2;
+    },
+  );
+}
+
+/** Collects the kinds of the questions that `node` sends to eu-1 from now on, in one list for each message. */
+function questionsFrom({ simulated }: TestCluster, node: string): readonly (readonly Question['kind'][])[] {
+  const sent: Question['kind'][][] = [];
+  simulated.network.inspect = (from, to, message) => {
+    if (from !== node || to !== 'eu-1' || message[0] !== REQUEST || message[4][0] !== REGISTER) return;
+    sent.push(decodeQuestions(message[4][2], message[4][1].length).map(({ kind }) => kind));
+  };
+  return sent;
+}
+
+async function readForUpdate(cluster: TestCluster, node: string, timeoutMs = 5_000): Promise<readonly string[]> {
+  const operations = ['a', 'b'].map((key) => ({ key, action: 'get' as const }));
+  const { transactions } = cluster.node(node).service;
+  const { results } = await transactions.run('bank', { operations, forUpdate: true }, optionsOf({ timeoutMs }));
+  return results.flatMap(valuesOf);
+}
+
+describe('a read for update', () => {
+  it('is answered by its promises, and its commit takes one more round', () =>
+    withAccounts('eu-1', async (cluster) => {
+      const sent = questionsFrom(cluster, 'us-1');
+      expect(await readForUpdate(cluster, 'us-1')).toEqual(['10', '10']);
+      await transact(cluster, 'us-1', TRANSFER);
+      expect(sent).toEqual([
+        ['prepare', 'prepare'],
+        ['accept', 'accept'],
+      ]);
+    }));
+
+  it('does not trust the values that come with cached ballots', () =>
+    withAccounts('us-1', async (cluster) => {
+      cluster.passes = (_from, to, [kind]) => to !== 'us-1' || kind === PING || kind === PONG;
+      await transact(cluster, 'eu-1', TRANSFER);
+      await cluster.time.sleep(100);
+      cluster.passes = () => true;
+      expect(await readForUpdate(cluster, 'us-1')).toEqual(['9', '11']);
+    }));
+
+  it('is answered if there is time for only one round', () =>
+    withAccounts('eu-1', async (cluster) => {
+      expect(await readForUpdate(cluster, 'us-1', 1.5 * rttMs('us-1', 'eu-1'))).toEqual(['10', '10']);
+    }));
+});
+
+describe('tidying', () => {
+  it('leaves the notes to a commit that follows within seconds', () =>
+    withAccounts('us-1', async (cluster) => {
+      const sent = questionsFrom(cluster, 'us-1');
+      await transact(cluster, 'us-1', TRANSFER);
+      await cluster.time.sleep(3_000);
+      await transact(cluster, 'us-1', TRANSFER);
+      await cluster.time.sleep(20_000);
+      // Each commit and its resolution, and then the notes of the second.
+      expect(sent).toEqual(Array(5).fill(['accept', 'accept']));
+      expect(cluster.node('eu-1').figures().traced).toBe(0);
+    }));
+
+  it('takes attempts together that end at about the same time', () =>
+    withAccounts('us-1', async (cluster) => {
+      await transact(cluster, 'us-1', [put('c', 1), put('d', 1)]);
+      await cluster.settle();
+      const sent = questionsFrom(cluster, 'us-1');
+      const later = cluster.time.sleep(20).then(() => transact(cluster, 'us-1', [add('c', -1), add('d', 1)]));
+      await Promise.all([transact(cluster, 'us-1', TRANSFER), later]);
+      await cluster.settle();
+      expect(sent.map(({ length }) => length)).toEqual([2, 2, 4, 4]);
+    }));
+
+  it('does not delay one commit after another with idempotency keys', () =>
+    withAccounts('ap-1', async (cluster) => {
+      const times: number[] = [];
+      for (const idempotencyKey of 'stuvwxyz')
+        times.push(await msOf(cluster, () => transact(cluster, 'ap-1', TRANSFER, { conditions: { idempotencyKey } })));
+      expect(Math.max(...times)).toBeLessThan(2.2 * rttMs('ap-1', 'us-1'));
+    }));
+});
+
+/** The node begins a transfer, and dies when only the intents of its first `count` keys have left. */
+async function dieInTransfer(cluster: TestCluster, node: string, count: number): Promise<void> {
+  const { network } = cluster.simulated;
+  const send = network.send.bind(network);
+  network.send = (from, to, message) => {
+    if (from !== node) return send(from, to, message);
+    if (message[0] !== REQUEST || message[4][0] !== REGISTER || !isAccept(message)) return true;
+    const [, keys, bytes] = message[4];
+    const questions = encodeQuestions(decodeQuestions(bytes, keys.length).slice(0, count));
+    return send(from, to, [REQUEST, message[1], message[2], message[3], [REGISTER, keys.slice(0, count), questions]]);
+  };
+  transact(cluster, node, TRANSFER).catch(() => undefined);
+  await cluster.time.sleep(200);
+  cluster.crash(node);
+  expect(cluster.node('us-1').figures().traced).toBe(count);
+}
+
+describe.each([
+  { sent: 'all its intents', count: 2, moved: 1, readTrips: 2, commitTrips: 3 },
+  { sent: 'one of its intents', count: 1, moved: 0, readTrips: 3, commitTrips: 4 },
+])('after a coordinator has sent $sent and died', ({ count, moved, readTrips, commitTrips }) => {
+  // Without eu-1, each round needs ap-1.
+  const tripMs = rttMs('us-1', 'ap-1');
+
+  it(`a read takes ${readTrips} round trips`, () =>
+    withAccounts('eu-1', async (cluster) => {
+      await dieInTransfer(cluster, 'eu-1', count);
+      const read = async () =>
+        expect(await cluster.get('us-1', 'a', { in: 'bank', level: 'strong' })).toEqual([`${10 - moved}`]);
+      expect((await msOf(cluster, read)) / tripMs).toBeCloseTo(readTrips, 0);
+    }));
+
+  it(`a commit takes ${commitTrips} round trips`, () =>
+    withAccounts('eu-1', async (cluster) => {
+      await dieInTransfer(cluster, 'eu-1', count);
+      const ms = await msOf(cluster, () => transact(cluster, 'us-1', TRANSFER));
+      expect(ms / tripMs).toBeCloseTo(commitTrips, 0);
+      expect(await numbersIn(cluster, 'ap-1', ['a', 'b'])).toEqual([9 - moved, 11 + moved]);
+    }));
+});

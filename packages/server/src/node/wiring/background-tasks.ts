@@ -1,0 +1,87 @@
+import type { Transport } from '../../ports/transport.ts';
+import { Deadline } from '../runtime/deadline.ts';
+import { inBackground, sleep } from '../runtime/timing.ts';
+import type { NodeParts } from './connect-parts.ts';
+
+/** How long a stopping node waits for its peers to receive its last writes and replies, and to redirect their requests. */
+const FLUSH_MS = 1_000;
+
+/** The lifecycle hooks of a part (a component of the node) that works in the background. */
+export interface BackgroundTask {
+  start?(): void;
+  /** Called every `PING_MS`. */
+  onTick?(): void;
+  stop?(): void | Promise<void>;
+}
+
+/** The tasks of a node, in the order in which they start and tick. They stop in the opposite order. */
+export function backgroundTasks(parts: NodeParts, transport: Transport): readonly BackgroundTask[] {
+  const { context, purge, identity } = parts;
+  const { catalog, filling, upgrade, requestLimits, log } = context;
+  return [
+    {
+      start: () => {
+        for (const id of catalog.dropped()) purge.start(id);
+      },
+      stop: () => purge.stop(),
+    },
+    { start: () => inBackground(log, 'removing leftover bytes', parts.leftoverBytes.remove()) },
+    context.peers,
+    parts.catalogWatch,
+    parts.service.drops,
+    parts.writeProbe,
+    parts.damagedStore,
+    parts.clockWatch,
+    // The entries for `upgrade`, `identity` and `filling` have no `start`, because `MeridianNode.start` starts those three itself, before
+    // the transport.
+    { onTick: () => upgrade.onTick() },
+    ...(requestLimits ? [requestLimits] : []),
+    parts.layoutAgreement,
+    parts.returnedStore,
+    parts.layoutNews,
+    parts.layoutConnections,
+    parts.storeSteps,
+    parts.layoutChanges,
+    { onTick: () => identity.onTick() },
+    parts.heartbeat,
+    parts.claimReports,
+    parts.expiryPromises,
+    parts.sender,
+    parts.receiver,
+    { onTick: () => filling.onTick() },
+    context.calls,
+    context.coverage,
+    parts.chosenFlags,
+    parts.notices,
+    parts.unfinished,
+    parts.traceSweep,
+    parts.access,
+    parts.grants,
+    // Tasks stop from the bottom of this list up. The tasks below stop before this flush, because they would begin new work. The tasks
+    // above stop after it, because they send the last writes and replies.
+    { stop: () => flush(parts, transport) },
+    parts.watches,
+    parts.channels,
+    parts.heldLeases,
+    parts.pendingComparisons,
+    parts.backgroundCount,
+    parts.removal,
+    { start: () => parts.backups.startSchedules(), stop: () => parts.backups.stop() },
+  ];
+}
+
+async function flush({ context, sender, chosenFlags, heartbeat }: NodeParts, transport: Transport): Promise<void> {
+  const { clock, calls, peers } = context;
+  const deadline = new Deadline(clock, FLUSH_MS);
+  chosenFlags.hurry();
+  const isAwaited = (): boolean =>
+    !heartbeat.hasLeft ||
+    calls.isWorking ||
+    chosenFlags.count > 0 ||
+    [...peers.all()].some(
+      ({ node }) => transport.isUp(node) && (transport.bufferedBytes(node) > 0 || (sender.lagMs(node) ?? 0) > 0),
+    );
+  while (isAwaited() && !deadline.isOver) {
+    await sleep(clock, 10);
+  }
+}

@@ -1,0 +1,74 @@
+import { Calls } from '../cluster/calls.ts';
+import { ClockWatch } from '../cluster/clock-watch.ts';
+import type { Unstreamed } from '../cluster/peer.ts';
+import { CurrentPlacement } from '../layout/current-placement.ts';
+import { WriteGate } from '../store/write-gate.ts';
+import { buildContext } from './context.ts';
+import { connectLayout } from './layout.ts';
+import type { NodeOptions } from './node-options.ts';
+import { PeerCalls } from './peer-calls.ts';
+import { PeerMessages } from './peer-messages.ts';
+import { connectRegisters } from './registers.ts';
+import { connectService } from './service.ts';
+import { connectStreams } from './streams.ts';
+import { connectUpkeep } from './upkeep.ts';
+
+/**
+ * Builds the parts (components) of a node and wires them together. No part does anything before `MeridianNode.start`, so a callback here
+ * may refer to a part that is built further down.
+ */
+export function connectParts(options: NodeOptions) {
+  const { transport, clock, random } = options;
+  const placement = new CurrentPlacement(options.placement, options.hashes.text);
+  const gate = new WriteGate();
+  const calls = new Calls(
+    transport,
+    clock,
+    random.uint32() * 2 ** 16,
+    (...call) => peerCalls.onCall(...call),
+    () => context.catalog.layout.epoch,
+  );
+  const adapterProblems = () => [...(options.adapterProblems?.() ?? []), ...upkeep.backups.problems()];
+  const context = buildContext({ ...options, placement, adapterProblems }, calls, gate, {
+    addChosen: (key, state) => registers.chosenFlags.withChosen(key, state),
+    onOwnWriteMissing: (sequence) => streams.identity.takeNewIdIfBehind(sequence),
+    onDamaged: (key) => upkeep.damagedRecords.onDamaged(key),
+    mayLack: (key) => layout.arrivals.mayLack(key),
+    hasPendingComparisons: () => upkeep.pendingComparisons.hasAny,
+    unstreamed: (): Unstreamed => ({
+      records: upkeep.pendingComparisons.hasAny || answering.service.recordImport.isSpreading,
+      registers: registers.chosenFlags.isOverdue || registers.unfinished.isOverdue,
+    }),
+    inheritedClaims: () => streams.receiver.inheritedClaims(),
+    removeAbsent: (heldData, mayLack) => upkeep.removeAbsent(heldData, mayLack),
+  });
+  const registers = connectRegisters(context, options);
+  const streams = connectStreams(context, options, gate, registers.knownStores, (...replaced) =>
+    upkeep.pendingComparisons.onStoreReplaced(...replaced),
+  );
+  const layout = connectLayout(context, options, streams, registers);
+  const upkeep = connectUpkeep(context, options, streams, registers, layout);
+  const answering = connectService(context, options, gate, streams, registers, layout, upkeep);
+  const parts = { ...streams, ...registers, ...layout, ...upkeep, ...answering };
+  const { listing, status } = answering.service;
+  const peerCalls = new PeerCalls(context, { ...parts, listing, status });
+  const peerMessages = new PeerMessages(context, parts);
+  context.catalog.onLayoutChange = (running) => {
+    const { catalog, filling, storeChunks, peers, self } = context;
+    placement.follow(running);
+    catalog.placeBy(placement.change);
+    filling.followRunning();
+    storeChunks.onLayoutChange();
+    parts.registers.onLayoutChange();
+    if (context.lifecycle.isStarted)
+      parts.sender.onJoined(placement.allStores().flatMap(({ name }) => (peers.ofStore(name) ? [] : name)));
+    const nodes = placement.layout.regions.flatMap((region) => region.nodes);
+    const gone = peers.follow(nodes, self.node);
+    parts.layoutConnections.follow(running);
+    peerMessages.onPeersChange(gone);
+  };
+  return { ...parts, context, clockWatch: new ClockWatch(context), peerMessages };
+}
+
+/** All parts of a node. */
+export type NodeParts = ReturnType<typeof connectParts>;

@@ -1,0 +1,114 @@
+import type { RecordKey, StoreName } from '@meridian/core/base/ids';
+import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
+import { LIVES_SINCE } from '@meridian/core/protocol/protocol';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { Calls } from '../cluster/calls.ts';
+import { ClusterClock } from '../cluster/cluster-clock.ts';
+import { Peers } from '../cluster/peers.ts';
+import { Refusals } from '../cluster/refusals.ts';
+import { sharedCallsOf } from '../cluster/shared-calls.ts';
+import { Upgrade } from '../cluster/upgrade.ts';
+import { RequestLimits } from '../rate-limits/request-limits.ts';
+import { Deadline } from '../runtime/deadline.ts';
+import { notReadyToWrite } from '../runtime/errors.ts';
+import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
+import { sleep } from '../runtime/timing.ts';
+import { Filling, type RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
+import { Catalog } from '../store/catalog.ts';
+import { NamespaceQuotas } from '../store/chunks/namespace-quotas.ts';
+import { StoreChunks } from '../store/chunks/store-chunks.ts';
+import { type NodeContext, newMetrics, type Self } from '../store/context.ts';
+import { Coverage } from '../store/coverage.ts';
+import { LocalStore, type LocalStoreHooks } from '../store/local-store.ts';
+import { LostKeys } from '../store/lost-keys.ts';
+import { untilReady } from '../store/readiness.ts';
+import { Packer } from '../store/value-compressor.ts';
+import type { WriteGate } from '../store/write-gate.ts';
+import type { NodeOptions } from './node-options.ts';
+
+/** What the first parts of a node need from parts that are built after them. */
+export interface LaterParts extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing' | 'onDamaged'> {
+  readonly mayLack: (key: RecordKey) => boolean;
+  readonly hasPendingComparisons: () => boolean;
+  readonly unstreamed: NodeContext['unstreamed'];
+  readonly inheritedClaims: () => VersionVector;
+  readonly removeAbsent: RemoveAbsent;
+}
+
+/** Builds the `NodeContext`: the store, peers, catalog and clocks that nearly every part of the node uses. */
+export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate, later: LaterParts): NodeContext {
+  const { node, region, storeName, placement, clock, seal, hashes, log } = options;
+  const layoutNodes = placement.layout.regions.flatMap(({ nodes }) => nodes);
+  const peers = new Peers(layoutNodes, node, clock, (id) => catalog.layout.isRetired(id));
+  const catalog = new Catalog(placement, hashes, storeName, later.mayLack);
+  const lostKeys = new LostKeys({
+    store: options.store,
+    catalog,
+    placement,
+    region,
+    isFilled: () => filling.isFilled(),
+  });
+  const store = lostKeys.guardedStore();
+  const clusterClock = new ClusterClock(clock, peers);
+  const fingerprint = layoutFingerprint(placement.layout);
+  const storeChunks = new StoreChunks({ ...options, catalog, clusterClock, onDamaged: later.onDamaged });
+  const isRetired = (name: StoreName): boolean => catalog.layout.isWithout(name);
+  const upgrade = new Upgrade({ ...options, peers, isRetired, program: options.version });
+  const packer = new Packer(options.compressor);
+  const { inheritedClaims, removeAbsent } = later;
+  const filling: Filling = new Filling({ ...options, peers, catalog, inheritedClaims, removeAbsent }, fingerprint);
+  const metrics = newMetrics();
+  const localStore = new LocalStore(store, catalog, clusterClock, packer.atOnce, {
+    // A restarted store counts as filled only once it has verified that it lost no writes. Until then its disk may turn out to be outdated,
+    // and would have to be filled from the peers again.
+    isSurelyFilled: () => filling.isFilled() && !gate.isHeld,
+    mayWriteNotes: () => upgrade.isOn(LIVES_SINCE),
+    onConflicts: (count) => {
+      metrics.conflicts += count;
+    },
+    // A shared database may have been restored from a backup, and have lost writes. It merges records only after that is ruled out, because
+    // merging advances its sequence, which would hide the loss.
+    readyToMerge: () =>
+      store.shared && gate.isHeld
+        ? untilReady({ writesBlocked: gate.wait }, new Deadline(clock, GREETINGS_OF_COPY_MS), notReadyToWrite)
+        : undefined,
+    addChosen: later.addChosen,
+    onOwnWriteMissing: later.onOwnWriteMissing,
+    onDamaged: later.onDamaged,
+    pause: (ms) => sleep(clock, ms),
+    onGrowth: (growth) => storeChunks.onGrowth(growth),
+    onBrokenInvariant: ({ message }) => log.error({ reason: message }, 'a write was stopped before it stored anything'),
+  });
+  const self: Self = { node, region, store: storeName, whoAmI: () => ({ node, region, store: store.id }) };
+  return {
+    self,
+    lifecycle: { isStarted: false, isLeaving: false, isStopping: false },
+    placement,
+    layoutFingerprint: Number(BigInt.asUintN(32, hashes.text(fingerprint))),
+    store,
+    localStore,
+    lostKeys,
+    packer,
+    catalog,
+    storeChunks,
+    coverage: new Coverage(store, catalog, peers, clock, () => filling.isFilled() && !later.hasPendingComparisons()),
+    filling,
+    peers,
+    refusals: new Refusals(peers),
+    calls,
+    sharedCalls: sharedCallsOf(calls, clock),
+    upgrade,
+    requestLimits: options.rateLimits && new RequestLimits(options.rateLimits, clock, log),
+    quotas: new NamespaceQuotas({ catalog, storeChunks, placement, peers, storeName }),
+    clock,
+    clusterClock,
+    seal,
+    hashes,
+    log,
+    metrics,
+    alertNews: options.alertNews,
+    adapterProblems: options.adapterProblems ?? (() => []),
+    unstreamed: later.unstreamed,
+    writesBlocked: gate.wait,
+  };
+}

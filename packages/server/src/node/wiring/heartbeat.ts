@@ -1,0 +1,267 @@
+import { type NodeName, type StoreId, storeNameOf } from '@meridian/core/base/ids';
+import {
+  type AnnouncedLayout,
+  announcedAlerts,
+  EXTRA,
+  type Extras,
+  extraOf,
+  PROBLEM_LENGTH_MAX,
+  PROBLEMS_MAX,
+  reportedNamespaces,
+  reportedUsage,
+  withExtras,
+} from '@meridian/core/protocol/extra-fields';
+import { GREETING, type Greeting, PING, type Ping, PONG, type Pong } from '@meridian/core/protocol/messages';
+import { vectorEntries } from '@meridian/core/protocol/vector-entries';
+import type { Transport } from '../../ports/transport.ts';
+import { ClaimExchange } from '../cluster/claim-exchange.ts';
+import type { Peer } from '../cluster/peer.ts';
+import { copiedHere } from '../layout/rebalance/copied-data.ts';
+import { SUSPECT_MS } from '../runtime/limits.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { StoreIdentity } from '../store/identity.ts';
+import { layoutProgress } from '../store/layout-notes.ts';
+import { problemsOf } from '../store/problems.ts';
+import { notedPromise } from '../store/promise-note.ts';
+import { reportOthersProgress } from '../store/shared-store-nodes.ts';
+
+/** How many unanswered pings are remembered for each peer: those of ten seconds. */
+const PINGS_UNANSWERED_MAX = 20;
+
+export interface HeartbeatEvents {
+  /** Called when a peer's handshake has named its store, so that this store can subscribe to its changes. */
+  onGreeted(peer: Peer): void;
+  /** Called when a peer's store has a new id, because its disk was lost or was older than its peers remembered. */
+  onStoreReplaced(peer: Peer, formerId: StoreId): void;
+}
+
+/**
+ * Exchanges greetings (the handshake on a new connection) and periodic pings with every peer. They carry a node's store id and
+ * replication progress, prove that it is alive, and measure round trips.
+ */
+export class Heartbeat {
+  readonly #context: NodeContext;
+  readonly #transport: Transport;
+  readonly #identity: StoreIdentity;
+  readonly #events: HeartbeatEvents;
+  readonly #claims = new ClaimExchange();
+  /**
+   * For each node, its unanswered pings: a map from the wall time in the ping to the monotonic time of sending. There can be several,
+   * because a round trip may take longer than the interval between pings.
+   */
+  readonly #pingsSent = new Map<NodeName, Map<number, number>>();
+  readonly #misplaced = new Set<NodeName>();
+  /** Set when this node begins to shut down. Its pings then ask peers to send their requests to other nodes. */
+  #isLeaving = false;
+  /** For each peer, the wall time in the ping that announced this node's shutdown. It identifies the pong to wait for. */
+  readonly #farewells = new Map<Peer, number>();
+
+  constructor(context: NodeContext, transport: Transport, identity: StoreIdentity, events: HeartbeatEvents) {
+    this.#context = context;
+    this.#transport = transport;
+    this.#identity = identity;
+    this.#events = events;
+  }
+
+  onUp(peer: Peer, protocol: number): void {
+    this.#context.peers.cameUp(peer, protocol);
+    this.#claims.onUp(peer);
+    this.#context.log.info({ peer: peer.node, peerRegion: peer.region }, 'peer connected');
+    this.greet(peer);
+  }
+
+  onDown(peer: Peer, reason: string, isStopping: boolean): void {
+    peer.isUp = false;
+    if (!isStopping) this.#context.log.warn({ peer: peer.node, peerRegion: peer.region, reason }, 'peer disconnected');
+  }
+
+  /**
+   * Whether this node may greet and ping the peer. Nodes that share this node's database get neither until this node has verified that the
+   * database lost no writes. Before that, its report would prove nothing: it would only repeat what the database says, even after a loss.
+   */
+  #mayTell(peer: Peer): boolean {
+    return this.#identity.maySend() || !this.#context.peers.sharesStore(peer);
+  }
+
+  greet(peer: Peer): void {
+    if (!this.#mayTell(peer)) return;
+    const { self, store, filling, coverage } = this.#context;
+    const claims = vectorEntries(coverage.claims());
+    this.#transport.send(peer.node, [GREETING, self.store, store.id, store.sequence, filling.isFilled(), claims]);
+    // Ping at once, without waiting for the next tick. Only a ping carries this node's clock, which the peer may need for its first
+    // write.
+    this.#ping(peer);
+  }
+
+  onGreeting(peer: Peer, greeting: Greeting): void {
+    const { peers } = this.#context;
+    if (greeting[1] !== peer.storeName) {
+      this.#reportMisplaced(peer, greeting);
+      return;
+    }
+    const isFirst = !peers.isAnyGreeted;
+    const formerId = peers.greeted(peer, greeting) ?? this.#formerIdOf(peer);
+    this.#identity.compareWith(peer);
+    if (!peers.sharesStore(peer)) {
+      this.#events.onGreeted(peer);
+      if (formerId !== undefined) this.#events.onStoreReplaced(peer, formerId);
+    }
+    this.#identity.onMet(isFirst);
+  }
+
+  #reportMisplaced({ node, storeName }: Peer, greeting: Greeting): void {
+    if (this.#misplaced.has(node)) return;
+    this.#misplaced.add(node);
+    const figures = { peer: node, theirs: greeting[1], ours: storeName };
+    this.#context.log.error(figures, 'a peer uses another store than the cluster file of this node says');
+  }
+
+  /** If the peer's store has a new id, returns the former id under which this store replicated from it. */
+  #formerIdOf(peer: Peer): StoreId | undefined {
+    const { positions } = this.#context.store;
+    if (peer.storeId === undefined || positions.has(peer.storeId)) return undefined;
+    return [...positions.keys()].find((id) => storeNameOf(id) === peer.storeName);
+  }
+
+  /**
+   * Announces the shutdown, so that peers send their requests to other nodes, as they do when this node's database is down. Otherwise a
+   * peer that forwards a write just before this node stops would not learn whether it was applied.
+   */
+  leave(): void {
+    this.#isLeaving = true;
+    for (const peer of this.#context.peers.all())
+      if (peer.isUp && this.#mayTell(peer)) this.#farewells.set(peer, this.#ping(peer));
+  }
+
+  /**
+   * Whether every connected peer has answered the ping that announced this node's shutdown. Messages arrive in order, so this node has then
+   * received every request that the peers sent before they knew of the shutdown.
+   */
+  get hasLeft(): boolean {
+    return [...this.#farewells].every(([{ node, isUp }, wallMs]) => !isUp || !this.#pingsSent.get(node)?.has(wallMs));
+  }
+
+  onTick(): void {
+    const { peers, calls, requestLimits, quotas, self, alertNews } = this.#context;
+    reportOthersProgress(this.#context);
+    const usage = requestLimits?.report();
+    const namespaces = quotas.report();
+    const alerts = alertNews?.tell();
+    const toAll: Extras = [
+      ...(namespaces.length === 0 ? [] : [[EXTRA.namespaceBytes, namespaces] as const]),
+      ...(alerts ? [[EXTRA.alerts, alerts] as const] : []),
+    ];
+    const state = this.#state();
+    for (const peer of peers.all()) {
+      if (peer.isUp && peers.isSilent(peer)) calls.giveUp(peer.node, SUSPECT_MS);
+      if (!peer.isUp || !this.#mayTell(peer)) continue;
+      this.#ping(peer, state, usage && peer.region === self.region ? [...toAll, [EXTRA.usage, usage]] : toAll);
+    }
+  }
+
+  /** Sends a ping, and returns the wall time in it, which identifies its pong. */
+  #ping(peer: Peer, state = this.#state(), more: Extras = []): number {
+    const { store, filling, clock, catalog } = this.#context;
+    // Send this node's own clock, not the cluster's. The peers compute the cluster's clock as the median of these times.
+    const wallMs = Math.floor(clock.wallMs());
+    this.#notePing(peer.node, wallMs);
+    const { number, since, all, changes } = this.#claims.updateFor(peer);
+    const ping: Ping = [
+      PING,
+      wallMs,
+      store.id,
+      store.sequence,
+      filling.isFilled(),
+      all,
+      catalog.fingerprint,
+      !this.#isLeaving && (store.shared?.isAnswering ?? true),
+    ];
+    this.#transport.send(peer.node, withExtras(ping, [[EXTRA.claims, [number, since, changes]], ...state, ...more]));
+    return wallMs;
+  }
+
+  /** Builds the fields of a ping that are the same for every peer, so that one tick computes them only once. */
+  #state(): Extras {
+    this.#claims.take(this.#context.coverage.claims());
+    const { upgrade, peers, layoutFingerprint, catalog, store, self, filling } = this.#context;
+    const isBackWithNewDisk = catalog.layout.isWithout(self.store) && filling.isNeverFilled;
+    const layout: AnnouncedLayout = [layoutFingerprint, peers.unreachableStores()];
+    const problems = problemsOf(this.#context)
+      .slice(0, PROBLEMS_MAX)
+      .map((problem) => problem.slice(0, PROBLEM_LENGTH_MAX));
+    const { records, registers } = this.#context.unstreamed();
+    const always: Extras = [
+      [EXTRA.versions, upgrade.announced()],
+      [EXTRA.neededByAll, upgrade.neededByAll],
+      [EXTRA.promise, notedPromise(store).pastMs],
+      [EXTRA.layout, layout],
+      ...(problems.length === 0 ? [] : [[EXTRA.problems, problems] as const]),
+      ...(peers.hasUntold ? [[EXTRA.untold, true] as const] : []),
+      ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
+      ...(isBackWithNewDisk ? [[EXTRA.neverFilled, true] as const] : []),
+    ];
+    if (catalog.layout.epoch === 0) return always;
+    const { epoch, isDone } = layoutProgress(store, catalog.layout.epoch);
+    const progress: Extras = [...always, [EXTRA.epoch, [epoch, isDone]]];
+    if (!catalog.layout.isChanging) return progress;
+    const { keys, bytes } = copiedHere(this.#context);
+    return [...progress, [EXTRA.copied, [keys, bytes]]];
+  }
+
+  #notePing(node: NodeName, wallMs: number): void {
+    let sent = this.#pingsSent.get(node);
+    if (!sent) {
+      sent = new Map();
+      this.#pingsSent.set(node, sent);
+    }
+    // Pings are identified by their wall time, which can repeat after the clock was set back. The later ping then replaces the earlier.
+    sent.delete(wallMs);
+    sent.set(wallMs, this.#context.clock.monotonicMs());
+    for (const earliest of sent.keys()) {
+      if (sent.size <= PINGS_UNANSWERED_MAX) break;
+      sent.delete(earliest);
+    }
+  }
+
+  onPing(peer: Peer, ping: Ping): void {
+    const { peers, coverage, clusterClock, requestLimits, quotas, alertNews } = this.#context;
+    const claims = this.#claims.onPing(peer, ping);
+    this.#transport.send(peer.node, withExtras<Pong>([PONG, ping[1]], this.#claims.confirmation(peer)));
+    if (!claims) return;
+    const usage = requestLimits && extraOf(ping, EXTRA.usage, reportedUsage);
+    if (usage) requestLimits.onReport(usage);
+    const namespaces = extraOf(ping, EXTRA.namespaceBytes, reportedNamespaces);
+    if (namespaces) quotas.onReport(peer.node, namespaces);
+    const alerts = alertNews && extraOf(ping, EXTRA.alerts, announcedAlerts);
+    if (alerts) alertNews.onTold(peer.node, alerts);
+    const isFirst = peer.clockAheadMs === undefined;
+    clusterClock.onPing(peer, ping[1]);
+    if (peer.storeId !== ping[2]) {
+      // The peer's greeting was lost, because its ping names a store id that this node has not been told. Use the ping as the greeting,
+      // since it has the same fields.
+      this.onGreeting(peer, [GREETING, storeNameOf(ping[2]), ping[2], ping[3], ping[4], vectorEntries(claims)]);
+      return;
+    }
+    peers.pinged(peer, ping, claims);
+    this.#context.upgrade.onPing(peer);
+    this.#identity.compareWith(peer);
+    if (peers.sharesStore(peer)) reportOthersProgress(this.#context);
+    peers.refresh(peer, coverage.appliedOf);
+    coverage.onProgress();
+    if (isFirst) this.#identity.onMet(false);
+  }
+
+  onPong(peer: Peer, pong: Pong): void {
+    this.#claims.onPong(peer, pong);
+    // A pong echoes the wall time of the ping that it answers.
+    const wallMs = pong[1];
+    const sent = this.#pingsSent.get(peer.node);
+    const sentAtMs = sent?.get(wallMs);
+    if (!sent || sentAtMs === undefined) return;
+    for (const earlier of sent.keys()) {
+      sent.delete(earlier);
+      if (earlier === wallMs) break;
+    }
+    this.#context.peers.measured(peer, this.#context.clock.monotonicMs() - sentAtMs);
+  }
+}

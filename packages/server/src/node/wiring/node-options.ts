@@ -1,0 +1,66 @@
+import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
+import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import type { AlertNews } from '../../ports/alerts.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Compressor } from '../../ports/compressor.ts';
+import type { Sha256 } from '../../ports/digest.ts';
+import type { Hashes } from '../../ports/hash.ts';
+import type { JwtVerifier } from '../../ports/jwt-verifier.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Meter } from '../../ports/meter.ts';
+import type { Random } from '../../ports/random.ts';
+import type { Seal } from '../../ports/seal.ts';
+import type { Store } from '../../ports/store.ts';
+import type { Transport } from '../../ports/transport.ts';
+import type { BackupOptions } from '../backup/backups.ts';
+import type { StreamLimits, WatchLimits } from '../runtime/limits.ts';
+
+/** What a node is built from. `serve/assemble-node.ts` chooses the adapters; the simulator passes its own. */
+export interface NodeOptions extends BackupOptions {
+  readonly node: NodeName;
+  readonly region: RegionName;
+  readonly storeName: StoreName;
+  readonly placement: PlacementTable;
+  readonly store: Store;
+  readonly transport: Transport;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly seal: Seal;
+  readonly hashes: Hashes;
+  readonly sha256: Sha256;
+  readonly compressor: Compressor;
+  /** The rules of access control. Without them the cluster is open: every client may do everything. */
+  readonly accessRules?: AccessRules | undefined;
+  readonly rateLimits?: RateLimits | undefined;
+  /** Verifies the JSON Web Tokens of the issuers that the access rules name. */
+  readonly jwtVerifier?: JwtVerifier | undefined;
+  readonly alertNews?: AlertNews | undefined;
+  readonly log: Log;
+  readonly meter?: Meter;
+  readonly version: string;
+  /** Lists problems of the adapters for operators, such as a certificate that is about to expire. */
+  readonly adapterProblems?: () => readonly string[];
+  /**
+   * Called when the store is damaged and can be repaired from other stores. The caller must then stop the node, reopen the store (which
+   * salvages it), and start a new node.
+   */
+  readonly onStoreDamaged: () => void;
+  /** How long a dropped namespace can be restored. Default: `DROP_RETENTION_MS`. */
+  readonly dropRetentionMs?: number;
+  /** How often deleted and expired records are removed. Default: `REMOVE_EVERY_MS`. */
+  readonly removeEveryMs?: number;
+  /** The interval of anti-entropy comparisons with each other store. Default: `COMPARE_EVERY_MS`. */
+  readonly compareEveryMs?: number;
+  /** The minimum time for which tombstones of strong namespaces are kept. Default: `TOMBSTONES_KEPT_MS`. */
+  readonly tombstonesKeptMs?: number;
+  /** How long deleted and expired keys stay in namespaces that do not say. Default: `KEEP_DELETED_SECONDS_DEFAULT`. */
+  readonly keepDeletedMs?: number;
+  /** How many watchers the node takes, and the sizes of their pages. Default: `WATCH_LIMITS`. */
+  readonly watchLimits?: Partial<WatchLimits>;
+  /** The batch and window sizes of replication streams. Default: `STREAM_LIMITS`. */
+  readonly streamLimits?: StreamLimits;
+  /** The average number of keys that one anti-entropy digest covers. It must be the same on all nodes. Default: `CHUNK_KEYS`. */
+  readonly chunkKeys?: number;
+}

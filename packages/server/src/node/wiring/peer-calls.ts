@@ -1,0 +1,277 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
+import * as asked from '@meridian/core/protocol/calls';
+import { EXTRA, extraOf, requestEpoch } from '@meridian/core/protocol/extra-fields';
+import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import type * as wire from '@meridian/core/protocol/messages';
+import { isReadable } from '@meridian/core/replication/stored-record';
+import type { Status } from '../admin/status.ts';
+import type { Backups } from '../backup/backups.ts';
+import { isForwardedWrite } from '../cluster/calls.ts';
+import type { AbsentRecords } from '../eventual/absent-records.ts';
+import type { RecordReads } from '../eventual/record-reads.ts';
+import type { RecordWrites } from '../eventual/record-writes.ts';
+import { answerRemoved } from '../gc/removed-elsewhere.ts';
+import type { TombstoneQuestions } from '../gc/tombstone-questions.ts';
+import type { Listing } from '../kv/listing/listing.ts';
+import type { LayoutNews } from '../layout/rebalance/layout-news.ts';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import type { Channels } from '../pubsub/channels.ts';
+import { answerDigests } from '../repair/digest-comparison.ts';
+import { Deadline } from '../runtime/deadline.ts';
+import { SUSPECT_MS } from '../runtime/limits.ts';
+import type { NodeContext } from '../store/context.ts';
+import { answerLatest } from '../store/shared-store-nodes.ts';
+import type { DurableAcceptor } from '../strong/registers/durable-acceptor.ts';
+import type { TracedReads } from '../strong/registers/intents/traced-reads.ts';
+import type { Grantor } from '../strong/registers/leases/grantor.ts';
+import type { RegisterRequests } from '../strong/registers/register-requests.ts';
+import type { TraceTidying } from '../strong/transactions/intent-resolver.ts';
+import type { TransactionRouting } from '../strong/transactions/transaction-routing.ts';
+import type { Watches } from '../watch/watches.ts';
+
+export interface CallTargets {
+  readonly recordReads: RecordReads;
+  readonly recordWrites: RecordWrites;
+  readonly listing: Listing;
+  readonly status: Status;
+  readonly acceptor: DurableAcceptor;
+  readonly registerRequests: RegisterRequests;
+  readonly namespaces: Namespaces;
+  readonly absentRecords: AbsentRecords;
+  readonly layoutNews: LayoutNews;
+  readonly tombstoneQuestions: TombstoneQuestions;
+  readonly backups: Backups;
+  readonly grants: Grantor;
+  readonly watches: Watches;
+  readonly channels: Channels;
+  readonly tracedReads: TracedReads;
+  readonly traceTidying: TraceTidying;
+  readonly transactionRouting: TransactionRouting;
+}
+
+const NO_KEYS: readonly RecordKey[] = [];
+
+/**
+ * Whether a call must be refused if its caller follows an incompatible layout. Calls that spread the layout itself are always answered,
+ * because they must reach nodes that follow another one. So are calls about status, backups and subscribers.
+ */
+function dependsOnLayout(call: asked.Call): boolean {
+  if (call[0] === asked.MERGE) return !call[1].every(([key]) => isInCatalog(key));
+  if (call[0] === asked.SUBSCRIBERS) return false;
+  return call[0] !== asked.FETCH && call[0] !== asked.STATUS && call[0] !== asked.LATEST && call[0] !== asked.BACKUP;
+}
+
+/**
+ * Dispatches the remote calls of other nodes to the parts that answer them. It first refuses calls that would be unsafe to answer: from a
+ * retired store, from an incompatible layout, or too late. A failure is returned to the caller with its error code.
+ */
+export class PeerCalls {
+  readonly #context: NodeContext;
+  readonly #targets: CallTargets;
+
+  constructor(context: NodeContext, targets: CallTargets) {
+    this.#context = context;
+    this.#targets = targets;
+  }
+
+  onCall(from: NodeName, request: wire.Request): Promise<unknown> {
+    const call = request[4];
+    if (this.#context.lifecycle.isStopping)
+      return Promise.reject(
+        new MeridianError('SHUTTING_DOWN', `The node ${this.#context.self.node} is stopping. Try another node.`),
+      );
+    if (this.#isFromRetired(from, call))
+      return Promise.reject(
+        new MeridianError(
+          'REPLICA_UNAVAILABLE',
+          `The store of ${from} was retired. It must be filled again before it can answer together with others.`,
+        ),
+      );
+    if (this.#isLate(from, request))
+      return Promise.reject(
+        new MeridianError(
+          'REPLICA_UNAVAILABLE',
+          `The node ${this.#context.self.node} was paused, and the request may be over. Nothing was written. Try again.`,
+        ),
+      );
+    const epoch = extraOf(request, EXTRA.epoch, requestEpoch) ?? 0;
+    if (epoch !== this.#context.catalog.layout.epoch && dependsOnLayout(call))
+      return this.#onOtherEpoch(from, request, epoch);
+    return this.#onKnownLayout(from, request);
+  }
+
+  /**
+   * Whether a forwarded write may have waited so long, while this process was paused, that its caller has given up. Applying it now could
+   * overwrite something newer that the client has written since.
+   */
+  #isLate(from: NodeName, [, , , timeoutMs, call]: wire.Request): boolean {
+    if (!isForwardedWrite(call)) return false;
+    const { peers } = this.#context;
+    const peer = peers.get(from);
+    return peer !== undefined && peers.mayBeOld(peer, Math.min(timeoutMs, SUSPECT_MS));
+  }
+
+  /**
+   * Handles a call from a node in another phase of a layout change. Adjacent phases are compatible. A caller that is further behind is
+   * refused, because it may take the wrong replicas for a majority.
+   */
+  async #onOtherEpoch(from: NodeName, request: wire.Request, epoch: number): Promise<unknown> {
+    const { layoutNews } = this.#targets;
+    // If the caller is in a later phase of the layout change, learn that phase first, because this store must know a phase before it makes
+    // Paxos promises or reports anything in that phase.
+    if (layoutNews.fitOf(from, epoch) === 'ahead') await layoutNews.learnFrom(from, request[3]).catch(() => undefined);
+    const fit = layoutNews.fitOf(from, epoch);
+    if (fit === 'fits') return this.#onKnownLayout(from, request);
+    if (fit === 'behind') layoutNews.tell(from);
+    throw new MeridianError(
+      'REPLICA_UNAVAILABLE',
+      `${from} and ${this.#context.self.node} follow different layouts at the moment. Try again.`,
+    );
+  }
+
+  #onKnownLayout(from: NodeName, request: wire.Request): Promise<unknown> {
+    const [, , requestId, timeoutMs, call] = request;
+    const unknown = this.#unknownKeysOf(call);
+    const deadline = new Deadline(this.#context.clock, timeoutMs);
+    if (unknown.length === 0) return this.#answer(from, request, deadline);
+    // The namespace may be so new that only the caller knows it. Look it up first, or this store would wrongly answer that it has
+    // nothing.
+    const isMany = call[0] === asked.REGISTER;
+    const learned = unknown.map((key) => {
+      const learning = this.#targets.namespaces.learnOf(key, requestId, timeoutMs);
+      // In a batch of Paxos messages, a failed lookup of one namespace must not fail the keys of the others.
+      return isMany ? learning.catch(() => undefined) : learning;
+    });
+    return Promise.all(learned).then(() => this.#answer(from, request, deadline));
+  }
+
+  /** The keys of a call whose namespace this node does not know. */
+  #unknownKeysOf(call: asked.Call): readonly RecordKey[] {
+    const { catalog } = this.#context;
+    switch (call[0]) {
+      case asked.READ:
+      case asked.WRITE:
+      case asked.CHANGE:
+      case asked.CONSULT:
+      case asked.DIGESTS:
+      case asked.INSPECT:
+      case asked.TIDY:
+        return catalog.knows(call[1]) ? NO_KEYS : [call[1]];
+      case asked.REGISTER:
+        return this.#unknownNamespacesOf(call[1]);
+      case asked.MERGE:
+        return call[1].filter(([key]) => !catalog.knows(key)).map(([key]) => key);
+      default:
+        return NO_KEYS;
+    }
+  }
+
+  /** Picks one key from each namespace that this node does not know. */
+  #unknownNamespacesOf(keys: readonly RecordKey[]): readonly RecordKey[] {
+    const { catalog } = this.#context;
+    if (keys.every((key) => catalog.knows(key))) return NO_KEYS;
+    return [...new Map(keys.filter((key) => !catalog.knows(key)).map((key) => [namespaceIdOf(key), key])).values()];
+  }
+
+  /**
+   * Whether the call is a read that must be refused because the caller's store was retired and does not know it yet. That store may still
+   * hold values whose tombstones this store has removed. Merging the answer with its own data could bring those deleted values back.
+   */
+  #isFromRetired(from: NodeName, call: asked.Call): boolean {
+    const { peers } = this.#context;
+    const peer = peers.get(from);
+    // Answer the reads of a retired store that is being filled again. It knows that it was retired, and trusts the other replicas over its
+    // own data.
+    if (!peer?.isFilled || !peers.isRetired(peer)) return false;
+    if (call[0] === asked.REGISTER || call[0] === asked.READ_MANY) return !call[1].every(isInCatalog);
+    if (call[0] === asked.SCAN_BACK || call[0] === asked.WATCH) return true;
+    return (call[0] === asked.READ && !isInCatalog(call[1])) || (call[0] === asked.SCAN && !call[6]);
+  }
+
+  #answer(from: NodeName, request: wire.Request, deadline: Deadline): Promise<unknown> {
+    const [, , requestId, , call] = request;
+    const { recordReads, recordWrites, listing, status, acceptor, registerRequests, absentRecords } = this.#targets;
+    switch (call[0]) {
+      case asked.READ:
+        return recordReads.onCall(call, deadline);
+      case asked.READ_MANY:
+        return recordReads.onManyCall(call[1]);
+      case asked.WRITE_MANY:
+        return recordWrites.onManyCall(request, call, deadline);
+      case asked.MERGE:
+        return this.#onMerge(call[1]);
+      case asked.WRITE:
+        return recordWrites.onCall(from, request, call, deadline);
+      case asked.SCAN:
+        return listing.onCall(request, call, deadline);
+      case asked.SCAN_BACK:
+        return listing.onBackCall(call, deadline);
+      case asked.STATUS:
+        return status.onStatus();
+      case asked.FETCH:
+        return this.#onFetch(call[1]);
+      case asked.REGISTER:
+        return acceptor.onCall(from, call, deadline.leftMs);
+      case asked.CHANGE:
+        return registerRequests.onChange(request, call, deadline);
+      case asked.CONSULT:
+        return registerRequests.onConsult(call, requestId, deadline);
+      case asked.LATEST:
+        return answerLatest(this.#context);
+      case asked.ABSENT:
+        return absentRecords.onCall(call);
+      case asked.DIGESTS:
+        return answerDigests(this.#context, from, call);
+      case asked.TOMBSTONES:
+        return this.#targets.tombstoneQuestions.onTombstones(call);
+      case asked.REMOVED:
+        return answerRemoved(this.#context, call);
+      case asked.BACKUP:
+        return Promise.resolve(this.#targets.backups.onCall(call));
+      case asked.CUT:
+        return this.#targets.backups.cuts.onCall(from, call);
+      case asked.LEASE:
+        return Promise.resolve(this.#targets.grants.onLease(from, call));
+      case asked.END_LEASE:
+        return this.#targets.grants.onEnd(call);
+      case asked.TRANSACT:
+        return this.#targets.transactionRouting.onCall(from, call, requestId, deadline);
+      case asked.INSPECT:
+        return this.#targets.tracedReads.onInspect(call, requestId, deadline);
+      case asked.TIDY:
+        return this.#targets.traceTidying.onTidy(call, requestId, deadline);
+      case asked.WATCH:
+        return this.#targets.watches.onCall(call);
+      case asked.SUBSCRIBERS:
+        return Promise.resolve().then(() => this.#targets.channels.onCall(call));
+      default:
+        // A newer release may send kinds of calls that this one does not know.
+        return Promise.reject(new MeridianError('NOT_BUILT', `${this.#context.self.node} does not know this call.`));
+    }
+  }
+
+  async #onMerge(rows: RowEntries): Promise<readonly unknown[]> {
+    const { catalog, localStore, store } = this.#context;
+    // Learn new definitions before writing them. Even if the disk turns out to be full, this node must stop using the old ones.
+    catalog.learnRows(rows);
+    const held = rows.filter(([key]) => catalog.isHeldHere(key));
+    if (held.length < rows.length)
+      throw new MeridianError(
+        'REPLICA_UNAVAILABLE',
+        'This node holds no replica of one of the keys, or does not know its namespace yet. Try again in a moment.',
+      );
+    const { changed } = await localStore.merge(held.map(([key, bytes]) => ({ key, bytes })));
+    return [store.id, changed.length, changed.filter(({ isConflict }) => isConflict).length];
+  }
+
+  async #onFetch(keys: readonly RecordKey[]): Promise<RowEntries> {
+    const found = await this.#context.localStore.readAllBytes(keys);
+    return keys.flatMap((key, at) => {
+      const bytes = found[at];
+      // Leave out a damaged record, because the caller would fail to decode it.
+      return bytes && isReadable(bytes) ? [[key, bytes] as const] : [];
+    });
+  }
+}

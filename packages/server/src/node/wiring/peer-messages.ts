@@ -1,0 +1,170 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { EXTRA, extraOf, requestEpoch } from '@meridian/core/protocol/extra-fields';
+import * as wire from '@meridian/core/protocol/messages';
+import { sequenceIn } from '@meridian/core/record/causality/version-vector';
+import type { Refusal, TransportHandler } from '../../ports/transport.ts';
+import type { Peer } from '../cluster/peer.ts';
+import type { LayoutNews } from '../layout/rebalance/layout-news.ts';
+import type { CatalogWatch } from '../namespaces/catalog-watch.ts';
+import type { Channels } from '../pubsub/channels.ts';
+import type { StreamReceiver } from '../replication/receiver.ts';
+import type { StreamSender } from '../replication/sender.ts';
+import { inBackground } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { onCommitted } from '../store/shared-store-nodes.ts';
+import type { ChosenNotices } from '../strong/registers/chosen/chosen-notices.ts';
+import type { FateNotices } from '../strong/transactions/status-notices.ts';
+import type { Heartbeat } from './heartbeat.ts';
+
+const LEARN_MS = 2_000;
+
+export interface MessageTargets {
+  readonly heartbeat: Heartbeat;
+  readonly sender: StreamSender;
+  readonly receiver: StreamReceiver;
+  readonly notices: ChosenNotices;
+  readonly fateNotices: FateNotices;
+  readonly channels: Channels;
+  readonly catalogWatch: CatalogWatch;
+  readonly layoutNews: LayoutNews;
+}
+
+/** Passes each message of a peer to the part that handles it. An error there is logged, and never reaches the transport. */
+export class PeerMessages implements TransportHandler {
+  readonly #context: NodeContext;
+  readonly #targets: MessageTargets;
+  /** Connected nodes that are in no layout that this node knows, with the versions of their protocols. */
+  readonly #strangers = new Map<NodeName, number>();
+
+  constructor(context: NodeContext, targets: MessageTargets) {
+    this.#context = context;
+    this.#targets = targets;
+  }
+
+  onUp(node: NodeName, protocol: number): void {
+    const peer = this.#context.peers.onMessage(node);
+    if (!peer) {
+      this.#strangers.set(node, protocol);
+      return;
+    }
+    this.#context.refusals.forget(peer);
+    this.#targets.notices.onReturn();
+    this.#targets.heartbeat.onUp(peer, protocol);
+  }
+
+  /**
+   * Called when the layout's set of nodes has changed. Joining nodes that are already connected become peers. Departed nodes that are still
+   * connected move to `#strangers`, the connected nodes outside the layout.
+   */
+  onPeersChange(gone: readonly Peer[]): void {
+    for (const peer of gone) this.#context.refusals.forget(peer);
+    for (const { node, isUp, protocol } of gone)
+      if (isUp && protocol !== undefined) this.#strangers.set(node, protocol);
+    for (const [node, protocol] of this.#strangers) {
+      if (!this.#context.peers.get(node)) continue;
+      this.#strangers.delete(node);
+      this.onUp(node, protocol);
+    }
+  }
+
+  onDown(node: NodeName, reason: string): void {
+    const peer = this.#context.peers.get(node);
+    this.#context.calls.onDown(node);
+    this.#strangers.delete(node);
+    if (peer) this.#targets.heartbeat.onDown(peer, reason, this.#context.lifecycle.isStopping);
+  }
+
+  onRefused(node: NodeName, refusal: Refusal | undefined): void {
+    const peer = this.#context.peers.get(node);
+    if (peer) this.#context.refusals.note(peer, refusal);
+  }
+
+  onPartialMessage(from: NodeName): void {
+    this.#context.peers.onMessage(from);
+  }
+
+  onMessage(from: NodeName, message: wire.Message): void {
+    try {
+      this.#dispatch(from, message);
+    } catch (error) {
+      this.#context.log.error(
+        { peer: from, kind: message[0], reason: (error as Error).message },
+        'a message from a peer could not be handled',
+      );
+    }
+  }
+
+  /**
+   * Whether a peer may subscribe to this store's changes: the peer and this node must follow compatible layouts. Otherwise this node would
+   * leave out keys that the peer holds, and the peer would still count their writes as received. A peer that is refused asks again.
+   */
+  #mayFollow(from: NodeName, message: wire.Follow): boolean {
+    const { layoutNews } = this.#targets;
+    const fit = layoutNews.fitOf(from, extraOf(message, EXTRA.epoch, requestEpoch) ?? 0);
+    if (fit === 'behind') layoutNews.tell(from);
+    if (fit === 'ahead') inBackground(this.#context.log, 'learning the layout', layoutNews.learnFrom(from, LEARN_MS));
+    return fit === 'fits';
+  }
+
+  #dispatch(from: NodeName, message: wire.Message): void {
+    const { peers, calls, store } = this.#context;
+    const { heartbeat, sender, receiver, notices, catalogWatch } = this.#targets;
+    const peer = peers.onMessage(from);
+    if (!peer) {
+      // From a node outside the layout, accept only answers to calls. A node that was removed from the layout sends such an answer to
+      // confirm that it knows of its removal.
+      if (message[0] === wire.ANSWER) calls.onAnswer(from, message);
+      return;
+    }
+    if (isReply(message[0])) peers.replied(peer);
+    switch (message[0]) {
+      case wire.GREETING:
+        heartbeat.onGreeting(peer, message);
+        break;
+      case wire.FOLLOW:
+        notices.onReturn();
+        if (this.#mayFollow(from, message)) sender.onFollow(from, peer.storeName, message);
+        break;
+      case wire.UNFOLLOW:
+        sender.onUnfollow(from, message);
+        break;
+      case wire.CHANGES:
+        receiver.onChanges(from, message);
+        break;
+      case wire.APPLIED:
+        sender.onApplied(from, message);
+        break;
+      case wire.PING:
+        heartbeat.onPing(peer, message);
+        sender.onClaim(from, message[2], sequenceIn(peer.applied, store.id));
+        catalogWatch.onPing(peer, message[6]);
+        break;
+      case wire.PONG:
+        heartbeat.onPong(peer, message);
+        break;
+      case wire.REQUEST:
+        calls.onRequest(from, message);
+        break;
+      case wire.ANSWER:
+        calls.onAnswer(from, message);
+        break;
+      case wire.CHOSEN:
+        notices.onChosen(peer, message);
+        break;
+      case wire.DECIDED:
+        this.#targets.fateNotices.onDecided(from, message);
+        break;
+      case wire.PUBLISHED:
+        this.#targets.channels.onPublished(from, message);
+        break;
+      case wire.COMMITTED:
+        if (peers.sharesStore(peer)) onCommitted(this.#context, message);
+        break;
+    }
+  }
+}
+
+/** Whether a peer sends this kind of message only as a reply, which proves that it receives this node's messages. */
+function isReply(kind: wire.Message[0]): boolean {
+  return kind === wire.PONG || kind === wire.ANSWER || kind === wire.APPLIED;
+}

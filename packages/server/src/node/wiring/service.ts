@@ -1,0 +1,153 @@
+import { AccessAdministration } from '../access/access-administration.ts';
+import { ClosedAccess, openAccess } from '../access/closed-access.ts';
+import { ChangeFeed } from '../admin/change-feed.ts';
+import { RecordImport } from '../admin/import-records.ts';
+import { Ledger } from '../admin/ledger.ts';
+import { Restore } from '../admin/restore.ts';
+import { Status } from '../admin/status.ts';
+import { ReadBeforeWrite } from '../eventual/read-before-write.ts';
+import { RecordWrites } from '../eventual/record-writes.ts';
+import { KeyLocks } from '../kv/key-locks.ts';
+import { KeyValues } from '../kv/key-values.ts';
+import { Listing } from '../kv/listing/listing.ts';
+import { OperationRecords } from '../kv/operation-records.ts';
+import { Preparer } from '../kv/preparer.ts';
+import { QuotaCheck } from '../kv/quota-check.ts';
+import { Reads } from '../kv/read.ts';
+import { SeveralKeys } from '../kv/several-keys.ts';
+import { SlowRequests } from '../kv/slow-requests.ts';
+import { StrongKeyValues } from '../kv/strong-key-values.ts';
+import { StrongTransactions } from '../kv/strong-transactions.ts';
+import { Tokens } from '../kv/tokens.ts';
+import { Transactions } from '../kv/transactions.ts';
+import { Updates } from '../kv/update.ts';
+import { Writes } from '../kv/write.ts';
+import { CatalogWatch } from '../namespaces/catalog-watch.ts';
+import { DefinitionRegisters } from '../namespaces/definition-registers.ts';
+import { NamespaceDrops } from '../namespaces/namespace-drops.ts';
+import { Channels } from '../pubsub/channels.ts';
+import { Relay } from '../pubsub/relay.ts';
+import { DROP_RETENTION_MS, WATCH_LIMITS } from '../runtime/limits.ts';
+import type { Service, ServiceAccess } from '../service/service.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { WriteGate } from '../store/write-gate.ts';
+import { WriteProbe } from '../store/write-probe.ts';
+import { leaseHolders } from '../strong/registers/leases/lease-holders.ts';
+import { Watches } from '../watch/watches.ts';
+import type { LayoutParts } from './layout.ts';
+import type { NodeOptions } from './node-options.ts';
+import type { RegisterParts } from './registers.ts';
+import type { Streams } from './streams.ts';
+import type { UpkeepParts } from './upkeep.ts';
+
+/** Builds the parts that answer clients, and the access control in front of them. */
+export function connectService(
+  context: NodeContext,
+  options: NodeOptions,
+  gate: WriteGate,
+  { identity, sender, awaitedClaims }: Streams,
+  {
+    registers,
+    recordReads,
+    absentRecords,
+    view,
+    registerRequests,
+    relaxedReads,
+    grants,
+    heldLeases,
+    promptFlags,
+    chosenFlags,
+    unfinished,
+    traceSweep,
+    transactionRouting,
+  }: RegisterParts,
+  { definitions, namespaces, layoutAgreement, layoutRequests }: LayoutParts,
+  { backups, storeComparison, removedKeys, removal }: UpkeepParts,
+) {
+  const tokens = new Tokens(context.seal);
+  const strong = new StrongKeyValues(context, registerRequests, relaxedReads, tokens);
+  const catalogWatch = new CatalogWatch(context, namespaces);
+  const quotaCheck = new QuotaCheck(context, recordReads, relaxedReads);
+  const recordWrites = new RecordWrites(
+    context,
+    new ReadBeforeWrite(context, recordReads, absentRecords),
+    awaitedClaims,
+  );
+  const slowRequests = new SlowRequests(context.clock);
+  const operations = new OperationRecords(context, options.meter, slowRequests);
+  const reads = new Reads(context, { namespaces, recordReads, strong, tokens, operations });
+  const writes = new Writes(context, {
+    catalogWatch,
+    namespaces,
+    preparer: new Preparer(context, tokens, quotaCheck),
+    reads,
+    recordWrites,
+    strong,
+    strongTransactions: new StrongTransactions(context, strong, transactionRouting),
+    tokens,
+    operations,
+  });
+  const locks = new KeyLocks(context.clock);
+  const updates = new Updates(context, { namespaces, reads, writes, locks, random: options.random });
+  const keyValues = new KeyValues({ reads, writes, updates, locks });
+  const watchLimits = { ...WATCH_LIMITS, ...options.watchLimits };
+  const watches = new Watches(
+    context,
+    { namespaces, keyValues, promptFlags, chosenFlags, unfinished, traceSweep, tokens },
+    watchLimits,
+  );
+  const channels = new Channels(context, namespaces, new Relay(options.transport, context.clock, options.random));
+  const writeProbe = new WriteProbe(context);
+  const service = {
+    node: context.self.node,
+    region: context.self.region,
+    client: undefined,
+    // These checks allow everything, because `access/` wraps this service and checks permissions before it calls it.
+    permit: () => {},
+    checkAhead: () => {},
+    keyValues,
+    severalKeys: new SeveralKeys(context, { namespaces, reads, writes, updates, locks }),
+    transactions: new Transactions(writes),
+    listing: new Listing(context, { namespaces, keyValues, view, tokens, operations }),
+    watches,
+    channels,
+    tokens,
+    namespaces,
+    drops: new NamespaceDrops(context, definitions, options.dropRetentionMs ?? DROP_RETENTION_MS),
+    ledger: new Ledger(context, namespaces, recordReads, keyValues, tokens),
+    recordImport: new RecordImport(context, namespaces, quotaCheck),
+    storeComparison,
+    changeFeed: new ChangeFeed(context, removedKeys),
+    status: new Status(
+      context,
+      {
+        gate,
+        identity,
+        writeProbe,
+        sender,
+        namespaces,
+        layoutAgreement,
+        removal: () => removal.figures(),
+        backups: () => backups.health(),
+        localReads: () => leaseHolders(context, grants, heldLeases),
+        layoutChange: () => layoutRequests.status(),
+      },
+      options.version,
+    ),
+    slowRequests,
+    upgrade: context.upgrade,
+    layout: layoutRequests,
+    backups,
+    backupRestore: new Restore(context, { definitions, recordWrites, strong, keyValues }),
+    access: new AccessAdministration(context, new DefinitionRegisters(context, registers), options),
+  } satisfies Service;
+  const closedAccess =
+    options.accessRules &&
+    new ClosedAccess(service, options.accessRules, {
+      ...options,
+      clusterClock: context.clusterClock,
+      readTokens: (timeoutMs) => service.access.refresh(timeoutMs),
+    });
+  const access: ServiceAccess = closedAccess ?? openAccess(service);
+  return { service, access, closedAccess, recordWrites, catalogWatch, writeProbe, watches, channels };
+}

@@ -1,0 +1,86 @@
+import { KEEP_DELETED_SECONDS_DEFAULT } from '@meridian/core/cluster/placement/namespace';
+import { Backups } from '../backup/backups.ts';
+import { ClaimReports } from '../gc/claim-reports.ts';
+import { ExpiryPromises } from '../gc/expiry-promises.ts';
+import { Removal } from '../gc/garbage-collector.ts';
+import { KeptRows } from '../gc/kept-rows.ts';
+import { RegisterRemoval } from '../gc/register-gc.ts';
+import { learnRemovals } from '../gc/removed-elsewhere.ts';
+import { RemovedKeys } from '../gc/removed-keys.ts';
+import { TombstoneQuestions } from '../gc/tombstone-questions.ts';
+import { Purge } from '../namespaces/purge.ts';
+import { BackgroundCount } from '../repair/background-count.ts';
+import { ClaimsOfLostStores } from '../repair/claims-of-lost-stores.ts';
+import { compareBeforeFilled, StoreComparison } from '../repair/compare-stores.ts';
+import { DamagedRecords } from '../repair/damaged-records.ts';
+import { DamagedStore } from '../repair/damaged-store.ts';
+import { PendingComparisons } from '../repair/pending-comparisons.ts';
+import { RegularComparisons } from '../repair/regular-comparisons.ts';
+import { COMPARE_EVERY_MS, REMOVE_EVERY_MS, TOMBSTONES_KEPT_MS } from '../runtime/limits.ts';
+import type { RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { LayoutParts } from './layout.ts';
+import type { NodeOptions } from './node-options.ts';
+import type { RegisterParts } from './registers.ts';
+import type { Streams } from './streams.ts';
+
+/** Builds the parts for background maintenance: anti-entropy repair, scrubbing, backups, and the removal of deleted and expired records. */
+export function connectUpkeep(
+  context: NodeContext,
+  options: NodeOptions,
+  { identity, linkOwner }: Streams,
+  { registers, chosenFlags, absentRecords, knownStores }: RegisterParts,
+  { namespaces }: LayoutParts,
+) {
+  const { clock } = context;
+  const { compareEveryMs = COMPARE_EVERY_MS, removeEveryMs = REMOVE_EVERY_MS } = options;
+  const { tombstonesKeptMs: keptMs = TOMBSTONES_KEPT_MS } = options;
+  const storeComparison = new StoreComparison(context, namespaces, absentRecords);
+  const expiryPromises = new ExpiryPromises(context, identity.maySend);
+  const removeAbsent: RemoveAbsent = async (heldData, mayLack) => {
+    if (heldData) await compareBeforeFilled(context, storeComparison);
+    await learnRemovals(context, mayLack);
+    await expiryPromises.takeOver();
+  };
+  const lostClaims = new ClaimsOfLostStores(context);
+  const regular = new RegularComparisons(context, linkOwner, compareEveryMs);
+  const pendingComparisons = new PendingComparisons(context, storeComparison, lostClaims, regular);
+  const damaged = new DamagedRecords(context);
+  const backgroundCount = new BackgroundCount(context, damaged);
+  const claimReports = new ClaimReports(context, {
+    comparedAt: lostClaims.comparedAt,
+    pendingStores: () => pendingComparisons.pendingStores(),
+  });
+  const removedKeys = new RemovedKeys(clock);
+  const questions = new TombstoneQuestions(context, knownStores);
+  const registerRemoval = new RegisterRemoval(context, { registers, chosenFlags, questions, removedKeys, keptMs });
+  const backups = new Backups(context, linkOwner, options);
+  const removal = new Removal(context, {
+    reports: claimReports,
+    promises: expiryPromises,
+    removedKeys,
+    keptRows: new KeptRows(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000),
+    registerRemoval,
+    linkOwner,
+    isUpToDate: identity.maySend,
+    mayRemoveUpTo: backups.copiedUpTo,
+    everyMs: removeEveryMs,
+  });
+  return {
+    removeAbsent,
+    damagedRecords: damaged,
+    backups,
+    storeComparison,
+    pendingComparisons,
+    backgroundCount,
+    damagedStore: new DamagedStore(context, options.onStoreDamaged),
+    claimReports,
+    expiryPromises,
+    removedKeys,
+    tombstoneQuestions: questions,
+    removal,
+    purge: new Purge(context),
+  };
+}
+
+export type UpkeepParts = ReturnType<typeof connectUpkeep>;

@@ -1,0 +1,206 @@
+import { isSteps, type Steps } from '@meridian/core/base/coroutine';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
+import type { ReadAnswer } from '../node/service/key-values.ts';
+import {
+  type KeysUpdated,
+  type KeyUpdated,
+  LARGE_STEP_KEYS_MAX,
+  NotOneStep,
+  STEP_BYTES_MAX,
+} from '../node/service/several-keys.ts';
+import type { Reserve } from './budget.ts';
+import type { Client } from './client.ts';
+import { KeptListings } from './kept-listings.ts';
+import { type Keyspace, writtenBytesOf } from './keyspace.ts';
+import { hasCode, type Reply, refusal } from './replies.ts';
+import { Dice } from './seeded-random.ts';
+import { EndOfAttempt, MissingKey, Slots } from './working-copies.ts';
+import type { Slot } from './working-copy.ts';
+
+/** Works on keys in memory. It is called again for each attempt, so it must change nothing else (see `Slots.afterCommit`). */
+export type OnSlots = (slots: Slots) => Reply | Steps<Reply> | Promise<Reply>;
+
+export interface StepOptions {
+  /** Promises that no slot is changed. The keys are then neither locked nor reserved. */
+  readonly isReadOnly?: boolean | undefined;
+  /** Further keys, which are replaced without being read, and so need no right to read. Their slots begin empty. */
+  readonly replaced?: readonly string[] | undefined;
+  /** See `UpdatedKeys.unlocked`. */
+  readonly unlocked?: readonly string[] | undefined;
+  /** See `RequestOptions.isTentative`. */
+  readonly isTentative?: boolean | undefined;
+}
+
+/** How often a step is repeated to find keys that it has not named. */
+export const SEARCHES_MAX = 100;
+
+/**
+ * Runs a transaction, a script or a command on several keys: a function from the values of some keys to changes and a reply. The node
+ * reads the keys, makes all changes together, and calls the function again if a value has changed meanwhile
+ * (`node/service/several-keys.ts`).
+ * @throws NotOneStep; also what `onSlots` throws. Nothing is written then.
+ */
+export async function inOneStep(
+  client: Client,
+  keys: readonly string[],
+  onSlots: OnSlots,
+  options: StepOptions = {},
+): Promise<Reply> {
+  const space = client.keyspace();
+  const read = [...new Set(keys)];
+  const step = { space, read, named: read.length, dice: new Dice(space.door.random), onSlots, options };
+  try {
+    return await committed(step);
+  } catch (thrown) {
+    if (!(thrown instanceof MissingKey)) throw thrown;
+  }
+  return options.isReadOnly ? search(step) : searchInTurn(step);
+}
+
+/**
+ * The node's locks are released between attempts. So scripts that name a key after a counter would keep taking the number that another has
+ * just found, unless they take turns.
+ */
+async function searchInTurn(step: OneStep): Promise<Reply> {
+  const { door, budget, name, options } = step.space;
+  const untilMs = door.clock.wallMs() + options.timeoutMs;
+  const keys = step.read.map((key) => `${name} ${key}`);
+  const [outcome] = await door.searches.run(keys, budget.queue, () =>
+    Promise.allSettled([door.clock.wallMs() < untilMs ? search(step) : Promise.reject(NO_TURN)]),
+  );
+  if (outcome.status === 'rejected') throw outcome.reason;
+  return outcome.value;
+}
+
+const NO_TURN = refusal(
+  'RATE_LIMITED',
+  'Too many scripts are waiting for the same keys. Nothing was written. Try again later.',
+);
+
+/** Repeats a step until it has read all keys that it uses. */
+async function search(step: OneStep): Promise<Reply> {
+  const repeated = { ...step, listings: new KeptListings() };
+  for (let count = 0; count < SEARCHES_MAX; count++) {
+    try {
+      return await committed(count === 0 ? step : repeated);
+    } catch (thrown) {
+      if (!(thrown instanceof MissingKey)) throw thrown;
+    }
+  }
+  throw refusal(
+    'VALUE_TOO_LARGE',
+    `A script is run again up to ${SEARCHES_MAX} times to find the keys that are not in KEYS. So their names must not change from run to run, as they do with TIME. Nothing was written.`,
+  );
+}
+
+/** @throws MissingKey */
+async function committed(step: OneStep): Promise<Reply> {
+  const { budget } = step.space;
+  const { reply, slots } = await budget.withMemory((reserve) => budget.queue.call(() => attempt(step, reserve)));
+  for (const effect of slots.effects) effect();
+  return reply;
+}
+
+/**
+ * Whether a step has done nothing, for a reason that need not stop its keys from being used one by one. Commands that decide nothing by
+ * what they read, such as `MSET`, then go on in that way.
+ */
+export function mayGoKeyByKey(thrown: unknown): boolean {
+  return thrown instanceof NotOneStep || hasCode(thrown, 'STORE_UNAVAILABLE', 'STORE_FULL');
+}
+
+interface OneStep {
+  readonly space: Keyspace;
+  /** The named keys. Each attempt adds those that it has missed. */
+  readonly read: string[];
+  /** How many keys were named. */
+  readonly named: number;
+  readonly dice: Dice;
+  readonly listings?: KeptListings;
+  readonly onSlots: OnSlots;
+  readonly options: StepOptions;
+}
+
+interface Outcome {
+  readonly reply: Reply;
+  readonly slots: Slots;
+}
+
+async function attempt(step: OneStep, reserve: Reserve): Promise<Outcome> {
+  const { space, read } = step;
+  const { isReadOnly, replaced, unlocked } = step.options;
+  const { severalKeys } = space.service;
+  space.ensureConnected();
+  if (read.length === 0) return run(step, [], reserve);
+  const inTurn = space.budget.queue.call.bind(space.budget.queue);
+  const options = {
+    ...space.options,
+    takesFields: true,
+    onUnpacking: reserve,
+    inTurn,
+    isLargeStep: read.length > step.named,
+    isTentative: step.options.isTentative,
+  };
+  if (isReadOnly) return run(step, await severalKeys.get(space.name, read, options), reserve);
+  const decide = async (found: readonly ReadAnswer[], namespace: Namespace): Promise<KeysUpdated<Outcome>> => {
+    const result = await run(step, found, reserve, namespace);
+    return { result, writes: await space.budget.queue.run(writesOf(result.slots, space.nowMs(), reserve)) };
+  };
+  return severalKeys.update(space.name, { read, replaced, unlocked }, { decide }, options);
+}
+
+async function run(
+  { space, read, named, dice, listings, onSlots, options }: OneStep,
+  found: readonly ReadAnswer[],
+  reserve: Reserve,
+  namespace?: Namespace,
+): Promise<Outcome> {
+  const readBytes = found.reduce((sum, answer) => sum + space.memoryOf(answer), 0);
+  reserve(readBytes);
+  if (options.isReadOnly) for (const { values } of found) space.door.statistics.countRead(values.length > 0);
+  // All keys of a step see the same time, as in Redis.
+  const nowMs = space.nowMs();
+  // Each attempt may find as many new keys as all before it, so few are read in vain. Those few must not take it past a limit.
+  const room = (read.length < TRANSACTION_KEYS_MAX ? TRANSACTION_KEYS_MAX : LARGE_STEP_KEYS_MAX) - read.length;
+  const missingMax = Math.max(1, Math.min(read.length - named, room));
+  const guess = (missing: number): Slot | undefined =>
+    missing < missingMax ? space.slotOf(undefined, namespace, nowMs) : undefined;
+  const slots: Slots = new Slots(guess, dice.fromStart(), (madeBytes) => {
+    if (madeBytes > STEP_BYTES_MAX && slots.byKey.size > 1) throw writesTooMuch();
+    reserve(Math.max(readBytes, madeBytes));
+  });
+  slots.listings = listings;
+  for (const [at, key] of read.entries()) slots.add(key, space.slotOf(found[at], namespace, nowMs), found[at]);
+  for (const key of options.replaced ?? []) slots.add(key, space.slotOf(undefined, namespace, nowMs));
+  try {
+    const work = onSlots(slots);
+    const reply = await (work instanceof Promise || !isSteps(work) ? work : space.budget.queue.run(work));
+    if (slots.missing.length === 0) return { reply, slots };
+  } catch (thrown) {
+    // After a wrong guess, any failure may be due to that.
+    if (slots.missing.length === 0) throw thrown instanceof EndOfAttempt ? thrown.cause : thrown;
+  }
+  read.push(...slots.missing);
+  throw new MissingKey();
+}
+
+function* writesOf({ byKey }: Slots, nowMs: number, reserve: Reserve): Steps<readonly KeyUpdated[]> {
+  const writes: KeyUpdated[] = [];
+  let bytes = 0;
+  for (const [key, slot] of byKey) {
+    reserve(bytes + slot.madeBytes);
+    const { change, edits = [] } = yield* slot.writes(nowMs);
+    if (!change && edits.length === 0) continue;
+    writes.push({ key, change, edits });
+    bytes += writtenBytesOf({ change, edits });
+    if (byKey.size > 1 && bytes > STEP_BYTES_MAX) throw writesTooMuch();
+    reserve(bytes);
+    yield;
+  }
+  return writes;
+}
+
+function writesTooMuch(): NotOneStep {
+  return new NotOneStep('size', `One step may write at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
+}

@@ -1,0 +1,158 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { Scope } from '@meridian/core/replication/watch/scope';
+import type { ChannelSink, Subscription, Topic } from '../../node/service/channels.ts';
+import type { RequestOptions } from '../../node/service/request.ts';
+import type { Service } from '../../node/service/service.ts';
+import type { KeyEvent, Watch, WatchEvent, WatchSink } from '../../node/service/watch.ts';
+import { unsupported } from '../replies.ts';
+import { binaryOfKey, keyOf, utf8StartOf } from '../values.ts';
+
+/** Redis's "keyspace notifications". They are built on a watch, so they report changes that were made in any region. */
+
+/** The classes of events that are always on, in the letters of Redis's setting `notify-keyspace-events`. */
+export const KEY_EVENT_FLAGS = 'g$xKE';
+
+const CHANNEL = /^__key(space|event)@(0|[1-9]\d?)__:(.*)$/s;
+/**
+ * Recognizes patterns that explicitly ask for key events. A general pattern such as `*` gets none, as it would need a watch on all keys.
+ */
+const PATTERN = /^__(?:key(?:space|event|[*?[])|\*)/;
+const DATABASE = /@(\d\d?)__/;
+/** Subscribing to `evicted` is allowed, although that event never comes: Meridian evicts nothing, so no event is missed. */
+const EVENTS = ['set', 'del', 'expired', 'evicted'];
+/** The interval of the watch's progress reports. Each report rechecks the client's rights, even if no key changes. */
+const PROGRESS_MS = 1_000;
+
+/** The keys whose changes a subscription asks for. */
+export interface WatchedKeys {
+  readonly database: number;
+  readonly scope: Scope;
+}
+
+export function isAboutKeys({ kind, name }: Topic): boolean {
+  return kind !== 'shard' && (kind === 'pattern' ? PATTERN : CHANNEL).test(name);
+}
+
+/**
+ * Works out which keys to watch for a topic that satisfies `isAboutKeys`. A pattern that names no database applies to the `selected` one.
+ * @throws RedisError, INVALID_KEY
+ */
+export function watchedBy(topic: Topic, selected: number): WatchedKeys {
+  const [, about, , rest = ''] = CHANNEL.exec(topic.kind === 'pattern' ? topic.start : topic.name) ?? [];
+  const database = Number(DATABASE.exec(topic.name.split(':', 1)[0] as string)?.[1] ?? selected);
+  if (about === 'space') {
+    const isPrefix = topic.kind === 'pattern';
+    return { database, scope: { text: isPrefix ? utf8StartOf(rest) : keyOf(rest), isPrefix } };
+  }
+  if (!EVENTS.some((event) => (topic.kind === 'pattern' ? event.startsWith(rest) : event === rest)))
+    throw unsupported('key events', 'Meridian tells only of the events set, del and expired. Every change is a set.');
+  return { database, scope: { text: '', isPrefix: true } };
+}
+
+/** Answers `CONFIG SET notify-keyspace-events`, which changes nothing. @throws RedisError if it asks for events that never come */
+export function checkKeyEventFlags(flags: string): void {
+  if (/^[AKEg$xe]*$/.test(flags)) return;
+  throw unsupported(
+    'key events',
+    `Meridian tells only of the events set, del and expired (${KEY_EVENT_FLAGS}), and these are always on.`,
+  );
+}
+
+/**
+ * Turns a watch into keyspace notifications. A connection's subscriptions to the same keys share one watch, so their events stay in order.
+ */
+export class KeyEvents implements WatchSink {
+  readonly reidentify: WatchSink['reidentify'];
+  readonly #sink: ChannelSink;
+  readonly #database: number;
+  readonly #onEnd: () => void;
+  readonly #topics = new Set<Topic>();
+  #watch: Watch | undefined;
+  /** Set until the watch is ready. */
+  #opening: { readonly resolve: () => void; readonly reject: (error: unknown) => void } | undefined;
+
+  constructor(sink: ChannelSink, database: number, onEnd: () => void) {
+    this.reidentify = sink.reidentify;
+    this.#sink = sink;
+    this.#database = database;
+    this.#onEnd = onEnd;
+  }
+
+  get count(): number {
+    return this.#topics.size;
+  }
+
+  /** Opens the watch, and resolves once it is ready. From then on, no change can be missed. */
+  async open({ watches }: Service, namespace: string, scope: Scope, options: RequestOptions): Promise<void> {
+    const asked = { scope, cursor: 'now', withValues: false, progressMs: PROGRESS_MS };
+    const ready = new Promise<void>((resolve, reject) => {
+      this.#opening = { resolve, reject };
+    });
+    const late = setTimeout(
+      () => this.fail(new MeridianError('REPLICA_UNAVAILABLE', 'The keys cannot be watched at the moment. Try again.')),
+      options.timeoutMs,
+    );
+    // `ready` may reject before it is awaited below, which must not become an unhandled rejection.
+    ready.catch(() => undefined);
+    try {
+      this.#watch = await watches.open(namespace, asked, this, options);
+      await ready;
+    } catch (error) {
+      this.#watch?.close();
+      throw error;
+    } finally {
+      clearTimeout(late);
+      this.#opening = undefined;
+    }
+  }
+
+  add(topic: Topic): Subscription {
+    this.#topics.add(topic);
+    return {
+      close: () => {
+        this.#topics.delete(topic);
+        if (this.#topics.size > 0) return;
+        this.#watch?.close();
+        this.#onEnd();
+      },
+    };
+  }
+
+  /** The watch needs no backpressure, because the connection has its own limit on the output that a subscriber has not read. */
+  hasRoom(): boolean {
+    return true;
+  }
+
+  onRoom(then: () => void): void {
+    setImmediate(then);
+  }
+
+  send(events: readonly WatchEvent[]): void {
+    for (const event of events) {
+      if (event.type === 'put' || event.type === 'delete') this.#tell(event);
+      else if (event.type === 'ready') this.#opening?.resolve();
+      else if (event.type === 'reset')
+        this.fail(new MeridianError('REPLICA_UNAVAILABLE', `Changes of keys may have been missed (${event.reason}).`));
+    }
+  }
+
+  fail(error: unknown): void {
+    if (this.#opening) this.#opening.reject(error);
+    else this.#sink.fail(error);
+  }
+
+  #tell(event: KeyEvent): void {
+    const what = event.type === 'put' ? 'set' : event.isExpired ? 'expired' : 'del';
+    const key = binaryOfKey(event.key);
+    this.#tellIn(`__keyspace@${this.#database}__:${key}`, what);
+    this.#tellIn(`__keyevent@${this.#database}__:${what}`, key);
+  }
+
+  #tellIn(name: string, body: string): void {
+    for (const topic of this.#topics) {
+      if (topic.kind === 'pattern' ? !topic.matches(name) : topic.name !== name) continue;
+      const pattern = topic.kind === 'pattern' ? topic.name : undefined;
+      this.#sink.deliver({ channel: { kind: 'channel', name }, pattern, bodies: [Buffer.from(body, 'latin1')] });
+    }
+  }
+}

@@ -1,0 +1,168 @@
+import { eachInSteps, type Steps } from '@meridian/core/base/coroutine';
+import {
+  type ChannelSink,
+  type Delivery,
+  type Subscription,
+  type Topic,
+  wantedToSubscribe,
+} from '../../node/service/channels.ts';
+import { wantedToWatch } from '../../node/service/watch.ts';
+import { type Client, DATABASES, namespaceOf } from '../client.ts';
+import { nameMatcherOf } from '../commands/glob.ts';
+import { hasCode, RedisError, refusal, unsupported } from '../replies.ts';
+import { copyOf } from '../values.ts';
+import { isAboutKeys, KeyEvents, watchedBy } from './key-events.ts';
+import { confirmation, sharedMessages } from './pushes.ts';
+
+export type Kind = Topic['kind'];
+
+const LETTERS: Readonly<Record<Kind, string>> = { channel: '', pattern: 'p', shard: 's' };
+
+const ALL = new WeakMap<Client, Subscriptions>();
+
+export function subscriptionsOf(client: Client): Subscriptions {
+  const subscriptions = ALL.get(client) ?? new Subscriptions(client);
+  ALL.set(client, subscriptions);
+  client.subscriptions = subscriptions;
+  return subscriptions;
+}
+
+/**
+ * The subscriptions of one connection. Channels belong to the user's namespace, so, as in Redis, the selected database does not matter. A
+ * confirmation is pushed like a message, synchronously with the change that it confirms. So no message arrives before a subscription is
+ * confirmed, or after its end is confirmed.
+ */
+class Subscriptions implements ChannelSink {
+  readonly reidentify: ChannelSink['reidentify'];
+  readonly #client: Client;
+  readonly #open: Readonly<Record<Kind, Map<string, Subscription>>> = {
+    channel: new Map(),
+    pattern: new Map(),
+    shard: new Map(),
+  };
+  readonly #keyEvents = new Map<string, KeyEvents>();
+
+  constructor(client: Client) {
+    this.#client = client;
+    this.reidentify = () => client.reidentify();
+  }
+
+  get count(): number {
+    return this.#countOf('channel') + this.#countOf('shard');
+  }
+
+  /** The count for a confirmation. As in Redis, shard channels are counted separately from channels and patterns. */
+  #countOf(kind: Kind): number {
+    const { channel, pattern, shard } = this.#open;
+    return kind === 'shard' ? shard.size : channel.size + pattern.size;
+  }
+
+  /** Checks the rights for all names first, so that nothing is subscribed to if any right is missing. */
+  async subscribe(kind: Kind, names: readonly string[]): Promise<void> {
+    const { budget } = this.#client;
+    await budget.queue.run(eachInSteps(names, (name) => this.#checkAhead(topicOf(kind, name))));
+    try {
+      for (const name of names)
+        if (!budget.isGone) await budget.queue.call(() => this.#add(topicOf(kind, copyOf(name))));
+    } catch (thrown) {
+      throw hasCode(thrown, 'NOT_BUILT')
+        ? unsupported('subscriber in another region', (thrown as Error).message)
+        : thrown;
+    }
+  }
+
+  #checkAhead(topic: Topic): void {
+    const { user, database: selected, options } = this.#client;
+    const { service } = this.#client.keyspace();
+    const keys = isAboutKeys(topic) ? watchedBy(topic, selected) : undefined;
+    if (keys && keys.database >= DATABASES) throw new RedisError('ERR DB index is out of range');
+    const rights = keys
+      ? wantedToWatch(namespaceOf(user, keys.database), { scope: keys.scope, withValues: false })
+      : wantedToSubscribe(user, topic);
+    for (const wanted of rights) service.checkAhead(wanted, options);
+  }
+
+  #add(topic: Topic): void | Promise<void> {
+    const client = this.#client;
+    const { kind, name } = topic;
+    const keep = (subscription: Subscription): void => {
+      this.#open[kind].set(name, subscription);
+      if (client.budget.isGone) this.close();
+      else this.#confirm(kind, 'subscribe', name);
+    };
+    const subscription =
+      this.#open[kind].get(name) ??
+      (isAboutKeys(topic)
+        ? this.#watch(topic)
+        : client.keyspace().service.channels.subscribe(client.user, topic, this, client.options));
+    return subscription instanceof Promise ? subscription.then(keep) : keep(subscription);
+  }
+
+  #watch(topic: Topic): Subscription | Promise<Subscription> {
+    const { user, database: selected, options, door } = this.#client;
+    const { database, scope } = watchedBy(topic, selected);
+    const id = JSON.stringify([user, database, scope]);
+    const { keySubscriptionsMax } = door.limits;
+    const known = this.#keyEvents.get(id);
+    if (known && known.count >= keySubscriptionsMax)
+      throw refusal(
+        'VALUE_TOO_LARGE',
+        `A connection may have ${keySubscriptionsMax} subscriptions to the events of the same keys.`,
+      );
+    if (known) return known.add(topic);
+    const events = new KeyEvents(this, database, () => this.#keyEvents.delete(id));
+    return events.open(this.#client.keyspace().service, namespaceOf(user, database), scope, options).then(() => {
+      this.#keyEvents.set(id, events);
+      return events.add(topic);
+    });
+  }
+
+  /** If `names` is empty, ends all subscriptions of this kind. */
+  *unsubscribe(kind: Kind, names: readonly string[]): Steps<void> {
+    const open = this.#open[kind];
+    if (names.length === 0 && open.size === 0) this.#confirm(kind, 'unsubscribe', undefined);
+    yield* eachInSteps(names.length > 0 ? names : open.keys(), (name) => {
+      open.get(name)?.close();
+      open.delete(name);
+      this.#confirm(kind, 'unsubscribe', name);
+    });
+  }
+
+  #confirm(kind: Kind, what: string, name: string | undefined): void {
+    const { protocol, outlet } = this.#client;
+    outlet?.push([confirmation(protocol, LETTERS[kind] + what, name, this.#countOf(kind))]);
+  }
+
+  deliver(delivery: Delivery): boolean {
+    const { protocol, outlet } = this.#client;
+    return outlet?.push(sharedMessages(protocol, delivery)) ?? false;
+  }
+
+  /**
+   * Closes the connection without sending the error, because a client would mistake an unsolicited error for the reply to its next command.
+   * If the cause persists, the client gets the error when it reconnects and subscribes again.
+   */
+  fail(error: unknown): void {
+    const { door, options, outlet, failed } = this.#client;
+    const { requestId, address } = options;
+    door.log.info(
+      { requestId, address, reason: failed(error).message },
+      'a subscriber is disconnected, because its subscriptions cannot be kept',
+    );
+    outlet?.end();
+    this.close();
+  }
+
+  /** Ends all subscriptions without confirmations. */
+  close(): void {
+    for (const open of Object.values(this.#open))
+      for (const [name, subscription] of open) {
+        open.delete(name);
+        subscription.close();
+      }
+  }
+}
+
+function topicOf(kind: Kind, name: string): Topic {
+  return kind === 'pattern' ? { kind, name, ...nameMatcherOf(name) } : { kind, name };
+}

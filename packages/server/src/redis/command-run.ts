@@ -1,0 +1,212 @@
+// A run is some consecutive commands of one connection, done in one atomic step. Unlike a transaction, it must look as if each had run by
+// itself. So if the step is refused, it is cut into parts, until each command has the outcome that it would have had alone.
+
+import { MeridianError } from '@meridian/core/base/errors';
+import { KeyMap } from '@meridian/core/base/key-map';
+import type { ReadAnswer } from '../node/service/key-values.ts';
+import { type Outcome, resultOf } from '../node/service/outcome.ts';
+import { NotOneStep, STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
+import { inOneStep } from './atomic-batch.ts';
+import type { Client } from './client.ts';
+import { Gathering } from './gathering.ts';
+import { hasCode, RedisError, Refusal, type Reply, type Single } from './replies.ts';
+import { type PlainCommand, runEach, type Work } from './work.ts';
+import type { Slots } from './working-copies.ts';
+
+export type RunOutcome =
+  | { readonly kind: 'answered'; readonly replies: readonly Single[] }
+  /** Nothing was done. The run has to end before each of these commands. */
+  | { readonly kind: 'cut'; readonly before: readonly number[] }
+  /** Nothing was done, and no part would fare better. */
+  | { readonly kind: 'no-steps' };
+
+/** How often a run is tried while other writes keep coming between its read and its commit, before it takes a safer way. */
+const ATTEMPTS_MAX = 3;
+const CONTENDED = new RedisError('ERR Others change these keys all the time.');
+
+class MustCut extends RedisError {
+  readonly before: readonly number[];
+
+  constructor(before: readonly number[]) {
+    super('ERR These commands cannot share a step.');
+    this.before = before;
+  }
+}
+
+const keysOf = ({ keys }: Work): readonly string[] => keys as readonly string[];
+
+const onlyKeyOf = (work: Work): string => keysOf(work)[0] as string;
+
+/** How many of these commands, from the first, can form a run. */
+export function runLengthOf(works: readonly Work[]): number {
+  let keys = 0;
+  for (const [at, work] of works.entries()) {
+    keys += keysOf(work).length;
+    if (!work.onSlots || keys > STEP_KEYS_MAX) return Math.max(1, at);
+  }
+  return works.length;
+}
+
+/** Never throws or rejects. */
+export function runTogether(client: Client, works: readonly Work[]): RunOutcome | Promise<RunOutcome> {
+  const beganAtMs = client.door.clock.wallMs();
+  const replies: Single[] = [];
+  const answered = (): RunOutcome => ({ kind: 'answered', replies });
+  const failed = (thrown: unknown): RunOutcome => afterFailure(client, works, thrown, replies.length, beganAtMs);
+  try {
+    const running = run(client, works, replies);
+    return running instanceof Promise ? running.then(answered, failed) : answered();
+  } catch (thrown) {
+    return failed(thrown);
+  }
+}
+
+/** Fills `replies`. If a command is refused, they end before it. */
+function run(client: Client, works: readonly Work[], replies: Single[]): void | Promise<void> {
+  if (!works.every(({ plain }) => plain)) return readAndWrite(client, works, replies);
+  const space = client.keyspace();
+  const answer = (outcomes: readonly Outcome<ReadAnswer>[], places?: readonly number[]): void =>
+    works.forEach(({ plain }, at) => {
+      try {
+        replies.push((plain as PlainCommand).replyTo(resultOf(outcomes[places?.[at] ?? at])));
+      } catch (thrown) {
+        replies.push(client.failed(thrown));
+      }
+    });
+  // In a strong namespace, it pays to look for keys that are read several times.
+  if (!space.seemsStrong && works.every(({ reads }) => reads)) return space.getAll(works.map(onlyKeyOf), answer);
+  const plain = plainRunOf(works);
+  if (!plain) return readAndWrite(client, works, replies);
+  return space.commit(plain.operations, (outcomes) => answer(outcomes, plain.places));
+}
+
+/** `failedAt` is how many commands had their reply when the run ended. */
+function afterFailure(
+  client: Client,
+  works: readonly Work[],
+  thrown: unknown,
+  failedAt: number,
+  beganAtMs: number,
+): RunOutcome {
+  if (thrown instanceof MustCut) return { kind: 'cut', before: thrown.before };
+  if (thrown instanceof NotOneStep && thrown.obstacle !== 'size') return { kind: 'no-steps' };
+  if (thrown === CONTENDED || hasCode(thrown, 'RATE_LIMITED')) return { kind: 'cut', before: [...works.keys()] };
+  if (thrown instanceof Refusal && failedAt < works.length) return { kind: 'cut', before: [failedAt, failedAt + 1] };
+  const isUntouched =
+    thrown instanceof RedisError ||
+    (thrown instanceof MeridianError && !hasCode(thrown, 'OUTCOME_UNKNOWN', 'INTERNAL'));
+  // Each part would wait as long again for the replicas that are missing.
+  const hasWaited =
+    hasCode(thrown, 'QUORUM_UNAVAILABLE', 'REPLICA_UNAVAILABLE', 'STORE_UNAVAILABLE') &&
+    client.door.clock.wallMs() - beganAtMs > client.options.timeoutMs / works.length;
+  if (isUntouched && !hasWaited) return { kind: 'cut', before: [works.length >> 1] };
+  return { kind: 'answered', replies: Array<Single>(works.length).fill(client.failed(thrown)) };
+}
+
+/** A run in which no command depends on another: one operation for each key, and for each command the place of its operation. */
+interface PlainRun {
+  readonly operations: readonly StepOperation[];
+  readonly places: readonly number[];
+}
+
+/** A key may come again only if it is read each time, or set each time. Of several puts, the last counts. */
+function plainRunOf(works: readonly Work[]): PlainRun | undefined {
+  const operations: StepOperation[] = [];
+  const places: number[] = [];
+  const placeOfKey = new KeyMap<number>();
+  for (const work of works) {
+    const key = onlyKeyOf(work);
+    const action = (work.plain as PlainCommand).action();
+    const earlier = placeOfKey.set(key, operations.length);
+    if (earlier !== undefined) {
+      const kind = kindOf((operations[earlier] as StepOperation).action);
+      if (kind !== kindOf(action) || kind === 'delete') return undefined;
+      placeOfKey.set(key, earlier);
+    }
+    places.push(earlier ?? operations.length);
+    operations[earlier ?? operations.length] = { key, action };
+  }
+  return { operations, places };
+}
+
+function kindOf(action: StepOperation['action']): string {
+  return action === 'get' ? action : action.kind;
+}
+
+async function readAndWrite(client: Client, works: readonly Work[], replies: Single[]): Promise<void> {
+  const space = client.keyspace();
+  const written = new Set<string>();
+  for (const work of works)
+    for (const key of work.reads ? [] : keysOf(work)) {
+      // The node checks only what the run writes in the end.
+      space.checkAhead(work.deletes ? 'delete' : 'write', key);
+      written.add(key);
+    }
+  const keys = [...new Set(works.flatMap(keysOf))];
+  const replaced = onlySetIn(works);
+  const read = keys.filter((key) => !replaced.has(key));
+  const step = async (unlocked: readonly string[]): Promise<void> => {
+    // A single key gets no turn among its rivals, as a transaction does.
+    let attemptsLeft = unlocked.length > 0 || keys.length === 1 ? ATTEMPTS_MAX : Number.POSITIVE_INFINITY;
+    let gathering = new Gathering(client);
+    const onSlots = (slots: Slots) => {
+      if (attemptsLeft-- === 0) throw CONTENDED;
+      gathering.end();
+      gathering = new Gathering(client);
+      replies.length = 0;
+      return written.size > 0
+        ? runChanging(client, works, slots, gathering, replies)
+        : runEach(client, works, slots, gathering, replies);
+    };
+    await inOneStep(client, read, onSlots, {
+      replaced: [...replaced],
+      isReadOnly: written.size === 0,
+      unlocked,
+      isTentative: true,
+    }).finally(() => gathering.end());
+  };
+  // With a lock on a key that all connections read, their runs would wait for each other's syncs.
+  const onlyRead = keys.filter((key) => !written.has(key));
+  await step(onlyRead).catch((thrown: unknown) =>
+    thrown === CONTENDED && onlyRead.length > 0 ? step([]) : Promise.reject(thrown),
+  );
+}
+
+/** The keys that need not be read, because nothing but a plain `SET` uses them. */
+function onlySetIn(works: readonly Work[]): ReadonlySet<string> {
+  const isSet = ({ plain, reads, deletes }: Work): boolean => plain !== undefined && !reads && !deletes;
+  const keys = new Set(works.some(({ hasScript }) => hasScript) ? [] : works.filter(isSet).flatMap(keysOf));
+  for (const work of works) if (!isSet(work)) for (const key of keysOf(work)) keys.delete(key);
+  return keys;
+}
+
+/**
+ * A step writes only the result. If it created a key and deleted it again, or the reverse, `WATCH` and other regions would miss the delete.
+ * @throws MustCut if the commands do that
+ */
+async function runChanging(
+  client: Client,
+  works: readonly Work[],
+  slots: Slots,
+  gathering: Gathering,
+  replies: Single[],
+): Promise<Reply> {
+  const hasValue = (key: string): boolean => slots.of(key).type !== undefined;
+  const present = new Set(works.flatMap(keysOf).filter(hasValue));
+  const [flipped, cuts, hits] = [new Set<string>(), [] as number[], [] as boolean[]];
+  await runEach(client, works, slots, gathering, replies, (work) => {
+    if (work.reads) hits.push(...keysOf(work).map(hasValue));
+    const flips = new Set(keysOf(work).filter((key) => hasValue(key) !== present.has(key)));
+    if ([...flips].some((key) => flipped.has(key))) {
+      cuts.push(replies.length);
+      flipped.clear();
+    }
+    for (const key of flips) {
+      flipped.add(key);
+      if (!present.delete(key)) present.add(key);
+    }
+  });
+  if (cuts.length > 0) throw new MustCut(cuts);
+  slots.afterCommit(() => hits.map((isHit) => client.door.statistics.countRead(isHit)));
+  return replies;
+}

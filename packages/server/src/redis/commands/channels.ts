@@ -1,0 +1,149 @@
+import { mapInSteps } from '@meridian/core/base/coroutine';
+import type { Channel, CountRequest } from '../../node/service/channels.ts';
+import { isAboutKeys } from '../channels/key-events.ts';
+import { type Kind, subscriptionsOf } from '../channels/subscriptions.ts';
+import type { Client } from '../client.ts';
+import { Output } from '../output.ts';
+import { RedisError, type Reply, refusal, unsupported } from '../replies.ts';
+import { copyOf } from '../values.ts';
+import { alone, answering, type Work } from '../work.ts';
+import type { Slots } from '../working-copies.ts';
+import { type Command, type Commands, quoted, withoutKey, wrongArity } from './command.ts';
+import { globOf, nameMatcherOf } from './glob.ts';
+
+/** The empty reply of a command that has already pushed its confirmations. */
+const NOTHING = new Output();
+
+function subscribing(kind: Kind): Command {
+  return withoutKey(-2, (names, client) =>
+    alone(async () => {
+      await subscriptionsOf(client).subscribe(kind, names);
+      return NOTHING;
+    }),
+  );
+}
+
+function unsubscribing(kind: Kind): Command {
+  return withoutKey(-1, (names, client) =>
+    alone(async () => {
+      await client.budget.queue.run(subscriptionsOf(client).unsubscribe(kind, names));
+      return NOTHING;
+    }),
+  );
+}
+
+/** Publishing waits for the connection's earlier commands to finish, because a message often announces that a key has changed. */
+function publishing(kind: Channel['kind']): Command {
+  return withoutKey(3, ([name = '', message = ''], client) => {
+    const { user, options } = client;
+    const { channels } = client.keyspace().service;
+    // Copy the name, because a slice would keep the whole input buffer in memory while the message is queued for another node.
+    const channel = { kind, name: copyOf(name) };
+    if (isAboutKeys(channel))
+      throw unsupported(
+        'publish of key events',
+        'Only changes of keys are published to the channels of keyspace notifications.',
+      );
+    const body = Buffer.from(message, 'latin1');
+    const run = (): number | Promise<number> => channels.publish(user, channel, body, options);
+    const onSlots = (slots: Slots): number => {
+      countPlanned(client, slots, name.length + body.length);
+      const receivers = channels.reach(user, channel, options);
+      slots.afterCommit(() => runLogged(client, run));
+      return receivers;
+    };
+    return { ...alone(run), onSlots };
+  });
+}
+
+/** The memory overhead that is counted for each message that waits for its transaction or script to commit. */
+const PLANNED_BYTES = 256;
+const plannedBytes = new WeakMap<Slots, number>();
+
+/** Limits the bytes that one transaction or script may publish, because even a short script can publish in a loop. @throws RedisError */
+function countPlanned({ door }: Client, slots: Slots, bytes: number): void {
+  const { commandBytesMax } = door.limits;
+  const sum = (plannedBytes.get(slots) ?? 0) + PLANNED_BYTES + bytes;
+  if (sum > commandBytesMax)
+    throw refusal('VALUE_TOO_LARGE', `A transaction or a script may publish at most ${commandBytesMax} bytes.`);
+  plannedBytes.set(slots, sum);
+}
+
+/** Publishes a message after the commit. A failure is only logged, because a committed step must not be answered with an error. */
+async function runLogged(client: Client, publish: () => unknown): Promise<void> {
+  try {
+    await publish();
+  } catch (thrown) {
+    const { requestId } = client.options;
+    client.door.log.warn({ requestId, reason: client.failed(thrown).message }, 'a message of a transaction is lost');
+  }
+}
+
+type Question = (args: readonly string[], client: Client, name: string) => Work;
+
+function count(client: Client, asked: CountRequest): Promise<ReadonlyMap<string, number>> {
+  return client.keyspace().service.channels.count(client.user, asked, client.options);
+}
+
+function listing(kind: Kind): Question {
+  return ([pattern = '*', ...more], client, name) => {
+    if (more.length > 0)
+      throw new RedisError(`ERR unknown subcommand or wrong number of arguments for ${quoted(name)}. Try PUBSUB HELP.`);
+    return alone(async () => {
+      const found = await count(client, { kind, names: undefined, start: nameMatcherOf(pattern).start });
+      return client.budget.queue.run(globOf(pattern).matching([...found.keys()]));
+    });
+  };
+}
+
+function counting(kind: Kind): Question {
+  return (names, client) =>
+    alone(async () => {
+      const found = await count(client, { kind, names, start: '' });
+      return (await client.budget.queue.run(mapInSteps(names, (name): Reply[] => [name, found.get(name) ?? 0]))).flat();
+    });
+}
+
+const QUESTIONS: ReadonlyMap<string, Question> = new Map([
+  ['channels', listing('channel')],
+  ['numsub', counting('channel')],
+  [
+    'numpat',
+    (args, client) => {
+      if (args.length > 0) throw wrongArity('pubsub|numpat');
+      return alone(async () => (await count(client, { kind: 'pattern', names: undefined, start: '' })).size);
+    },
+  ],
+  ['shardchannels', listing('shard')],
+  ['shardnumsub', counting('shard')],
+  ['help', () => answering([...QUESTIONS.keys()].map((name) => `PUBSUB ${name.toUpperCase()}`))],
+]);
+
+export const CHANNELS: Commands = {
+  publish: publishing('channel'),
+  subscribe: subscribing('channel'),
+  unsubscribe: unsubscribing('channel'),
+  psubscribe: subscribing('pattern'),
+  punsubscribe: unsubscribing('pattern'),
+  spublish: publishing('shard'),
+  ssubscribe: subscribing('shard'),
+  sunsubscribe: unsubscribing('shard'),
+  pubsub: {
+    ...withoutKey(-2, ([name = '', ...args], client) => {
+      const question = QUESTIONS.get(name.toLowerCase()) as Question;
+      return question(args, client, name);
+    }),
+    subcommands: [...QUESTIONS.keys()],
+  },
+};
+
+const WHILE_SUBSCRIBED = /^(?:[ps]?(?:un)?subscribe|ping|quit|reset)$/;
+
+/** Refuses most commands on a subscribed RESP2 connection, whose client could not tell their replies from messages. @throws RedisError */
+export function checkWhileSubscribed(name: string, { subcommands }: Command, [, second]: readonly string[]): void {
+  if (WHILE_SUBSCRIBED.test(name)) return;
+  const whole = subcommands && second !== undefined ? `${name}|${second.toLowerCase()}` : name;
+  throw new RedisError(
+    `ERR Can't execute ${quoted(whole)}: only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
+  );
+}

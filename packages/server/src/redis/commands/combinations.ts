@@ -1,0 +1,134 @@
+import { eachInSteps, type Steps } from '@meridian/core/base/coroutine';
+import { inOneStep } from '../atomic-batch.ts';
+import type { Client } from '../client.ts';
+import { Gathering } from '../gathering.ts';
+import { type Reply, refusal } from '../replies.ts';
+import { atOnceOr, changingAll, keyByKey, reading } from '../work.ts';
+import type { Slots } from '../working-copies.ts';
+import type { Slot } from '../working-copy.ts';
+import { type Command, type Commands, onKeys, onTwoKeys } from './command.ts';
+import { added } from './hashes.ts';
+
+type Kind = 'union' | 'intersection' | 'difference';
+
+/** What a member of the result takes in memory besides its bytes, about. */
+const MEMBER_BYTES = 64;
+
+/** The commands on several sets. */
+export const COMBINATIONS: Commands = {
+  sunion: combining('union'),
+  sinter: combining('intersection'),
+  sdiff: combining('difference'),
+  sunionstore: storing('union'),
+  sinterstore: storing('intersection'),
+  sdiffstore: storing('difference'),
+  smove: onTwoKeys(4, (client, from, to, [member = '']) =>
+    changingAll(client, [from, to], function* (slots) {
+      const [source, target] = [slots.of(from), slots.of(to)];
+      if (!source.type) return 0;
+      const members = source.fields('set');
+      if (target.type) target.fields('set');
+      if (from === to || !members.has(member)) return Number(members.has(member));
+      yield* added(target, 'set', [member]);
+      return Number(members.delete(member));
+    }),
+  ),
+};
+
+function combining(kind: Kind): Command {
+  return onKeys('readonly', (keys, client) => {
+    const onSlots = (slots: Slots): Steps<Reply> => combined(client, kind, keys, slots);
+    const atOnce = (): Promise<Reply> => inOneStep(client, keys, onSlots, { isReadOnly: true });
+    return {
+      keys,
+      run: () => atOnceOr(keys, atOnce, () => combinedKeyByKey(client, kind, keys)),
+      onSlots,
+      reads: client.keyspace(),
+    };
+  });
+}
+
+function storing(kind: Kind): Command {
+  const command = onKeys('write', (keys, client) =>
+    changingAll(client, keys, function* (slots) {
+      const target = slots.of(keys[0] as string);
+      const members = [...(yield* combined(client, kind, keys.slice(1), slots))];
+      // A result that is too large must be refused before the old value is gone.
+      const made = client.keyspace().slotOf(undefined, undefined, target.nowMs);
+      yield* made.ensureRoomForFields('set', members);
+      target.delete();
+      return yield* added(target, 'set', members);
+    }),
+  );
+  return { ...command, arity: -3 };
+}
+
+function* combined(client: Client, kind: Kind, keys: readonly string[], slots: Slots): Steps<ReadonlySet<string>> {
+  const result = new Combination(client, kind);
+  // A key that is named again changes nothing, unless it is the first.
+  const distinct = [keys[0] as string, ...new Set(keys.slice(1))];
+  try {
+    for (const key of distinct) yield* result.add(slots.of(key));
+    return result.members;
+  } finally {
+    result.end();
+  }
+}
+
+/** Each set goes into the result as soon as it is read, so only few are in memory at once. */
+async function combinedKeyByKey(client: Client, kind: Kind, keys: readonly string[]): Promise<Reply> {
+  const space = client.keyspace();
+  const result = new Combination(client, kind);
+  try {
+    await space.look(keys[0] as string, (slot) => result.add(slot));
+    return await keyByKey(client, {
+      verb: 'read',
+      keys: keys.slice(1),
+      workOf: (key) => reading(space, key, (slot) => result.add(slot)),
+      combine: () => result.members,
+    });
+  } finally {
+    result.end();
+  }
+}
+
+class Combination {
+  readonly members = new Set<string>();
+  readonly #client: Client;
+  readonly #kind: Kind;
+  readonly #gathering: Gathering;
+  #isFirst = true;
+
+  constructor(client: Client, kind: Kind) {
+    this.#client = client;
+    this.#kind = kind;
+    this.#gathering = new Gathering(client);
+  }
+
+  /** After the first set, the others may come in any order. */
+  *add(slot: Slot): Steps<null> {
+    const { members } = this;
+    const set = slot.fields('set');
+    if (this.#isFirst || this.#kind === 'union') yield* eachInSteps(yield* set.names(), (member) => this.#keep(member));
+    else if (this.#kind === 'difference') yield* eachInSteps(yield* set.names(), (member) => members.delete(member));
+    else yield* eachInSteps(members, (member) => set.has(member) || members.delete(member));
+    this.#isFirst = false;
+    return null;
+  }
+
+  #keep(member: string): void {
+    if (this.members.has(member)) return;
+    const { unionMembersMax } = this.#client.door.limits;
+    if (this.members.size >= unionMembersMax)
+      throw refusal(
+        'VALUE_TOO_LARGE',
+        `A union may have at most ${unionMembersMax} members. Ask for fewer sets at once.`,
+      );
+    this.#gathering.count(member.length + MEMBER_BYTES);
+    this.members.add(member);
+  }
+
+  end(): void {
+    this.#gathering.end();
+  }
+}

@@ -1,0 +1,155 @@
+import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
+import { type Client, DATABASES } from '../client.ts';
+import { hasCode, OK, RedisError, type Reply, refusal, Status } from '../replies.ts';
+import { copyOf } from '../values.ts';
+import { alone, answering } from '../work.ts';
+import { type Command, type Commands, quoted, syntaxError, withoutKey, wrongArity } from './command.ts';
+import { REDIS_VERSION } from './info.ts';
+import { integerOf } from './numbers.ts';
+import { withSubcommands } from './unsupported.ts';
+
+const PONG = new Status('PONG');
+/** A name is kept as long as its connection. */
+const NAME_LENGTH_MAX = 256;
+
+const open = (arity: number, work: Command['work']): Command => ({ ...withoutKey(arity, work), isPublic: true });
+const switching = (command: Command): Command => ({ ...command, changesKeyspace: true });
+
+export const CONNECTION: Commands = {
+  auth: switching(
+    open(-2, (args, client) => {
+      if (args.length > 2) throw syntaxError();
+      client.logIn(args.at(-2) ?? DEFAULT_NAMESPACE, args.at(-1) as string);
+      return alone(() => checkLogin(client).then(() => OK));
+    }),
+  ),
+  hello: switching(open(-1, hello)),
+  select: switching(
+    withoutKey(2, ([index = ''], client) => {
+      const database = Number(integerOf(index));
+      if (database < 0 || database >= DATABASES) throw new RedisError('ERR DB index is out of range');
+      // Also if its namespace cannot be made: some clients go on after the error, and must not write to the database before.
+      client.select(database);
+      return database === 0 ? answering(OK) : alone(() => ensureDatabase(client));
+    }),
+  ),
+  ping: withoutKey(-1, ([text, ...more], client) => {
+    if (more.length > 0) throw wrongArity('ping');
+    return answering(client.isOnlySubscriber ? ['pong', text ?? ''] : (text ?? PONG));
+  }),
+  echo: withoutKey(2, ([text = '']) => answering(text)),
+  quit: open(-1, (_args, client) => {
+    client.isLeaving = true;
+    return answering(OK);
+  }),
+  reset: switching(
+    open(1, (_args, client) => {
+      client.reset();
+      return alone(async () => {
+        client.protocol = 2;
+        await client.identify();
+        return new Status('RESET');
+      });
+    }),
+  ),
+  client: withSubcommands('client', {
+    setname: ([name = ''], client) => {
+      client.name = nameOf(name);
+      return OK;
+    },
+    getname: (_args, { name }) => name || null,
+    id: (_args, { id }) => id,
+    info: (_args, { id, name, database, user, protocol }) =>
+      `id=${id} name=${name} db=${database} user=${user} resp=${protocol}\n`,
+    setinfo: () => OK,
+    'no-evict': () => OK,
+    'no-touch': () => OK,
+  }),
+  readonly: withoutKey(1, () => answering(OK)),
+  readwrite: withoutKey(1, () => answering(OK)),
+};
+
+function nameOf(name: string): string {
+  if (name.length > NAME_LENGTH_MAX)
+    throw refusal('VALUE_TOO_LARGE', `The name of a client may have at most ${NAME_LENGTH_MAX} bytes.`);
+  if (!/^[!-~]*$/.test(name))
+    throw new RedisError('ERR Client names cannot contain spaces, newlines or special characters.');
+  return copyOf(name);
+}
+
+/** It says nothing about the namespace: the first command on a key does, to a client that may know. */
+async function checkLogin(client: Client): Promise<void> {
+  await client.identify();
+  try {
+    client.keyspace();
+  } catch (thrown) {
+    if (!hasCode(thrown, 'UNAUTHENTICATED')) throw thrown;
+    throw new RedisError(
+      'WRONGPASS invalid username-password pair. The user is a namespace, and the password a valid token.',
+    );
+  }
+}
+
+function* hello([version, ...options]: readonly string[], client: Client) {
+  const protocol =
+    version === undefined
+      ? client.protocol
+      : Number(integerOf(version, 'Protocol version is not an integer or out of range'));
+  if (protocol !== 2 && protocol !== 3) throw new RedisError('NOPROTO unsupported protocol version');
+  let { name } = client;
+  let isLogin = false;
+  for (let at = 0; at < options.length; ) {
+    const [option = '', first = '', second = ''] = options.slice(at, at + 3);
+    const length = { auth: 3, setname: 2 }[option.toLowerCase()];
+    if (typeof length !== 'number' || at + length > options.length)
+      throw new RedisError(`ERR Syntax error in HELLO option ${quoted(option)}`);
+    if (length === 2) name = nameOf(first);
+    else client.logIn(first, second);
+    isLogin ||= length === 3;
+    at += length;
+    yield;
+  }
+  return alone(async () => {
+    if (isLogin) await checkLogin(client);
+    else client.keyspace();
+    Object.assign(client, { protocol, name });
+    return new Map<string, Reply>([
+      ['server', 'redis'],
+      ['version', REDIS_VERSION],
+      ['proto', protocol],
+      ['id', client.id],
+      ['mode', 'standalone'],
+      ['role', 'master'],
+      ['modules', []],
+      ['meridian_version', client.door.version],
+    ]);
+  });
+}
+
+/** A new database is like the namespace of the user, so that its data stays in the same regions. */
+async function ensureDatabase(client: Client): Promise<Reply> {
+  const space = client.keyspace();
+  const { service, name, options } = space;
+  try {
+    await space.namespace();
+    return OK;
+  } catch (thrown) {
+    // A dropped namespace could not be restored beside a new one.
+    if (!hasCode(thrown, 'NAMESPACE_NOT_FOUND') || service.drops.restorable().some((dropped) => dropped.name === name))
+      throw thrown;
+    try {
+      const { mode, conflict, placement, defaultTtlSeconds, quotaBytes, localReads } = await service.namespaces.find(
+        client.user,
+        options,
+      );
+      await service.namespaces.put(
+        name,
+        { mode, conflict, placement, defaultTtlSeconds, quotaBytes, localReads },
+        options,
+      );
+      return OK;
+    } catch (refusal) {
+      throw hasCode(refusal, 'FORBIDDEN', 'UNAUTHENTICATED') ? thrown : refusal;
+    }
+  }
+}

@@ -1,0 +1,59 @@
+import { amountOfWhole, amountText } from '@meridian/core/record/edits/amount';
+import type { Keyspace } from '../keyspace.ts';
+import { hasCode, RedisError, type Reply, refusal } from '../replies.ts';
+import { changing, type Work } from '../work.ts';
+import type { Slot } from '../working-copy.ts';
+import { type Commands, onKey } from './command.ts';
+import { decimalOf, fits64Bits, integerOf, sumOf } from './numbers.ts';
+
+export const COUNTERS: Commands = {
+  incr: onKey('write', 2, (space, key) => incrementing(space, key, 1n)),
+  decr: onKey('write', 2, (space, key) => incrementing(space, key, -1n)),
+  incrby: onKey('write', 3, (space, key, [by]) => incrementing(space, key, integerOf(by))),
+  decrby: onKey('write', 3, (space, key, [by]) => {
+    const step = -integerOf(by);
+    if (!fits64Bits(step)) throw new RedisError('ERR decrement would overflow');
+    return incrementing(space, key, step);
+  }),
+  incrbyfloat: onKey('write', 3, (space, key, [by]) =>
+    changing(space, key, (slot) => {
+      const before = decimalOf(slot.text() ?? '0');
+      const step = decimalOf(by);
+      const sum = amountText(before + step);
+      slot.count(step, sum, true);
+      return sum;
+    }),
+  ),
+};
+
+function incrementing(space: Keyspace, key: string, by: bigint): Work {
+  const onSlot = (slot: Slot): Reply => {
+    const sum = sumOf(integerOf(slot.text() ?? '0'), by);
+    slot.count(amountOfWhole(by), String(sum), false);
+    return sum;
+  };
+  // A larger step is likely to overflow, so the sum is checked before it is written.
+  if (!Number.isSafeInteger(Number(by))) return changing(space, key, onSlot);
+  return changing(space, key, onSlot, () =>
+    counted(space, key, Number(by)).catch((thrown: unknown) => {
+      if (!hasCode(thrown, 'WRONG_TYPE')) throw thrown;
+      // Clients expect another error for a hash than for a text, and the node does not tell them apart.
+      return space.update(key, onSlot);
+    }),
+  );
+}
+
+/** Adds to a counter of the node, which adds up over all regions. */
+async function counted(space: Keyspace, key: string, by: number): Promise<bigint> {
+  const { counter = '0' } = await space.edit(key, { kind: 'increment', by, needsWhole: true });
+  const sum = BigInt(counter);
+  const wasInteger = fits64Bits(sum - BigInt(by));
+  if (wasInteger && fits64Bits(sum)) return sum;
+  // The node counts with more digits than Redis, so the step is taken back.
+  await space.edit(key, { kind: 'increment', by: -by }).catch(() => {
+    throw refusal('OUTCOME_UNKNOWN', 'The number does not fit 64 bits, and the step could not be taken back.');
+  });
+  throw new RedisError(
+    wasInteger ? 'ERR increment or decrement would overflow' : 'ERR value is not an integer or out of range',
+  );
+}

@@ -1,0 +1,85 @@
+import { Pace, type Steps } from '@meridian/core/base/coroutine';
+import { NotOneStep, STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
+import { inOneStep } from '../atomic-batch.ts';
+import type { Client, Watched } from '../client.ts';
+import { Gathering } from '../gathering.ts';
+import { hasCode, NO_LIST, RedisError, type Reply } from '../replies.ts';
+import { ALONE, runAll, runEach, type Work } from '../work.ts';
+import type { Slots } from '../working-copies.ts';
+
+/** The commands between `MULTI` and `EXEC`, with their arguments checked. */
+interface Planned {
+  readonly works: readonly Work[];
+  readonly watched: Watched | undefined;
+  readonly mayWrite: boolean;
+}
+
+/** Plans the work of `EXEC`: collects the watched keys and the keys of all queued commands. */
+export function* executing(client: Client, planned: Planned): Steps<Work> {
+  const { works, watched } = planned;
+  const named = [...(watched?.versions.keys() ?? [])];
+  const distinct = new Set(named);
+  const pace = new Pace();
+  for (const { keys } of works)
+    for (const key of keys === ALONE ? [] : keys) {
+      named.push(key);
+      if (distinct.size <= STEP_KEYS_MAX) distinct.add(key);
+      if (pace.isDue(key.length)) yield;
+    }
+  const keys = works.some((work) => work.keys === ALONE) ? ALONE : named;
+  const mayPublish = works.some((work) => work.mayPublish);
+  const run = (): Promise<Reply> => execute(client, planned, [...distinct]);
+  if (watched || !works.every(({ onSlots }) => onSlots)) return { keys, mayPublish, run };
+  const onSlots = (slots: Slots): Promise<Reply> => {
+    const gathering = new Gathering(client);
+    return runEach(client, works, slots, gathering).finally(() => gathering.end());
+  };
+  return {
+    keys,
+    mayPublish,
+    run,
+    onSlots,
+    hasScript: works.some((work) => work.hasScript),
+    reads: planned.mayWrite ? undefined : client.keyspace(),
+  };
+}
+
+/**
+ * Runs the queued commands as one atomic step. If that is impossible, a strong namespace refuses the transaction. An eventual namespace
+ * falls back to running the commands as a pipeline, but refuses too if keys are watched.
+ */
+async function execute(client: Client, planned: Planned, keys: readonly string[]): Promise<Reply> {
+  const { works, watched, mayWrite } = planned;
+  const space = client.keyspace();
+  if (watched && (watched.unconfirmed > 0 || watched.namespace !== space.name))
+    throw new RedisError('EXECABORT Transaction discarded, because WATCH has failed, or was for another database.');
+  const canBeOneStep = works.every(({ onSlots }) => onSlots);
+  // Without WATCH, no step is needed for a single command, which is atomic anyway, or for commands that name no keys and cannot be in one.
+  if (!watched && (works.length <= 1 || (keys.length === 0 && !canBeOneStep))) return runAll(client, works);
+  let hasRead = false;
+  // The replies stay in memory until the step is committed, so their size is accounted for. Each retry starts a new count.
+  let gathering = new Gathering(client);
+  const onSlots = (slots: Slots): Reply | Promise<Reply> => {
+    hasRead = true;
+    gathering.end();
+    gathering = new Gathering(client);
+    const hasChanged = [...(watched?.versions ?? [])].some(([key, version]) => slots.versionOf(key) !== version);
+    return hasChanged ? NO_LIST : runEach(client, works, slots, gathering);
+  };
+  try {
+    if (!canBeOneStep) throw NAMES_NO_KEYS;
+    return await inOneStep(client, keys, onSlots, { isReadOnly: !mayWrite });
+  } catch (thrown) {
+    // An atomic step needs the right to read all its keys. For a client that may only write, a step is therefore impossible too.
+    const isImpossible =
+      thrown instanceof NotOneStep || thrown === NAMES_NO_KEYS || (hasCode(thrown, 'FORBIDDEN') && !hasRead);
+    if (!isImpossible || watched || (await space.namespace()).mode === 'strong') throw thrown;
+    return runAll(client, works);
+  } finally {
+    gathering.end();
+  }
+}
+
+const NAMES_NO_KEYS = new RedisError(
+  'EXECABORT Transaction discarded: a command such as KEYS or FLUSHDB, which does not name its keys, cannot be in one step with others. Send it by itself.',
+);

@@ -1,0 +1,114 @@
+import { eachInSteps, mapInSteps, type Steps, stepsOf } from '@meridian/core/base/coroutine';
+import { amountOfWhole, amountText } from '@meridian/core/record/edits/amount';
+import type { Collection } from '@meridian/core/record/objects/object-types';
+import type { Keyspace } from '../keyspace.ts';
+import { OK, type Reply } from '../replies.ts';
+import { changing, reading } from '../work.ts';
+import type { Slot } from '../working-copy.ts';
+import type { SlotFields } from '../working-fields.ts';
+import { type Command, type Commands, onKey, pairsOf } from './command.ts';
+import { globOf } from './glob.ts';
+import { scanOptionsOf } from './listings.ts';
+import { decimalOf, integerOf, sumOf } from './numbers.ts';
+
+export const HASHES: Commands = {
+  hset: onKey('write', -4, (space, key, args) => {
+    const [names, values] = pairsOf('hset', args);
+    return changing(space, key, (slot) => added(slot, 'hash', names, values));
+  }),
+  hmset: onKey('write', -4, (space, key, args) => {
+    const [names, values] = pairsOf('hmset', args);
+    return changing(space, key, function* (slot) {
+      yield* added(slot, 'hash', names, values);
+      return OK;
+    });
+  }),
+  hsetnx: onKey('write', 4, (space, key, [name, value]) =>
+    changing(space, key, function* (slot) {
+      return slot.fields('hash').has(name) ? 0 : yield* added(slot, 'hash', [name], [value]);
+    }),
+  ),
+  hdel: removing('hash'),
+  hincrby: onKey('write', 4, (space, key, [name, step]) => {
+    const by = integerOf(step);
+    return changing(space, key, function* (slot) {
+      const sum = sumOf(integerOf(slot.fields('hash').get(name) ?? '0', 'hash value is not an integer'), by);
+      yield* slot.ensureRoomForFields('hash', [name]);
+      slot.fields('hash').count(name, amountOfWhole(by), String(sum));
+      return sum;
+    });
+  }),
+  hincrbyfloat: onKey('write', 4, (space, key, [name, by]) => {
+    const step = decimalOf(by, { ifInfinite: 'value is NaN or Infinity' });
+    return changing(space, key, function* (slot) {
+      const before = decimalOf(slot.fields('hash').get(name) ?? '0', { ifInvalid: 'hash value is not a float' });
+      const sum = amountText(before + step);
+      yield* slot.ensureRoomForFields('hash', [name]);
+      slot.fields('hash').count(name, step, sum);
+      return sum;
+    });
+  }),
+  hget: looking('hash', 3, (fields, [name]) => fields.get(name) ?? null),
+  hmget: looking('hash', -3, valuesOf),
+  hgetall: looking('hash', 2, (fields) => fields.all()),
+  hkeys: looking('hash', 2, (fields) => fields.names()),
+  hvals: looking('hash', 2, function* (fields) {
+    return [...(yield* fields.all()).values()];
+  }),
+  hlen: looking('hash', 2, (fields) => fields.size),
+  hexists: looking('hash', 3, (fields, [name]) => Number(fields.has(name))),
+  hstrlen: looking('hash', 3, (fields, [name]) => fields.get(name)?.length ?? 0),
+  // One answer has all entries, as Redis does for small hashes.
+  hscan: looking('hash', -3, function* (fields, [cursor, ...words]) {
+    const { pattern, hasValues } = scanOptionsOf(cursor, words, 'novalues');
+    const all = yield* fields.all();
+    const names = yield* globOf(pattern).matching([...all.keys()]);
+    if (!hasValues) return ['0', names];
+    const pairs: Reply[] = [];
+    yield* eachInSteps(names, (name) => pairs.push(name, all.get(name) ?? null));
+    return ['0', pairs];
+  }),
+};
+
+function valuesOf(fields: SlotFields, names: readonly string[]): Steps<Reply> {
+  return mapInSteps(names, (name) => fields.get(name) ?? null);
+}
+
+/** A command that only reads a hash or a set. */
+export function looking(
+  type: Collection,
+  arity: number,
+  look: (fields: SlotFields, args: readonly [string, ...string[]], space: Keyspace) => Reply | Steps<Reply>,
+): Command {
+  return onKey('readonly', arity, (space, key, args) =>
+    reading(space, key, function* (slot) {
+      return yield* stepsOf(look(slot.fields(type), args, space));
+    }),
+  );
+}
+
+/** Sets fields, and returns how many are new. The members of a set have no `values`. */
+export function* added(
+  slot: Slot,
+  type: Collection,
+  names: readonly string[],
+  values: readonly string[] = [],
+): Steps<number> {
+  yield* slot.ensureRoomForFields(type, names);
+  const fields = slot.fields(type);
+  let count = 0;
+  yield* eachInSteps(names, (name, at) => (count += Number(fields.set(name, values[at] ?? ''))));
+  return count;
+}
+
+export function removing(type: Collection): Command {
+  return onKey('write', -3, (space, key, names) => changing(space, key, (slot) => removed(slot, type, names)));
+}
+
+/** Returns how many were there. */
+export function* removed(slot: Slot, type: Collection, names: readonly string[]): Steps<number> {
+  const fields = slot.fields(type);
+  let count = 0;
+  yield* eachInSteps(names, (name) => (count += Number(fields.delete(name))));
+  return count;
+}

@@ -1,0 +1,42 @@
+import { DELETE } from '@meridian/core/record/mutation';
+import type { Keyspace } from '../keyspace.ts';
+import { type Reply, Status } from '../replies.ts';
+import { changing, type PlainCommand, reading, together, type Work } from '../work.ts';
+import { type Command, type Commands, onKey, onKeys } from './command.ts';
+import { MOVES } from './moves.ts';
+
+const PLAIN_DELETE: PlainCommand = { action: () => DELETE, replyTo: ({ existed }) => Number(existed) };
+
+const deleting = counting('delete', (space, key) => ({
+  ...changing(
+    space,
+    key,
+    (slot) => Number(slot.delete()),
+    () => space.delete(key).then(Number),
+    PLAIN_DELETE,
+  ),
+  deletes: true,
+}));
+const finding = counting('read', (space, key) => reading(space, key, ({ type }) => Number(type !== undefined)));
+
+export const KEYS: Commands = {
+  del: deleting,
+  unlink: deleting,
+  exists: finding,
+  touch: finding,
+  type: onKey('readonly', 2, (space, key) => reading(space, key, ({ type }) => new Status(type ?? 'none'))),
+  ...MOVES,
+};
+
+/** A command on any number of keys, which answers for how many it was so. */
+function counting(verb: 'read' | 'delete', workOf: (space: Keyspace, key: string) => Work): Command {
+  const combine = (counts: readonly (Reply | boolean)[]): number => counts.filter(Boolean).length;
+  return onKeys(verb === 'read' ? 'readonly' : 'write', (keys, client) => {
+    const space = client.keyspace();
+    if (keys.length === 1) return workOf(space, keys[0] as string);
+    const deleteAll = (): Promise<Reply> =>
+      space.writeAll([...new Set(keys)].map((key) => ({ key, action: DELETE }))).then(combine);
+    const atOnce = verb === 'delete' ? deleteAll : undefined;
+    return together(client, { verb, keys, workOf: (key) => workOf(space, key), combine, atOnce });
+  });
+}

@@ -1,0 +1,77 @@
+import { RedisError, type Reply } from '../replies.ts';
+import { changing, reading } from '../work.ts';
+import { type Slot, touchUntil } from '../working-copy.ts';
+import { type Command, type Commands, onKey } from './command.ts';
+import { type ExpiryUnit, endOf, expiryOf } from './numbers.ts';
+
+/** They change only the lifetime, so they bring no old value back that another region has replaced meanwhile. */
+export const LIFETIMES: Commands = {
+  expire: expiring('expire', 'ex'),
+  pexpire: expiring('pexpire', 'px'),
+  expireat: expiring('expireat', 'exat'),
+  pexpireat: expiring('pexpireat', 'pxat'),
+  persist: onKey('write', 2, (space, key) =>
+    changing(space, key, (slot) => {
+      const wouldExpire = slot.expiresAtMs !== null;
+      slot.expire(null);
+      return Number(wouldExpire);
+    }),
+  ),
+  ttl: telling(1_000, false),
+  pttl: telling(1, false),
+  expiretime: telling(1_000, true),
+  pexpiretime: telling(1, true),
+};
+
+function telling(unitMs: number, isAbsolute: boolean): Command {
+  return onKey('readonly', 2, (space, key) => reading(space, key, (slot) => lifetimeIn(slot, unitMs, isAbsolute)));
+}
+
+/** -2 if there is no value, and -1 if it never expires. */
+function lifetimeIn({ type, expiresAtMs, nowMs }: Slot, unitMs: number, isAbsolute: boolean): number {
+  if (expiresAtMs === null) return type ? -1 : -2;
+  return Math.round(Math.max(0, isAbsolute ? expiresAtMs : expiresAtMs - nowMs) / unitMs);
+}
+
+/** Whether a key may get a new expiry. One that never expires has `Infinity`. */
+const CONDITIONS: ReadonlyMap<string, (nowAtMs: number, newAtMs: number) => boolean> = new Map([
+  ['nx', (nowAtMs: number) => nowAtMs === Infinity],
+  ['xx', (nowAtMs: number) => nowAtMs !== Infinity],
+  ['gt', (nowAtMs: number, newAtMs: number) => newAtMs > nowAtMs],
+  ['lt', (nowAtMs: number, newAtMs: number) => newAtMs < nowAtMs],
+]);
+
+function expiring(name: string, unit: ExpiryUnit): Command {
+  return onKey('write', -3, (space, key, [time, ...options]) => {
+    const conditions = conditionsOf(options);
+    const expiry = expiryOf(name, unit, time, true);
+    const onSlot = (slot: Slot): Reply => {
+      const atMs = endOf(expiry, slot.nowMs);
+      if (!slot.type || !conditions.every((one) => CONDITIONS.get(one)?.(slot.expiresAtMs ?? Infinity, atMs))) return 0;
+      slot.expire(atMs, expiry.isAbsolute);
+      return 1;
+    };
+    if (conditions.length > 0) return changing(space, key, onSlot);
+    return changing(space, key, onSlot, () => {
+      const nowMs = space.nowMs();
+      if (endOf(expiry, nowMs) <= nowMs) return space.delete(key).then(Number);
+      return space
+        .touch(key, expiry.isAbsolute ? touchUntil(expiry.ms, nowMs) : { kind: 'touch', ttlMs: expiry.ms })
+        .then(Number);
+    });
+  });
+}
+
+function conditionsOf(options: readonly string[]): readonly string[] {
+  const named = new Set<string>();
+  for (const option of options) {
+    const word = option.toLowerCase();
+    if (!CONDITIONS.has(word)) throw new RedisError(`ERR Unsupported option ${option.slice(0, 64)}`);
+    named.add(word);
+  }
+  if (named.has('nx') && named.size > 1)
+    throw new RedisError('ERR NX and XX, GT or LT options at the same time are not compatible');
+  if (named.has('gt') && named.has('lt'))
+    throw new RedisError('ERR GT and LT options at the same time are not compatible');
+  return [...named];
+}

@@ -1,0 +1,88 @@
+import { NotOneStep } from '../../node/service/several-keys.ts';
+import { inOneStep } from '../atomic-batch.ts';
+import type { Reserve } from '../budget.ts';
+import type { Client } from '../client.ts';
+import { type Keyspace, unless } from '../keyspace.ts';
+import { OK, RedisError, type Reply, unsupported } from '../replies.ts';
+import { changingAll, type Work } from '../work.ts';
+import type { Slots } from '../working-copies.ts';
+import { type Commands, onTwoKeys, syntaxError } from './command.ts';
+import { integerOf } from './numbers.ts';
+
+/** The commands that give one key the value of another. */
+export const MOVES: Commands = {
+  rename: onTwoKeys(3, renaming),
+  renamenx: onTwoKeys(3, (client, from, to) =>
+    changingAll(client, [from, to], (slots) => {
+      if (!slots.of(from).type) throw noSuchKey();
+      if (slots.of(to).type) return 0;
+      move(slots, from, to);
+      return 1;
+    }),
+  ),
+  copy: onTwoKeys(-3, (client, from, to, options) => {
+    const mayReplace = mayReplaceBy(client, options);
+    if (from === to) throw new RedisError('ERR source and destination objects are the same');
+    return changingAll(client, [from, to], (slots) => {
+      const [source, target] = [slots.of(from), slots.of(to)];
+      if (!source.type || (target.type && !mayReplace)) return 0;
+      target.copy(source);
+      return 1;
+    });
+  }),
+};
+
+function renaming(client: Client, from: string, to: string): Work {
+  const space = client.keyspace();
+  const onSlots = (slots: Slots): Reply => {
+    if (!slots.of(from).type) throw noSuchKey();
+    if (from !== to) move(slots, from, to);
+    return OK;
+  };
+  const run = async (): Promise<Reply> => {
+    if (from === to) return inOneStep(client, [from], onSlots, { isReadOnly: true });
+    space.checkAhead('write', to);
+    space.checkAhead('delete', from);
+    return inOneStep(client, [from], onSlots, { replaced: [to] }).catch((thrown: unknown) => {
+      if (!(thrown instanceof NotOneStep) || thrown.obstacle === 'placement') throw thrown;
+      return space.budget.withMemory((reserve) => copyAndDelete(space, from, to, reserve));
+    });
+  };
+  return { keys: [from, to], run, onSlots };
+}
+
+function move(slots: Slots, from: string, to: string): void {
+  slots.of(to).copy(slots.of(from));
+  slots.of(from).delete();
+}
+
+/**
+ * A rename that is not atomic, for values that are too large for one step. The new key is written first, so that a failure loses no data.
+ * If another client writes the old key meanwhile, that write is kept.
+ */
+async function copyAndDelete(space: Keyspace, from: string, to: string, reserve: Reserve): Promise<Reply> {
+  const { value, context } = await space.load(from, reserve, (slot, head) => {
+    if (!slot.type) throw noSuchKey();
+    return { value: slot.value(), context: head.context };
+  });
+  await space.put(to, value);
+  await unless(space.delete(from, context), 'CONDITION_FAILED');
+  return OK;
+}
+
+/** Parses the options of `COPY`, and returns whether `REPLACE` is among them. */
+function mayReplaceBy({ database }: Client, options: readonly string[]): boolean {
+  let mayReplace = false;
+  for (let at = 0; at < options.length; at++) {
+    const word = (options[at] as string).toLowerCase();
+    if (word === 'replace') mayReplace = true;
+    else if (word !== 'db' || at + 1 === options.length) throw syntaxError();
+    else if (integerOf(options[++at] as string) !== BigInt(database))
+      throw unsupported('copy', 'Each database is a namespace, and no command uses two of them.');
+  }
+  return mayReplace;
+}
+
+function noSuchKey(): RedisError {
+  return new RedisError('ERR no such key');
+}

@@ -1,0 +1,66 @@
+import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
+import { type Amount, amountOfDigits } from '@meridian/core/record/edits/amount';
+import { RedisError } from '../replies.ts';
+
+/** Numbers in arguments and values, read as strictly as Redis does. */
+
+const INTEGER = /^(?:0|-?[1-9]\d{0,18})$/;
+
+export function fits64Bits(number: bigint): boolean {
+  return BigInt.asIntN(64, number) === number;
+}
+
+/** @throws RedisError */
+export function integerOf(text: string, what = 'value is not an integer or out of range'): bigint {
+  const number = INTEGER.test(text) ? BigInt(text) : undefined;
+  if (number === undefined || !fits64Bits(number)) throw new RedisError(`ERR ${what}`);
+  return number;
+}
+
+/** @throws RedisError */
+export function sumOf(number: bigint, by: bigint): bigint {
+  if (!fits64Bits(number + by)) throw new RedisError('ERR increment or decrement would overflow');
+  return number + by;
+}
+
+const DECIMAL = /^([-+]?)(?=\.?\d)(\d{0,400})(?:\.(\d{0,400}))?(?:e([-+]?\d{1,3}))?$/i;
+
+/**
+ * Reads a number that may have a fraction. Sums are made in decimal, because Redis has more digits than JavaScript: 0.1 and 0.2 make 0.3
+ * there. @throws RedisError
+ */
+export function decimalOf(
+  text: string,
+  { ifInvalid = 'value is not a valid float', ifInfinite = 'increment would produce NaN or Infinity' } = {},
+): Amount {
+  if (/^[-+]?inf(?:inity)?$/i.test(text)) throw new RedisError(`ERR ${ifInfinite}`);
+  const [isNumber, sign, whole, fraction = '', exponent = '0'] = DECIMAL.exec(text) ?? [];
+  if (!isNumber) throw new RedisError(`ERR ${ifInvalid}`);
+  return amountOfDigits(sign === '-', `${whole}${fraction}`, Number(exponent) - fraction.length);
+}
+
+/** When a value expires: after a time, or at one. */
+export interface Expiry {
+  readonly ms: number;
+  readonly isAbsolute: boolean;
+}
+
+/** The options of `SET` that name an expiry, with how many milliseconds their unit has. */
+export const EXPIRY_UNITS = { ex: 1_000n, px: 1n, exat: 1_000n, pxat: 1n } as const;
+export type ExpiryUnit = keyof typeof EXPIRY_UNITS;
+
+/** Thousands of years. Later times count as this one, which leaves room to add the present. */
+const EXPIRY_MS_MAX = BigInt(TIME_MS_MAX) / 2n;
+
+/** With `mayBePast`, it may be 0 or less. @throws RedisError */
+export function expiryOf(command: string, unit: ExpiryUnit, text: string, mayBePast = false): Expiry {
+  const ms = integerOf(text) * EXPIRY_UNITS[unit];
+  const isAbsolute = unit.endsWith('at');
+  if ((ms <= 0n && !mayBePast) || !fits64Bits(ms) || (!isAbsolute && !fits64Bits(ms + BigInt(Date.now()))))
+    throw new RedisError(`ERR invalid expire time in '${command}' command`);
+  return { ms: Number(ms > EXPIRY_MS_MAX ? EXPIRY_MS_MAX : ms), isAbsolute };
+}
+
+export function endOf({ ms, isAbsolute }: Expiry, nowMs: number): number {
+  return isAbsolute ? ms : nowMs + ms;
+}

@@ -1,0 +1,148 @@
+import { eachInSteps } from '@meridian/core/base/coroutine';
+import { LARGE_STEP_KEYS_MAX, NotOneStep } from '../../node/service/several-keys.ts';
+import { inOneStep } from '../atomic-batch.ts';
+import type { Client } from '../client.ts';
+import { Gathering } from '../gathering.ts';
+import { type Answer, OK, RedisError, type Reply, refusal } from '../replies.ts';
+import { runAll, type Work } from '../work.ts';
+import type { Slots } from '../working-copies.ts';
+
+/** What it takes to remember a key, besides its name. */
+const KEY_BYTES = 128;
+
+/**
+ * The keys that a script deletes, but neither names in `KEYS` nor uses otherwise. Caches invalidate in this way, often more than a step can
+ * hold.
+ *
+ * One attempt finds all these keys, because it guesses that they are empty. The step is then repeated with them, and is atomic as usual. If
+ * that step is too large, the keys are looked up one by one, and the script runs again with true replies. Its step is committed without
+ * them, and they are deleted afterwards, as by a `DEL` that goes key by key.
+ *
+ * They must not go before the commit. The script might decide otherwise in its next attempt, and a value that is cached again in between
+ * would outlive its tag.
+ */
+export class ScriptDeletes {
+  /** The keys that the current attempt deletes and its step has not read. */
+  readonly unread = new Set<string>();
+  readonly #client: Client;
+  /** The deleted keys that the step was told to read. */
+  #included: string[] = [];
+  /** The number of deleted keys from which a step is too large. */
+  #tooMany = Number.POSITIVE_INFINITY;
+  /** Whether each deleted key had a value. Replies are guessed until this is set. */
+  #existed: Map<string, boolean> | undefined;
+  /** The messages of the present attempt, if they have to wait for its deletes. */
+  #effects: Slots['effects'] = [];
+
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  /** Runs a script that shares its step with no other command. @throws the same as `inOneStep`. Nothing is written then. */
+  async run(named: readonly string[], script: (slots: Slots) => Promise<Reply>): Promise<Reply> {
+    const onSlots = async (slots: Slots): Promise<Reply> => {
+      this.unread.clear();
+      try {
+        return await script(slots);
+      } finally {
+        if (this.unread.size > 0) await this.#place(slots);
+      }
+    };
+    const names = new Gathering(this.#client);
+    try {
+      for (;;) {
+        try {
+          const reply = await inOneStep(this.#client, named, onSlots);
+          return this.unread.size === 0 ? reply : await this.#deleteUnread(reply);
+        } catch (thrown) {
+          if (!(thrown instanceof NotOneStep && thrown.obstacle === 'size' && this.#included.length > 0)) throw thrown;
+        }
+        await this.#exclude(names);
+      }
+    } finally {
+      if (this.#existed) names.end();
+    }
+  }
+
+  /** Does a `DEL` of the script, and returns how many of its keys had a value. */
+  delete(keys: readonly string[], slots: Slots): number | Promise<number> {
+    let count = 0;
+    const unknown: string[] = [];
+    for (const key of keys) {
+      if (slots.byKey.has(key)) count += Number(slots.of(key).delete());
+      else if (!this.unread.has(key)) {
+        this.unread.add(key);
+        if (this.#existed?.get(key)) count += 1;
+        else if (this.#existed?.has(key) === false) unknown.push(key);
+      }
+    }
+    return unknown.length === 0 ? count : this.#countNow(unknown).then((more) => count + more);
+  }
+
+  /** Decides at the end of an attempt whether its step is repeated with the unread keys, or is committed without them. @throws FORBIDDEN */
+  #place({ missing, effects }: Slots): void | Promise<void> {
+    if (this.#existed && missing.length > 0) return;
+    for (const key of missing) this.unread.delete(key);
+    if (this.#included.length + this.unread.size < this.#tooMany) {
+      const keys = [...this.unread];
+      this.#included = this.#included.concat(keys);
+      // The node refuses a step with one key too many as it would one with all.
+      missing.push(...keys.slice(0, LARGE_STEP_KEYS_MAX + 1));
+      return;
+    }
+    this.#effects = effects.splice(0);
+    const space = this.#client.keyspace();
+    return space.budget.queue.run(eachInSteps(this.unread, (key) => space.checkAhead('delete', key)));
+  }
+
+  /** Takes the keys out of the step. With true replies, the script may delete fewer than it did with guesses, so those get one more try. */
+  async #exclude(names: Gathering): Promise<void> {
+    const [space, keys] = [this.#client.keyspace(), this.#included];
+    this.#included = [];
+    this.#tooMany = this.#existed ? 0 : Math.min(keys.length, LARGE_STEP_KEYS_MAX + 1);
+    const existed = this.#existed ?? new Map<string, boolean>();
+    this.#existed = existed;
+    names.count(keys.reduce((sum, key) => sum + KEY_BYTES + key.length, 0));
+    const failure = await this.#forEach(keys, (key) =>
+      space.get(key, ({ values }) => existed.set(key, values.length > 0) && OK),
+    );
+    if (failure) throw failure;
+  }
+
+  /**
+   * Looks up keys that the earlier attempts have not met. To begin again for them would never end while others keep adding such keys. The
+   * step holds memory and locks, so this must not wait for memory as other reads do.
+   */
+  async #countNow(keys: readonly string[]): Promise<number> {
+    const [space, value] = [this.#client.keyspace(), new Gathering(this.#client)];
+    let count = 0;
+    for (const key of keys) {
+      try {
+        count += await space.load(key, value.count, ({ type }) => Number(type !== undefined));
+      } finally {
+        value.end();
+      }
+    }
+    return count;
+  }
+
+  /** It goes on if the client leaves, because no repetition of the script would find these keys again. */
+  async #deleteUnread(reply: Reply): Promise<Reply> {
+    const space = this.#client.keyspace();
+    const failure = await this.#forEach(this.unread, (key) => space.delete(key).then(Number));
+    for (const effect of this.#effects) effect();
+    if (!failure) return reply;
+    return refusal(
+      'OUTCOME_UNKNOWN',
+      `The script has run, but some keys that it deletes may be left: ${failure.message}`,
+    );
+  }
+
+  /** Returns the first failure. */
+  async #forEach(keys: Iterable<string>, run: (key: string) => Answer): Promise<RedisError | undefined> {
+    function* works(): Iterable<Work> {
+      for (const key of keys) yield { keys: [], run: () => run(key) };
+    }
+    return (await runAll(this.#client, works())).find((reply) => reply instanceof RedisError);
+  }
+}

@@ -1,0 +1,202 @@
+import { type Steps, stepsOf } from '@meridian/core/base/coroutine';
+import type { Script, ScriptEnd, ScriptHost, ScriptLimit } from '../../ports/scripts.ts';
+import type { OnSlots } from '../atomic-batch.ts';
+import type { Client } from '../client.ts';
+import { binaryOfBytes, Output } from '../output.ts';
+import { bytesOfCommand, tooLarge } from '../parser.ts';
+import {
+  encodeList,
+  encodeReply,
+  isList,
+  OK,
+  type Protocol,
+  RedisError,
+  Refusal,
+  type Reply,
+  refusal,
+  unsupported,
+} from '../replies.ts';
+import { runOn, type Work } from '../work.ts';
+import { EndOfAttempt, type Slots } from '../working-copies.ts';
+import { type Command, quoted } from './command.ts';
+import type { ScriptDeletes } from './script-deletes.ts';
+import { listInScript } from './script-listing.ts';
+
+/** A loaded script. */
+export interface Program {
+  readonly sha: string;
+  /** The key of the script in the node's cache of scripts. */
+  readonly name: string;
+  readonly source: string;
+  readonly hasShebang: boolean;
+  readonly isReadOnly: boolean;
+}
+
+/** @throws RedisError, MeridianError */
+export type FindCommand = (client: Client, words: readonly string[]) => readonly [name: string, command: Command];
+
+/** The commands without keys that scripts may use. The others would change the connection's state, or access keys outside the step. */
+const KEYLESS: ReadonlySet<string> = new Set([
+  'echo',
+  'info',
+  'keys',
+  'ping',
+  'publish',
+  'scan',
+  'select',
+  'spublish',
+  'time',
+]);
+/** Commands that Redis allows in scripts, but Meridian does not, because they go beyond the keys of the script's step. */
+const WHOLE_NAMESPACE: ReadonlySet<string> = new Set(['dbsize', 'flushall', 'flushdb']);
+
+/** Compiles a script without running it. The reply is the script's hash, or the compiler's error. */
+export async function compile(client: Client, program: Program): Promise<Reply> {
+  const script = { ...program, keys: [], args: [] };
+  const reply = await replyOf(client, script, { isOnlyCompiled: true, seed: 0 }, () => '');
+  return reply instanceof RedisError ? reply : program.sha;
+}
+
+/**
+ * Runs a script against the in-memory keys in `slots`. If the script raises an error, that error becomes its reply, and the writes that it
+ * made before the error are kept. Without `deletes`, it reads each key that it deletes.
+ * @throws EndOfAttempt, or a refusal. In both cases, the caller must discard the script's writes.
+ */
+export function runScript(
+  client: Client,
+  find: FindCommand,
+  script: Program & Pick<Script, 'keys' | 'args'>,
+  slots: Slots,
+  deletes?: ScriptDeletes,
+): Promise<Reply> {
+  const { commandBytesMax, argumentsMax, answerBytesMax } = client.door.limits;
+  let [count, bytes] = [0, 0];
+  const failed = (thrown: unknown): RedisError => {
+    if (thrown instanceof EndOfAttempt) throw thrown;
+    return client.failed(thrown);
+  };
+  const madeBy = (work: Work): ReturnType<OnSlots> => {
+    const keys = work.keys as readonly string[];
+    const deletesUnread = deletes && work.deletes && !keys.every((key) => slots.byKey.has(key));
+    return deletesUnread ? deletes.delete(keys, slots) : runOn(work, slots);
+  };
+  function* answered(words: readonly string[], protocol: Protocol): Steps<string | Promise<string>> {
+    if (++count > argumentsMax)
+      throw refusal('VALUE_TOO_LARGE', `A script may send at most ${argumentsMax} commands. Nothing was written.`);
+    bytes += bytesOfCommand(words);
+    if (bytes > commandBytesMax) throw tooLarge('What a script sends', commandBytesMax);
+    let reply: Reply;
+    try {
+      const [name, command] = permitted(client, find, words, script.isReadOnly);
+      const args = words.slice(1);
+      if (name === 'select') return yield* respOf(OK, protocol, answerBytesMax);
+      const made =
+        name === 'keys' || name === 'scan'
+          ? listInScript(client, name, args, slots, deletes?.unread)
+          : madeBy(yield* stepsOf(command.work(args, client)));
+      if (made instanceof Promise)
+        return made.catch(failed).then((later) => client.budget.queue.run(respOf(later, protocol, answerBytesMax)));
+      reply = yield* stepsOf(made);
+    } catch (thrown) {
+      reply = failed(thrown);
+    }
+    return yield* respOf(reply, protocol, answerBytesMax);
+  }
+  const how = { isOnlyCompiled: false, seed: slots.random.uint32() >>> 1 };
+  return replyOf(client, script, how, (words, protocol) => client.budget.queue.run(answered(words, protocol)));
+}
+
+/**
+ * Looks up a command, and checks that a script may use it. The check must come before the command is planned, because planning alone can
+ * change the connection's state.
+ * @throws RedisError, MeridianError
+ */
+function permitted(
+  client: Client,
+  find: FindCommand,
+  words: readonly string[],
+  isReadOnly: boolean,
+): ReturnType<FindCommand> {
+  const [name, command] = found(client, find, words);
+  if (WHOLE_NAMESPACE.has(name))
+    throw unsupported('script', `A script cannot send ${quoted(name)}: it works only on keys that it names or lists.`);
+  if (name === 'select' && words[1] !== String(client.database))
+    throw unsupported('script', 'A script can select only the database of its connection. Connect to the other one.');
+  if (name === 'watch' || (command.keys[0] === 0 && !KEYLESS.has(name)))
+    throw new RedisError('ERR This command is not allowed from script');
+  if (isReadOnly && (command.effect === 'write' || name.endsWith('publish')))
+    throw new RedisError('ERR Write commands are not allowed from read-only scripts.');
+  return [name, command];
+}
+
+/** Looks up a command. The errors for an unknown command and for a wrong number of arguments get the wording that Redis uses in scripts. */
+function found(client: Client, find: FindCommand, words: readonly string[]): ReturnType<FindCommand> {
+  try {
+    return find(client, words);
+  } catch (thrown) {
+    if (!(thrown instanceof RedisError) || !thrown.message.startsWith('ERR ')) throw thrown;
+    throw new RedisError(
+      thrown.message.startsWith('ERR unknown')
+        ? 'ERR Unknown command called from script'
+        : 'ERR Wrong number of args calling command from script',
+    );
+  }
+}
+
+/**
+ * Encodes the reply to a script's command in RESP.
+ * @throws Refusal if Meridian refused a command that Redis would have run. That aborts the script, because scripts do not expect such
+ * errors, and a script that continued could silently do only half of its work.
+ */
+function* respOf(reply: Reply, protocol: Protocol, bytesMax: number): Steps<string> {
+  if (reply instanceof Refusal) throw reply;
+  const output = new Output();
+  const count = (bytes: number): void => {
+    if (output.bytes + bytes > bytesMax) throw tooLarge('An answer to a script', bytesMax);
+  };
+  if (isList(reply)) yield* encodeList(reply, protocol, output, count);
+  else encodeReply(reply, protocol, output);
+  let resp = '';
+  while (output.bytes > 0) {
+    const part = output.take();
+    resp += typeof part === 'string' ? part : binaryOfBytes(part);
+  }
+  return resp;
+}
+
+async function replyOf(
+  client: Client,
+  { sha, name, source, keys, args }: Program & Pick<Script, 'keys' | 'args'>,
+  { isOnlyCompiled, seed }: Pick<Script, 'isOnlyCompiled' | 'seed'>,
+  call: ScriptHost['call'],
+): Promise<Reply> {
+  const { door, protocol, options } = client;
+  const { scriptMsMax, scriptAnswerBytesMax } = door.limits;
+  const end: ScriptEnd = await door.lua.run(
+    { sha, source, keys, args, protocol, seed, replyBytesMax: scriptAnswerBytesMax, isOnlyCompiled },
+    { owner: client, namespace: client.user, msMax: scriptMsMax, call },
+  );
+  if (end.kind === 'stopped') throw stopped(end.limit, client);
+  if (end.kind === 'invalid') {
+    door.scripts.delete(name);
+    return new RedisError(`ERR Error compiling script (new function): ${end.message}`);
+  }
+  for (const text of end.logged) door.log.debug({ requestId: options.requestId, sha, text }, 'a script logs');
+  if (end.reply.startsWith('-')) return new RedisError(end.reply.slice(1, -2));
+  const output = new Output();
+  output.add(end.reply);
+  return output;
+}
+
+/** The error for a stopped script. No message begins with `ERR`, because phpredis hides such errors. Only `busy` is worth a retry. */
+function stopped(limit: ScriptLimit, { door: { limits } }: Client): Refusal {
+  if (limit === 'busy')
+    return refusal('RATE_LIMITED', 'Too many long scripts are running. Nothing was written. Try again later.');
+  const what = {
+    time: `ran longer than ${limits.scriptMsMax} ms`,
+    memory: 'took too much memory, for its own values or for its answer',
+    stack: 'recursed too deeply',
+    reply: `returned more than ${limits.scriptAnswerBytesMax} bytes`,
+  }[limit];
+  return new Refusal(`script ${limit}`, `SCRIPT_STOPPED The script ${what}. Nothing was written.`);
+}

@@ -1,0 +1,150 @@
+import { createHash } from 'node:crypto';
+import { mapInSteps, type Steps } from '@meridian/core/base/coroutine';
+import { inOneStep, type OnSlots } from '../atomic-batch.ts';
+import type { Client } from '../client.ts';
+import type { Keyspace } from '../keyspace.ts';
+import { tooLarge } from '../parser.ts';
+import { OK, RedisError, type Reply } from '../replies.ts';
+import { copyOf, keyOf } from '../values.ts';
+import { ALONE, answering, type Work } from '../work.ts';
+import { type Command, type Commands, quoted, withoutKey, wrongArity } from './command.ts';
+import { integerOf } from './numbers.ts';
+import { ScriptDeletes } from './script-deletes.ts';
+import { compile, type FindCommand, type Program, runScript } from './script-run.ts';
+import { withSubcommands } from './unsupported.ts';
+
+/** The others are about states that a node is never in. */
+const FLAGS: ReadonlySet<string> = new Set([
+  'no-writes',
+  'allow-oom',
+  'allow-stale',
+  'no-cluster',
+  'allow-cross-slot-keys',
+]);
+
+/** A loaded script belongs to a namespace. `find` looks up the commands that scripts send. */
+export function scripts(find: FindCommand): Commands {
+  const evaluating = (shaOf: (client: Client, sent: string) => string, effect: Command['effect']): Command =>
+    withoutKey(
+      -3,
+      function* ([sent = '', count = '', ...words], client) {
+        const keys = words.splice(0, countOfKeys(count, words.length));
+        const program = loaded(client, shaOf(client, sent));
+        if (!program) return answering(new RedisError('NOSCRIPT No matching script.'));
+        if (effect === 'readonly' && program.hasShebang && !program.isReadOnly)
+          throw new RedisError('ERR Can not execute a script with write flag using *_ro command.');
+        const call = { ...program, isReadOnly: program.isReadOnly || effect === 'readonly', keys, args: words };
+        const named = (yield* mapInSteps(keys, validKey)).flat();
+        const onSlots: OnSlots = (slots) => runScript(client, find, call, slots);
+        const run = (): Promise<Reply> => {
+          if (call.isReadOnly) return inOneStep(client, named, onSlots, { isReadOnly: true });
+          const deletes = new ScriptDeletes(client);
+          return deletes.run(named, (slots) => runScript(client, find, call, slots, deletes));
+        };
+        // A script that names no keys may use any, so it must not overtake the commands before it.
+        return {
+          keys: named.length === 0 ? ALONE : named,
+          mayPublish: /publish/i.test(call.source),
+          run,
+          onSlots,
+          hasScript: true,
+          reads: call.isReadOnly ? client.keyspace() : undefined,
+        };
+      },
+      effect,
+    );
+  const byHash = (_client: Client, sha: string): string => sha.slice(0, 64).toLowerCase();
+  return {
+    eval: evaluating(load, 'write'),
+    evalsha: evaluating(byHash, 'write'),
+    eval_ro: evaluating(load, 'readonly'),
+    evalsha_ro: evaluating(byHash, 'readonly'),
+    script: {
+      ...SCRIPT,
+      work: (args, client) => (/^load$/i.test(args[0] as string) ? loading(args, client) : SCRIPT.work(args, client)),
+    },
+    function: withSubcommands('function', { flush: () => OK, list: () => [] }),
+  };
+}
+
+const ANSWERED_AT_ONCE = withSubcommands('script', {
+  exists: (shas, client): Steps<Reply> => {
+    if (shas.length === 0) throw wrongArity('script|exists');
+    const { door, name } = allowed(client);
+    return mapInSteps(shas, (sha) => Number(door.scripts.get(`${name} ${sha.toLowerCase()}`) !== undefined));
+  },
+  flush: (args, client) => {
+    if (args.length > 1 || !/^a?sync$/i.test(args[0] ?? 'sync'))
+      throw new RedisError('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
+    client.door.scripts.deleteAll(`${allowed(client).name} `);
+    return OK;
+  },
+  // No script keeps the node busy, and each ends by itself.
+  kill: () => new RedisError('NOTBUSY No scripts in execution right now.'),
+});
+const SCRIPT: Command = { ...ANSWERED_AT_ONCE, subcommands: ['load', ...(ANSWERED_AT_ONCE.subcommands ?? [])] };
+
+function loading(args: readonly string[], client: Client): Work {
+  if (args.length !== 2) throw wrongArity('script|load');
+  const program = loaded(client, load(client, args[1] as string, true)) as Program;
+  const run = (): Promise<Reply> => compile(client, program);
+  return { keys: [], run, onSlots: run };
+}
+
+function countOfKeys(sent: string, words: number): number {
+  const count = Number(integerOf(sent));
+  if (count > words) throw new RedisError("ERR Number of keys can't be greater than number of args");
+  if (count < 0) throw new RedisError("ERR Number of keys can't be negative");
+  return count;
+}
+
+/** Libraries pass other things than keys in `KEYS` too. Such a word is refused only if a command uses it as a key. */
+function validKey(word: string): readonly string[] {
+  try {
+    return [keyOf(word)];
+  } catch {
+    return [];
+  }
+}
+
+/** Any client can name any namespace when it logs in. @throws FORBIDDEN unless it has a right there */
+function allowed(client: Client): Keyspace {
+  const space = client.keyspace();
+  space.service.checkAhead({ somewhereIn: space.name }, space.options);
+  return space;
+}
+
+function loaded(client: Client, sha: string): Program | undefined {
+  const name = `${allowed(client).name} ${sha}`;
+  const text = client.door.scripts.get(name);
+  return text === undefined ? undefined : { sha, name, ...parsed(text) };
+}
+
+/** Returns the hash by which the client can name it from now on. It is forgotten again if it does not compile. */
+function load(client: Client, text: string, isLoaded = false): string {
+  const { door, name, service } = allowed(client);
+  if (text.length > door.limits.scriptBytesMax) throw tooLarge('A script', door.limits.scriptBytesMax);
+  const sha = createHash('sha1').update(text, 'latin1').digest('hex');
+  if (door.scripts.get(`${name} ${sha}`) !== undefined && !isLoaded) return sha;
+  parsed(text);
+  // With an owner for each of its namespaces, a client could push out the scripts of others.
+  const owner = service.client?.name ?? name;
+  // Texts of `EVAL` have an owner of their own, so that a flood of them pushes out no script of `SCRIPT LOAD`.
+  door.scripts.set(isLoaded ? owner : `${owner} EVAL`, `${name} ${sha}`, copyOf(text));
+  return sha;
+}
+
+/** Takes off a first line like `#!lua flags=no-writes`. Its line break stays, for the line numbers in errors. @throws RedisError */
+function parsed(text: string): Omit<Program, 'sha' | 'name'> {
+  if (!text.startsWith('#!')) return { source: text, hasShebang: false, isReadOnly: false };
+  const end = text.indexOf('\n');
+  if (end < 0) throw new RedisError('ERR Invalid script shebang');
+  const [engine = '', ...options] = text.slice(2, end).trimEnd().split(/\s+/, 64);
+  if (engine.toLowerCase() !== 'lua') throw new RedisError(`ERR Could not find scripting engine ${quoted(engine)}`);
+  const unknown = options.find((option) => !option.startsWith('flags='));
+  if (unknown) throw new RedisError(`ERR Unknown lua shebang option: ${unknown.slice(0, 64)}`);
+  const flags = options.flatMap((option) => option.slice('flags='.length).split(',', 64));
+  const wrong = flags.find((flag) => flag !== '' && !FLAGS.has(flag));
+  if (wrong) throw new RedisError(`ERR Unexpected flag in script shebang: ${wrong.slice(0, 64)}`);
+  return { source: text.slice(end), hasShebang: true, isReadOnly: flags.includes('no-writes') };
+}

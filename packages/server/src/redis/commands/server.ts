@@ -1,0 +1,75 @@
+import { mapInSteps } from '@meridian/core/base/coroutine';
+import { checkKeyEventFlags, KEY_EVENT_FLAGS } from '../channels/key-events.ts';
+import { DATABASES } from '../client.ts';
+import { OK, type Reply, Status } from '../replies.ts';
+import { answering } from '../work.ts';
+import { type Command, type Commands, withoutKey, wrongArity } from './command.ts';
+import { checkPattern, globOf } from './glob.ts';
+import { info } from './info.ts';
+import { refuse, withSubcommands } from './unsupported.ts';
+
+/** Settings of Redis that clients ask for, with the values that describe Meridian. */
+const CONFIG: Readonly<Record<string, string>> = {
+  appendfsync: 'always',
+  appendonly: 'yes',
+  databases: String(DATABASES),
+  maxmemory: '0',
+  'maxmemory-policy': 'noeviction',
+  'notify-keyspace-events': KEY_EVENT_FLAGS,
+  save: '',
+  timeout: '0',
+};
+
+/** `all`: the commands that `COMMAND` describes. */
+export function serverCommands(all: () => ReadonlyMap<string, Command>): Commands {
+  let descriptions: ReadonlyMap<string, Reply> | undefined;
+  // A transaction can ask for them thousands of times.
+  const described = (): ReadonlyMap<string, Reply> => {
+    descriptions ??= new Map([...all()].map(([name, command]) => [name, descriptionOf(name, command)]));
+    return descriptions;
+  };
+  const describedAll = (): Reply => [...described().values()];
+  const command = withSubcommands('command', {
+    count: () => all().size,
+    docs: () => new Map(),
+    info: (names) =>
+      names.length === 0 ? describedAll() : mapInSteps(names, (name) => described().get(name.toLowerCase()) ?? null),
+    list: () => [...all().keys()],
+  });
+  return {
+    info: withoutKey(-1, (sections, client) => answering(info(sections, client))),
+    time: withoutKey(1, (_args, client) => {
+      const nowMs = client.keyspace().nowMs();
+      return answering([String(Math.floor(nowMs / 1_000)), String((nowMs % 1_000) * 1_000)]);
+    }),
+    role: withoutKey(1, () => answering(['master', 0, []])),
+    config: withSubcommands('config', {
+      *get(patterns) {
+        const found = new Set<string>();
+        for (const pattern of patterns) {
+          for (const name of yield* globOf(checkPattern(pattern).toLowerCase()).matching(Object.keys(CONFIG)))
+            found.add(name);
+          yield;
+        }
+        return new Map(Object.entries(CONFIG).filter(([name]) => found.has(name)));
+      },
+      set: ([name = '', flags, ...more], client) => {
+        if (flags === undefined) throw wrongArity('config|set');
+        if (name.toLowerCase() !== 'notify-keyspace-events' || more.length > 0)
+          throw refuse(client, 'config', 'only notify-keyspace-events can be set', 'CONFIG SET');
+        checkKeyEventFlags(flags);
+        return OK;
+      },
+    }),
+    module: withSubcommands('module', { list: () => [] }),
+    command: {
+      ...command,
+      arity: -1,
+      work: (args, client) => (args.length === 0 ? answering(describedAll()) : command.work(args, client)),
+    },
+  };
+}
+
+function descriptionOf(name: string, { arity, effect, keys }: Command): Reply {
+  return [name, arity, effect === 'none' ? [] : [new Status(effect)], ...keys, [], [], [], []];
+}

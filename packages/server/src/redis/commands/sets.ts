@@ -1,0 +1,97 @@
+import { eachInSteps, mapInSteps, type Steps } from '@meridian/core/base/coroutine';
+import type { Keyspace } from '../keyspace.ts';
+import type { RespLimits } from '../limits.ts';
+import { RedisError, type Reply, refusal } from '../replies.ts';
+import type { Draws } from '../seeded-random.ts';
+import { changing, reading, type Work } from '../work.ts';
+import type { Slot } from '../working-copy.ts';
+import { COMBINATIONS } from './combinations.ts';
+import { type Commands, onKey, syntaxError } from './command.ts';
+import { globOf } from './glob.ts';
+import { added, looking, removed, removing } from './hashes.ts';
+import { scanOptionsOf } from './listings.ts';
+import { integerOf } from './numbers.ts';
+
+const NOT_POSITIVE = 'value is out of range, must be positive';
+
+/** The commands treat a set as a hash whose fields have no values. */
+export const SETS: Commands = {
+  sadd: onKey('write', -3, (space, key, members) => changing(space, key, (slot) => added(slot, 'set', members))),
+  srem: removing('set'),
+  spop: onKey('write', -2, (space, key, args) => {
+    const count = countOf(args, NOT_POSITIVE);
+    if (count !== undefined && count < 0) throw new RedisError(`ERR ${NOT_POSITIVE}`);
+    return drawing(changing, space, key, function* (slot, random) {
+      const taken = yield* someOf(yield* slot.fields('set').names(), count ?? 1, random);
+      yield* removed(slot, 'set', taken);
+      return count === undefined ? (taken[0] ?? null) : yield* setOf(taken);
+    });
+  }),
+  srandmember: onKey('readonly', -2, (space, key, args) => {
+    const count = countOf(args);
+    return drawing(reading, space, key, function* (slot, random) {
+      const members = yield* slot.fields('set').names();
+      if (count !== undefined && count < 0) return yield* withRepeats(members, -count, space.door.limits, random);
+      const chosen = yield* someOf(members, count ?? 1, random);
+      return count === undefined ? (chosen[0] ?? null) : chosen;
+    });
+  }),
+  smembers: looking('set', 2, function* (members) {
+    return yield* setOf(yield* members.names());
+  }),
+  scard: looking('set', 2, (members) => members.size),
+  sismember: looking('set', 3, (members, [member]) => Number(members.has(member))),
+  smismember: looking('set', -3, (members, wanted) => mapInSteps(wanted, (member) => Number(members.has(member)))),
+  sscan: looking('set', -3, function* (members, [cursor, ...words]) {
+    return ['0', yield* globOf(scanOptionsOf(cursor, words).pattern).matching(yield* members.names())];
+  }),
+  ...COMBINATIONS,
+};
+
+/** The work of a command that picks members at random. In a script or a transaction, it uses the random numbers of that step. */
+function drawing(
+  workOf: typeof reading,
+  space: Keyspace,
+  key: string,
+  onSlot: (slot: Slot, random: Draws) => Steps<Reply>,
+): Work {
+  return {
+    ...workOf(space, key, (slot) => onSlot(slot, space.door.random)),
+    onSlots: (slots) => onSlot(slots.of(key), slots.random),
+  };
+}
+
+function countOf([count, ...more]: readonly string[], ifInvalid?: string): number | undefined {
+  if (more.length > 0) throw syntaxError();
+  return count === undefined ? undefined : Number(integerOf(count, ifInvalid));
+}
+
+function someOf(members: readonly string[], count: number, random: Draws): Steps<readonly string[]> {
+  const left = [...members];
+  return mapInSteps(members.slice(0, count), () => {
+    const at = random.uint32() % left.length;
+    const chosen = left[at] as string;
+    left[at] = left.at(-1) as string;
+    left.pop();
+    return chosen;
+  });
+}
+
+/** What a negative count asks for: exactly so many members, which may repeat. @throws RedisError if they are too many */
+function withRepeats(
+  members: readonly string[],
+  count: number,
+  limits: RespLimits,
+  random: Draws,
+): Steps<readonly string[]> {
+  if (count > limits.listedKeysMax)
+    throw refusal('VALUE_TOO_LARGE', `SRANDMEMBER answers with at most ${limits.listedKeysMax} members.`);
+  const places = members.length === 0 ? [] : new Array<string>(count).fill('');
+  return mapInSteps(places, () => members[random.uint32() % members.length] as string);
+}
+
+function* setOf(members: readonly string[]): Steps<ReadonlySet<string>> {
+  const set = new Set<string>();
+  yield* eachInSteps(members, (member) => set.add(member));
+  return set;
+}

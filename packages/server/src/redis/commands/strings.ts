@@ -1,0 +1,260 @@
+import { mapInSteps } from '@meridian/core/base/coroutine';
+import type { PutValue, ReadAnswer } from '../../node/service/key-values.ts';
+import type { Client } from '../client.ts';
+import type { Keyspace } from '../keyspace.ts';
+import { LARGE_BYTES } from '../limits.ts';
+import { tooLarge } from '../parser.ts';
+import { type Answer, OK, RedisError, type Reply, type Single } from '../replies.ts';
+import { keyOf, replyOf, storedForm, typeOf, wrongType } from '../values.ts';
+import { changing, changingAll, type PlainCommand, reading, together, type Work } from '../work.ts';
+import type { Slots } from '../working-copies.ts';
+import type { Slot } from '../working-copy.ts';
+import { type Command, type Commands, type KeyWork, onKey, onKeys, pairsOf, syntaxError } from './command.ts';
+import { EXPIRY_UNITS, type Expiry, type ExpiryUnit, endOf, expiryOf, integerOf } from './numbers.ts';
+
+export const STRINGS: Commands = {
+  get: onKey('readonly', 2, (space, key) => new Getting(space, key, true)),
+  set: onKey('write', -3, (space, key, args) => setting(space, key, args[0], setOptionsOf(args))),
+  setex: onKey('write', 4, (space, key, [time, value]) =>
+    setting(space, key, value, { expiry: expiryOf('setex', 'ex', time) }),
+  ),
+  psetex: onKey('write', 4, (space, key, [time, value]) =>
+    setting(space, key, value, { expiry: expiryOf('psetex', 'px', time) }),
+  ),
+  setnx: onKey('write', 3, (space, key, [value]) => setting(space, key, value, { only: 'nx' }, 0, 1)),
+  getset: onKey('write', 3, (space, key, [value]) => setting(space, key, value, { returnsOld: true })),
+  getdel: onKey('write', 2, (space, key) =>
+    changing(space, key, (slot) => {
+      const text = slot.text();
+      slot.delete();
+      return text;
+    }),
+  ),
+  getex: onKey('write', -2, getAndExpire),
+  mget: onKeys('readonly', (keys, client) => {
+    const space = client.keyspace();
+    return together(client, {
+      verb: 'read',
+      keys,
+      workOf: (key) => new Getting(space, key, false),
+      combine: (values) => values,
+    });
+  }),
+  mset: onPairs('mset', (keys, texts, client) => {
+    const space = client.keyspace();
+    return together(client, {
+      verb: 'write',
+      keys,
+      workOf: (key, at) => setting(space, key, texts[at] as string, {}),
+      combine: () => OK,
+      atOnce: () => setAll(space, keys, texts),
+    });
+  }),
+  msetnx: onPairs('msetnx', (keys, texts, client) =>
+    changingAll(client, keys, (slots) => {
+      if (keys.some((key) => slots.of(key).type)) return 0;
+      for (const [at, key] of keys.entries()) slots.of(key).setText(texts[at] as string);
+      return 1;
+    }),
+  ),
+  append: onKey('write', 3, (space, key, [more]) =>
+    changing(space, key, (slot) => replaced(slot, (slot.text() ?? '') + more)),
+  ),
+  strlen: onKey('readonly', 2, (space, key) => reading(space, key, (slot) => slot.length)),
+  getrange: onKey('readonly', 4, getRange),
+  substr: onKey('readonly', 4, getRange),
+  setrange: onKey('write', 4, setRange),
+};
+
+/** A command whose arguments alternate between keys and their values. */
+function onPairs(
+  name: string,
+  workOf: (keys: readonly string[], texts: readonly string[], client: Client) => Work,
+): Command {
+  return {
+    arity: -3,
+    keys: [1, -1, 2],
+    effect: 'write',
+    *work(args, client) {
+      const [names, texts] = pairsOf(name, args);
+      const keys = yield* mapInSteps(names, keyOf);
+      for (const text of texts) checkLength(client.keyspace(), text);
+      return workOf(keys, texts, client);
+    },
+  };
+}
+
+async function setAll(space: Keyspace, keys: readonly string[], texts: readonly string[]): Promise<Reply> {
+  const lastTexts = new Map(keys.map((key, at) => [key, texts[at] as string]));
+  await space.budget.withMemory((reserve) => {
+    reserve(texts.reduce((sum, text) => sum + text.length, 0));
+    return space.writeAll(
+      [...lastTexts].map(([key, text]) => ({ key, action: { kind: 'put', value: storedForm(text) } })),
+    );
+  });
+  return OK;
+}
+
+/** Unless it `isStrict`, a hash or set counts as no value. This is a class because closures would take a tenth of the time of a `GET`. */
+class Getting implements Work, PlainCommand {
+  readonly keys: readonly [string];
+  readonly reads: Keyspace;
+  readonly plain: PlainCommand = this;
+  readonly #isStrict: boolean;
+
+  constructor(space: Keyspace, key: string, isStrict: boolean) {
+    this.keys = [key];
+    this.reads = space;
+    this.#isStrict = isStrict;
+  }
+
+  run(): Answer {
+    return this.reads.get(this.keys[0], (answer) => this.replyTo(answer));
+  }
+
+  onSlots(slots: Slots): Reply {
+    const slot = slots.of(this.keys[0]);
+    return this.#isStrict || slot.type === 'string' ? slot.text() : null;
+  }
+
+  action(): 'get' {
+    return 'get';
+  }
+
+  replyTo({ values }: ReadAnswer): Single {
+    const winner = values[0];
+    this.reads.door.statistics.countRead(winner !== undefined);
+    if (winner && typeOf(winner) === 'string') return replyOf(winner.body);
+    if (winner && this.#isStrict) throw wrongType();
+    return null;
+  }
+}
+
+interface SetOptions {
+  only?: 'nx' | 'xx';
+  returnsOld?: boolean;
+  /** Without it, the value gets the default lifetime of its namespace. */
+  expiry?: Expiry | 'keepttl';
+}
+
+/** `words` begin with the value. */
+function setOptionsOf(words: readonly string[]): SetOptions {
+  const options: SetOptions = {};
+  let lifetime: Lifetime | undefined;
+  for (let at = 1; at < words.length; at++) {
+    const word = (words[at] as string).toLowerCase();
+    if ((word === 'nx' || word === 'xx') && (options.only ?? word) === word) options.only = word;
+    else if (word === 'get') options.returnsOld = true;
+    else lifetime = lifetimeOf(lifetime, word, word === 'keepttl' ? null : words[++at]);
+  }
+  if (lifetime) options.expiry = lifetime.unit ? expiryOf('set', lifetime.unit, lifetime.time) : 'keepttl';
+  return options;
+}
+
+/** An option that names a lifetime. `KEEPTTL` and `PERSIST` have no unit. */
+type Lifetime = { readonly unit: ExpiryUnit; readonly time: string } | { readonly unit: undefined };
+
+/**
+ * As in Redis, an option may be repeated, and only its last time is read. `time` is `null` for an option that takes none.
+ * @throws RedisError
+ */
+function lifetimeOf(before: Lifetime | undefined, word: string, time: string | null | undefined): Lifetime {
+  const lifetime = time === null ? { unit: undefined } : time !== undefined && isUnit(word) && { unit: word, time };
+  if (!lifetime || (before && before.unit !== lifetime.unit)) throw syntaxError();
+  return lifetime;
+}
+
+function isUnit(word: string): word is ExpiryUnit {
+  return Object.hasOwn(EXPIRY_UNITS, word);
+}
+
+function checkLength({ door }: Keyspace, text: string): void {
+  if (text.length > door.limits.valueBytesMax) throw tooLarge('A value', door.limits.valueBytesMax);
+}
+
+function setting(
+  space: Keyspace,
+  key: string,
+  text: string,
+  { only, returnsOld, expiry }: SetOptions,
+  ifNot: Reply = null,
+  ifSet: Reply = OK,
+): Work {
+  checkLength(space, text);
+  const onSlot = (slot: Slot): Reply => {
+    const old = returnsOld ? slot.text() : undefined;
+    if (only === (slot.type ? 'nx' : 'xx')) return old === undefined ? ifNot : old;
+    if (expiry !== 'keepttl') slot.delete();
+    slot.setText(text);
+    if (typeof expiry === 'object') slot.expire(endOf(expiry, slot.nowMs), expiry.isAbsolute);
+    return old === undefined ? ifSet : old;
+  };
+  if (only === 'xx' || returnsOld || expiry === 'keepttl') return changing(space, key, onSlot);
+  const valueOfText = (): PutValue => {
+    const { body, contentType } = storedForm(text);
+    return expiry?.isAbsolute
+      ? { body, contentType, expiresAtMs: expiry.ms }
+      : { body, contentType, ttlSeconds: expiry && expiry.ms / 1_000 };
+  };
+  const write = (): Promise<Reply> => {
+    const value = valueOfText();
+    if (only) return space.create(key, value).then((isSet) => (isSet ? ifSet : ifNot));
+    return space.put(key, value).then(() => ifSet);
+  };
+  const run = (): Answer => {
+    // The node refuses a value whose time has passed, and it may pass while the write waits.
+    if (expiry?.isAbsolute && expiry.ms <= space.nowMs() + space.options.timeoutMs) return space.update(key, onSlot);
+    if (text.length < LARGE_BYTES) return write();
+    return space.budget.withMemory((reserve) => {
+      reserve(text.length);
+      return write();
+    });
+  };
+  if (only || expiry?.isAbsolute) return changing(space, key, onSlot, run);
+  return changing(space, key, onSlot, run, {
+    action: () => ({ kind: 'put', value: valueOfText() }),
+    replyTo: () => OK,
+  });
+}
+
+function getAndExpire(...[space, key, options]: Parameters<KeyWork>): Work {
+  let lifetime: Lifetime | undefined;
+  for (let at = 0; at < options.length; at++) {
+    const word = (options[at] as string).toLowerCase();
+    lifetime = lifetimeOf(lifetime, word, word === 'persist' ? null : options[++at]);
+  }
+  if (!lifetime) return new Getting(space, key, true);
+  const expiry = lifetime.unit && expiryOf('getex', lifetime.unit, lifetime.time);
+  return changing(space, key, (slot) => {
+    const text = slot.text();
+    slot.expire(expiry ? endOf(expiry, slot.nowMs) : null, expiry?.isAbsolute);
+    return text;
+  });
+}
+
+/** Returns the new length. */
+function replaced(slot: Slot, text: string): number {
+  slot.setText(text);
+  return text.length;
+}
+
+/** Both ends count, and negative ones count from the end. */
+function getRange(...[space, key, [start, end]]: Parameters<KeyWork>): Work {
+  const [first, last] = [Number(integerOf(start)), Number(integerOf(end))];
+  return reading(space, key, (slot) => {
+    const { length } = slot;
+    const placeOf = (at: number): number => (at < 0 ? Math.max(0, length + at) : at);
+    return first < 0 && last < first ? '' : slot.range(placeOf(first), placeOf(last) + 1);
+  });
+}
+
+function setRange(...[space, key, [offset, part]]: Parameters<KeyWork>): Work {
+  const at = Number(integerOf(offset));
+  if (at < 0) throw new RedisError('ERR offset is out of range');
+  return changing(space, key, (slot) => {
+    const text = slot.text() ?? '';
+    if (part === '') return text.length;
+    slot.ensureRoomFor(at + part.length);
+    return replaced(slot, text.slice(0, at).padEnd(at, '\0') + part + text.slice(at + part.length));
+  });
+}

@@ -1,0 +1,60 @@
+import { KeyMap } from '@meridian/core/base/key-map';
+import type { Client } from '../client.ts';
+import { CHANNELS } from './channels.ts';
+import { type Command, type Commands, wrongArity } from './command.ts';
+import { CONNECTION } from './connection.ts';
+import { COUNTERS } from './counters.ts';
+import { HASHES } from './hashes.ts';
+import { KEYS } from './keys.ts';
+import { LIFETIMES } from './lifetimes.ts';
+import { LISTINGS } from './listings.ts';
+import { scripts } from './scripts.ts';
+import { serverCommands } from './server.ts';
+import { SETS } from './sets.ts';
+import { STRINGS } from './strings.ts';
+import { transactions } from './transactions.ts';
+import { checkSubcommand, NO_MODULES, refuse, whyUnsupported } from './unsupported.ts';
+
+/** All commands. `COMMAND`, `meridian redis-check` and the test of docs/guide/redis.md read this too. */
+export const GROUPS: Readonly<Record<string, Commands>> = {
+  strings: STRINGS,
+  counters: COUNTERS,
+  lifetimes: LIFETIMES,
+  keys: { ...KEYS, ...LISTINGS },
+  hashes: HASHES,
+  sets: SETS,
+  transactions: transactions((client, command) => commandOf(client, command)[1].work(command.slice(1), client)),
+  scripts: scripts(commandOf),
+  channels: CHANNELS,
+  connection: CONNECTION,
+  server: serverCommands(() => COMMANDS),
+};
+
+export const COMMANDS: ReadonlyMap<string, Command> = new Map(
+  Object.values(GROUPS).flatMap((group) => Object.entries(group)),
+);
+
+/** The commands by the two spellings that clients use. */
+const USUAL_NAMES = new KeyMap<readonly [name: string, command: Command]>();
+for (const named of COMMANDS) for (const sent of [named[0], named[0].toUpperCase()]) USUAL_NAMES.set(sent, named);
+
+/** Longer than the name of any command. */
+const NAME_LENGTH_MAX = 64;
+
+/** The command with its name in lower case, if the client is logged in and has sent enough arguments. @throws RedisError, MeridianError */
+export function commandOf(client: Client, words: readonly string[]): readonly [name: string, command: Command] {
+  const sent = (words[0] as string).slice(0, NAME_LENGTH_MAX);
+  const usual = USUAL_NAMES.get(sent);
+  const name = usual?.[0] ?? sent.toLowerCase();
+  const command = usual?.[1] ?? COMMANDS.get(name);
+  if (!command?.isPublic) client.keyspace();
+  if (!command) {
+    const reason = whyUnsupported(name);
+    const counted = reason === NO_MODULES ? 'module' : name;
+    throw refuse(client, reason ? counted : 'other', reason ?? 'Meridian does not know it', sent);
+  }
+  if (command.arity < 0 ? words.length < -command.arity : words.length !== command.arity) throw wrongArity(name);
+  // Checked here, so that a transaction is refused while it is queued.
+  if (command.subcommands && words.length > 1) checkSubcommand(client, name, command.subcommands, words[1] as string);
+  return usual ?? [name, command];
+}

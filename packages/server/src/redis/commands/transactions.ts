@@ -1,0 +1,187 @@
+import { type Steps, stepsOf } from '@meridian/core/base/coroutine';
+import type { Verb } from '@meridian/core/cluster/access/grants';
+import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
+import { STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
+import type { Client, Transaction, Watched } from '../client.ts';
+import type { Keyspace } from '../keyspace.ts';
+import { LARGE_BYTES } from '../limits.ts';
+import { bytesOfCommand, tooLarge } from '../parser.ts';
+import { OK, RedisError, type Reply, refusal, Status, unsupported } from '../replies.ts';
+import { copyOf, keyOf, utf8TextOf } from '../values.ts';
+import { alone, answering, runAll, type Work } from '../work.ts';
+import { versionOf } from '../working-copies.ts';
+import { type Command, type Commands, onKeys, quoted, withoutKey } from './command.ts';
+import { executing } from './exec.ts';
+
+const QUEUED = new Status('QUEUED');
+const ANSWER_QUEUED = answering(QUEUED);
+/** They do not wait for `EXEC`. */
+const AT_ONCE: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
+/** They would change the namespace, the protocol or the kind of replies in the middle of a transaction. */
+const NEVER_QUEUED: ReadonlySet<string> = new Set(
+  'auth hello select subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe'.split(' '),
+);
+
+/** The commands that write, but need another right on their first key. */
+const FIRST_VERBS: ReadonlyMap<string, Verb> = new Map([
+  ...['del', 'unlink', 'getdel'].map((name) => [name, 'delete'] as const),
+  ...['getex', 'rename', 'renamenx', 'copy'].map((name) => [name, 'read'] as const),
+]);
+
+const SLICED_LENGTH_MIN = 13;
+/** What the work of a command takes in memory, about. */
+const WORK_BYTES = 512;
+
+const WATCH = onKeys('none', (keys, client) => {
+  const [space, watched] = [client.keyspace(), client.watched as Watched];
+  return alone(() => watch(client, space, watched, keys));
+});
+
+/** `workOf` plans a command that was queued. */
+export function transactions(workOf: (client: Client, command: readonly string[]) => Work | Steps<Work>): Commands {
+  return {
+    multi: withoutKey(1, (_args, client) => {
+      if (client.transaction) return answering(new RedisError('ERR MULTI calls can not be nested'));
+      client.transaction = { commands: [], bytes: 0, keys: new Set(), isAborted: false, mayWrite: false };
+      return answering(OK);
+    }),
+    exec: withoutKey(1, function* (_args, client) {
+      const { watched } = client;
+      const { commands, bytes, mayWrite, isAborted } = ended(client, 'EXEC');
+      if (isAborted) throw new RedisError('EXECABORT Transaction discarded because of previous errors.');
+      const planned: Work[] = [];
+      for (const command of commands) {
+        try {
+          planned.push(yield* stepsOf(workOf(client, command)));
+        } catch (thrown) {
+          planned.push(answering(client.failed(thrown)));
+        }
+        yield;
+      }
+      const work = yield* executing(client, { works: planned, watched, mayWrite });
+      return { ...work, bytes: bytes + WORK_BYTES * planned.length };
+    }),
+    discard: withoutKey(1, (_args, client) => {
+      ended(client, 'DISCARD');
+      return answering(OK);
+    }),
+    watch: {
+      ...WATCH,
+      work: (args, client) => {
+        if (client.transaction) return answering(new RedisError('ERR WATCH inside MULTI is not allowed'));
+        // It is counted before it can be refused: for a key, or for a limit on requests.
+        client.watched ??= { namespace: client.keyspace().name, versions: new Map(), unconfirmed: 0 };
+        client.watched.unconfirmed += 1;
+        return WATCH.work(args, client);
+      },
+    },
+    unwatch: withoutKey(1, (_args, client) => {
+      client.watched = undefined;
+      return answering(OK);
+    }),
+  };
+}
+
+/** Adds a command to the transaction. `undefined` if it is one that runs at once. @throws RedisError */
+export function queued(
+  client: Client,
+  transaction: Transaction,
+  [name, known]: readonly [string, Command],
+  command: readonly string[],
+): Work | undefined {
+  const { door } = client;
+  if (AT_ONCE.has(name)) return undefined;
+  if (NEVER_QUEUED.has(name))
+    throw unsupported('not queued', `${quoted(name)} cannot be part of a transaction. Send it before MULTI.`);
+  if (transaction.isAborted) return ANSWER_QUEUED;
+  checkFirstKey(client, [name, known], command);
+  const bytes = transaction.bytes + bytesOfCommand(command);
+  const { argumentsMax } = door.limits;
+  if (transaction.commands.length >= argumentsMax)
+    throw refusal('VALUE_TOO_LARGE', `A transaction may have at most ${argumentsMax} commands. Nothing was written.`);
+  if (bytes > door.limits.commandBytesMax) throw tooLarge('A transaction', door.limits.commandBytesMax);
+  checkKeys(known, command);
+  transaction.bytes = bytes;
+  const words = command.map(kept);
+  transaction.commands.push(words);
+  transaction.mayWrite ||= known.effect === 'write';
+  return passesKeyLimit(transaction, known, words) ? alone(() => refuseIfStrong(client, transaction)) : ANSWER_QUEUED;
+}
+
+/** Redis takes any key, so clients do not look for this error among the replies of `EXEC`. To check more keys would hold up others. */
+function checkKeys({ keys: [first, last, step] }: Command, words: readonly string[]): void {
+  if (first === 0) return;
+  const end = Math.min(last < 0 ? words.length : last + 1, first + step * TRANSACTION_KEYS_MAX);
+  for (let at = first; at < end; at += step) keyOf(words[at] as string);
+}
+
+/**
+ * Refuses a command while it is queued, as Redis does, if the client lacks the right that it needs on its first key in any case. `EXEC`
+ * checks all rights. @throws FORBIDDEN
+ */
+function checkFirstKey(client: Client, [name, known]: readonly [string, Command], words: readonly string[]): void {
+  if (known.keys[0] === 0 || known.effect === 'none') return;
+  const key = utf8TextOf(words[known.keys[0]] as string);
+  const verb = FIRST_VERBS.get(name) ?? (known.effect === 'write' ? 'write' : 'read');
+  if (key !== undefined) client.keyspace().checkAhead(verb, key);
+}
+
+/** Notes the keys of a command, and returns whether the transaction has just come to name more than a strong namespace allows. */
+function passesKeyLimit({ keys }: Transaction, known: Command, words: readonly string[]): boolean {
+  const [first, last, step] = known.keys;
+  if (first === 0 || keys.size > TRANSACTION_KEYS_MAX) return false;
+  const end = last < 0 ? words.length : last + 1;
+  for (let at = first; at < end && keys.size <= TRANSACTION_KEYS_MAX; at += step) keys.add(words[at] as string);
+  return keys.size > TRANSACTION_KEYS_MAX;
+}
+
+/** Clients expect a refusal while they queue commands. phpredis hangs if it comes only as the answer to `EXEC`. */
+async function refuseIfStrong(client: Client, transaction: Transaction): Promise<Reply> {
+  // If the namespace cannot be found, `EXEC` says so.
+  const namespace = await client
+    .keyspace()
+    .namespace()
+    .catch(() => undefined);
+  if (namespace?.mode !== 'strong') return QUEUED;
+  transaction.isAborted = true;
+  throw refusal(
+    'VALUE_TOO_LARGE',
+    `In a strong namespace, a transaction may name at most ${TRANSACTION_KEYS_MAX} keys. Nothing was written. Send smaller ones, or a pipeline without MULTI.`,
+  );
+}
+
+/** A short slice of the input would keep far more in memory than is counted. V8 copies the shortest ones by itself. */
+function kept(word: string): string {
+  return word.length < SLICED_LENGTH_MIN || word.length >= LARGE_BYTES ? word : copyOf(word);
+}
+
+/** A refused command spoils its transaction. A refused `EXEC` still ends it, because the client takes it as ended. */
+export function onRefused(client: Client, name: string): void {
+  if (!client.transaction) return;
+  client.transaction.isAborted = true;
+  if (/^(?:exec|discard)$/i.test(name)) ended(client, name);
+}
+
+function ended(client: Client, by: string): Transaction {
+  const { transaction } = client;
+  if (!transaction) throw new RedisError(`ERR ${by} without MULTI`);
+  client.transaction = undefined;
+  client.watched = undefined;
+  return transaction;
+}
+
+async function watch(client: Client, space: Keyspace, watched: Watched, keys: readonly string[]): Promise<Reply> {
+  const { versions } = watched;
+  if (watched.namespace !== space.name)
+    throw unsupported('watch', 'The keys that are watched must all be in one database.');
+  const added = [...new Set(keys)].filter((key) => !versions.has(key));
+  if (versions.size + added.length > STEP_KEYS_MAX)
+    throw refusal('VALUE_TOO_LARGE', `A connection may watch at most ${STEP_KEYS_MAX} keys.`);
+  const noting = (key: string): Work => ({
+    keys: [key],
+    run: () => space.get(key, (found) => versions.set(key, versionOf(found)) && OK),
+  });
+  const failure = (await runAll(client, added.map(noting))).find((reply) => reply instanceof RedisError);
+  if (!failure) watched.unconfirmed -= 1;
+  return failure ?? OK;
+}

@@ -1,0 +1,81 @@
+import { type Steps, stepsOf } from '@meridian/core/base/coroutine';
+import type { Client } from '../client.ts';
+import { RedisError, Refusal, type Reply, unsupported } from '../replies.ts';
+import { answering } from '../work.ts';
+import { type Command, quoted, withoutKey } from './command.ts';
+
+/** The commands of Redis that Meridian refuses, by the reason. A test compares docs/guide/redis.md with this. */
+export const UNSUPPORTED: Readonly<Record<string, string>> = {
+  'Meridian has no lists':
+    'blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx lrange lrem lset ltrim rpop rpoplpush rpush rpushx sort sort_ro',
+  'Meridian has no sorted sets':
+    'bzmpop bzpopmax bzpopmin zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore',
+  'Meridian has no streams':
+    'xack xackdel xadd xautoclaim xclaim xdel xdelex xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim',
+  'Meridian has no bitmaps, HyperLogLogs or places':
+    'bitcount bitfield bitfield_ro bitop bitpos getbit setbit pfadd pfcount pfmerge geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore',
+  'each database is a namespace, and no command uses two of them': 'move swapdb',
+  'only whole keys have a lifetime':
+    'hexpire hexpireat hexpiretime hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl',
+  'Meridian runs scripts, but keeps no functions': 'fcall fcall_ro',
+  'a write is on disk when it is answered, and a strong namespace waits for other regions too': 'wait waitaof',
+  'Meridian is operated with its own command line':
+    'acl bgrewriteaof bgsave commandlog debug dump failover lastsave latency memory migrate monitor object psync replicaof restore save shutdown slaveof slowlog sync',
+  'each node serves all keys, so clients connect to it as to a single server': 'asking cluster sentinel',
+  'it is not built': 'delex delifeq digest hgetdel hrandfield lcs msetex randomkey sintercard',
+};
+
+export const NO_MODULES = 'Meridian has no modules';
+
+const REASONS: ReadonlyMap<string, string> = new Map(
+  Object.entries(UNSUPPORTED).flatMap(([reason, names]) => names.split(' ').map((name) => [name, reason] as const)),
+);
+
+/** `undefined` for a name that Redis does not have either, as far as Meridian knows. */
+export function whyUnsupported(name: string): string | undefined {
+  // The commands of modules are named like JSON.SET.
+  return name.includes('.') ? NO_MODULES : REASONS.get(name);
+}
+
+/** Clients try these to find out what kind of server they have, and expect the error of Redis. `other` is what Redis lacks too. */
+const PROBES: ReadonlySet<string> = new Set(['asking', 'cluster', 'sentinel', 'other']);
+
+/**
+ * Counts the refusal, and returns its error. That says "unknown command" as in Redis, because clients look for these words. `counted`: a
+ * name from the code, so that clients cannot make the metric grow without end.
+ */
+export function refuse({ door }: Client, counted: string, reason: string, sent = counted.toUpperCase()): RedisError {
+  door.refused.set(counted, (door.refused.get(counted) ?? 0) + 1);
+  const detail = `unknown command ${quoted(sent)}: ${reason}.`;
+  return PROBES.has(counted) ? new Refusal(counted, `ERR ${detail}`) : unsupported(counted, detail);
+}
+
+/** Clients try these subcommands of `CLIENT` with each connection, and do without them. So they are not counted. */
+const OPTIONAL_SUBCOMMANDS: readonly string[] = ['capa', 'maint_notifications'];
+
+/** @throws RedisError unless `sent` is one of the `subcommands` of the command `name` */
+export function checkSubcommand(client: Client, name: string, subcommands: readonly string[], sent: string): void {
+  const word = sent.toLowerCase();
+  if (subcommands.includes(word)) return;
+  if (OPTIONAL_SUBCOMMANDS.includes(word)) throw new RedisError(`ERR unknown subcommand ${quoted(sent)}`);
+  throw refuse(
+    client,
+    name,
+    `Meridian has only ${subcommands.join(', ').toUpperCase()}`,
+    `${name.toUpperCase()} ${sent}`,
+  );
+}
+
+type Subcommand = (args: readonly string[], client: Client) => Reply | Steps<Reply>;
+
+/** A command like `CLIENT`, whose first argument says what to do. */
+export function withSubcommands(name: string, subcommands: Readonly<Record<string, Subcommand>>): Command {
+  const names = Object.keys(subcommands);
+  return {
+    ...withoutKey(-2, function* ([sent = '', ...args], client) {
+      checkSubcommand(client, name, names, sent);
+      return answering(yield* stepsOf((subcommands[sent.toLowerCase()] as Subcommand)(args, client)));
+    }),
+    subcommands: names,
+  };
+}

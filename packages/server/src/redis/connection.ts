@@ -1,0 +1,329 @@
+import type { Socket } from 'node:net';
+import type { LimitedConnection } from '../admission/connection-limits.ts';
+import { afterNextTurn } from '../admission/pauses.ts';
+import { TURN_MS, TURN_WRITTEN_BYTES } from '../admission/time-slices.ts';
+import type { Outlet } from './channels/pushes.ts';
+import type { Client } from './client.ts';
+import { dispatch } from './dispatch.ts';
+import type { Part } from './output.ts';
+import { bytesOfCommand, CommandParser, HttpInput, ProtocolError } from './parser.ts';
+import { Pipeline } from './pipeline.ts';
+import { RedisError, Refusal } from './replies.ts';
+import { answering } from './work.ts';
+
+/** Then other connections have their turn, or earlier if these take long. */
+const COMMANDS_AT_ONCE = 128;
+/** To read the clock for each command would add 3 % to a small read. */
+const CLOCK_EVERY = 4;
+/** Input that is read while earlier commands run. */
+const READ_AHEAD_BYTES = 256 * 1024;
+/** Answers are written in such parts, so that it shows whether a slow reader still gets some. */
+const WRITTEN_BYTES = 256 * 1024;
+/** How long a closed connection still takes input. Otherwise the client's system might drop the last answers. */
+const LINGER_MS = 1_000;
+const HTTP_ANSWER =
+  'HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port of Meridian speaks the Redis protocol. Its HTTP API has another one.\n';
+
+const LEFT_DURING_PAUSE = new Refusal(
+  'left during a pause',
+  'TRYAGAIN The node was held up, and the client has closed its side meanwhile. This command and those behind it were not run.',
+);
+
+/** What the server does for its connections. */
+export interface Turns {
+  /** Calls `work` of the connection, now or when the node has time. */
+  schedule(connection: Connection): void;
+  /** Calls `flush` of the connection at the end of this turn of the event loop. */
+  flushSoon(connection: Connection): void;
+  /** The connection holds so many bytes more, or fewer. */
+  hold(bytes: number): void;
+}
+
+/** Reads the commands of one client, and writes their answers. It takes no more than the node and the client can deal with. */
+export class Connection implements LimitedConnection, Outlet {
+  readonly address: string;
+  heldBytes = 0;
+  readonly #socket: Socket;
+  readonly #client: Client;
+  readonly #turns: Turns;
+  readonly #parser: CommandParser;
+  readonly #pipeline: Pipeline;
+  /** The part of the answers that is being written, and how much of it the socket has taken. */
+  #part: Part = '';
+  #partAt = 0;
+  /** Whether it waits for its turn, or for the check of a token. */
+  #isScheduled = false;
+  /** Of the command whose arguments are being checked, if there is one. */
+  #plannedBytes = 0;
+  #isFlushDue = false;
+  /** Whether the parser has no whole command. */
+  #needsInput = true;
+  /** It begins no further command, and closes once all are answered. */
+  #isEnding = false;
+  /** For how long no command has come, and for how long no byte has moved. `watch` counts them. */
+  #quietMs = 0;
+  #stalledMs = 0;
+
+  constructor(socket: Socket, client: Client, turns: Turns) {
+    this.address = socket.remoteAddress ?? '';
+    this.#socket = socket;
+    this.#client = client;
+    this.#turns = turns;
+    this.#parser = new CommandParser(client.door.limits);
+    const onProgress = (): void => {
+      this.#flushSoon();
+      this.#wake();
+    };
+    this.#pipeline = new Pipeline(client, onProgress, this.#abort);
+    client.budget.onChange = () => this.#flushSoon();
+    client.outlet = this;
+    socket.on('data', (bytes: Buffer) => this.#take(bytes));
+    socket.on('drain', () => {
+      this.#stalledMs = 0;
+      this.#flushSoon();
+    });
+    socket.on('end', () => this.#flushSoon());
+    socket.on('error', () => socket.destroy());
+    socket.once('close', () => this.destroy());
+  }
+
+  /** The namespace that its memory counts for. Clients that have not logged in count together. */
+  get namespace(): string | undefined {
+    return this.#client.isLoggedIn ? this.#client.namespace : undefined;
+  }
+
+  get idleMs(): number {
+    return this.#isIdle && !this.#isScheduled && !this.#client.isSubscribed ? this.#quietMs : 0;
+  }
+
+  get #isIdle(): boolean {
+    return this.#pipeline.isIdle && this.#plannedBytes === 0;
+  }
+
+  /** For a failure that no reply can report. Only this connection ends. */
+  readonly #abort = (thrown: unknown): void => {
+    this.#client.failed(thrown);
+    this.destroy();
+  };
+
+  onClose(listener: () => void): void {
+    this.#socket.once('close', listener);
+  }
+
+  destroy(): void {
+    this.#isEnding = true;
+    this.#client.budget.isGone = true;
+    this.#socket.destroy();
+    this.#client.subscriptions?.close();
+    this.#pipeline.clear();
+    this.#part = '';
+    this.#account();
+  }
+
+  /** Answers the commands that have begun, and closes. Clients know that the others may not have run. */
+  end(): void {
+    this.#isEnding = true;
+    this.#flushSoon();
+  }
+
+  push(parts: readonly Part[]): boolean {
+    if (this.#isEnding) return false;
+    if (this.#unsentBytes > this.#client.door.limits.unreadMessageBytesMax) {
+      this.#dropReader();
+      return false;
+    }
+    for (const part of parts) this.#pipeline.ready.add(part);
+    this.#flushSoon();
+    return true;
+  }
+
+  /** Closes the connection of a client that does not read. */
+  #dropReader(): void {
+    const { door, options, isSubscribed } = this.#client;
+    if (isSubscribed)
+      door.log.warn(
+        { requestId: options.requestId, address: this.address, unreadBytes: this.#unsentBytes },
+        'a subscriber does not read its messages, so it is disconnected',
+      );
+    this.destroy();
+  }
+
+  /** Called regularly, with the time since the call before. */
+  watch(sinceMs: number): void {
+    this.#quietMs += sinceMs;
+    const isHalfSent = this.#needsInput && this.#parser.hasInput && !this.#isEnding;
+    this.#stalledMs = isHalfSent || this.#isBlocked ? this.#stalledMs + sinceMs : 0;
+    if (this.#stalledMs <= this.#client.door.limits.stallTimeoutMs) return;
+    if (this.#isBlocked) this.#dropReader();
+    else this.#fail(new ProtocolError('the rest of the command has not arrived in time'));
+  }
+
+  /** Whether the client reads its answers more slowly than they are made. */
+  get #isBlocked(): boolean {
+    return this.#socket.writableNeedDrain;
+  }
+
+  #take(bytes: Buffer): void {
+    if (this.#isEnding) return;
+    this.#parser.push(bytes.toString('latin1'));
+    this.#needsInput = false;
+    this.#stalledMs = 0;
+    this.#flushSoon();
+    this.#wake();
+  }
+
+  get #canBegin(): boolean {
+    return (
+      !this.#needsInput && !this.#isEnding && !this.#isBlocked && this.#plannedBytes === 0 && this.#pipeline.hasRoom
+    );
+  }
+
+  #wake(): void {
+    if (this.#isScheduled || !this.#canBegin) return;
+    this.#isScheduled = true;
+    if (!this.#client.door.pauses.wasPaused()) this.#turns.schedule(this);
+    else afterNextTurn(() => (this.#socket.readableEnded ? this.#dropAfterPause() : this.#turns.schedule(this)));
+  }
+
+  /** A client that has closed its side may still read. It is told, unless it could take the error for the reply to a command that has run. */
+  #dropAfterPause(): void {
+    const error = this.#client.failed(LEFT_DURING_PAUSE);
+    this.#isScheduled = false;
+    if (this.#isIdle) this.#fail(error);
+    else this.destroy();
+  }
+
+  /** Begins the next commands. With `isOverloaded`, it refuses those on keys. */
+  work(isOverloaded: boolean): void {
+    try {
+      const checking = this.#client.identify();
+      if (checking) checking.then(() => this.#begin(isOverloaded)).catch(this.#abort);
+      else this.#begin(isOverloaded);
+    } catch (thrown) {
+      this.#abort(thrown);
+    }
+  }
+
+  #begin(isOverloaded: boolean): void {
+    this.#isScheduled = false;
+    let untilMs = Infinity;
+    try {
+      for (let count = 0; count < COMMANDS_AT_ONCE && this.#canBegin; count++) {
+        if (count === 1) untilMs = performance.now() + TURN_MS;
+        else if (count % CLOCK_EVERY === 1 && performance.now() >= untilMs) break;
+        const command = this.#parser.next(this.#client.isLoggedIn);
+        if (command instanceof RedisError || command?.length) this.#run(command, isOverloaded);
+        this.#needsInput = !command || this.#parser.unreadBytes === 0;
+        this.#isEnding ||= this.#client.isLeaving;
+      }
+    } catch (thrown) {
+      this.#fail(this.#client.failed(thrown));
+    }
+    this.#pipeline.begin();
+    this.#flushSoon();
+  }
+
+  #run(command: readonly string[] | RedisError, isOverloaded: boolean): void {
+    this.#quietMs = 0;
+    this.#client.door.statistics.commands += 1;
+    const bytes = command instanceof RedisError ? 0 : bytesOfCommand(command);
+    const queuedBytes = this.#client.transaction?.bytes ?? 0;
+    const work = dispatch(this.#client, command, isOverloaded, this.#pipeline);
+    if (!(work instanceof Promise)) {
+      this.#pipeline.add(work, bytes, this.#parser.unreadBytes > 0);
+      return;
+    }
+    this.#plannedBytes = bytes + queuedBytes;
+    work
+      .then((later) => {
+        this.#plannedBytes = 0;
+        this.#pipeline.add(later, bytes);
+        this.#flushSoon();
+      })
+      .catch(this.#abort);
+  }
+
+  #fail(error: RedisError): void {
+    if (error instanceof HttpInput && this.#socket.bytesWritten === 0) this.#part = HTTP_ANSWER;
+    else this.#pipeline.add(answering(error), 0);
+    this.end();
+  }
+
+  #flushSoon(): void {
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    this.#turns.flushSoon(this);
+  }
+
+  /** Writes what is ready, and decides how to go on. Returns how many bytes it has written. */
+  flush(): number {
+    this.#isFlushDue = false;
+    if (this.#socket.destroyed || this.#socket.writableEnded) return 0;
+    try {
+      const bytes = this.#write();
+      this.#goOn();
+      return bytes;
+    } catch (thrown) {
+      this.#abort(thrown);
+      return 0;
+    }
+  }
+
+  #goOn(): void {
+    const socket = this.#socket;
+    this.#account();
+    const isOver = this.#isEnding || (socket.readableEnded && this.#needsInput);
+    if (isOver && this.#isIdle && this.#unsentBytes === 0) {
+      this.#close();
+      return;
+    }
+    // A client that sends a whole pipeline before it reads would wait for ever if nobody read it.
+    const bytesMax = this.#isBlocked ? this.#client.door.limits.unreadBytesMax : READ_AHEAD_BYTES;
+    if (!this.#needsInput && this.#parser.unreadBytes > bytesMax) socket.pause();
+    else if (socket.isPaused()) socket.resume();
+    this.#wake();
+  }
+
+  /** A part stays in memory until all of it is written. */
+  get #unsentBytes(): number {
+    return this.#part.length + this.#pipeline.ready.bytes;
+  }
+
+  #write(): number {
+    let bytes = 0;
+    while (this.#unsentBytes > 0 && !this.#isBlocked) {
+      // A client that reads as fast as the node writes never blocks the socket.
+      if (bytes >= TURN_WRITTEN_BYTES) {
+        this.#flushSoon();
+        break;
+      }
+      if (this.#part.length === 0) this.#part = this.#pipeline.ready.take();
+      const [part, at] = [this.#part, this.#partAt];
+      const piece =
+        typeof part === 'string' ? part.slice(at, at + WRITTEN_BYTES) : part.subarray(at, at + WRITTEN_BYTES);
+      this.#socket.write(piece, 'latin1');
+      bytes += piece.length;
+      this.#partAt += piece.length;
+      if (this.#partAt === part.length) [this.#part, this.#partAt] = ['', 0];
+    }
+    return bytes;
+  }
+
+  #close(): void {
+    this.#isEnding = true;
+    this.#socket.resume().end(() => {
+      const timer = setTimeout(() => this.destroy(), LINGER_MS).unref();
+      this.onClose(() => clearTimeout(timer));
+    });
+  }
+
+  #account(): void {
+    const before = this.heldBytes;
+    const queued = this.#client.transaction?.bytes ?? 0;
+    this.heldBytes = this.#socket.destroyed
+      ? 0
+      : this.#parser.heldBytes + this.#pipeline.heldBytes + this.#part.length + this.#plannedBytes + queued;
+    this.#client.budget.setUnsent(this.#socket.destroyed ? 0 : this.#unsentBytes);
+    if (this.heldBytes !== before) this.#turns.hold(this.heldBytes - before);
+  }
+}

@@ -1,0 +1,72 @@
+import { isSteps } from '@meridian/core/base/coroutine';
+import { overloaded } from '../admission/request-queue.ts';
+import type { Client } from './client.ts';
+import { checkWhileSubscribed } from './commands/channels.ts';
+import { commandOf } from './commands/table.ts';
+import { onRefused, queued } from './commands/transactions.ts';
+import type { Pipeline } from './pipeline.ts';
+import { RedisError } from './replies.ts';
+import { ALONE, answering, type Work } from './work.ts';
+
+/**
+ * What to do for a command that has arrived: its work, or the refusal that an HTTP request would get too. It neither throws nor rejects.
+ * It returns a promise if there are too many arguments to check at once, or if the command has to wait for the `earlier` ones. No further
+ * command may be dispatched meanwhile.
+ * `isOverloaded`: the node has no time for commands on keys.
+ */
+export function dispatch(
+  client: Client,
+  command: readonly string[] | RedisError,
+  isOverloaded: boolean,
+  earlier?: Pick<Pipeline, 'isIdle' | 'untilIdle'>,
+): Work | Promise<Work> {
+  try {
+    if (command instanceof RedisError) throw command;
+    const named = commandOf(client, command);
+    const { 0: name, 1: known } = named;
+    if (client.isOnlySubscriber) checkWhileSubscribed(name, known, command);
+    const queueing = client.transaction && queued(client, client.transaction, named, command);
+    if (queueing) return queueing;
+    // Commands that have not ended may still ask the client for its namespace and its rights.
+    if (known.changesKeyspace && earlier?.isIdle === false)
+      return earlier.untilIdle().then(() => dispatch(client, command, isOverloaded, earlier));
+    const planning = known.work(command.slice(1), client);
+    const work = isSteps(planning) ? client.budget.queue.run(planning) : planning;
+    if (work instanceof Promise)
+      return work.then(
+        (later) => admitted(client, later, isOverloaded),
+        (thrown: unknown) => refused(client, command, thrown),
+      );
+    // If it were refused, the commands behind it would run by themselves.
+    return name === 'multi' ? work : admitted(client, work, isOverloaded);
+  } catch (thrown) {
+    return refused(client, command, thrown);
+  }
+}
+
+function refused(client: Client, command: readonly string[] | RedisError, thrown: unknown): Work {
+  onRefused(client, command instanceof RedisError ? '' : (command[0] as string));
+  return admitted(client, answering(client.failed(thrown)), false);
+}
+
+function admitted(client: Client, work: Work, isOverloaded: boolean): Work {
+  const keys = work.keys === ALONE ? 0 : work.keys.length;
+  if (isOverloaded && keys > 0) {
+    client.door.refusedForLoad += 1;
+    return answering(client.failed(overloaded()));
+  }
+  const refusal = overLimit(client, Math.max(1, keys));
+  return refusal ? answering(client.failed(refusal)) : work;
+}
+
+/** Each key counts as a request. */
+function overLimit(client: Client, count: number): Error | undefined {
+  const { requestLimits } = client.door;
+  if (!requestLimits) return undefined;
+  const { address } = client.options;
+  const identity = client.isLoggedIn ? client.keyspace().service.client : undefined;
+  const reached =
+    (address === undefined ? undefined : requestLimits.countAddress(address, count)) ??
+    (identity && requestLimits.countClient(identity, count));
+  return reached && requestLimits.refuse(reached, client.options);
+}

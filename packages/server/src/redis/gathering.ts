@@ -1,0 +1,51 @@
+import type { Steps } from '@meridian/core/base/coroutine';
+import type { Client } from './client.ts';
+import { Output } from './output.ts';
+import { encodeList, isList, type RedisError, type Reply, refusal, type Single } from './replies.ts';
+
+/** Counts what one answer holds while it is put together: for the limit on answers, and for that on the memory of all connections. */
+export class Gathering {
+  readonly #client: Client;
+  #bytes = 0;
+  #refusal: RedisError | undefined;
+
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  /** Set once the answer has become too long. */
+  get refusal(): RedisError | undefined {
+    return this.#refusal;
+  }
+
+  /** @throws RedisError if the answer would become too long */
+  readonly count = (bytes: number): void => {
+    const { answerBytesMax } = this.#client.door.limits;
+    if (this.#bytes + bytes > answerBytesMax)
+      this.#refusal ??= refusal(
+        'VALUE_TOO_LARGE',
+        `An answer may have at most ${answerBytesMax} bytes. Ask for fewer values at once.`,
+      );
+    if (this.#refusal) throw this.#refusal;
+    this.#bytes += bytes;
+    this.#client.budget.gather(bytes);
+  };
+
+  /** Must be called once the answer is passed on or given up. */
+  end(): void {
+    this.#client.budget.gather(-this.#bytes);
+    this.#bytes = 0;
+  }
+}
+
+/** Encodes a list, which then takes no more memory than its bytes. @throws RedisError if it is too long */
+export function* encoded(client: Client, reply: Reply): Steps<Single> {
+  if (!isList(reply)) return reply;
+  const [output, gathering] = [new Output(), new Gathering(client)];
+  try {
+    yield* encodeList(reply, client.protocol, output, gathering.count);
+    return output;
+  } finally {
+    gathering.end();
+  }
+}

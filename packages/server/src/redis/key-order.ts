@@ -1,0 +1,26 @@
+import type { WorkQueue } from '../admission/time-slices.ts';
+
+/** Runs tasks on the same key one after another, and all others side by side. */
+export class KeyOrder {
+  readonly #last = new Map<string, Promise<unknown>>();
+
+  /** `start` neither throws nor rejects. If it has to wait for other tasks, it is then called through `queue`. */
+  run<Result>(
+    keys: readonly string[],
+    queue: WorkQueue,
+    start: () => Result | Promise<Result>,
+  ): Result | Promise<Result> {
+    const last = this.#last;
+    const isFree = last.size === 0 || !keys.some((key) => last.has(key));
+    // Without the queue, all reads that have waited for a write would follow it in one turn of the event loop.
+    const answer = isFree
+      ? start()
+      : Promise.all(keys.flatMap((key) => last.get(key) ?? [])).then(() => queue.call(start));
+    if (!(answer instanceof Promise)) return answer;
+    for (const key of keys) last.set(key, answer);
+    void answer.then(() => {
+      for (const key of keys) if (last.get(key) === answer) last.delete(key);
+    });
+    return answer;
+  }
+}

@@ -1,0 +1,263 @@
+import { type Steps, stepsOf } from '@meridian/core/base/coroutine';
+import type { MeridianError } from '@meridian/core/base/errors';
+import type { Verb } from '@meridian/core/cluster/access/grants';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { Edit } from '@meridian/core/record/edits/edit';
+import { addedBytesMax } from '@meridian/core/record/edits/edit-value';
+import type { AnswerHead, PutValue, ReadAnswer, Updated, Updater, WriteAnswer } from '../node/service/key-values.ts';
+import { type Outcome, resultOf } from '../node/service/outcome.ts';
+import type { RequestOptions } from '../node/service/request.ts';
+import type { Service } from '../node/service/service.ts';
+import type { StepOperation } from '../node/service/several-keys.ts';
+import type { Budget, Reserve } from './budget.ts';
+import type { Door } from './door.ts';
+import { hasCode, RedisError } from './replies.ts';
+import { Slot } from './working-copy.ts';
+
+/** Works on a key in memory. Work that can be long is done in steps. */
+export type OnSlot<Result> = (slot: Slot, head: AnswerHead) => Result | Steps<Result>;
+
+/** The fields of a hash take about so many times the memory of its stored form. */
+const FIELDS_GROWTH = 8;
+/** A string that a command makes is in memory as text, as bytes, in the thread that compresses it, and in its record. */
+const MADE_COPIES = 4;
+const GONE = new RedisError('ERR The connection has ended.');
+
+/** The keys of one namespace, as one client may use them. Commands reach the node only through here. */
+export class Keyspace {
+  readonly door: Door;
+  readonly budget: Budget;
+  readonly service: Service;
+  readonly name: string;
+  readonly options: RequestOptions;
+  #seemsStrong: boolean | undefined;
+
+  constructor(door: Door, budget: Budget, service: Service, name: string, options: RequestOptions) {
+    this.door = door;
+    this.budget = budget;
+    this.service = service;
+    this.name = name;
+    this.options = options;
+  }
+
+  /** By the cluster's clock. */
+  nowMs(): number {
+    return Math.floor(this.door.clock.wallMs());
+  }
+
+  async namespace(): Promise<Namespace> {
+    return this.service.namespaces.find(this.name, this.options);
+  }
+
+  /** It may be out of date, so it must decide only which of two correct ways is faster. */
+  get seemsStrong(): boolean {
+    this.#seemsStrong ??= this.service.namespaces
+      .all()
+      .some(({ name, mode }) => name === this.name && mode === 'strong');
+    return this.#seemsStrong;
+  }
+
+  /** @throws RedisError if nobody waits for the answer any more */
+  ensureConnected(): void {
+    if (this.budget.isGone) throw GONE;
+  }
+
+  /** Who the entries belong to that the node remembers for this client. */
+  get owner(): string {
+    return `${this.name} ${this.service.client?.name ?? ''}`;
+  }
+
+  /** For a command that makes several calls, before the first one. @throws FORBIDDEN */
+  checkAhead(verb: Verb, key: string): void {
+    this.service.checkAhead({ verb, namespace: this.name, key }, this.options);
+  }
+
+  /** Reads the winning value of a key. `use` must not keep more of it than it returns. */
+  get<Result>(key: string, use: (answer: ReadAnswer) => Result): Result | Promise<Result> {
+    return this.budget.withMemory((reserve) => {
+      this.ensureConnected();
+      const answer = this.#read(key, reserve);
+      return answer instanceof Promise ? answer.then(use) : use(answer);
+    });
+  }
+
+  #read(key: string, reserve: Reserve): ReadAnswer | Promise<ReadAnswer> {
+    return this.#reservedOnceRead(this.service.keyValues.get(this.name, key, this.#optionsOfRead(reserve)), reserve);
+  }
+
+  /** The fields are named one by one, because a spread would take a tenth of the time of a read. */
+  #optionsOfRead(onUnpacking: Reserve, isTentative = false): RequestOptions {
+    const { requestId, address, level, isDefaultLevel, timeoutMs, isOrderedWithUpdates, lastWrites } = this.options;
+    const inTurn = this.#inTurn;
+    return {
+      requestId,
+      address,
+      level,
+      isDefaultLevel,
+      timeoutMs,
+      isOrderedWithUpdates,
+      lastWrites,
+      takesFields: true,
+      onUnpacking,
+      inTurn,
+      isTentative,
+    };
+  }
+
+  readonly #inTurn: RequestOptions['inTurn'] = (work) => this.budget.queue.call(work);
+
+  #reservedOnceRead(answer: ReadAnswer | Promise<ReadAnswer>, reserve: Reserve): ReadAnswer | Promise<ReadAnswer> {
+    return answer instanceof Promise
+      ? answer.then((later) => this.#reserved(later, reserve))
+      : this.#reserved(answer, reserve);
+  }
+
+  #reserved(answer: ReadAnswer, reserve: Reserve): ReadAnswer {
+    reserve(this.memoryOf(answer));
+    return answer;
+  }
+
+  /** About how many bytes it takes to work on a value that was read. */
+  memoryOf({ values }: ReadAnswer): number {
+    const winner = values[0];
+    if (typeof winner?.fields !== 'object') return winner?.body.length ?? 0;
+    const bytes = winner.fields.storedBytes;
+    // The number of entries is limited, so a long value consists mostly of long texts, which do not grow.
+    return Math.max(bytes, Math.min(FIELDS_GROWTH * bytes, this.door.limits.connectionBytesMax));
+  }
+
+  /** A slot that is only looked at needs no `namespace`, which has the default lifetime. */
+  slotOf(found: ReadAnswer | undefined, namespace?: Namespace, nowMs = this.nowMs()): Slot {
+    const seconds = namespace?.defaultTtlSeconds;
+    return new Slot(found?.values[0], nowMs, seconds ? seconds * 1_000 : null, this.door.limits);
+  }
+
+  put(key: string, value: PutValue): Promise<WriteAnswer> {
+    return this.service.keyValues.put(this.name, key, value, undefined, this.options);
+  }
+
+  /** Returns `false` if the key has a value. */
+  create(key: string, value: PutValue): Promise<boolean> {
+    return unless(this.service.keyValues.create(this.name, key, value, undefined, this.options), 'KEY_EXISTS');
+  }
+
+  /** Returns whether the key had a value. With a `context`, what others have written since stays. */
+  async delete(key: string, context?: string): Promise<boolean> {
+    return (await this.service.keyValues.delete(this.name, key, context, this.options)).existed;
+  }
+
+  /** Writes different keys in one step, and returns for each whether it had a value. */
+  async writeAll(operations: readonly StepOperation[]): Promise<readonly boolean[]> {
+    const outcomes = await this.service.severalKeys.commit(this.name, operations, this.options);
+    return outcomes.map((outcome) => resultOf(outcome).existed);
+  }
+
+  /** Reads the keys of a run at one moment. `use` must not keep more of their values than it returns. */
+  getAll<Result>(keys: readonly string[], use: (answers: readonly ReadAnswer[]) => Result): Result | Promise<Result> {
+    return this.budget.withMemory((reserve) => {
+      this.ensureConnected();
+      const reserved = (answers: readonly ReadAnswer[]): Result => {
+        reserve(answers.reduce((sum, answer) => sum + this.memoryOf(answer), 0));
+        return use(answers);
+      };
+      const answers = this.service.severalKeys.get(this.name, keys, this.#optionsOfRead(reserve, true));
+      return answers instanceof Promise ? answers.then(reserved) : reserved(answers);
+    });
+  }
+
+  /** Like `getAll`, for different keys of which some may be written. */
+  commit<Result>(
+    operations: readonly StepOperation[],
+    use: (outcomes: readonly Outcome<ReadAnswer>[]) => Result,
+  ): Result | Promise<Result> {
+    if (operations.every(({ action }) => action === 'get'))
+      return this.getAll(
+        operations.map(({ key }) => key),
+        use,
+      );
+    const writtenBytes = operations.reduce(
+      (sum, { action }) => sum + (action !== 'get' && action.kind === 'put' ? action.value.body.length : 0),
+      0,
+    );
+    return this.budget.withMemory((reserve) => {
+      this.ensureConnected();
+      reserve(writtenBytes);
+      const options = this.#optionsOfRead((readBytes) => reserve(writtenBytes + readBytes), true);
+      return this.service.severalKeys.commit(this.name, operations, options).then(use);
+    });
+  }
+
+  edit(key: string, edit: Edit): Promise<WriteAnswer> {
+    return this.service.keyValues.edit(this.name, key, edit, this.options);
+  }
+
+  /** Returns whether the key has a value. */
+  touch(key: string, edit: Edit): Promise<boolean> {
+    return unless(this.edit(key, edit), 'KEY_NOT_FOUND');
+  }
+
+  /** Reads a key, for commands that only look at it. */
+  look<Result>(key: string, onSlot: OnSlot<Result>): Result | Promise<Result> {
+    return this.budget.withMemory((reserve) => {
+      this.ensureConnected();
+      return this.load(key, reserve, onSlot);
+    });
+  }
+
+  /** Reads a key once the client's earlier work is done, and lets `onSlot` work on it. */
+  load<Result>(key: string, reserve: Reserve, onSlot: OnSlot<Result>): Result | Promise<Result> {
+    const { queue } = this.budget;
+    const { statistics } = this.door;
+    const read = (): ReadAnswer | Promise<ReadAnswer> => this.#read(key, reserve);
+    const slotOf = (answer: ReadAnswer): Slot => this.slotOf(answer);
+    function* use(answer: ReadAnswer): Steps<Result> {
+      statistics.countRead(answer.values.length > 0);
+      return yield* stepsOf(onSlot(slotOf(answer), answer.head));
+    }
+    function* readAndUse(): Steps<Result | Promise<Result>> {
+      const answer = read();
+      return answer instanceof Promise ? answer.then((later) => queue.run(use(later))) : yield* use(answer);
+    }
+    return queue.run(readAndUse());
+  }
+
+  /**
+   * Lets `onSlot` change a key. The node reads the key, calls `decide` with its value, and writes what that returns
+   * (`node/requests/key-update.ts`). It calls `decide` again if another write came first.
+   *
+   * The rest only keeps one connection from holding up the others: `reserve` counts its memory, and `queue` runs the read (`schedule`) and
+   * the command in turn with other clients.
+   */
+  async update<Result>(key: string, onSlot: OnSlot<Result>): Promise<Result> {
+    const { queue } = this.budget;
+    function* decided(slot: Slot, head: AnswerHead, reserve: Reserve): Steps<Updated<Result>> {
+      const result = yield* stepsOf(onSlot(slot, head));
+      reserve(MADE_COPIES * slot.madeBytes);
+      const { change, edits } = yield* slot.writes();
+      reserve(writtenBytesOf({ change, edits }));
+      return { result, change, edits };
+    }
+    return this.budget.withMemory((reserve) => {
+      const updater: Updater<Result> = {
+        schedule: (read) => queue.call(() => this.#reservedOnceRead(read(), reserve)),
+        decide: (found, namespace) => queue.run(decided(this.slotOf(found, namespace), found.head, reserve)),
+      };
+      return this.service.keyValues.update(this.name, key, updater, { ...this.options, onUnpacking: reserve });
+    });
+  }
+}
+
+export function writtenBytesOf({ change, edits = [] }: Omit<Updated<unknown>, 'result'>): number {
+  return edits.reduce((sum, edit) => sum + addedBytesMax(edit), change?.kind === 'put' ? change.value.body.length : 0);
+}
+
+/** Resolves with `false` if the write was refused with one of these codes. */
+export function unless(writing: Promise<unknown>, ...codes: readonly MeridianError['code'][]): Promise<boolean> {
+  return writing.then(
+    () => true,
+    (thrown: unknown) => {
+      if (hasCode(thrown, ...codes)) return false;
+      throw thrown;
+    },
+  );
+}

@@ -1,0 +1,207 @@
+import { unitAt } from '@meridian/core/base/key-map';
+import { lineArguments } from './inline.ts';
+import type { RespLimits } from './limits.ts';
+import { RedisError, refusal } from './replies.ts';
+
+/** Input after which nobody can tell where the next command begins. The connection must end. */
+export class ProtocolError extends RedisError {
+  constructor(detail: string) {
+    super(`ERR Protocol error: ${detail}`);
+  }
+}
+
+/** Nothing of it may run: a web page can make a browser send a request whose body consists of commands. */
+export class HttpInput extends ProtocolError {}
+
+type ParserLimits = Pick<
+  RespLimits,
+  'valueBytesMax' | 'argumentsMax' | 'commandBytesMax' | 'skippedBytesMax' | 'lineBytesMax'
+>;
+
+const [CR, LF, STAR, DOLLAR, ZERO, TLS_HANDSHAKE] = [13, 10, 42, 36, 48, 22];
+/** Far more digits than any length has. */
+const HEADER_BYTES_MAX = 32;
+const HTTP_LINE = /^(?:[A-Z]+ \S+ HTTP\/\d|host:)/i;
+/** What an argument takes in memory besides its bytes, about. */
+const ARGUMENT_BYTES = 40;
+
+/** What a command takes in memory, about. */
+export function bytesOfCommand(words: readonly string[]): number {
+  let bytes = ARGUMENT_BYTES * words.length;
+  for (const word of words) bytes += word.length;
+  return bytes;
+}
+
+/** Reads commands from input that arrives in pieces. Input and arguments are binary text. */
+export class CommandParser {
+  readonly #limits: ParserLimits;
+  #text = '';
+  #at = 0;
+  /** Joined only when they are needed, so that a long value is copied once. */
+  readonly #pieces: string[] = [];
+  #piecesLength = 0;
+  /** Of the command that has begun. */
+  #arguments: string[] = [];
+  #argumentsLeft = 0;
+  #commandBytes = 0;
+  /** Of the argument whose header was read. -1 before a header. */
+  #length = -1;
+  /** Set while the rest of a command is skipped. */
+  #refusal: RedisError | undefined;
+
+  constructor(limits: ParserLimits) {
+    this.#limits = limits;
+  }
+
+  push(piece: string): void {
+    if (this.unreadBytes === 0) {
+      this.#text = piece;
+      this.#at = 0;
+      return;
+    }
+    this.#pieces.push(piece);
+    this.#piecesLength += piece.length;
+  }
+
+  get unreadBytes(): number {
+    return this.#text.length - this.#at + this.#piecesLength;
+  }
+
+  /** What it keeps in memory. */
+  get heldBytes(): number {
+    return this.unreadBytes + this.#commandBytes + ARGUMENT_BYTES * (this.#arguments.length + this.#pieces.length);
+  }
+
+  /** Whether it has input that is no whole command yet, or was not asked for. */
+  get hasInput(): boolean {
+    return this.#argumentsLeft > 0 || this.unreadBytes > 0;
+  }
+
+  /**
+   * The next command, or why it is too large. `undefined` if it has not arrived. Clients that are not `isLoggedIn` may send only short ones.
+   * An empty line is a command without words, so that the caller can pause between millions of them.
+   * @throws ProtocolError
+   */
+  next(isLoggedIn: boolean): readonly string[] | RedisError | undefined {
+    if (this.#argumentsLeft === 0) {
+      if (!this.#has(1)) return undefined;
+      if (unitAt(this.#text, this.#at) !== STAR) return this.#typedCommand();
+      if (!this.#beginArray()) return undefined;
+    }
+    for (; this.#argumentsLeft > 0; this.#argumentsLeft--) if (!this.#readArgument(isLoggedIn)) return undefined;
+    const command = this.#refusal ?? this.#arguments;
+    this.#arguments = [];
+    this.#commandBytes = 0;
+    this.#refusal = undefined;
+    // It may be long, and the client may be silent for days.
+    if (this.#at === this.#text.length) {
+      this.#text = '';
+      this.#at = 0;
+    }
+    return command;
+  }
+
+  #beginArray(): boolean {
+    const count = this.#header('multibulk');
+    if (count === undefined) return false;
+    const { argumentsMax } = this.#limits;
+    if (count > argumentsMax)
+      throw new ProtocolError(`invalid multibulk length: a command has at most ${argumentsMax} arguments`);
+    this.#argumentsLeft = count;
+    return true;
+  }
+
+  #readArgument(isLoggedIn: boolean): boolean {
+    if (this.#length < 0 && !this.#beginArgument(isLoggedIn)) return false;
+    while (this.#refusal && this.#length > 0 && this.#has(1)) {
+      const skipped = Math.min(this.#length, this.#text.length - this.#at);
+      this.#at += skipped;
+      this.#length -= skipped;
+    }
+    if (!this.#has(this.#length + 2)) return false;
+    const end = this.#at + this.#length;
+    if (unitAt(this.#text, end) !== CR || unitAt(this.#text, end + 1) !== LF)
+      throw new ProtocolError('an argument is longer than its length says');
+    if (!this.#refusal) this.#arguments.push(this.#text.slice(this.#at, end));
+    this.#commandBytes += this.#length;
+    this.#at = end + 2;
+    this.#length = -1;
+    return true;
+  }
+
+  #beginArgument(isLoggedIn: boolean): boolean {
+    if (!this.#has(1)) return false;
+    if (unitAt(this.#text, this.#at) !== DOLLAR) throw new ProtocolError(`expected '$', got '${this.#text[this.#at]}'`);
+    const length = this.#header('bulk');
+    if (length === undefined) return false;
+    const { valueBytesMax, commandBytesMax, skippedBytesMax, lineBytesMax } = this.#limits;
+    if (length > skippedBytesMax) throw new ProtocolError('invalid bulk length');
+    this.#length = length;
+    const bytes = this.#commandBytes + length;
+    if (this.#refusal) return true;
+    if (!isLoggedIn && bytes + ARGUMENT_BYTES * this.#arguments.length > lineBytesMax)
+      this.#refusal = new RedisError('NOAUTH Authentication required.');
+    else if (length > Math.max(valueBytesMax, lineBytesMax)) this.#refusal = tooLarge('A value', valueBytesMax);
+    else if (bytes > commandBytesMax) this.#refusal = tooLarge('A command', commandBytesMax);
+    return true;
+  }
+
+  /** Reads the number after a `*` or `$`, and the end of its line. */
+  #header(kind: string): number | undefined {
+    let number = 0;
+    for (let offset = 1; offset < HEADER_BYTES_MAX; offset++) {
+      if (!this.#has(offset + 1)) return undefined;
+      const code = unitAt(this.#text, this.#at + offset);
+      if (code >= ZERO && code <= ZERO + 9) {
+        number = number * 10 + code - ZERO;
+        continue;
+      }
+      if (code !== CR || offset === 1) break;
+      if (!this.#has(offset + 2)) return undefined;
+      if (unitAt(this.#text, this.#at + offset + 1) !== LF) break;
+      this.#at += offset + 2;
+      return number;
+    }
+    throw new ProtocolError(`invalid ${kind} length`);
+  }
+
+  /** A command in one line. An empty line has no arguments. */
+  #typedCommand(): readonly string[] | undefined {
+    if (unitAt(this.#text, this.#at) === TLS_HANDSHAKE) throw new ProtocolError('this port takes no TLS');
+    const { lineBytesMax } = this.#limits;
+    let end = this.#text.indexOf('\n', this.#at);
+    if (end < 0 && this.#has(Math.min(this.unreadBytes, lineBytesMax + 1))) end = this.#text.indexOf('\n', this.#at);
+    if ((end < 0 ? this.#text.length : end) - this.#at > lineBytesMax)
+      throw new ProtocolError('too big inline request');
+    if (end < 0) return undefined;
+    const line = this.#text.slice(this.#at, end);
+    this.#at = end + 1;
+    if (HTTP_LINE.test(line)) throw new HttpInput('this port speaks the Redis protocol, not HTTP');
+    const typed = lineArguments(line);
+    if (!typed) throw new ProtocolError('unbalanced quotes in request');
+    return typed;
+  }
+
+  /** Whether so many bytes are unread. If so, they are in `#text`. */
+  #has(bytes: number): boolean {
+    const missing = bytes - (this.#text.length - this.#at);
+    if (missing > 0 && missing <= this.#piecesLength) this.#join(missing);
+    return missing <= 0 || this.#text.length - this.#at >= bytes;
+  }
+
+  /** Moves pieces to `#text` until it has gained this many bytes. */
+  #join(bytes: number): void {
+    let missing = bytes;
+    const count = this.#pieces.findIndex((piece) => {
+      missing -= piece.length;
+      this.#piecesLength -= piece.length;
+      return missing <= 0;
+    });
+    this.#text = [this.#text.slice(this.#at), ...this.#pieces.splice(0, count + 1)].join('');
+    this.#at = 0;
+  }
+}
+
+export function tooLarge(what: string, bytesMax: number): RedisError {
+  return refusal('VALUE_TOO_LARGE', `${what} may have at most ${bytesMax} bytes. Nothing was written.`);
+}

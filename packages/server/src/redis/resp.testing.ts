@@ -1,0 +1,91 @@
+import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
+import { onTestFinished } from 'vitest';
+import { RespClient } from '../../../../test/support/resp-client.ts';
+import { inThreadLua } from '../adapters/lua/in-thread-lua.testing.ts';
+import { sha256 } from '../adapters/system/sha256.ts';
+import { systemClock } from '../adapters/system/system-clock.ts';
+import { systemRandom } from '../adapters/system/system-random.ts';
+import { ClosedAccess, openAccess } from '../node/access/closed-access.ts';
+import { RequestLimits } from '../node/rate-limits/request-limits.ts';
+import type { Service } from '../node/service/service.ts';
+import { SimulatedNode } from '../node/simulated-node.testing.ts';
+import type { ScriptEngine } from '../ports/scripts.ts';
+import type { RespLimits } from './limits.ts';
+import { RespServer } from './server.ts';
+
+interface Opening {
+  readonly limits?: Partial<RespLimits>;
+  /** Default: every client may do everything. */
+  readonly rules?: AccessRules;
+  readonly rateLimits?: RateLimits;
+  /** Default: one without threads, which cannot end a script. */
+  readonly lua?: ScriptEngine;
+}
+
+const SETTINGS = {
+  valueBytesMax: 8 * 1024 * 1024,
+  connectionsMax: 100,
+  connectionsPerAddressMax: 100,
+  operationTimeoutMs: 60_000,
+  queueMsMax: 0,
+};
+
+/** Starts a Redis port in front of a simulated node, until the test ends. */
+export async function openResp({ limits, rules, rateLimits, lua = inThreadLua }: Opening = {}) {
+  const node = await SimulatedNode.start({ accessRules: rules });
+  const { service } = node;
+  const logged: string[] = [];
+  const write = (fields: object, event: string) => void logged.push(`${event} ${JSON.stringify(fields)}`);
+  const log = { debug: write, info: write, warn: write, error: write };
+  const parts = { log, clock: systemClock, sha256, clusterClock: systemClock, readTokens: () => Promise.resolve() };
+  const access = rules ? new ClosedAccess(service, rules, parts) : openAccess(service);
+  const requestLimits = rateLimits && new RequestLimits(rateLimits, systemClock, log);
+  const server = new RespServer({
+    access,
+    requestLimits,
+    clock: systemClock,
+    random: systemRandom,
+    lua,
+    log,
+    version: 'test',
+    limits: { ...SETTINGS, ...limits },
+  });
+  const { port } = await server.listen('127.0.0.1', 0);
+  onTestFinished(async () => {
+    await server.stop(0);
+    access.stop();
+  });
+  return { server, node, service, access, logged, port, connect: () => new RespClient(port) };
+}
+
+/** Lets writes of the service wait. `begun` has their keys, and `release` lets the first one go on that waits. */
+export function holdWrites({ keyValues, severalKeys }: Service) {
+  const begun: string[] = [];
+  const waiting: (() => void)[] = [];
+  const held = (key: string) =>
+    new Promise<void>((resolve) => {
+      begun.push(key);
+      waiting.push(resolve);
+    });
+  const [put, update] = [keyValues.put.bind(keyValues), keyValues.update.bind(keyValues)];
+  keyValues.put = (...args) => held(args[1]).then(() => put(...args));
+  keyValues.update = (namespace, key, updater, options) => {
+    const decide: typeof updater.decide = async (...found) => {
+      const updated = await updater.decide(...found);
+      await held(key);
+      return updated;
+    };
+    return update(namespace, key, { ...updater, decide }, options);
+  };
+  const updateAll = severalKeys.update.bind(severalKeys);
+  severalKeys.update = (namespace, keys, updater, options) => {
+    const decide: typeof updater.decide = async (...found) => {
+      const updated = await updater.decide(...found);
+      await held(keys.read.join());
+      return updated;
+    };
+    return updateAll(namespace, keys, { decide }, options);
+  };
+  return { begun, release: (at = 0) => waiting.splice(at, 1)[0]?.() };
+}

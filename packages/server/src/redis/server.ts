@@ -1,0 +1,183 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { ConnectionLimits } from '../admission/connection-limits.ts';
+import { Pauses } from '../admission/pauses.ts';
+import { RequestQueue } from '../admission/request-queue.ts';
+import { TURN_WRITTEN_BYTES } from '../admission/time-slices.ts';
+import { type TlsHandshakes, takeTls } from '../admission/tls-connections.ts';
+import type { ClientCertificates } from '../ports/client-certificates.ts';
+import { Allowance } from './allowance.ts';
+import { Client } from './client.ts';
+import { Connection, type Turns } from './connection.ts';
+import type { Door } from './door.ts';
+import { KeyOrder } from './key-order.ts';
+import { RESP_LIMITS, type RespLimits, type RespSettings } from './limits.ts';
+import { Remembered } from './remembered.ts';
+import { Statistics } from './statistics.ts';
+
+export interface RespServerOptions
+  extends Pick<Door, 'access' | 'requestLimits' | 'clock' | 'random' | 'lua' | 'log' | 'version'> {
+  readonly limits: RespSettings & Partial<RespLimits>;
+  /** Without it, clients speak without TLS. */
+  readonly tls?: (TlsHandshakes & ClientCertificates) | undefined;
+}
+
+const WATCH_MS = 250;
+/** How long a connection may be silent before the system checks whether the client still exists. */
+const PROBE_MS = 60_000;
+/** No client gives up within a shorter pause of this process. */
+const PAUSE_MS_MIN = 250;
+/** Room for the key and the options beside a value of the largest size. */
+const BESIDE_VALUE_BYTES = 64 * 1024;
+
+/** The port of a node for clients of Redis. */
+export class RespServer implements Turns {
+  readonly door: Door;
+  readonly #server: Server;
+  readonly #tls: RespServerOptions['tls'];
+  readonly #connections = new Set<Connection>();
+  readonly #limits: ConnectionLimits;
+  readonly #queue: RequestQueue<Connection>;
+  /** Makes the ids in the log unique among all nodes. */
+  readonly #idPrefix = `redis-${randomBytes(6).toString('base64url')}-`;
+  readonly #watching = setInterval(() => this.#watch(), WATCH_MS).unref();
+  #unflushed: Connection[] = [];
+  #heldBytes = 0;
+
+  constructor({ limits: given, tls, ...parts }: RespServerOptions) {
+    const roomFor = (bytes: number): number => Math.max(bytes, given.valueBytesMax + BESIDE_VALUE_BYTES);
+    const { commandBytesMax, answerBytesMax } = RESP_LIMITS;
+    const limits = {
+      ...RESP_LIMITS,
+      commandBytesMax: roomFor(commandBytesMax),
+      answerBytesMax: roomFor(answerBytesMax),
+      ...given,
+    };
+    this.door = {
+      ...parts,
+      limits,
+      pauses: new Pauses(PAUSE_MS_MIN),
+      memory: new Allowance(limits.workingBytesMax),
+      cursors: new Remembered(limits.cursorsMax),
+      scripts: new Remembered(limits.scriptsMax, limits.loadedScriptsBytesMax),
+      searches: new KeyOrder(),
+      refused: new Map(),
+      statistics: new Statistics(),
+      loggedRefusals: new Set(),
+      refusedForLoad: 0,
+    };
+    this.#tls = tls;
+    this.#limits = new ConnectionLimits(limits.connectionsMax, limits.connectionsPerAddressMax);
+    this.#queue = new RequestQueue<Connection>(limits.queueMsMax || Infinity, performance, setImmediate, {
+      handle: (connection) => connection.work(false),
+      refuse: (connection) => connection.work(true),
+      finishTurn: this.#flush,
+    });
+    const options = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: PROBE_MS };
+    this.#server = createServer(options, (socket) => this.#accept(socket));
+    if (tls) takeTls(this.#server, tls, refuseWithoutTls);
+  }
+
+  get connections(): number {
+    return this.#connections.size;
+  }
+
+  /** Port 0 chooses a free port. @throws Node's error if the address cannot be used */
+  async listen(host: string, port: number): Promise<AddressInfo> {
+    await once(this.#server.listen(port, host), 'listening');
+    this.#server.on('error', (err) => this.door.log.warn({ err }, 'cannot accept a connection of a Redis client'));
+    const address = this.#server.address() as AddressInfo;
+    this.door.statistics.port = address.port;
+    return address;
+  }
+
+  /** Refuses new connections, answers the commands that have begun, and closes. After `graceMs` it waits no longer. */
+  async stop(graceMs: number): Promise<void> {
+    const closed = new Promise((resolve) => this.#server.close(resolve));
+    this.#tls?.closeUnfinished();
+    for (const connection of this.#connections) connection.end();
+    const late = setTimeout(() => {
+      for (const connection of this.#connections) connection.destroy();
+    }, graceMs);
+    await closed;
+    clearTimeout(late);
+    clearInterval(this.#watching);
+    this.door.pauses.close();
+    await this.door.lua.close();
+  }
+
+  #accept(socket: Socket): void {
+    this.#queue.onConnection();
+    const { statistics } = this.door;
+    const id = ++statistics.acceptedConnections;
+    const caller = { requestId: this.#idPrefix + id.toString(36), address: socket.remoteAddress };
+    const connection = new Connection(
+      socket,
+      new Client(this.door, id, caller, this.#tls?.certificateOf(socket)),
+      this,
+    );
+    this.#connections.add(connection);
+    statistics.openConnections += 1;
+    connection.onClose(() => {
+      this.#connections.delete(connection);
+      statistics.openConnections -= 1;
+    });
+    this.#limits.admit(connection);
+  }
+
+  schedule(connection: Connection): void {
+    if (this.#queue.hasTime()) connection.work(false);
+    else if (this.#queue.isFull) this.#queue.refuse(connection);
+    else this.#queue.add(connection);
+  }
+
+  /** Writes that follow each other wake the process at the other end only once. */
+  flushSoon(connection: Connection): void {
+    if (this.#unflushed.push(connection) === 1) setImmediate(this.#flush);
+  }
+
+  readonly #flush = (): void => {
+    const connections = this.#unflushed;
+    this.#unflushed = [];
+    let bytes = 0;
+    const late: Connection[] = [];
+    for (const connection of connections) {
+      if (bytes < TURN_WRITTEN_BYTES) bytes += connection.flush();
+      else late.push(connection);
+    }
+    if (late.length === 0) return;
+    if (this.#unflushed.length === 0) setImmediate(this.#flush);
+    this.#unflushed = [...late, ...this.#unflushed];
+  };
+
+  hold(bytes: number): void {
+    this.#heldBytes += bytes;
+    if (bytes < 0 || this.#heldBytes <= this.door.limits.heldBytesMax) return;
+    const byNamespace = [...Map.groupBy(this.#connections, ({ namespace }) => namespace).values()].map((all) => ({
+      all,
+      heldBytes: all.reduce((sum, one) => sum + one.heldBytes, 0),
+    }));
+    const largest = largestOf(largestOf(byNamespace).all);
+    const { address, namespace, heldBytes } = largest;
+    this.door.log.warn(
+      { address, namespace, heldBytes },
+      'Redis clients take too much memory, so the largest of the namespace that takes most is disconnected',
+    );
+    largest.destroy();
+  }
+
+  #watch(): void {
+    this.door.statistics.sample();
+    for (const connection of this.#connections) connection.watch(WATCH_MS);
+  }
+}
+
+function largestOf<Holder extends { readonly heldBytes: number }>(holders: readonly Holder[]): Holder {
+  return holders.reduce((one, other) => (other.heldBytes > one.heldBytes ? other : one));
+}
+
+function refuseWithoutTls(socket: Socket): void {
+  socket.resume().end('-ERR This port only takes TLS. Use a URL that begins with rediss://, or redis-cli --tls.\r\n');
+  setTimeout(() => socket.destroy(), WATCH_MS).unref();
+}

@@ -1,0 +1,71 @@
+import { isUtf8 } from 'node:buffer';
+import { type Collection, collectionOf } from '@meridian/core/record/objects/object-types';
+import { checkKey, KEY_BYTES_MAX } from '../admission/check-key.ts';
+import type { SeenValue } from '../node/service/key-values.ts';
+import { LARGE_BYTES } from './limits.ts';
+import { binaryOfBytes } from './output.ts';
+import { RedisError, refusal } from './replies.ts';
+
+/** How the keys and values of Redis are those of Meridian. */
+
+export type ValueType = 'string' | Collection;
+
+const BEYOND_ASCII = /[\u0080-\uffff]/;
+
+/** A value of any other content type is a string. */
+export function typeOf({ contentType }: Pick<SeenValue, 'contentType'>): ValueType {
+  return collectionOf(contentType) ?? 'string';
+}
+
+export function wrongType(): RedisError {
+  return new RedisError('WRONGTYPE Operation against a key holding the wrong kind of value');
+}
+
+/** @throws RedisError, INVALID_KEY */
+export function keyOf(argument: string): string {
+  const key = utf8TextOf(argument);
+  if (key !== undefined) return checkKey(key);
+  throw refusal(
+    'INVALID_KEY',
+    "The key is not UTF-8. If the client serialises keys, as Spring's RedisTemplate does by default, make it send them as text.",
+  );
+}
+
+/** `undefined` if these bytes are not UTF-8. */
+export function utf8TextOf(binary: string): string | undefined {
+  if (!BEYOND_ASCII.test(binary)) return binary;
+  const bytes = Buffer.from(binary, 'latin1');
+  return isUtf8(bytes) ? bytes.toString('utf8') : undefined;
+}
+
+/** The longest beginning of these bytes that is UTF-8, and that a key can have. */
+export function utf8StartOf(binary: string): string {
+  let start = binary.slice(0, KEY_BYTES_MAX);
+  while (utf8TextOf(start) === undefined) start = start.slice(0, -1);
+  return utf8TextOf(start) as string;
+}
+
+export function binaryOfKey(key: string): string {
+  return BEYOND_ASCII.test(key) ? Buffer.from(key, 'utf8').toString('latin1') : key;
+}
+
+export function binaryOf({ body }: Pick<SeenValue, 'body'>): string {
+  return binaryOfBytes(body);
+}
+
+/** A value, or a part of one, as a reply. A large one is not copied, unless it would keep much more than itself in memory. */
+export function replyOf(bytes: Uint8Array): string | Uint8Array {
+  const isShared = bytes.length >= LARGE_BYTES && bytes.buffer.byteLength - bytes.length < bytes.length / 8;
+  return isShared ? bytes : binaryOfBytes(bytes);
+}
+
+/** For binary text that is kept for long. A slice of a string keeps all of that string in memory. */
+export function copyOf(binary: string): string {
+  return Buffer.from(binary, 'latin1').toString('latin1');
+}
+
+/** A string gets a type with which HTTP and the console show it as text, if it is text. */
+export function storedForm(binary: string): Pick<SeenValue, 'body' | 'contentType'> {
+  const body = Buffer.from(binary, 'latin1');
+  return { body, contentType: isUtf8(body) ? 'text/plain;charset=utf-8' : 'application/octet-stream' };
+}

@@ -1,0 +1,285 @@
+import { eachInSteps, type Steps, stepsOf } from '@meridian/core/base/coroutine';
+import type { Verb } from '@meridian/core/cluster/access/grants';
+import type { ReadAnswer, WriteAnswer } from '../node/service/key-values.ts';
+import { STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
+import { inOneStep, mayGoKeyByKey, type OnSlots } from './atomic-batch.ts';
+import type { Client } from './client.ts';
+import { encoded, Gathering } from './gathering.ts';
+import { KeyOrder } from './key-order.ts';
+import type { Keyspace } from './keyspace.ts';
+import { Output } from './output.ts';
+import {
+  type Answer,
+  bytesOf,
+  isList,
+  partlyDone,
+  RedisError,
+  Refusal,
+  type Reply,
+  type Single,
+  unsupported,
+} from './replies.ts';
+import { EndOfAttempt, type Slots } from './working-copies.ts';
+import type { Slot } from './working-copy.ts';
+
+/** Waits for all commands before it, and all behind it wait. */
+export const ALONE = Symbol('alone');
+
+/** Work that can be long is done in steps. */
+export type SlotWork = (slot: Slot) => Reply | Steps<Reply>;
+
+/** What a command does, once its arguments are checked. */
+export interface Work {
+  /** Without any, it does not wait for earlier commands. */
+  readonly keys: readonly string[] | typeof ALONE;
+  readonly run: () => Answer;
+  /** The same on keys in memory. Without it, the command cannot be part of a script, or of a transaction that is one step. */
+  readonly onSlots?: OnSlots | undefined;
+  /** Where its keys are, if it only reads them. */
+  readonly reads?: Keyspace | undefined;
+  /** Whether it only deletes its keys. */
+  readonly deletes?: boolean | undefined;
+  /** Set for a `GET`, a `SET` without a condition, and a `DEL` of one key. */
+  readonly plain?: PlainCommand | undefined;
+  /** Whether it may also use keys that it has not named. */
+  readonly hasScript?: boolean | undefined;
+  /** It names keys, but runs alone like `PUBLISH`, so that its messages follow the commands before it. */
+  readonly mayPublish?: boolean;
+  /** What it keeps in memory besides the arguments of its command. */
+  readonly bytes?: number;
+}
+
+/** A command that is one operation of the node on its only key. A run of such commands needs no slots, and is never repeated. */
+export interface PlainCommand {
+  action(): StepOperation['action'];
+  /** @throws RedisError */
+  replyTo(answer: ReadAnswer & Partial<WriteAnswer>): Single;
+}
+
+const NO_KEYS: readonly string[] = [];
+
+export function answering(reply: Reply): Work {
+  return { keys: NO_KEYS, run: () => reply, onSlots: () => reply };
+}
+
+export function alone(run: () => Answer): Work {
+  return { keys: ALONE, run };
+}
+
+/** Looks at one key. */
+export function reading(space: Keyspace, key: string, onSlot: SlotWork): Work {
+  return { keys: [key], run: () => space.look(key, onSlot), onSlots: (slots) => onSlot(slots.of(key)), reads: space };
+}
+
+/** Changes one key. `withoutRead` does the same in one call of the node, which is faster, and needs no other region to agree. */
+export function changing(
+  space: Keyspace,
+  key: string,
+  onSlot: SlotWork,
+  withoutRead?: () => Answer,
+  plain?: PlainCommand,
+): Work {
+  const run = withoutRead ?? ((): Answer => space.update(key, onSlot));
+  return { keys: [key], run, onSlots: (slots) => onSlot(slots.of(key)), plain };
+}
+
+/** Changes several keys in one step. */
+export function changingAll(client: Client, keys: readonly string[], onSlots: OnSlots): Work {
+  return { keys, run: () => inOneStep(client, keys, onSlots), onSlots };
+}
+
+/** Runs work on keys in memory. @throws EndOfAttempt; RedisError if the work cannot run there */
+export function runOn(work: Work, slots: Slots): ReturnType<OnSlots> {
+  if (work.onSlots) return work.onSlots(slots);
+  throw unsupported('command in script', 'This command does not name its keys, so it cannot be part of a script.');
+}
+
+/** A command that does the same to each of several keys, and decides nothing by what it reads. */
+export interface ForEachKey {
+  readonly verb: Verb;
+  readonly keys: readonly string[];
+  /** Called when a key has its turn. It must not throw, and its work must not wait on slots. */
+  readonly workOf: (key: string, at: number) => Work;
+  readonly combine: (replies: readonly Reply[]) => Reply;
+  /** Does it all in one step. A command that only reads needs none. */
+  readonly atOnce?: (() => Promise<Reply>) | undefined;
+}
+
+/** Runs such a command in one step if the node can do that, and otherwise key by key. */
+export function together(client: Client, command: ForEachKey): Work {
+  const { keys, combine, workOf } = command;
+  function* onSlots(slots: Slots): Steps<Reply> {
+    const replies: Reply[] = [];
+    const gathering = new Gathering(client);
+    try {
+      for (const [at, key] of keys.entries()) {
+        const reply = yield* encoded(client, yield* stepsOf(runOn(workOf(key, at), slots) as Reply | Steps<Reply>));
+        gathering.count(bytesOf(reply));
+        replies.push(reply);
+        yield;
+      }
+    } finally {
+      gathering.end();
+    }
+    return combine(replies);
+  }
+  const atOnce = command.atOnce ?? ((): Promise<Reply> => inOneStep(client, keys, onSlots, { isReadOnly: true }));
+  return {
+    keys,
+    run: () => atOnceOr(keys, atOnce, () => keyByKey(client, command)),
+    onSlots,
+    reads: command.verb === 'read' ? client.keyspace() : undefined,
+    deletes: command.verb === 'delete',
+  };
+}
+
+/** Calls `atOnce`, and `otherwise` if that cannot be done in one step. A single key needs no such step. */
+export function atOnceOr(
+  keys: readonly string[],
+  atOnce: () => Promise<Reply>,
+  otherwise: () => Promise<Reply>,
+): Promise<Reply> {
+  if (keys.length === 1 || keys.length > STEP_KEYS_MAX) return otherwise();
+  return atOnce().catch((thrown: unknown) => (mayGoKeyByKey(thrown) ? otherwise() : Promise.reject(thrown)));
+}
+
+/** It does nothing unless the client has the right on all keys. If one fails later, that is the answer. */
+export async function keyByKey(client: Client, { verb, keys, workOf, combine }: ForEachKey): Promise<Reply> {
+  const space = client.keyspace();
+  function* parts(): Iterable<Work> {
+    for (const [at, key] of keys.entries()) yield workOf(key, at);
+  }
+  await client.budget.queue.run(eachInSteps(keys, (key) => space.checkAhead(verb, key)));
+  const replies = await runAll(client, parts());
+  const failure = replies.find((reply) => reply instanceof RedisError);
+  if (!failure) return combine(replies);
+  const isUntouched = (reply: Single): boolean =>
+    reply instanceof Refusal && reply.kind !== 'OUTCOME_UNKNOWN' && reply.kind !== 'INTERNAL';
+  return verb === 'read' || replies.every(isUntouched) ? failure : partlyDone(failure);
+}
+
+/** To track more keys of one command would hold up other clients. */
+const ORDERED_KEYS_MAX = 1_000;
+
+/** Whether no other work of its client may run beside it. */
+export function isAlone({ keys, mayPublish }: Work): boolean {
+  return keys === ALONE || mayPublish === true || keys.length > ORDERED_KEYS_MAX;
+}
+
+/** An answer whose lists are encoded. */
+export type Done = Single | Promise<Single>;
+
+/** Runs work, encodes its answer if that is a list, and turns its failure into a reply. */
+export function attempt(client: Client, work: Work): Done {
+  try {
+    const answer = work.run();
+    if (!(answer instanceof Promise)) return finished(client, answer);
+    return answer.then((reply) => finished(client, reply), client.failed);
+  } catch (thrown) {
+    return client.failed(thrown);
+  }
+}
+
+function finished(client: Client, reply: Reply): Done {
+  if (!isList(reply)) return reply;
+  try {
+    const output = client.budget.queue.run(encoded(client, reply));
+    return output instanceof Promise ? output.catch(client.failed) : output;
+  } catch (thrown) {
+    return client.failed(thrown);
+  }
+}
+
+/** So many parts of one command run at once. */
+const AT_ONCE = 64;
+
+/**
+ * Runs the parts of a command or a transaction side by side, but those of each key in order.
+ * Once their answers are too long, the others do not begin.
+ */
+export async function runAll(client: Client, works: Iterable<Work>): Promise<readonly Single[]> {
+  const { budget } = client;
+  const gathering = new Gathering(client);
+  const counted = (reply: Single): Single => {
+    // Nobody counts the memory of a closed connection.
+    if (budget.isGone) return null;
+    try {
+      gathering.count(bytesOf(reply));
+      return reply instanceof Output ? reply.compact() : reply;
+    } catch (thrown) {
+      return client.failed(thrown);
+    }
+  };
+  const start = (work: Work): Done => {
+    if (gathering.refusal) return gathering.refusal;
+    const answer = attempt(client, work);
+    return answer instanceof Promise ? answer.then(counted) : counted(answer);
+  };
+  const order = new KeyOrder();
+  const replies: Single[] = [];
+  const running: Done[] = [];
+  const finish = async (): Promise<void> => {
+    for (const answer of running.splice(0)) replies.push(await answer);
+  };
+  try {
+    for (const work of works) {
+      const isApart = isAlone(work) || work.hasScript;
+      if (isApart || running.length === AT_ONCE || budget.isSpent) await finish();
+      const begin = (): Done => budget.queue.call(() => start(work));
+      running.push(isApart ? await begin() : order.run(work.keys as readonly string[], budget.queue, begin));
+    }
+    await finish();
+    return replies;
+  } finally {
+    gathering.end();
+  }
+}
+
+/**
+ * Runs commands one after the other on keys in memory, and adds their replies to `replies`.
+ *
+ * An error that Redis also has is one of the replies, and the other commands take effect. No program expects that of Meridian's own
+ * refusals, so they end the whole step. @throws EndOfAttempt, Refusal. Nothing is written then.
+ */
+export async function runEach(
+  client: Client,
+  works: readonly Work[],
+  slots: Slots,
+  gathering: Gathering,
+  replies: Single[] = [],
+  afterEach?: (work: Work) => void,
+): Promise<Reply> {
+  const failed = (thrown: unknown): RedisError => {
+    if (thrown instanceof EndOfAttempt) throw thrown;
+    return client.failed(thrown);
+  };
+  function* add(made: Reply | Steps<Reply>): Steps<void> {
+    let reply: Single;
+    try {
+      reply = yield* encoded(client, yield* stepsOf(made));
+    } catch (thrown) {
+      reply = failed(thrown);
+    }
+    if (reply instanceof Refusal) throw reply;
+    gathering.count(bytesOf(reply));
+    afterEach?.(works[replies.length] as Work);
+    replies.push(reply);
+    yield;
+  }
+  /** Runs commands until one of them, such as a script, returns a promise. */
+  function* untilWaiting(): Steps<void | Promise<void>> {
+    while (replies.length < works.length) {
+      let made: ReturnType<typeof runOn>;
+      try {
+        made = runOn(works[replies.length] as Work, slots);
+      } catch (thrown) {
+        made = failed(thrown);
+      }
+      // A script's promise rejects if the script was stopped half-way. The rejection aborts the step, so that nothing is written.
+      if (made instanceof Promise) return made.then((reply) => client.budget.queue.run(add(reply)));
+      yield* add(made);
+    }
+  }
+  while (replies.length < works.length) await client.budget.queue.run(untilWaiting());
+  return replies;
+}

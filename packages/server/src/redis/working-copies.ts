@@ -1,0 +1,92 @@
+import type { AnswerHead, ReadAnswer } from '../node/service/key-values.ts';
+import type { KeptListings } from './kept-listings.ts';
+import type { Draws } from './seeded-random.ts';
+import type { Slot } from './working-copy.ts';
+
+/** Ends an attempt in the middle of a command, for the reason in its `cause`. Only `inOneStep` handles it, and all others rethrow it. */
+export class EndOfAttempt extends Error {}
+
+/** The attempt needs keys which were not read, so the step is retried with those keys added. */
+export class MissingKey extends EndOfAttempt {
+  override readonly name = 'MissingKey';
+}
+
+/** The in-memory working copies of a step's keys, for one attempt. */
+export class Slots {
+  readonly byKey = new Map<string, Slot>();
+  readonly effects: (() => unknown)[] = [];
+  readonly #found = new Map<string, ReadAnswer>();
+  /** The keys that the attempt asked for, but that had not been read. If there are any, the attempt is never committed. */
+  readonly missing: string[] = [];
+  /** Gives the same numbers in each attempt of the step. */
+  readonly random: Draws;
+  /** Set if the step has been repeated several times. */
+  listings: KeptListings | undefined;
+  readonly #guess: (missing: number) => Slot | undefined;
+  readonly #onGrowth: (madeBytes: number) => void;
+  #madeBytes = 0;
+  /** The slot that a command has asked for last, and what it had made by then. */
+  #last: { readonly slot: Slot; readonly madeBytes: number } | undefined;
+
+  /**
+   * `guess` may return an empty slot for a key that was not read. The attempt then continues speculatively, and reveals more of the keys
+   * that it needs before the retry. The argument of `guess` is the number of missing keys so far. `onGrowth` is told the size of the
+   * strings that commands have made, and may end the attempt by throwing.
+   */
+  constructor(guess: (missing: number) => Slot | undefined, random: Draws, onGrowth: (madeBytes: number) => void) {
+    this.#onGrowth = onGrowth;
+    this.#guess = guess;
+    this.random = random;
+  }
+
+  /** `found` is missing for a key that is replaced without being read. */
+  add(key: string, slot: Slot, found?: ReadAnswer): void {
+    this.byKey.set(key, slot);
+    if (found) this.#found.set(key, found);
+  }
+
+  /** @throws EndOfAttempt */
+  of(key: string): Slot {
+    this.#countLast();
+    const slot = this.byKey.get(key) ?? this.#guess(this.missing.push(key));
+    if (!slot) throw new MissingKey();
+    this.byKey.set(key, slot);
+    this.#last = { slot, madeBytes: slot.madeBytes };
+    return slot;
+  }
+
+  /** A short command can make a string of the largest size, so each is counted before the next command begins. */
+  #countLast(): void {
+    const growth = this.#last ? this.#last.slot.madeBytes - this.#last.madeBytes : 0;
+    this.#last = undefined;
+    this.#madeBytes += growth;
+    try {
+      if (growth > 0) this.#onGrowth(this.#madeBytes);
+    } catch (cause) {
+      throw new EndOfAttempt('The step has no room for its values.', { cause });
+    }
+  }
+
+  /** The version that the key had when it was read. See the function `versionOf` below. */
+  versionOf(key: string): string {
+    return versionOf(this.#found.get(key) as ReadAnswer);
+  }
+
+  /**
+   * Schedules `effect` for after the commit of this attempt. An abandoned attempt never calls it. `effect` must neither throw nor reject.
+   */
+  afterCommit(effect: () => unknown): void {
+    this.effects.push(effect);
+  }
+}
+
+/** A text that changes whenever the key is written, and when its value expires. */
+export function versionOf({
+  head,
+  values,
+}: {
+  readonly head: AnswerHead;
+  readonly values: readonly unknown[];
+}): string {
+  return `${values.length > 0} ${head.etag}`;
+}

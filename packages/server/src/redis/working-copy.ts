@@ -1,0 +1,241 @@
+import { eachInSteps, type Steps } from '@meridian/core/base/coroutine';
+import { type Amount, amountText } from '@meridian/core/record/edits/amount';
+import type { Edit } from '@meridian/core/record/edits/edit';
+import { FIELD_ENTRIES_MAX } from '@meridian/core/record/legacy/field-map';
+import { DELETE } from '@meridian/core/record/mutation';
+import type { Collection } from '@meridian/core/record/objects/object-types';
+import type { PutValue, SeenValue, Updated } from '../node/service/key-values.ts';
+import type { RespLimits } from './limits.ts';
+import { tooLarge } from './parser.ts';
+import { RedisError, refusal } from './replies.ts';
+import { binaryOf, copyOf, replyOf, storedForm, typeOf, type ValueType, wrongType } from './values.ts';
+import { canCount, SlotFields } from './working-fields.ts';
+
+/**
+ * A shorter lifetime that a command names counts from the write. The node refuses a time of expiry that has passed, and runs the commands
+ * again. So a step that takes longer than its lifetime would never be written.
+ */
+const SHORT_LIFETIME_MS = 1000;
+
+/** What the commands have done to a string. */
+interface ChangedText {
+  readonly text: string;
+  /** The text that was last set as a whole, if any was. */
+  readonly written?: string | undefined;
+  /** What has been added since. */
+  readonly step?: Amount | undefined;
+  readonly isDecimal?: boolean | undefined;
+}
+
+/**
+ * A key as it was read, in memory. Commands look at it and change it without asking the node. Afterwards `writes` translates what they did
+ * into a put or a delete, and edits. How those meet the writes of other regions is the node's business.
+ */
+export class Slot {
+  readonly nowMs: number;
+  readonly #hadValue: boolean;
+  /** The value on which the commands build: the one that was read, or one that was copied from another key. */
+  #read: SeenValue | undefined;
+  #isCopied = false;
+  readonly #defaultTtlMs: number | null;
+  readonly #limits: Pick<RespLimits, 'valueBytesMax' | 'fieldsMax'>;
+  /** `undefined` if the key has no value. */
+  #type: ValueType | undefined;
+  /** Whether the value that was read is gone, so that the key's present value is a new one. */
+  #isNew = false;
+  #expiresAtMs: number | null;
+  /** When the key would expire if no command had named a lifetime. */
+  #ownExpiresAtMs: number | null;
+  /** Such an end never moves. If it passes during the step, the next attempt deletes the key. */
+  #isEndAbsolute = false;
+  #changed: ChangedText | undefined;
+  #fields: SlotFields | undefined;
+
+  /** `read` is the key's winning value, and `defaultTtlMs` the default lifetime of its namespace. */
+  constructor(
+    read: SeenValue | undefined,
+    nowMs: number,
+    defaultTtlMs: number | null,
+    limits: Pick<RespLimits, 'valueBytesMax' | 'fieldsMax'>,
+  ) {
+    this.nowMs = nowMs;
+    this.#hadValue = read !== undefined;
+    this.#read = read;
+    this.#defaultTtlMs = defaultTtlMs;
+    this.#limits = limits;
+    this.#type = read && typeOf(read);
+    this.#expiresAtMs = read?.expiresAtMs ?? null;
+    this.#ownExpiresAtMs = this.#expiresAtMs;
+    if (typeof read?.fields === 'object') this.#fields = new SlotFields(read.fields.type, read.fields);
+  }
+
+  get type(): ValueType | undefined {
+    return this.#fields?.hasMoreThan(0) === false ? undefined : this.#type;
+  }
+
+  get expiresAtMs(): number | null {
+    return this.type ? this.#expiresAtMs : null;
+  }
+
+  /** `null` if the key has no value. @throws WRONGTYPE */
+  text(): string | null {
+    if (!this.type) return null;
+    if (this.#type !== 'string') throw wrongType();
+    return this.#changed?.text ?? binaryOf(this.#read as SeenValue);
+  }
+
+  /** The length of the string, without a copy of it. @throws WRONGTYPE */
+  get length(): number {
+    if (!this.type) return 0;
+    if (this.#type !== 'string') throw wrongType();
+    return (this.#changed?.text ?? (this.#read as SeenValue).body).length;
+  }
+
+  /** A part of the string, which does not keep the rest in memory. @throws WRONGTYPE */
+  range(start: number, end: number): string | Uint8Array {
+    if (this.length === 0) return '';
+    if (this.#changed) return copyOf(this.#changed.text.slice(start, end));
+    return replyOf((this.#read as SeenValue).body.subarray(start, end));
+  }
+
+  /** The length of the string that commands have set. It takes this memory only once it is written. */
+  get madeBytes(): number {
+    return this.#changed?.text.length ?? 0;
+  }
+
+  /** Replaces a value of any type, and keeps the lifetime. */
+  setText(text: string): void {
+    this.ensureRoomFor(text.length);
+    if (!this.type) this.#begin('string');
+    this.#type = 'string';
+    this.#changed = { text, written: text };
+    this.#fields = undefined;
+  }
+
+  /** Adds to the number in a string, which the command has checked. `sum` is the result. */
+  count(by: Amount, sum: string, isDecimal: boolean): void {
+    const step = (this.#changed?.step ?? 0n) + by;
+    if (!canCount(this.text(), by, step)) {
+      this.setText(sum);
+      return;
+    }
+    if (!this.type) this.#begin('string');
+    this.#changed = {
+      text: sum,
+      written: this.#changed?.written,
+      step,
+      isDecimal: isDecimal || this.#changed?.isDecimal,
+    };
+  }
+
+  ensureRoomFor(bytes: number): void {
+    if (bytes > this.#limits.valueBytesMax) throw tooLarge('A value', this.#limits.valueBytesMax);
+  }
+
+  /** The entries of a hash or set. What is changed in them is written. Without a value there are none. @throws WRONGTYPE */
+  fields(type: Collection): SlotFields {
+    if (this.type && this.type !== type) throw wrongType();
+    if (!this.type) {
+      this.#begin(type);
+      this.#fields = new SlotFields(type, undefined);
+    }
+    if (this.#fields) return this.#fields;
+    if (this.#read?.fields !== 'too-large')
+      throw new RedisError('WRONGTYPE The value has the content type of a hash or a set, but is none');
+    throw refusal(
+      'VALUE_TOO_LARGE',
+      `The value has too many entries to be read as a hash or a set: at most ${FIELD_ENTRIES_MAX} are read. It can still be replaced or deleted.`,
+    );
+  }
+
+  #begin(type: ValueType): void {
+    this.delete();
+    this.#type = type;
+    this.#expiresAtMs = this.#defaultTtlMs === null ? null : this.nowMs + this.#defaultTtlMs;
+    this.#ownExpiresAtMs = this.#expiresAtMs;
+  }
+
+  /** `null` means never. A time that has passed deletes the key. If the client has named the time itself, it `isAbsolute`. */
+  expire(atMs: number | null, isAbsolute = false): void {
+    this.#isEndAbsolute = isAbsolute;
+    if (atMs !== null && atMs <= this.nowMs) this.delete();
+    else this.#expiresAtMs = atMs;
+  }
+
+  /** Returns whether there was a value. */
+  delete(): boolean {
+    const existed = this.type !== undefined;
+    this.#type = this.#changed = this.#fields = this.#read = undefined;
+    this.#isNew = true;
+    this.#isCopied = false;
+    return existed;
+  }
+
+  /** Replaces the value and its lifetime with those of another key, which must have a value. */
+  copy(source: Slot): void {
+    if (source.#type !== 'string') source.fields(source.#type as Collection);
+    this.#begin(source.#type as ValueType);
+    this.#read = source.#read;
+    this.#isCopied = source.#read !== undefined;
+    this.#changed = source.#changed;
+    this.#fields = source.#fields?.copy();
+    this.#expiresAtMs = source.#expiresAtMs;
+    this.#isEndAbsolute = source.#isEndAbsolute;
+  }
+
+  /**
+   * What the node has to write. `writtenAtMs` is the time after the commands, which a script can make much later than `nowMs`.
+   * @throws RedisError if the value has become too large
+   */
+  *writes(writtenAtMs = this.nowMs): Steps<Omit<Updated<unknown>, 'result'>> {
+    const deletion = this.#hadValue ? DELETE : undefined;
+    if (!this.type) return { change: deletion };
+    const { written, step, isDecimal } = this.#changed ?? {};
+    const edits: Edit[] =
+      step === undefined ? [] : [{ kind: 'increment', by: amountText(step), needsWhole: !isDecimal }];
+    if (written !== undefined)
+      return { change: { kind: 'put', value: this.#withLifetime(storedForm(written), writtenAtMs) }, edits };
+    if (this.#fields) edits.push(...(yield* this.#fields.edits(this.#limits.valueBytesMax)));
+    if (this.#isCopied) return { change: { kind: 'put', value: this.value() }, edits };
+    if (this.#expiresAtMs !== this.#ownExpiresAtMs) {
+      const isOver = this.#expiresAtMs !== null && this.#expiresAtMs <= writtenAtMs;
+      edits.push(isOver ? { kind: 'touch', ttlMs: 1 } : touchUntil(this.#expiresAtMs, this.nowMs));
+    }
+    return { change: this.#isNew ? deletion : undefined, edits };
+  }
+
+  /** The value as it was read, whole and with its lifetime. There must be one. */
+  value(): PutValue {
+    const read = this.#read as SeenValue;
+    if (this.#type !== 'string') this.fields(this.#type as Collection);
+    return this.#withLifetime(typeof read.fields === 'object' ? read.fields.whole() : read);
+  }
+
+  #withLifetime({ body, contentType }: Pick<PutValue, 'body' | 'contentType'>, writtenAtMs = this.nowMs): PutValue {
+    if (this.#expiresAtMs === null) return { body, contentType, ttlSeconds: null };
+    const ttlMs = Math.max(1, this.#expiresAtMs - writtenAtMs);
+    const isNamed = this.#expiresAtMs !== this.#ownExpiresAtMs && !this.#isCopied;
+    return isNamed && !this.#isEndAbsolute && ttlMs < SHORT_LIFETIME_MS
+      ? { body, contentType, ttlSeconds: ttlMs / 1000 }
+      : { body, contentType, expiresAtMs: this.#expiresAtMs };
+  }
+
+  /** Must be called before fields are added. Regions that add at the same time can leave more, and these can still be changed. */
+  *ensureRoomForFields(type: Collection, names: readonly string[]): Steps<void> {
+    const fields = this.fields(type);
+    const { fieldsMax } = this.#limits;
+    const added = new Set<string>();
+    yield* eachInSteps(names, (name) => added.size > fieldsMax || fields.has(name) || added.add(name));
+    if (added.size > 0 && fields.hasMoreThan(fieldsMax - added.size))
+      throw refusal(
+        'VALUE_TOO_LARGE',
+        `A ${type} may have at most ${fieldsMax} entries. Nothing was written. Spread them over several keys.`,
+      );
+  }
+}
+
+export function touchUntil(expiresAtMs: number | null, nowMs: number): Edit {
+  return expiresAtMs === null
+    ? { kind: 'touch', ttlMs: null }
+    : { kind: 'touch', ttlMs: expiresAtMs - nowMs, expiresAtMs };
+}

@@ -1,0 +1,152 @@
+import { Pace, type Steps } from '@meridian/core/base/coroutine';
+import { type Amount, amountOf, bodyOfAmount, isInRange } from '@meridian/core/record/edits/amount';
+import type { Edit } from '@meridian/core/record/edits/edit';
+import { JSON_NULL, objectOfMembers } from '@meridian/core/record/edits/json-members';
+import type { CollectionFields } from '@meridian/core/record/objects/collection-fields';
+import { jsonOfEntry, quotedOfBinary } from '@meridian/core/record/objects/collection-text';
+import type { Collection } from '@meridian/core/record/objects/object-types';
+import { tooLarge } from './parser.ts';
+
+/** What the commands have made of one entry. */
+interface Entry {
+  /** `undefined` if it was removed. */
+  readonly value: string | undefined;
+  /** What they have set it to, before they added `step`. */
+  readonly set?: string | undefined;
+  readonly step?: Amount | undefined;
+}
+
+/** The entries of a hash or set as they were read, with what commands have changed since. */
+export class SlotFields {
+  readonly #type: Collection;
+  readonly #read: CollectionFields | undefined;
+  readonly #changed = new Map<string, Entry>();
+  /** How many more entries there are than were read. */
+  #growth = 0;
+
+  constructor(type: Collection, read: CollectionFields | undefined) {
+    this.#type = type;
+    this.#read = read;
+  }
+
+  /** Returns the same entries, which can then be changed apart from these. */
+  copy(): SlotFields {
+    const copy = new SlotFields(this.#type, this.#read);
+    for (const [name, entry] of this.#changed) copy.#changed.set(name, entry);
+    copy.#growth = this.#growth;
+    return copy;
+  }
+
+  get size(): number {
+    return (this.#read?.size ?? 0) + this.#growth;
+  }
+
+  /** Faster than asking for `size`. */
+  hasMoreThan(count: number): boolean {
+    return count < this.#growth || (this.#read?.hasMoreThan(count - this.#growth) ?? false);
+  }
+
+  has(name: string): boolean {
+    const entry = this.#changed.get(name);
+    return entry ? entry.value !== undefined : (this.#read?.has(name) ?? false);
+  }
+
+  get(name: string): string | undefined {
+    const entry = this.#changed.get(name);
+    return entry ? entry.value : this.#read?.get(name);
+  }
+
+  /** All entries, in the order in which they were added. */
+  *all(): Steps<Map<string, string>> {
+    const all = new Map<string, string>();
+    const pace = new Pace();
+    for (const [name, value] of this.#read?.entries() ?? []) {
+      all.set(name, value);
+      if (pace.isDue(name.length + value.length)) yield;
+    }
+    for (const [name, { value }] of this.#changed) {
+      if (value === undefined) all.delete(name);
+      else all.set(name, value);
+      if (pace.isDue(name.length)) yield;
+    }
+    return all;
+  }
+
+  *names(): Steps<readonly string[]> {
+    return [...(yield* this.all()).keys()];
+  }
+
+  /** Returns whether the entry is new. */
+  set(name: string, value: string): boolean {
+    return this.#change(name, { value, set: value }) > 0;
+  }
+
+  /** Adds to the number in a field, which the command has checked. `sum` is the result. */
+  count(name: string, by: Amount, sum: string): void {
+    const entry = this.#changed.get(name);
+    const step = (entry?.step ?? 0n) + by;
+    const set = entry && entry.value === undefined ? '0' : entry?.set;
+    this.#change(name, canCount(this.get(name), by, step) ? { value: sum, set, step } : { value: sum, set: sum });
+  }
+
+  /** Returns whether the entry was there. */
+  delete(name: string): boolean {
+    return this.has(name) && this.#change(name, { value: undefined }) < 0;
+  }
+
+  /** Returns by how much the number of entries has grown. */
+  #change(name: string, entry: Entry): number {
+    const growth = Number(entry.value !== undefined) - Number(this.has(name));
+    this.#growth += growth;
+    this.#changed.set(name, entry);
+    return growth;
+  }
+
+  /**
+   * The edits that make these changes. Removals come last, so that the collection is never empty in between, which would end its lifetime.
+   * @throws RedisError if it would grow beyond `bytesMax`
+   */
+  *edits(bytesMax: number): Steps<readonly Edit[]> {
+    const type = this.#type;
+    const [sets, steps, removals]: [Member[], Member[], Member[]] = [[], [], []];
+    const pace = new Pace();
+    let addedBytes = 0;
+    for (const [name, { value, set, step }] of this.#changed) {
+      const json = value === undefined ? JSON_NULL : jsonOfEntry(type, set ?? value);
+      const quoted = quotedOfBinary(name);
+      if (value === undefined) removals.push([quoted, json]);
+      if (set !== undefined) sets.push([quoted, json]);
+      if (step !== undefined) steps.push([quoted, bodyOfAmount(step)]);
+      if (value !== undefined) addedBytes += quoted.length + json.length;
+      if (pace.isDue(name.length + json.length)) yield;
+    }
+    if (addedBytes > 0) this.#ensureRoom(addedBytes, bytesMax);
+    const edits: Edit[] = [];
+    if (sets.length > 0) edits.push({ kind: 'merge', patch: objectOfMembers(sets), create: true, type });
+    if (steps.length > 0) edits.push({ kind: 'increment-fields', steps: objectOfMembers(steps), type });
+    if (removals.length > 0) edits.push({ kind: 'merge', patch: objectOfMembers(removals), type });
+    return edits;
+  }
+
+  #ensureRoom(addedBytes: number, bytesMax: number): void {
+    const read = this.#read;
+    if ((read?.storedBytes ?? 0) + addedBytes <= bytesMax) return;
+    let growth = addedBytes;
+    for (const name of this.#changed.keys()) {
+      const replaced = read?.get(name);
+      if (replaced !== undefined) growth -= quotedOfBinary(name).length + jsonOfEntry(this.#type, replaced).length;
+    }
+    if (growth > 0 && (read?.whole().body.length ?? 0) + growth > bytesMax) throw tooLarge('A value', bytesMax);
+  }
+}
+
+type Member = readonly [quotedName: string, json: Uint8Array];
+
+/**
+ * Whether the node's counters can add `by` to this text, and take `step` in all. Redis also reads numbers such as `+.5` and `1e300`. The
+ * sum is then written in place of the text.
+ */
+export function canCount(text: string | null | undefined, by: Amount, step: Amount): boolean {
+  const before = amountOf(text ?? '0');
+  return before !== undefined && [before, before + by, step].every(isInRange);
+}

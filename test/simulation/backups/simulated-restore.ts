@@ -1,0 +1,134 @@
+import { tmpdir } from 'node:os';
+import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
+import { decodePast } from '@meridian/core/consensus/codec/past-codec';
+import { planRestore, type Wanted } from '@meridian/server/cli/restore/plan-restore';
+import { type BackupSource, readBackup } from '@meridian/server/cli/restore/read-backup';
+import { type RestoredNamespace, restore } from '@meridian/server/cli/restore/restore';
+import type { Observer, RestoreCluster, Warning } from '@meridian/server/cli/restore/surroundings';
+import type { Member } from '../cluster/member.ts';
+import type { Requests } from '../cluster/requests.ts';
+import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { EPOCH_MS } from '../ports/virtual-time.ts';
+
+/* Runs the code of `meridian backup` on a simulated cluster. It merges rows in a real folder, so virtual time runs only during a call. */
+
+const SILENT: Observer = { warn: async () => {}, progress: () => ({ update: () => {}, stop: () => {} }) };
+
+/** The time that most clocks show. */
+export function wallMsOf({ members, time }: SimulatedCluster): number {
+  const offsets = members.map(({ clockOffsetMs }) => clockOffsetMs).sort((a, b) => a - b);
+  return Math.floor(EPOCH_MS + time.nowMs + (offsets[offsets.length >> 1] ?? 0));
+}
+
+function sourceOf(cluster: SimulatedCluster, atMs?: number): BackupSource {
+  return { backup: cluster.backups, nowMs: wallMsOf(cluster), atMs, scratchFolder: tmpdir() };
+}
+
+export function readSimulated(cluster: SimulatedCluster, atMs: number): ReturnType<typeof readBackup> {
+  return readBackup(sourceOf(cluster, atMs), () => true, SILENT);
+}
+
+/** Lets virtual time run until `work` has ended. */
+export async function inVirtualTime<Result>({ time }: SimulatedCluster, work: Promise<Result>): Promise<Result> {
+  let hasEnded = false;
+  const end = (): void => {
+    hasEnded = true;
+  };
+  work.then(end, end);
+  await time.run(() => hasEnded);
+  return work;
+}
+
+/** Puts each namespace of the backup in the place of the live one. Without `atMs`, it is the latest backup. */
+export async function restoreSimulated(
+  cluster: SimulatedCluster,
+  requests: Requests,
+  names: readonly string[],
+  atMs?: number,
+): Promise<void> {
+  for (const namespace of names)
+    await restoreAt(cluster.members[0]!, cluster, requests, { kind: 'namespace', namespace }, atMs);
+}
+
+export interface SimulatedRestore {
+  /** The warnings that came before the first change. */
+  readonly warnings: readonly Warning[];
+  readonly postponed: number;
+}
+
+/** Runs one restore through the node of `member`. */
+export async function restoreAt(
+  member: Member,
+  cluster: SimulatedCluster,
+  requests: Requests,
+  wanted: Wanted,
+  atMs?: number,
+): Promise<SimulatedRestore> {
+  const calls = callsOf(member, cluster, requests);
+  const time = {
+    monotonicMs: () => cluster.time.nowMs,
+    pause: (ms: number) => inVirtualTime(cluster, cluster.time.sleep(ms)),
+  };
+  const warnings: Warning[] = [];
+  const observer = { ...SILENT, warn: async (warning: Warning) => void warnings.push(warning) };
+  const plan = await planRestore(sourceOf(cluster, atMs), wanted, { cluster: calls, observer });
+  let postponed = 0;
+  const onRestored = async ({ counts }: RestoredNamespace): Promise<void> => {
+    postponed += counts.postponed ?? 0;
+  };
+  try {
+    await restore(plan, { cluster: calls, observer: SILENT, time, confirm: async () => {}, onRestored });
+  } finally {
+    await plan.rows.close();
+  }
+  return { warnings, postponed };
+}
+
+function callsOf(member: Member, cluster: SimulatedCluster, requests: Requests): RestoreCluster {
+  const { service } = member.process!.node;
+  const options = () => requests.options('quorum');
+  const regions = Map.groupBy(cluster.onePerStore(), ({ region }) => region);
+  const unused = () => Promise.reject(new Error('only a restore of everything asks this'));
+  return {
+    namespaceNames: unused,
+    hasKeys: unused,
+    roleNames: unused,
+    addAccess: unused,
+    continueBackups: unused,
+    hasNamespace: async (name) => !name.endsWith('-copy'),
+    async condition() {
+      const away = cluster.members.filter(
+        ({ name }) => name !== member.name && !cluster.network.link(member.name, name).isUp,
+      );
+      return { away: away.map(({ name }) => name), earlierNodes: [] };
+    },
+    regions: async () => new Map([...regions].map(([name, stores]) => [name, stores.length])),
+    store: async () => ({ name: 'simulated', bytesFree: undefined }),
+    prepare(
+      name,
+      { mode, conflict, placement, formerGeneration: generation, formerVersionBase: versionBase, formerIds },
+    ) {
+      const settings = { ...(mode && { mode }), ...(conflict && { conflict }), ...(placement && { placement }) };
+      return inVirtualTime(
+        cluster,
+        service.backupRestore.prepare(
+          name,
+          settings,
+          { generation, versionBase, ids: formerIds as NamespaceId[] | undefined },
+          options(),
+        ),
+      );
+    },
+    write(into, records, how) {
+      const decoded = records.map(({ key, values, past, includes }) => ({
+        key,
+        past: past === undefined ? undefined : decodePast(Buffer.from(past, 'base64')),
+        includes: includes && new Map(Object.entries(includes) as [StoreId, Sequence][]),
+        values: values.map((value) => ({ ...value, body: Buffer.from(value.body, 'base64') })),
+      }));
+      return inVirtualTime(cluster, service.backupRestore.write(into, decoded, how, requests.options('eventual')));
+    },
+    swap: async (name, id) => void (await inVirtualTime(cluster, service.drops.replace(name, id, options()))),
+    droppedNamespaces: async () => [],
+  };
+}

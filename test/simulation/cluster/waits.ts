@@ -1,0 +1,57 @@
+import type { VirtualTime } from '../ports/virtual-time.ts';
+import { InvariantBroken } from './invariant-broken.ts';
+import type { SimulatedCluster } from './simulated-cluster.ts';
+
+/** Everything must work again this long after the last fault (invariant 11). Time to detect failures, reconnect, and resume streams. */
+export const RECOVERY_MS = 20_000;
+/** A change of the layout that is under way must end within this time once there are no faults. */
+const CHANGED_MS = 60_000;
+const POLL_MS = 100;
+const QUIET_MS = 1_500;
+
+/** @throws InvariantBroken if it is not so within `limitMs` */
+export async function until(
+  time: VirtualTime,
+  what: string,
+  limitMs: number,
+  isSo: () => boolean,
+  detail: () => string = () => '',
+  invariant = 11,
+): Promise<void> {
+  const deadlineMs = time.nowMs + limitMs;
+  while (!isSo()) {
+    if (time.nowMs > deadlineMs) throw new InvariantBroken(invariant, `waited ${limitMs} ms for ${what} ${detail()}`);
+    await time.sleep(POLL_MS);
+  }
+}
+
+/** Waits until there is no lag for a while: a store may only just be about to find that it lacks something. */
+export function untilLagEnds(cluster: SimulatedCluster, what: string): Promise<void> {
+  const { time } = cluster;
+  let laggedAtMs = time.nowMs;
+  const isQuiet = (): boolean => {
+    if (lagIn(cluster).length > 0) laggedAtMs = time.nowMs;
+    return time.nowMs - laggedAtMs > QUIET_MS;
+  };
+  return until(time, what, RECOVERY_MS, isQuiet, () => lagIn(cluster).join(', '));
+}
+
+/** Waits until a change of the layout has ended. */
+export function untilChanged({ time, members }: SimulatedCluster, hasEnded: () => boolean): Promise<void> {
+  const progress = () =>
+    members.map(({ name, process }) => `${name} ${JSON.stringify(process?.node.layoutProgress)}`).join(', ');
+  return until(time, 'the layout to be changed:', CHANGED_MS, hasEnded, progress);
+}
+
+function lagIn({ members }: SimulatedCluster): string[] {
+  const lagging: string[] = [];
+  for (const { name, process } of members) {
+    const figures = process?.node.figures();
+    if (!figures?.isFilled) lagging.push(`${name} is not filled`);
+    for (const peer of figures?.peers ?? [])
+      if (!peer.reachable || peer.lagMs !== 0) lagging.push(`${name} > ${peer.node}: ${peer.lagMs} ms`);
+    if ((figures?.unsettled ?? 0) > 0) lagging.push(`${name} has ${figures?.unsettled} unsettled registers`);
+    if ((figures?.stalenessMs ?? 10_000) > 3_000) lagging.push(`${name} is ${figures?.stalenessMs} ms behind`);
+  }
+  return lagging;
+}

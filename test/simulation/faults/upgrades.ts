@@ -1,0 +1,86 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import type { Member } from '../cluster/member.ts';
+import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { RECOVERY_MS, until, untilLagEnds } from '../cluster/waits.ts';
+import type { SeededRandom } from '../ports/seeded-random.ts';
+import type { Fault, Run } from '../runner/parts.ts';
+
+const FINISH_MS = 5_000;
+
+/**
+ * An upgrade under faults. The previous release made the cluster. Nodes change between its program and this one at random times,
+ * and now and then somebody tries to finish the upgrade.
+ */
+export class Upgrades implements Fault {
+  readonly #cluster: SimulatedCluster;
+  readonly #random: SeededRandom;
+  readonly #tell: (line: string) => void;
+  #isOver = false;
+
+  constructor({ cluster, tell }: Run, random: SeededRandom) {
+    this.#cluster = cluster;
+    this.#random = random;
+    this.#tell = tell;
+    for (const member of cluster.members) member.protocol = PROTOCOL_VERSION_MIN;
+    cluster.installsNeededProgram = true;
+  }
+
+  async run(): Promise<void> {
+    while (!this.#isOver) {
+      await this.#cluster.time.sleep(this.#random.between(200, 2_500));
+      if (this.#isOver) return;
+      if (this.#random.chance(0.2)) await this.#tryToFinish();
+      else await this.#changeProgram(this.#random.pick(this.#cluster.members));
+    }
+  }
+
+  async #changeProgram(member: Member): Promise<void> {
+    const isOld = member.protocol === PROTOCOL_VERSION_MIN;
+    // More often forward than back, so that at times all run the new one.
+    if (!isOld && this.#random.chance(0.7)) return;
+    member.protocol = isOld ? PROTOCOL_VERSION : PROTOCOL_VERSION_MIN;
+    this.#tell(`${member.name} goes on with version ${member.protocol}`);
+    if (!member.process) return;
+    this.#cluster.crash(member);
+    await this.#cluster.start(member);
+  }
+
+  async #tryToFinish(): Promise<void> {
+    const node = this.#random.pick(this.#cluster.members).process?.node;
+    if (!node) return;
+    this.#tell(`${node.service.node} finishes the upgrade`);
+    await node.service.upgrade
+      .finish({ requestId: 'upgrade', level: 'strong', timeoutMs: FINISH_MS })
+      .catch((error: unknown) => {
+        if (!(error instanceof MeridianError)) throw error;
+      });
+  }
+
+  /** All nodes run the new version then, and the upgrade can be finished. */
+  async stop(): Promise<void> {
+    this.#isOver = true;
+    for (const member of this.#cluster.members) {
+      if (member.protocol === PROTOCOL_VERSION) continue;
+      member.protocol = PROTOCOL_VERSION;
+      this.#cluster.crash(member);
+      await this.#cluster.start(member);
+    }
+  }
+
+  async finish(): Promise<void> {
+    await untilLagEnds(this.#cluster, 'all nodes to hear from each other');
+    await this.#tryToFinish();
+    const isFinished = () => this.#open.length === 0;
+    await until(this.#cluster.time, 'the upgrade to be finished at', RECOVERY_MS, isFinished, () =>
+      this.#open.join(', '),
+    );
+  }
+
+  /** Nodes where the upgrade is not finished. */
+  get #open(): readonly string[] {
+    const isOpen = ({ process, disk }: Member) =>
+      !process?.node.service.upgrade.status().isFinished || disk.versionNeeded !== PROTOCOL_VERSION;
+    return this.#cluster.members.filter(isOpen).map(({ name }) => name);
+  }
+}

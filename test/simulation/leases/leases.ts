@@ -1,0 +1,98 @@
+import { THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
+import { SeededRandom } from '../ports/seeded-random.ts';
+import { DRIFT, type Kind, LeaseCluster, type LeaseRun, type Trouble, WRITE_MS } from './lease-cluster.ts';
+
+export const SHARING_SEEDS = 1_000;
+const SHARING = { sharing: 2 };
+const FAULTS_MS = 40_000;
+const KINDS: readonly Kind[] = ['accepts', 'accepts', 'questions', 'replies', 'leases', 'grants', 'news', 'all'];
+
+type Fault = (cluster: LeaseCluster, random: SeededRandom) => unknown;
+
+/** All regions read by lease all the time, under random faults. Every fourth seed has five regions. In every second thousand, two nodes share most stores. */
+export function runSeed(seed: number): Promise<LeaseRun> {
+  const random = new SeededRandom(seed);
+  const isSharing = seed % (2 * SHARING_SEEDS) > SHARING_SEEDS;
+  const three = isSharing ? { us: SHARING, eu: seed % 2 ? 1 : SHARING, ap: SHARING } : THREE_REGIONS;
+  const regions = seed % 4 === 0 ? { ...three, sa: 1, af: 1 } : three;
+  const cluster = new LeaseCluster(regions, () => 1 + random.pick([-DRIFT, 0, DRIFT]));
+  const { time, nodes, result } = cluster;
+  // Few kinds at a time, so that each is frequent in some runs.
+  const faults = [
+    onOneLink,
+    onOneLink,
+    ...[isolate, slowDisk, pause, restart, loseDisk].filter(() => random.chance(0.4)),
+  ];
+  return cluster.play('all', async () => {
+    const untilMs = time.nowMs + FAULTS_MS;
+    const repeat = async (restMsMax: number, step: () => unknown): Promise<void> => {
+      while (time.nowMs < untilMs && result.failure === undefined) {
+        await time.sleep(random.between(1, restMsMax));
+        await step();
+      }
+    };
+    for (const node of nodes) for (const restMs of [60, 500]) void repeat(restMs, () => cluster.read(node));
+    const restMs = random.pick([300, 1_500, 4_000]);
+    for (let writers = 1 + random.below(2); writers > 0; writers--)
+      void repeat(restMs, () => cluster.write(random.pick(nodes)));
+    await repeat(random.pick([300, 1_000, 2_500]), () => random.pick(faults)(cluster, random));
+    if (result.failure !== undefined) return;
+    for (const node of nodes) cluster.member(node).disk.slowness = 1;
+    await time.sleep(2 * WRITE_MS);
+    cluster.trouble({ from: 'us-1', to: 'ap-1', kind: 'accepts' });
+    if (!(await cluster.write('us-1'))) result.failure ??= 'a write waits for ever for a reader that renews its lease';
+  });
+}
+
+function forSomeTime(cluster: LeaseCluster, random: SeededRandom, troubles: readonly Trouble[]): void {
+  cluster.time.at(random.between(200, 8_000), cluster.trouble(...troubles));
+}
+
+const onOneLink: Fault = (cluster, random) => {
+  const trouble = { from: random.pick(cluster.nodes), to: random.pick(cluster.nodes), kind: random.pick(KINDS) };
+  forSomeTime(cluster, random, [
+    random.chance(0.6) ? trouble : { ...trouble, fate: cluster.late(random.between(0, 1_700)) },
+  ]);
+};
+
+/** A reader gets no values, and soon no leases either. */
+const isolate: Fault = (cluster, random) => {
+  const { nodes, time } = cluster;
+  const to = random.pick(nodes);
+  forSomeTime(
+    cluster,
+    random,
+    nodes.flatMap((from): Trouble[] => [
+      { from, to, kind: 'accepts' },
+      { from, to, kind: 'news' },
+    ]),
+  );
+  const leases = nodes.map((other): Trouble => ({ from: to, to: other, kind: 'leases' }));
+  time.at(random.between(0, 1_000), () => forSomeTime(cluster, random, leases));
+};
+
+const slowDisk: Fault = (cluster, random) => {
+  cluster.member(random.pick(cluster.nodes)).disk.slowness = random.pick([1, 1, 100, 300]);
+};
+
+const pause: Fault = async ({ simulated, time }, random) => {
+  const member = random.pick(simulated.members);
+  simulated.pause(member);
+  await time.sleep(random.between(100, 3_500));
+  simulated.resume(member);
+};
+
+const restart: Fault = async (cluster, random) => {
+  const node = random.pick(cluster.nodes);
+  cluster.crash(node);
+  await cluster.start(node);
+};
+
+/** Only while all stores are whole. */
+const loseDisk: Fault = async (cluster, random) => {
+  if (!cluster.nodes.every((node) => cluster.node(node).isFilled)) return;
+  const node = random.pick(cluster.nodes);
+  if (cluster.member(node).process?.store.shared) return;
+  cluster.wipe(node);
+  await cluster.start(node);
+};

@@ -1,0 +1,260 @@
+import { MalformedBytes } from '@meridian/core/base/bytes';
+import type { NodeName } from '@meridian/core/base/ids';
+import { checkMessage, type Message } from '@meridian/core/protocol/messages';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import type { Transport, TransportHandler } from '@meridian/server/ports/transport';
+import type { Trace } from '../cluster/trace.ts';
+import type { SeededRandom } from './seeded-random.ts';
+import type { VirtualTime } from './virtual-time.ts';
+
+/** How likely the network loses, repeats or reorders messages, and how much their delays vary. */
+export interface Weather {
+  readonly loss: number;
+  readonly duplication: number;
+  readonly reordering: number;
+  readonly jitterMs: number;
+}
+
+export const CALM: Weather = { loss: 0, duplication: 0, reordering: 0, jitterMs: 1 };
+
+const RECONNECT_MS_MAX = 800;
+/** How long it may take until one end of a cut connection notices. */
+const NOTICE_MS_MAX = 4_000;
+
+class Link {
+  isUp = false;
+  lastArrivalMs = 0;
+  bufferedBytes = 0;
+  /** Of the protocol. */
+  version = PROTOCOL_VERSION;
+}
+
+/** The network of a simulated cluster: links with delays, between processes that may restart. */
+export class SimulatedNetwork {
+  readonly #time: VirtualTime;
+  readonly #random: SeededRandom;
+  readonly #trace: Trace;
+  readonly #endpoints = new Map<NodeName, SimulatedTransport>();
+  readonly #links = new Map<string, Link>();
+  readonly #cut = new Set<string>();
+  weather: Weather = CALM;
+  /** How long a message takes one way, without jitter. */
+  delayMs: (from: NodeName, to: NodeName) => number;
+  /** Messages that are always lost. */
+  isLost: (from: NodeName, to: NodeName, message: Message) => boolean = () => false;
+  /** Called with every message that a node sends, even if it is lost. */
+  inspect: (from: NodeName, to: NodeName, message: Message) => void = () => undefined;
+  delivered = 0;
+
+  constructor(
+    time: VirtualTime,
+    random: SeededRandom,
+    trace: Trace,
+    delayMs: (from: NodeName, to: NodeName) => number,
+  ) {
+    this.#time = time;
+    this.#random = random;
+    this.#trace = trace;
+    this.delayMs = delayMs;
+  }
+
+  /** `whenAwake` delays what arrives while the process is paused. */
+  transport(node: NodeName, whenAwake?: (fire: () => void) => void): SimulatedTransport {
+    return new SimulatedTransport(this, node, whenAwake);
+  }
+
+  link(from: NodeName, to: NodeName): Link {
+    const name = `${from}>${to}`;
+    let link = this.#links.get(name);
+    if (!link) {
+      link = new Link();
+      this.#links.set(name, link);
+    }
+    return link;
+  }
+
+  attach(transport: SimulatedTransport): void {
+    this.#endpoints.set(transport.node, transport);
+    for (const other of this.#endpoints.keys()) if (other !== transport.node) this.#connectSoon(transport.node, other);
+  }
+
+  detach(transport: SimulatedTransport, reason: string): void {
+    if (this.#endpoints.get(transport.node) !== transport) return;
+    this.#endpoints.delete(transport.node);
+    for (const other of this.#endpoints.keys()) this.#disconnect(transport.node, other, reason);
+  }
+
+  /** Like `detach`, after all sent messages have arrived. */
+  async detachInOrder(transport: SimulatedTransport, reason: string): Promise<void> {
+    const arrivals = [...this.#endpoints.keys()].map((other) => this.link(transport.node, other).lastArrivalMs);
+    await this.#time.sleep(Math.max(0, Math.max(...arrivals) - this.#time.nowMs));
+    this.detach(transport, reason);
+  }
+
+  /** Cuts one direction. Call it for both to separate two nodes. */
+  cut(from: NodeName, to: NodeName): void {
+    this.#cut.add(`${from}>${to}`);
+    this.#time.at(this.#random.between(0, NOTICE_MS_MAX), () => {
+      if (this.#cut.has(`${from}>${to}`)) this.#disconnect(from, to, 'no answer');
+    });
+  }
+
+  heal(): void {
+    this.#cut.clear();
+    const nodes = [...this.#endpoints.keys()];
+    for (const from of nodes) for (const to of nodes) if (from < to) this.#connectSoon(from, to);
+  }
+
+  /** Repairs both directions. */
+  mend(one: NodeName, other: NodeName): void {
+    this.#cut.delete(`${one}>${other}`);
+    this.#cut.delete(`${other}>${one}`);
+    this.#connectSoon(one, other);
+  }
+
+  #isCut(from: NodeName, to: NodeName): boolean {
+    return this.#cut.has(`${from}>${to}`);
+  }
+
+  #connectSoon(left: NodeName, right: NodeName): void {
+    this.#time.at(this.#random.between(1, RECONNECT_MS_MAX), () => this.#connect(left, right));
+  }
+
+  #connect(left: NodeName, right: NodeName): void {
+    const a = this.#endpoints.get(left);
+    const b = this.#endpoints.get(right);
+    if (!a || !b || this.link(left, right).isUp) return;
+    if (this.#isCut(left, right) || this.#isCut(right, left)) return;
+    const version = Math.min(a.newestVersion, b.newestVersion);
+    if (version < Math.max(a.oldestVersion, b.oldestVersion)) return;
+    this.#links.set(`${left}>${right}`, new Link());
+    this.#links.set(`${right}>${left}`, new Link());
+    for (const link of [this.link(left, right), this.link(right, left)]) Object.assign(link, { isUp: true, version });
+    this.#trace.add(`${this.#time.nowMs} up ${left} ${right}`);
+    a.take((handler) => handler.onUp(right, version));
+    b.take((handler) => handler.onUp(left, version));
+  }
+
+  #disconnect(left: NodeName, right: NodeName, reason: string): void {
+    if (!this.link(left, right).isUp) return;
+    this.link(left, right).isUp = false;
+    this.link(right, left).isUp = false;
+    this.#trace.add(`${this.#time.nowMs} down ${left} ${right}`);
+    this.#endpoints.get(left)?.take((handler) => handler.onDown(right, reason));
+    this.#endpoints.get(right)?.take((handler) => handler.onDown(left, reason));
+    this.#connectSoon(left, right);
+  }
+
+  /** Closes connections whose protocol version this node has stopped accepting. */
+  cutOffOlder({ node, oldestVersion }: SimulatedTransport): void {
+    for (const other of this.#endpoints.keys())
+      if (this.link(node, other).version < oldestVersion) this.#disconnect(node, other, 'its version is too old');
+  }
+
+  /** Breaks a connection. Messages on their way are lost. */
+  breakConnection(left: NodeName, right: NodeName): void {
+    this.#disconnect(left, right, 'reset');
+  }
+
+  send(from: NodeName, to: NodeName, message: Message): boolean {
+    const link = this.link(from, to);
+    if (!link.isUp) return false;
+    this.inspect(from, to, message);
+    const { loss, duplication } = this.weather;
+    if (this.#isCut(from, to) || this.isLost(from, to, message) || this.#random.chance(loss)) return true;
+    this.#deliverLater(link, from, to, message);
+    if (this.#random.chance(duplication)) this.#deliverLater(link, from, to, message);
+    return true;
+  }
+
+  #deliverLater(link: Link, from: NodeName, to: NodeName, message: Message): void {
+    const { reordering, jitterMs } = this.weather;
+    let atMs = this.#time.nowMs + this.delayMs(from, to) + this.#random.between(0, jitterMs);
+    if (this.#random.chance(reordering)) atMs += this.#random.between(0, 20 * jitterMs);
+    else atMs = Math.max(atMs, link.lastArrivalMs);
+    link.lastArrivalMs = Math.max(atMs, link.lastArrivalMs);
+    this.#time.at(atMs - this.#time.nowMs, () => {
+      // The connection broke while the message was on its way.
+      if (this.link(from, to) !== link || !link.isUp || this.#isCut(from, to)) return;
+      this.delivered += 1;
+      this.#trace.add(`${this.#time.nowMs} ${from}>${to} ${message[0]} ${String(message[1])}`);
+      const received = this.#received(message);
+      if (received) this.#endpoints.get(to)?.take((handler) => handler.onMessage(from, received));
+      else this.#disconnect(from, to, 'it sent an invalid message');
+    });
+  }
+
+  #received(message: Message): Message | undefined {
+    try {
+      return checkMessage(message);
+    } catch (error) {
+      if (error instanceof MalformedBytes) return undefined;
+      throw error;
+    }
+  }
+}
+
+/** One process's end of the network. */
+export class SimulatedTransport implements Transport {
+  readonly node: NodeName;
+  readonly #network: SimulatedNetwork;
+  readonly #whenAwake: (fire: () => void) => void;
+  handler: TransportHandler | undefined;
+  /** The newest protocol version that the node supports. */
+  newestVersion = PROTOCOL_VERSION;
+  oldestVersion = PROTOCOL_VERSION_MIN;
+
+  constructor(network: SimulatedNetwork, node: NodeName, whenAwake: (fire: () => void) => void = (fire) => fire()) {
+    this.#network = network;
+    this.node = node;
+    this.#whenAwake = whenAwake;
+  }
+
+  /** Delivers an event or a message to the node. */
+  take(deliver: (handler: TransportHandler) => void): void {
+    this.#whenAwake(() => {
+      if (this.handler) deliver(this.handler);
+    });
+  }
+
+  start(handler: TransportHandler): Promise<void> {
+    this.handler = handler;
+    this.#network.attach(this);
+    return Promise.resolve();
+  }
+
+  stop(): Promise<void> {
+    this.handler = undefined;
+    return this.#network.detachInOrder(this, 'stopped');
+  }
+
+  kill(reason: string): void {
+    this.handler = undefined;
+    this.#network.detach(this, reason);
+  }
+
+  send(to: NodeName, message: Message): boolean {
+    return this.handler !== undefined && this.#network.send(this.node, to, message);
+  }
+
+  requireVersion(version: number): void {
+    this.oldestVersion = Math.max(this.oldestVersion, version);
+    this.#network.cutOffOlder(this);
+  }
+
+  /** No simulated node runs a release before 0.4.0, so there is nothing to find out. */
+  askVersions(): ReturnType<Transport['askVersions']> {
+    return Promise.resolve(new Map());
+  }
+
+  isUp(node: NodeName): boolean {
+    return this.#network.link(this.node, node).isUp;
+  }
+
+  /** The simulated network connects all nodes that run. */
+  follow(): void {}
+
+  bufferedBytes(): number {
+    return 0;
+  }
+}

@@ -1,0 +1,127 @@
+import { covers, sameVector } from '@meridian/core/record/causality/version-vector';
+import { decodeVector } from '@meridian/core/record/codec/record-codec';
+import type { LedgerItem } from '@meridian/server/node/service/namespaces';
+import type { PortableRecord } from '@meridian/server/node/service/replication';
+import { isWhole } from '../../cluster/member.ts';
+import type { SeededRandom } from '../../ports/seeded-random.ts';
+import { SimulatedDisk } from '../../ports/simulated-store.ts';
+import type { EventualJudge } from './eventual-judge.ts';
+import type { Front, Route } from './front.ts';
+import { describeShown, type KeyHistory, SHOWN } from './key-history.ts';
+import { isFailure, type Operation } from './operation.ts';
+import { type Loser, losersAmong } from './oracle/effect.ts';
+import { hiddenValues, wholeValues } from './oracle/shown.ts';
+import { describe, fieldOf, isObject, isSame, type Path, type Shown } from './oracle/values.ts';
+import { shownOf } from './reads.ts';
+
+/** So many of a store's latest changes are exported. */
+const EXPORTED = 40;
+
+/** Lists the ledger of a key at a replica. It must have every live value that has lost. Returns a request that restores one of them. */
+export async function checkLedger(
+  front: Front,
+  judge: EventualJudge,
+  history: KeyHistory,
+  route: Route,
+  random: SeededRandom,
+): Promise<Operation | undefined> {
+  const { member, namespace } = route;
+  // A store of its own answers at once, so its record is the one on its disk.
+  if (!(member.disk instanceof SimulatedDisk) || !isWhole(member) || !judge.holdersOf(history).includes(member))
+    return undefined;
+  const held = await member.process?.store.get(history.key);
+  if (!held || member.process?.node.layoutProgress.phase !== 'stable') return undefined;
+  const [vector, nowMs] = [decodeVector(held), front.nowMs];
+  let items: readonly LedgerItem[] = [];
+  const reply = await front.send({ ...route, level: 'eventual' }, async ({ service, options }) => {
+    items = (await service.ledger.list(namespace, history.name, options)).items;
+    return null;
+  });
+  if (isFailure(reply) || front.nowMs !== nowMs || !history.isJudged) return undefined;
+
+  const facts = history.factsIn(vector);
+  const moved = history.writesIn(vector).flatMap(({ dot, ledger }) => (covers(history.removed, dot) ? [] : ledger));
+  const listed = items.map(({ value }) => shownOf(value));
+  const losers: readonly Loser[] = [
+    ...losersAmong(wholeValues(facts, nowMs, true)).map((loser) => asListedBeside(loser, moved)),
+    ...hiddenValues(facts, nowMs),
+    ...moved.map((loser, at) => withEarliestEnd(withoutObjectsLostBefore(loser, moved.slice(0, at)), moved)),
+  ];
+  const missing = losers.find(
+    (loser) => loser.endMs > nowMs && !formsOf(loser, moved).some((form) => isListed(form, listed)),
+  );
+  if (missing)
+    throw history.broken(
+      SHOWN,
+      `has lost ${describeShown([missing])}, but its ledger at ${member.name} has ${describeShown(listed)}`,
+    );
+  if (items.length === 0 || random.chance(0.5)) return undefined;
+
+  const { id, value: seen } = random.pick(items);
+  const { value, endMs } = shownOf(seen);
+  return {
+    text: `${history.name}: restore ${describe(value)} from the ledger`,
+    keys: [history.name],
+    hasLooseEnd: true,
+    send: async ({ service, options }) => {
+      const now = await member.process?.store.get(history.key);
+      // The same id may stand for another value by now.
+      if (!now || !sameVector(decodeVector(now), vector)) return '-CHANGED';
+      await service.ledger.restore(namespace, history.name, id, { ...options, level: 'eventual' });
+      return 'done';
+    },
+    play: (draftOf) => {
+      draftOf(history.name).take({ kind: 'put', value, endMs });
+      return 'done';
+    },
+  };
+}
+
+/** A version of an object that is still in conflict is listed whole, unless an earlier form of it is in the ledger and stands for it. */
+function asListedBeside({ lostAt, ...loser }: Loser, moved: readonly Loser[]): Loser {
+  return lostAt && moved.some(({ base }) => base === loser.base) ? { ...loser, lostAt } : loser;
+}
+
+/** If two stores move the same value to the ledger at once, one entry stays, with the lifetime that its store knew. */
+function withEarliestEnd(loser: Loser, moved: readonly Loser[]): Loser {
+  const hasLostWhole = !!loser.base && !loser.lostAt;
+  const same = moved.filter(
+    ({ base, value, lostAt }) => base === loser.base && ((hasLostWhole && !lostAt) || isSame(value, loser.value)),
+  );
+  return { ...loser, endMs: Math.min(loser.endMs, ...same.map(({ endMs }) => endMs)) };
+}
+
+/** A value that lost as a whole is listed once, with the later changes that the store which moved it had got. */
+function formsOf(loser: Loser, moved: readonly Loser[]): readonly Loser[] {
+  if (loser.lostAt || !loser.base) return [loser];
+  return [loser, ...moved.filter(({ base, lostAt }) => base === loser.base && !lostAt)];
+}
+
+/** A write has one entry in the ledger, its first. So an object that it has lost is there without the later edits of its members. */
+function withoutObjectsLostBefore(loser: Loser, earlier: readonly Loser[]): Loser {
+  const hasLostObject = ({ value, lostAt, base }: Loser, path: Path): boolean =>
+    base === loser.base && isObject(fieldOf(value, path)) && !!lostAt?.some((lost) => lost.join() === path.join());
+  const isNew = (path: Path) => !hasLostObject(loser, path) || !earlier.some((one) => hasLostObject(one, path));
+  return loser.lostAt ? { ...loser, lostAt: loser.lostAt.filter(isNew) } : loser;
+}
+
+function isListed({ value, lostAt }: Loser, listed: readonly Shown[]): boolean {
+  if (!lostAt) return listed.some((one) => describe(one.value) === describe(value));
+  return lostAt.every((path) => listed.some((one) => isSame(fieldOf(one.value, path), fieldOf(value, path))));
+}
+
+/** Reads the latest records of a namespace from the change feed of one node, and imports them at another. That adds no write. */
+export async function exportAndImport(front: Front, from: Route, to: Route): Promise<void> {
+  const since = Math.max(0, (from.member.process?.store.sequence ?? 0) - EXPORTED);
+  let records: readonly PortableRecord[] = [];
+  await front.send(from, async ({ service, options }) => {
+    const { changes } = await service.changeFeed.after(since, EXPORTED, from.namespace, options);
+    records = JSON.parse(JSON.stringify(changes.map(({ record }) => record)));
+    return null;
+  });
+  if (records.length === 0) return;
+  await front.send(
+    to,
+    async ({ service, options }) => (await service.recordImport.importRecords(records, options)).applied,
+  );
+}

@@ -1,0 +1,328 @@
+import type { ObjectType } from '@meridian/core/record/objects/object-types';
+import { counterAmong, type FieldStep, type Step } from './draft.ts';
+import {
+  type Count,
+  type Earlier,
+  type Effect,
+  type Fact,
+  firstUnseen,
+  formOf,
+  hasFound,
+  type Life,
+  ofKind,
+  type Seen,
+  type Written,
+} from './facts.ts';
+import { othersBesideContent, othersBesideOne } from './other-values.ts';
+import { endOfKey, hiddenValues, presentLife, type Whole, wholeValues } from './shown.ts';
+import {
+  type Fields,
+  fieldAt,
+  fieldOf,
+  isObject,
+  isSame,
+  isWithin,
+  type Json,
+  NEVER,
+  type Path,
+  type Shown,
+} from './values.ts';
+
+/** Where and when a write is made. */
+export interface Writer {
+  readonly store: string;
+  readonly nowMs: number;
+  readonly isLww: boolean;
+  readonly defaultTtlMs: number;
+  /** Whether the record has changes. Without them, a PUT or DELETE keeps the values that it has not seen, unless all have expired. */
+  readonly hasChanges: boolean;
+  readonly nextOrder: () => number;
+  /** The context of the read that the request has made. */
+  readonly read: Seen | undefined;
+  /** Whether the record has this fact in its past after the write. A context may name a value that its store cannot get. */
+  readonly knows: (fact: Fact) => boolean;
+  /** Whether the client has read more than the store has, of this key or of removed ones. */
+  readonly isBehindClient: boolean;
+  /** All that the record had seen before the write. */
+  readonly past: ReadonlySet<Fact>;
+}
+
+/** A value that belongs in the ledger. Of a version of an object, only the fields that it has lost matter. */
+export interface Loser extends Shown {
+  readonly lostAt?: readonly Path[];
+  readonly base?: Fact | undefined;
+}
+
+export interface WriteEffect extends Effect {
+  /** The values that the write moves to the ledger. */
+  readonly ledger: readonly Loser[];
+}
+
+const WINS_MAX = 8;
+
+type Notes = Pick<Written, 'past' | 'disputed' | 'wins'>;
+type Overwrite = Extract<Step, { kind: 'put' | 'delete' }>;
+type Unstated<Some = Fact> = Some extends Fact ? Omit<Some, 'store' | 'order' | 'life'> : never;
+
+/** Rules 2, 3, 8 and 9: what the steps of one write do to the facts that stand at its store. */
+export function effectOf(steps: readonly Step[], facts: readonly Fact[], writer: Writer): WriteEffect {
+  const write = new Write(facts, writer);
+  for (const step of steps) write.take(step);
+  return { facts: write.facts, replaces: write.replaces, ledger: write.ledger };
+}
+
+export function losersAmong([winner, ...others]: readonly Whole[]): readonly (Whole & Loser)[] {
+  const paths = winner?.conflicts?.map((conflict) => conflict.split('.')) ?? [];
+  return others.map((loser) => {
+    if (!winner || loser.changes !== winner.changes) return loser;
+    return {
+      ...loser,
+      lostAt: paths.filter((path) => !isSame(fieldOf(loser.value, path), fieldOf(winner.value, path))),
+    };
+  });
+}
+
+/** Rule 6: only such a key keeps the lifetime of a touch that finds no value. */
+export function isDeletedWithoutEnd(facts: readonly Fact[]): boolean {
+  const [tombstones, [sinceMs]] = [ofKind(facts, 'tombstone'), presentLife(facts)];
+  return (
+    tombstones.length > 0 &&
+    tombstones.every(({ endMs }) => endMs === NEVER) &&
+    ofKind(facts, 'value', 'lifetime').every(({ life }) => life[1] < sinceMs)
+  );
+}
+
+class Write {
+  readonly facts: Fact[] = [];
+  readonly replaces: Fact[] = [];
+  readonly ledger: Loser[] = [];
+  readonly #writer: Writer;
+  #standing: readonly Fact[];
+  #life: Life = [0, 0];
+
+  constructor(standing: readonly Fact[], writer: Writer) {
+    this.#standing = standing;
+    this.#writer = writer;
+  }
+
+  take(step: Step): void {
+    this.#life = presentLife(this.#standing);
+    const birthMs = Math.max(Math.floor(this.#writer.nowMs), this.#life[1] + 1);
+    if (step.kind !== 'delete' && step.kind !== 'touch' && this.#values().length === 0) this.#life = [birthMs, birthMs];
+    if (step.kind === 'put' && step.context && this.#writer.isBehindClient) this.#life = [0, this.#life[1]];
+    if (step.kind === 'put' || step.kind === 'delete') {
+      this.#overwrite(step);
+      return;
+    }
+    // Until this step has noted both lives, dropping an expired value would end the earlier one, with changes that still show.
+    const values = this.#values();
+    this.#dropUnshown();
+    if (step.kind === 'touch') this.#setLifetime(step.endMs, values.length === 0);
+    else if (step.kind === 'increment') {
+      const endMs = counterAmong(values, step.needsWhole)?.endMs ?? this.#setLifetime(step.endMs);
+      this.#state({ kind: 'count', type: undefined, path: [], by: step.by, endMs });
+    } else this.#editFields(step, values);
+  }
+
+  #values(): readonly Whole[] {
+    return wholeValues(this.#standing, this.#writer.nowMs, this.#writer.isLww);
+  }
+
+  #state(unstated: Unstated): void {
+    const fact = { ...unstated, store: this.#writer.store, order: this.#writer.nextOrder(), life: this.#life };
+    this.facts.push(fact);
+    this.#standing = [fact, ...this.#standing];
+  }
+
+  #replace(isReplaced: (fact: Fact) => boolean): void {
+    const { isLww, nowMs } = this.#writer;
+    const replaced = this.#standing.filter((fact) => fact.kind !== 'fold' && isReplaced(fact));
+    if (isLww)
+      this.ledger.push(...hiddenValues(this.#standing, nowMs).filter(({ base }) => replaced.includes(base as Fact)));
+    this.replaces.push(...replaced);
+    this.#standing = this.#standing.filter((fact) => !replaced.includes(fact));
+  }
+
+  #dropUnshown(): void {
+    const values = this.#values();
+    const [sinceMs] = presentLife(this.#standing);
+    const isShown = (fact: Fact) =>
+      fact.kind === 'lifetime'
+        ? values.length > 0 && fact.life[1] >= sinceMs
+        : values.some(({ base, changes }) => base === fact || changes.includes(fact));
+    this.#replace((fact) => fact.kind !== 'tombstone' && !isShown(fact));
+  }
+
+  #overwrite(step: Overwrite): void {
+    const { read, knows, nowMs, isLww } = this.#writer;
+    const seen = step.context === 'read' ? read : step.context;
+    const notes = this.#notesOf(seen?.named ? undefined : seen);
+    if (seen?.named || seen?.isOfOne) {
+      this.#writeBeside(step, seen, notes);
+      return;
+    }
+    const hasChanges = this.#writer.hasChanges || this.facts.length > 0 || seen?.hasTotals;
+    const [values, endMs] = [this.#values(), hasChanges ? endOfKey(this.#standing, nowMs, isLww) : NEVER];
+    const isReplaced = (fact: Fact) =>
+      !seen || fact.kind === 'tombstone' || seen.facts.has(fact) || this.facts.includes(fact);
+    const hasEnded = (value: Written) => formOf(value, this.#standing).endMs <= nowMs;
+    if (hasChanges || ofKind(this.#standing, 'value').every(hasEnded)) this.#dropUnshown();
+    if (isLww && this.#standing.every(isReplaced)) this.ledger.push(...losersAmong(values));
+    // A context replaces the increments that it has seen even at a store that has yet to get them.
+    this.replaces.push(...[...(seen?.facts ?? [])].filter((fact) => fact.kind === 'count' || knows(fact)));
+    this.#replace(isReplaced);
+    this.#state(
+      step.kind === 'put'
+        ? { kind: 'value', value: step.value, endMs: step.endMs, ...notes }
+        : { kind: 'tombstone', endMs },
+    );
+  }
+
+  /** What a PUT had seen, also through the values that it has read, and which fields it still disputes. */
+  #notesOf(seen: Seen | undefined): Notes {
+    const [facts, read] = [this.#standing, seen ? (seen.past ?? seen.facts) : this.#writer.past];
+    const isRead = (fact: Fact | undefined) => fact !== undefined && (read.has(fact) || fact === seen?.own);
+    const past = ofKind(facts, 'value')
+      .filter(isRead)
+      .reduce((all, value) => all.union(formOf(value, facts).past), read.union(seen?.inherited ?? read));
+    const values = seen ? wholeValues(facts, this.#writer.nowMs, false) : [];
+    const last =
+      values.find(({ base }) => base && base === seen?.own) ??
+      values.find(({ base, changes }) => isRead(base ?? changes[0]));
+    const base = last?.base;
+    if (!base) return { past, disputed: [], wins: [] };
+    const form = formOf(base, facts);
+    const disputed = ofKind(last.changes, 'field').flatMap((change) => {
+      const [first, name] = [firstUnseen(change, read), [change.type, ...change.path].join()];
+      if (read.has(change) || first?.change !== firstUnseen(change, form.past)?.change) return [];
+      if (change.saw.has(base) && (first?.change === change || !seen?.own)) return [];
+      return base.disputed.includes(name) || !hasFound(first, fieldOf(form.value, change.path)) ? name : [];
+    });
+    const wins = ofKind(last.changes, 'field')
+      .filter(
+        (change) =>
+          change.type === 'json' &&
+          read.has(change) &&
+          !change.saw.has(base) &&
+          last.wonByPut?.includes(change.path.join('.')),
+      )
+      .sort((one, other) => one.path.join().localeCompare(other.path.join()))
+      .map((against) => ({ against, held: fieldOf(last.value, against.path) }));
+    return { past, disputed, wins: [...base.wins, ...wins].slice(-WINS_MAX) };
+  }
+
+  #writeBeside(step: Overwrite, seen: Seen, notes: Notes): void {
+    const { nowMs, past, isBehindClient } = this.#writer;
+    const [facts, isPut] = [this.#standing, step.kind === 'put'];
+    const { folded, rewritten } = seen.named
+      ? othersBesideContent(seen.named, facts, nowMs)
+      : othersBesideOne(seen, isPut, facts, nowMs, isBehindClient);
+    this.#dropUnshown();
+    const isIncluded = (count: Count) => !seen.isOfOne || !seen.type || count.type === seen.type || past.has(count);
+    this.replaces.push(...ofKind([...seen.facts], 'count').filter(isIncluded));
+    this.#replace((fact) =>
+      fact.kind === 'value'
+        ? !folded.some(({ base }) => base === fact)
+        : fact.kind === 'tombstone' || !seen.isOfOne || seen.facts.has(fact),
+    );
+    const replaced = seen.named ? past : past.intersection(seen.past!);
+    for (const { base, asPut, endMs, changes } of folded) {
+      const form = formOf(base!, facts);
+      if (changes.length > 0 || endMs !== form.endMs)
+        this.#state({ kind: 'fold', of: base!, value: asPut!(), endMs, past: form.past.union(replaced) });
+    }
+    for (const { value, endMs } of rewritten.toReversed())
+      this.#state({ kind: 'value', value, endMs, ...notes, past: notes.past.intersection(past) });
+    if (step.kind === 'put') this.#state({ kind: 'value', value: step.value, endMs: step.endMs, ...notes });
+    else if (rewritten.length === 0) this.#state({ kind: 'tombstone', endMs: endOfKey(facts, nowMs, false) });
+  }
+
+  /** Without a named end, the lifetime is an implied one. Returns its end. */
+  #setLifetime(namedMs: number | undefined, isImplied = namedMs === undefined): number {
+    const endMs = namedMs ?? this.#writer.nowMs + this.#writer.defaultTtlMs;
+    this.#replace(({ kind }) => kind === 'lifetime');
+    this.#state({
+      kind: 'lifetime',
+      endMs,
+      isImplied,
+      saw: new Set(ofKind(this.#standing, 'value')),
+    });
+    return endMs;
+  }
+
+  #editFields(step: FieldStep, values: readonly Whole[]): void {
+    const [type, winner] = [step.type as ObjectType, values[0]];
+    const keepsEnd = winner && (step.kind === 'count' || step.endMs === undefined);
+    const endMs = keepsEnd ? winner.endMs : this.#setLifetime(step.endMs);
+    const walk = (patch: Fields, before: Json | undefined, parent: Path): void => {
+      for (const [name, given] of Object.entries(patch)) {
+        const [path, found] = [[...parent, name], fieldAt(before, [name])];
+        if (step.kind === 'count' && !isObject(given))
+          this.#state({ kind: 'count', type, path, by: Number(given), endMs });
+        else if (!isObject(given) || !isObject(found))
+          this.#setField(type, path, found, isObject(given) ? {} : (given ?? undefined), values);
+        if (isObject(given)) walk(given, found, path);
+      }
+    };
+    walk(step.patch, winner && 'fields' in winner.value ? winner.value.fields : {}, []);
+    this.#replace((fact) => fact.kind === 'stamp' && fact.type === type && (step.creates || !fact.creates));
+    this.#state({ kind: 'stamp', type, creates: step.creates, endMs });
+  }
+
+  #setField(
+    type: ObjectType,
+    path: Path,
+    shown: Json | undefined,
+    to: Json | undefined,
+    values: readonly Whole[],
+  ): void {
+    const [winner] = values;
+    const isInside = (fact: Fact) => 'path' in fact && fact.type === type && isWithin(fact.path, path);
+    const earlier = ofKind(this.#standing, 'field').find((fact) => isInside(fact) && fact.path.length === path.length);
+    const hasOthers = values.some(({ base, value }) => base !== winner?.base && value.type === type);
+    // There is nothing to remove.
+    const isStored = winner?.base && fieldOf(formOf(winner.base, this.#standing).value, path) !== undefined;
+    if (to === undefined && shown === undefined && !earlier && !hasOthers && !isStored) return;
+    if (this.#writer.isLww && winner?.conflicts?.some((conflict) => isWithin(conflict.split('.'), path)))
+      this.ledger.push(...losersAmong(values).filter(({ base, value }) => base === winner.base && value.type === type));
+    // Another value that has an object in this field keeps its members.
+    const keeping = values
+      .filter((one) => one.base !== winner?.base && one === values.find(({ base }) => base === one.base))
+      .filter(
+        ({ value }) =>
+          isObject(to) && value.type === type && 'fields' in value && isObject(fieldAt(value.fields, path)),
+      );
+    const wasSeen = (value: Fact) =>
+      ofKind(this.#standing, 'field').some(
+        (one) => isInside(one) && one.path.length === path.length && one.saw.has(value),
+      );
+    const saw = ofKind(this.#standing, 'value').filter(
+      (value) => wasSeen(value) || !keeping.some(({ base }) => base === value),
+    );
+    const staysBelow = (fact: Fact) =>
+      keeping.length > 0 || (isObject(to) && shown === undefined && fact.kind === 'field' && fact.to === undefined);
+    const replaced = this.#standing.filter(
+      (fact) => isInside(fact) && (!staysBelow(fact) || ('path' in fact && fact.path.length === path.length)),
+    );
+    this.#replace((fact) => replaced.includes(fact));
+    const line = earlier ? [...earlier.earlier, { change: earlier }] : [];
+    const others = replaced.filter((fact) => fact !== earlier);
+    const before =
+      type === 'json' ? [...line, ...forgotten(others)] : forgotten([...line.map(({ change }) => change), ...others]);
+    this.#state({
+      kind: 'field',
+      type,
+      path,
+      earlier: before,
+      found: keeping.length > 0 ? undefined : shown,
+      to,
+      saw: new Set(saw),
+    });
+  }
+}
+
+/** Of such changes, a field remembers only that the last of each store was there. */
+function forgotten(changes: readonly Fact[]): readonly Earlier[] {
+  const sorted = changes.toSorted((one, other) => one.store.localeCompare(other.store) || one.order - other.order);
+  return [...new Map(sorted.map((change) => [change.store, { change, isForgotten: true }])).values()];
+}

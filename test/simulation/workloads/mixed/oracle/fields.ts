@@ -1,0 +1,223 @@
+import type { ObjectType } from '@meridian/core/record/objects/object-types';
+import {
+  type Count,
+  type Fact,
+  type FieldChange,
+  type Form,
+  firstUnseen,
+  hasFound,
+  latestFirst,
+  ofKind,
+  sumOf,
+  type Written,
+} from './facts.ts';
+import {
+  canonical,
+  counted,
+  type Fields,
+  fieldAt,
+  isObject,
+  isSame,
+  isWithin,
+  type Json,
+  type Path,
+  withField,
+} from './values.ts';
+
+type Change = FieldChange | Count;
+
+/** Somebody who wants a field to hold `to`: a store by its changes, or the PUT. */
+interface Rival {
+  readonly party: string;
+  readonly order: number;
+  readonly to: Json | undefined;
+}
+
+/** Picks one of the rivals for a field. They have different values, and the winner comes first. */
+type Pick = (rivals: readonly [Rival, ...Rival[]], path: Path) => Rival;
+
+export interface DecidedObject {
+  /** The object that wins, and then one more for each party that has lost a field. */
+  readonly versions: readonly Fields[];
+  /** The parties that have lost. */
+  readonly losers: readonly string[];
+  readonly conflicts: readonly string[];
+  /** Those of the conflicts that the PUT wins. */
+  readonly wonByPut: readonly string[];
+  /** For each version, what it has in the fields that are in conflict. */
+  readonly names: readonly string[];
+  /** The object if the PUT wins wherever it competes. */
+  readonly asPut: () => Fields;
+}
+
+const PUT = 'the PUT';
+const WINNER: Pick = ([winner]) => winner;
+const AS_PUT: Pick = (rivals) => rivals.find(({ party }) => party === PUT) ?? rivals[0];
+
+/** Rule 7: applies the changes of fields, the latest first, to a value or to nothing. */
+export function decideObject(
+  type: ObjectType,
+  put: Written | undefined,
+  form: Form | undefined,
+  changes: readonly Change[],
+): DecidedObject {
+  const object = new ChangedObject(type, put, form?.past ?? new Set());
+  const version = (pick: Pick) =>
+    object.members([], form && 'fields' in form.value ? form.value.fields : {}, changes, pick);
+  const conflicts = new Set<string>();
+  const losers: (Rival & { readonly path: Path })[] = [];
+  const wonByPut: string[] = [];
+  const winner = version(([first, ...others], path) => {
+    conflicts.add(path.join('.'));
+    if (first.party === PUT) wonByPut.push(path.join('.'));
+    losers.push(...others.map((one) => ({ ...one, path })));
+    return first;
+  });
+  // What a store has lost inside a field that it has lost as a whole is in a further version.
+  const partyOf = ({ party }: Rival, path: Path): string => {
+    const own = losers.filter((one) => one.party === party && party !== PUT && isWithin(path, one.path));
+    const outer = new Set(own.map((one) => one.path.length));
+    return outer.has(path.length) && outer.size > 1 ? `${party} ${outer.size - 1}` : party;
+  };
+  const parties = new Set(losers.sort(latestFirst).map((one) => partyOf(one, one.path)));
+  const lost = [...parties].map((party) =>
+    version((rivals, path) => rivals.findLast((one) => partyOf(one, path) === party) ?? rivals[0]),
+  );
+  const paths = [...conflicts].sort();
+  return {
+    versions: [winner, ...lost],
+    names: [winner, ...lost].map((fields) =>
+      paths.map((path) => `${path} ${canonical(fieldAt(fields, path.split('.')))}`).join(),
+    ),
+    losers: [...parties],
+    conflicts: paths,
+    wonByPut,
+    asPut: () => version(AS_PUT),
+  };
+}
+
+class ChangedObject {
+  readonly #type: ObjectType;
+  readonly #put: Written | undefined;
+  readonly #past: Form['past'];
+
+  constructor(type: ObjectType, put: Written | undefined, past: Form['past']) {
+    this.#past = past;
+    this.#type = type;
+    this.#put = put;
+  }
+
+  members(path: Path, held: Fields, below: readonly Change[], pick: Pick): Fields {
+    let fields = held;
+    for (const name of new Set(below.map((change) => change.path[path.length] as string))) {
+      const within = below.filter((change) => change.path[path.length] === name);
+      fields = withField(fields, [name], this.#field([...path, name], fields[name], within, pick));
+    }
+    return fields;
+  }
+
+  #field(path: Path, held: Json | undefined, within: readonly Change[], pick: Pick): Json | undefined {
+    const here = within.filter((change) => change.path.length === path.length);
+    const below = within.filter((change) => change.path.length > path.length);
+    const whole = (to: Json | undefined, how: Pick) => (isObject(to) ? this.members(path, to, below, how) : to);
+    const isRead = (change: Change) => change.kind === 'field' && this.#past.has(change);
+    const sets = ofKind(here, 'field');
+    const unread = this.#rivals(
+      path,
+      held,
+      sets.filter((set) => !isRead(set)),
+      below.filter((one) => !isRead(one)),
+    );
+    // What the client of the PUT had read can only lose.
+    const makesObject = unread.some(({ to }) => isObject(to)) ? undefined : below.find(givesValue);
+    const all = [
+      ...unread,
+      ...sets.filter((set) => isRead(set) && !isObject(set.to)).map((set) => rivalOf(set, set.to)),
+      ...(makesObject ? [rivalOf(makesObject, {})] : []),
+    ];
+    const written = ({ to, party }: Rival) => whole(to, party === PUT ? AS_PUT : WINNER);
+    const rivals = all.filter(
+      (rival) => rival === all.find((one) => one === rival || isSame(written(one), written(rival))),
+    );
+    const [first, second] = rivals as [Rival, ...Rival[]];
+    const value = whole((second ? pick([first, ...rivals.slice(1)], path) : first).to, pick);
+
+    const counts = ofKind(here, 'count');
+    const [latest] = counts;
+    if (!latest) return value;
+    const sum = sumOf(counts);
+    const isLoser = counted(this.#type, first.to, sum) === undefined;
+    const alone = { party: latest.store, order: latest.order, to: counted(this.#type, undefined, sum) };
+    return (
+      counted(this.#type, value, sum) ?? (isLoser ? pick([{ ...first, party: PUT, to: value }, alone], path).to : value)
+    );
+  }
+
+  /** The winner comes first. Objects are without the changes below them. */
+  #rivals(
+    path: Path,
+    held: Json | undefined,
+    sets: readonly FieldChange[],
+    below: readonly Change[],
+  ): readonly Rival[] {
+    const ofPut = { party: PUT, order: this.#put?.order ?? 0, to: held };
+    const makesObject = sets.find(({ to }) => isObject(to)) ?? below.find(givesValue);
+    const latest = sets[0] ?? makesObject;
+    if (!latest || (sets.length === 0 && isObject(held))) return [ofPut];
+
+    const hasPutChanged = held !== undefined && !this.#isAccepted(path, held, sets, below);
+    const areJoined =
+      hasPutChanged &&
+      isObject(held) &&
+      sets.some((set) => isObject(set.to) && hasFound(firstUnseen(set, this.#past), undefined));
+    const rivals = [
+      ...(makesObject ? [rivalOf(makesObject, areJoined ? held : {})] : []),
+      ...sets.filter(({ to }) => to !== undefined && !isObject(to)).map((set) => rivalOf(set, set.to)),
+    ];
+    if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));
+    if (!hasPutChanged || areJoined) return rivals;
+    const isCarried = (change: Fact) =>
+      this.#put?.wins.some(
+        (win) =>
+          win.against === change &&
+          win.against.path.length === path.length &&
+          isSame(win.held, this.#ofPut(path, held, below)),
+      );
+    const isStale = sets.some(({ earlier }) =>
+      earlier.some(({ change }) => !this.#past.has(change) || isCarried(change)),
+    );
+    return ofPut.order > latest.order && !isStale ? [ofPut, ...rivals] : [...rivals, ofPut];
+  }
+
+  /** Whether one of these changes had seen the PUT, or the PUT has left the field alone or has written the same. */
+  #isAccepted(path: Path, held: Json, sets: readonly FieldChange[], below: readonly Change[]): boolean {
+    const now = this.#ofPut(path, held, below);
+    const isLeftAlone = (set: FieldChange) =>
+      hasFound(firstUnseen(set, this.#past), now) && !this.#put?.disputed.includes([set.type, ...path].join());
+    return sets.some((set) => this.#sawPut(set) || isLeftAlone(set) || isSame(now, set.to));
+  }
+
+  /** What the PUT has in a field, with the changes below it that had seen the PUT. */
+  #ofPut(path: Path, held: Json | undefined, below: readonly Change[]): Json | undefined {
+    return isObject(held)
+      ? this.members(
+          path,
+          held,
+          ofKind(below, 'field').filter((set) => this.#sawPut(set)),
+          WINNER,
+        )
+      : held;
+  }
+
+  #sawPut({ saw }: FieldChange): boolean {
+    return saw.has(this.#put as Written);
+  }
+}
+
+function rivalOf({ store, order }: Change, to: Json | undefined): Rival {
+  return { party: store, order, to };
+}
+
+export function givesValue(change: Change): boolean {
+  return change.kind === 'count' || change.to !== undefined;
+}

@@ -1,0 +1,119 @@
+import type { Steps } from '@meridian/core/base/coroutine';
+import { isErrorCode } from '@meridian/core/base/errors';
+import { inThreadLua } from '@meridian/server/adapters/lua/in-thread-lua.testing';
+import { Pauses } from '@meridian/server/admission/pauses';
+import type { MeridianNode } from '@meridian/server/node/node';
+import type { RequestOptions } from '@meridian/server/node/service/request';
+import type { Log } from '@meridian/server/ports/log';
+import type { Random } from '@meridian/server/ports/random';
+import { Allowance } from '@meridian/server/redis/allowance';
+import { Client } from '@meridian/server/redis/client';
+import { dispatch } from '@meridian/server/redis/dispatch';
+import { KeyOrder } from '@meridian/server/redis/key-order';
+import { RESP_LIMITS } from '@meridian/server/redis/limits';
+import { Output } from '@meridian/server/redis/output';
+import { Pipeline } from '@meridian/server/redis/pipeline';
+import { Remembered } from '@meridian/server/redis/remembered';
+import { encodeReply, type Single } from '@meridian/server/redis/replies';
+import { Statistics } from '@meridian/server/redis/statistics';
+import { attempt } from '@meridian/server/redis/work';
+import type { Doors, Reply } from './operation.ts';
+
+const SETTINGS = { valueBytesMax: 1024 * 1024, connectionsMax: 1, connectionsPerAddressMax: 1, queueMsMax: 0 };
+
+/** Only connections look at it, and there are none here. */
+const NO_PAUSES = new Pauses(0);
+NO_PAUSES.close();
+
+/** Takes the place of a client's `WorkQueue`, which shares the processor by the real clock. */
+const AT_ONCE = {
+  isBusy: false,
+  call: (task: () => unknown) => task(),
+  run: (work: Steps<unknown>) => {
+    for (;;) {
+      const next = work.next();
+      if (next.done) return next.value;
+    }
+  },
+};
+
+const THROWING: Log = {
+  debug: () => undefined,
+  info: () => undefined,
+  warn: () => undefined,
+  error: (fields) => {
+    throw 'err' in fields ? fields.err : new Error(JSON.stringify(fields));
+  },
+};
+
+/** A new connection to the real table of commands, without a socket. */
+export function connectToRedis(
+  node: MeridianNode,
+  random: Random,
+  namespace: string,
+  { requestId, timeoutMs }: RequestOptions,
+  isPipeline = false,
+): Doors['redis'] {
+  const limits = { ...RESP_LIMITS, ...SETTINGS, operationTimeoutMs: timeoutMs };
+  const door = {
+    access: node.access,
+    requestLimits: undefined,
+    clock: node.clusterClock,
+    random,
+    lua: inThreadLua,
+    log: THROWING,
+    version: 'simulated',
+    limits,
+    pauses: NO_PAUSES,
+    memory: new Allowance(limits.workingBytesMax),
+    cursors: new Remembered(limits.cursorsMax),
+    scripts: new Remembered(limits.scriptsMax),
+    searches: new KeyOrder(),
+    refused: new Map(),
+    statistics: new Statistics(),
+    loggedRefusals: new Set<string>(),
+    refusedForLoad: 0,
+  };
+  const client = new Client(door, 1, { requestId });
+  Object.assign(client.budget, { queue: AT_ONCE });
+  client.logIn(namespace, '');
+  return async (...commands) => {
+    await client.identify();
+    if (isPipeline) {
+      const { promise: failed, reject } = Promise.withResolvers<never>();
+      const pipeline = new Pipeline(client, () => undefined, reject);
+      for (const command of commands) pipeline.add(await dispatch(client, command, false), 0, true);
+      pipeline.begin();
+      if (!pipeline.isIdle) await Promise.race([pipeline.untilIdle(), failed]);
+      const lines = linesOf(pipeline.ready);
+      return commands.map(() => parse(lines));
+    }
+    let reply: Single = null;
+    for (const command of commands) reply = await attempt(client, await dispatch(client, command, false));
+    return parse(linesOf(reply));
+  };
+}
+
+/** No value of the simulator has a line break. */
+function linesOf(reply: Single): string[] {
+  const output = new Output();
+  encodeReply(reply, 2, output);
+  let sent = '';
+  while (output.bytes > 0) {
+    const part = output.take();
+    sent += typeof part === 'string' ? part : Buffer.from(part).toString('latin1');
+  }
+  return sent.split('\r\n');
+}
+
+/** Errors get the codes of the service. Those that only Redis has are `-ERR`, unless they say that a step was not run. */
+function parse(lines: string[]): Reply {
+  const line = lines.shift() ?? '';
+  if (line === '$-1' || line === '*-1') return null;
+  if (line.startsWith('$')) return lines.shift() ?? '';
+  if (line.startsWith(':')) return Number(line.slice(1));
+  if (line.startsWith('*')) return Array.from({ length: Number(line.slice(1)) }, () => parse(lines));
+  if (line.startsWith('-WRONGTYPE')) return '-WRONG_TYPE';
+  if (/^-(?:UNSUPPORTED|EXECABORT) /.test(line)) return line.slice(0, line.indexOf(' '));
+  return line.startsWith('-') ? `-${line.slice(1).split(/:? /, 2).find(isErrorCode) ?? 'ERR'}` : line;
+}

@@ -1,0 +1,76 @@
+import type { Member } from '../../cluster/member.ts';
+import { until } from '../../cluster/waits.ts';
+import type { SeededRandom } from '../../ports/seeded-random.ts';
+import type { Run, Workload } from '../../runner/parts.ts';
+import { checkBackup, takeBackup } from './backup-check.ts';
+import { EventualJudge } from './eventual-judge.ts';
+import { Front } from './front.ts';
+import { CompanyClient } from './mixed-client.ts';
+import { type CompanyNamespace, someNamespaces } from './namespaces.ts';
+import { checkNothingIsLost, difference, readEverywhere } from './quiet-checks.ts';
+
+/** Enough to compare the records of a replaced store. */
+const SETTLED_MS = 60_000;
+
+/** Every operation of every door meets all the others. Where clocks are wrong or stores retired, the replicas only have to agree. */
+export class MixedWorkload implements Workload {
+  readonly namespaces: readonly CompanyNamespace[];
+  readonly #run: Run;
+  readonly #front: Front;
+  readonly #judge: EventualJudge;
+  readonly #clients: readonly CompanyClient[];
+
+  constructor(run: Run, random: SeededRandom) {
+    // `OPERATIONS=merge,touch,get` shortens the history of a failure.
+    const only = process.env.OPERATIONS?.split(',');
+    this.#run = run;
+    this.namespaces = someNamespaces(random);
+    this.#front = new Front(run.cluster, random.fork(), run.trace);
+    this.#judge = new EventualJudge(this.#front, run.fail);
+    this.#judge.hasRetirements = run.has('retirements');
+    this.#judge.hasLayoutChanges = run.has('layout-changes') || run.has('namespace-moves');
+    this.#clients = this.namespaces.map((one) => new CompanyClient(one, this.#front, this.#judge, random.fork(), only));
+    run.cluster.watchers.push({ onUpdate: (member, keys) => this.#judge.watch(member, keys) });
+  }
+
+  onWipe(member: Member): void {
+    this.#judge.onWipe(member);
+  }
+
+  async work(): Promise<void> {
+    await Promise.all(this.#clients.map((client) => client.run(this.#run.isOver)));
+  }
+
+  async verify(): Promise<void> {
+    const [front, judge] = [this.#front, this.#judge];
+    const firstDifference = () => difference(judge, front.nowMs);
+    await until(this.#run.cluster.time, 'records to agree', SETTLED_MS, () => !firstDifference()).catch(
+      (error: unknown) => {
+        throw firstDifference() ?? error;
+      },
+    );
+    checkNothingIsLost(judge, front.nowMs);
+    front.mustSucceed = true;
+    await Promise.all(this.#clients.map((client) => readEverywhere(front, judge, client)));
+    await takeBackup(front);
+  }
+
+  afterwards(): Promise<void> {
+    return checkBackup(this.#front, this.#judge);
+  }
+
+  /** Also has each call and command that was made, as `made get`. */
+  counts(): Readonly<Record<string, number>> {
+    const total = (count: 'acknowledged' | 'reads') =>
+      this.#clients.reduce((sum, { counts }) => sum + counts[count], 0);
+    const histories = [...this.#judge.histories.values()];
+    return {
+      acknowledged: total('acknowledged'),
+      reads: total('reads'),
+      removed: this.#judge.removals,
+      keys: histories.length,
+      keysJudged: histories.filter(({ isJudged }) => isJudged).length,
+      ...Object.fromEntries([...this.#front.made].map((name) => [`made ${name}`, 1])),
+    };
+  }
+}

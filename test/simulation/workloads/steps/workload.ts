@@ -1,0 +1,107 @@
+import type { Member } from '../../cluster/member.ts';
+import type { SimulatedNamespace } from '../../cluster/targets.ts';
+import { untilLagEnds } from '../../cluster/waits.ts';
+import type { SeededRandom } from '../../ports/seeded-random.ts';
+import type { Run, Workload } from '../../runner/parts.ts';
+import { Front } from '../mixed/front.ts';
+import { Pipelines } from './pipelines.ts';
+import { type Send, Shop } from './shop.ts';
+
+const [EVENTUAL, STRONG] = ['shop', 'strong-shop'];
+const CLIENTS_OF_A_NODE = 2;
+/** Clients stop after this time, because they send a request every few milliseconds. */
+const WORK_MS_MAX = 8_000;
+
+/** Clients race with steps on several keys of an eventual namespace, and with pipelines in both modes. */
+export class StepWorkload implements Workload {
+  readonly namespaces: readonly SimulatedNamespace[] = [
+    { name: EVENTUAL, placement: 'all', conflict: 'siblings', mode: 'eventual' },
+    { name: STRONG, placement: 'all', conflict: 'siblings', mode: 'strong' },
+  ];
+  readonly #run: Run;
+  readonly #random: SeededRandom;
+  readonly #front: Front;
+  readonly #shop: Shop;
+  /** The nodes of the first two regions. */
+  readonly #members: readonly Member[];
+  #endMs = 0;
+  #checks: readonly (() => Promise<void>)[] = [];
+
+  constructor(run: Run, random: SeededRandom) {
+    [this.#run, this.#random] = [run, random];
+    this.#front = new Front(run.cluster, random.fork(), run.trace);
+    this.#shop = new Shop(random.fork());
+    this.#members = run.cluster.members.filter(({ region }) => region === 'us-east' || region === 'eu-central');
+  }
+
+  /** Until the nodes of a new cluster have learnt that none of them is old, they may go key by key. */
+  prepare(): Promise<void> {
+    return untilLagEnds(this.#run.cluster, 'the nodes to know each other');
+  }
+
+  async work(): Promise<void> {
+    const members = this.#members;
+    this.#endMs = this.#run.cluster.time.nowMs + WORK_MS_MAX;
+    const byStore = [...Map.groupBy(members, ({ storeName }) => storeName).values()];
+    const pipelines = [
+      this.#sendPipelines(STRONG, members),
+      ...byStore.map((nodes) => this.#sendPipelines(EVENTUAL, nodes)),
+    ];
+    const shopping = members.flatMap((member) =>
+      Array.from({ length: CLIENTS_OF_A_NODE }, () =>
+        this.#repeat(40, () => this.#shop.act(member.storeName, this.#sendTo(member))),
+      ),
+    );
+    [this.#checks] = await Promise.all([Promise.all(pipelines), Promise.all(shopping)]);
+  }
+
+  async verify(): Promise<void> {
+    this.#front.mustSucceed = true;
+    for (const check of this.#checks) await check();
+    for (const member of this.#run.cluster.members) {
+      for (const store of new Set(this.#members.map(({ storeName }) => storeName)))
+        await this.#shop.look(store, this.#sendTo(member));
+      await this.#shop.checkCounts(this.#sendTo(member));
+    }
+  }
+
+  counts(): Readonly<Record<string, number>> {
+    return { acknowledged: this.#shop.acknowledged, reads: this.#shop.reads };
+  }
+
+  async #repeat(pauseMsMax: number, act: () => Promise<void>): Promise<void> {
+    const { time } = this.#run.cluster;
+    while (!this.#run.isOver() && time.nowMs < this.#endMs) {
+      await act();
+      await time.sleep(this.#random.between(1, pauseMsMax));
+    }
+  }
+
+  /** One writer and one reader at any of these nodes. Returns the check for the end. */
+  async #sendPipelines(namespace: string, nodes: readonly Member[]): Promise<() => Promise<void>> {
+    const random = this.#random.fork();
+    const pipelines = new Pipelines(random, `pages-${nodes[0]!.storeName}`);
+    const anywhere = () => this.#sendTo(random.pick(nodes), namespace);
+    await Promise.all([
+      this.#repeat(20, () => pipelines.write(anywhere())),
+      this.#repeat(20, () => pipelines.read(anywhere())),
+    ]);
+    return () => pipelines.check(anywhere());
+  }
+
+  #sendTo(member: Member, namespace = EVENTUAL): Send {
+    return (request) =>
+      this.#front.send({ member, namespace, level: 'eventual' }, (doors) =>
+        request({
+          ...doors,
+          redis: async (...commands) => {
+            const reply = await doors.redis(...commands);
+            this.#run.tell(
+              `${member.name}: ${commands.map((words) => words.join(' ')).join('; ')}: ${JSON.stringify(reply)}`,
+            );
+            return reply;
+          },
+        }),
+      );
+  }
+}

@@ -1,0 +1,118 @@
+import { compareKeys, NO_SEQUENCE, plainKeyOf, type RecordKey, recordKey, type StoreId } from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { isReceiptKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import { descends } from '@meridian/core/record/causality/version-vector';
+import { isPlainRecord } from '@meridian/core/record/view/key-parts';
+import { isShown } from '@meridian/core/record/view/whole-values';
+import type { Place } from '@meridian/core/replication/watch/place';
+import type { Position } from '@meridian/core/replication/watch/position';
+import { isInScope, type Scope } from '@meridian/core/replication/watch/scope';
+import { unpack } from '@meridian/server/adapters/compression/codings';
+import type { SeenValue } from '@meridian/server/node/service/key-values';
+import type { KeyEvent } from '@meridian/server/node/service/watch';
+import { decodedRow, unseenFrom } from '../../cluster/decoded.ts';
+import { isWhole, type Member } from '../../cluster/member.ts';
+import type { SimulatedCluster } from '../../cluster/simulated-cluster.ts';
+import { EPOCH_MS } from '../../ports/virtual-time.ts';
+import { vectorOfVersion, versionOf, type WatcherCopy, watchBroken } from './watcher-copy.ts';
+
+/** A source may show values by a clock that is this far ahead. */
+const CLOCK_AHEAD_MS = 2_000;
+
+type Held = Pick<WatcherCopy, 'plain' | 'unnamed' | 'hasMovedSinceReset'>;
+
+/** A cursor says that its watcher has every row up to its places, or something later. This reads the disks to see whether that is so. */
+export function checkCursor(cluster: SimulatedCluster, position: Position, scope: Scope, copy: Held): void {
+  const sources = [...position.places].flatMap(([id, place]) => {
+    const member = memberWith(cluster, id);
+    return member ? [{ member, place }] : [];
+  });
+  // After a change of the layout, a store can have rows of which it is not the source.
+  const hasChanged = cluster.alive.some(({ process }) => process!.node.layoutProgress.epoch > 0);
+  if (sources.length < position.places.size || (hasChanged && sources.length > 1)) return;
+  const prefix = recordKey(position.namespace, '');
+  for (const { member, place } of sources) {
+    const isAlone = (key: RecordKey) =>
+      sources.every((other) => other.member === member || !other.member.disk.durableRecord(key));
+    for (const [key, bytes, sequence] of member.disk.durableRows()) {
+      if (
+        sequence > place.sequence ||
+        !key.startsWith(prefix) ||
+        !isInScope(plainKeyOf(key), scope) ||
+        isReceiptKey(key)
+      )
+        continue;
+      const missed = isAlone(key) && whatIsMissed(cluster, position, place, plainKeyOf(key), bytes, copy);
+      if (missed)
+        throw watchBroken(
+          `a cursor at ${place.sequence} of ${member.name} is past ${missed} of ${plainKeyOf(key)} at ${sequence}`,
+        );
+    }
+  }
+}
+
+/** The cut says the same of all other stores. This checks it as if the watcher moved to each of them now, which it seldom does. */
+export function checkCut(cluster: SimulatedCluster, position: Position, scope: Scope, copy: WatcherCopy): void {
+  const timeMs = Math.min(...[...position.places.values()].map((place) => place.timeMs));
+  const moved = { plain: copy.plain, unnamed: copy.unnamed, hasMovedSinceReset: true };
+  for (const [id, sequence] of position.cut?.sequences ?? []) {
+    const place = { sequence, timeMs, expiredUpTo: NO_SEQUENCE, untraced: null, walkFrom: null };
+    checkCursor(cluster, { ...position, places: new Map([[id, place]]) }, scope, moved);
+  }
+}
+
+function memberWith({ alive }: SimulatedCluster, id: StoreId): Member | undefined {
+  return alive.find((member) => member.process!.store.id === id && isWhole(member));
+}
+
+function whatIsMissed(
+  cluster: SimulatedCluster,
+  { isLww }: Position,
+  place: Place,
+  key: string,
+  bytes: Uint8Array,
+  copy: Held,
+) {
+  const record = decodedRow(bytes);
+  if (!record || (place.walkFrom !== null && compareKeys(key, place.walkFrom) >= 0)) return undefined;
+  const version = isRegisterBytes(bytes) ? vectorOfVersion(record.siblings[0]!.dot.sequence) : record.vector;
+  const held = copy.unnamed?.has(key) ? undefined : copy.plain.get(key);
+  // Without the version of a deleted key, the client could not know an older value that comes after a move.
+  if (!held && !copy.hasMovedSinceReset) return 'the row';
+  if (unseenFrom(bytes) < place.timeMs)
+    return held?.type === 'put' && descends(version, versionOf(held)) ? 'the end' : undefined;
+  const nowMs = cluster.hasHadWrongClock ? Number.MAX_SAFE_INTEGER : EPOCH_MS + cluster.time.nowMs + CLOCK_AHEAD_MS;
+  if (held && descends(versionOf(held), version)) return undefined;
+  return isShown(record, { nowMs, isLww, unpack }) ? 'a change' : undefined;
+}
+
+/** A value that a watcher is shown was flagged as chosen on a disk. */
+export function checkChosen(cluster: SimulatedCluster, { namespace }: Position, { key, version }: KeyEvent): void {
+  const rows = cluster.members.map(({ disk }) => disk.durableRecord(recordKey(namespace, key)));
+  if (version === undefined || rows.includes(undefined) || !cluster.members.every(isWhole)) return;
+  if (rows.every((row) => (decodedRow(row!)?.siblings[0]?.dot.sequence ?? 0) < version))
+    throw watchBroken(`version ${version} of ${key} was shown before it was known to be chosen`);
+}
+
+/** Says how the last event of a key differs from what a read shows, when all is quiet. `rows` are those of its replicas. */
+export function differenceOf(
+  cluster: SimulatedCluster,
+  held: KeyEvent | undefined,
+  read: readonly SeenValue[],
+  rows: readonly Uint8Array[],
+) {
+  const values = held?.type === 'put' ? held.values : [];
+  const textOf = (of: readonly SeenValue[]) =>
+    of.map(({ body }) => Buffer.from(body).toString('latin1', 0, 40)).join(' | ');
+  if (textOf(values) === textOf(read) && values.length === read.length) return undefined;
+  // No event is promised if a wrong clock has let a value expire for a while.
+  const nowMs = EPOCH_MS + cluster.time.nowMs;
+  const mayHaveExpired = rows.some((row) => {
+    const record = decodedRow(row);
+    if (!record || unseenFrom(row) <= nowMs) return false;
+    const hasLifetime = !isPlainRecord(record) || record.siblings.some(({ expiresAtMs }) => expiresAtMs !== null);
+    const isSameVersion = held && (held.version !== undefined || descends(versionOf(held), record.vector));
+    return isSameVersion && hasLifetime && cluster.hasHadWrongClock;
+  });
+  return mayHaveExpired ? undefined : `has "${textOf(values)}", but a read shows "${textOf(read)}"`;
+}
