@@ -15,13 +15,15 @@ import type { AccessService, RoleInfo, TokenInfo } from '../service/access.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock'>;
+
 const ID_LENGTH = 10;
 /** The number of random 32-bit words in a token's secret. 256 bits cannot be guessed. */
 const SECRET_WORDS = 8;
 
 /** Creates, lists and removes tokens and roles while the cluster runs. */
 export class AccessAdministration implements AccessService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters<AccessDefinition>;
   /** The access rules of the cluster file. `undefined` if the cluster is open to every client. */
   readonly #rules: AccessRules | undefined;
@@ -29,7 +31,7 @@ export class AccessAdministration implements AccessService {
   readonly #sha256: Sha256;
 
   constructor(
-    context: NodeContext,
+    context: Dependencies,
     definitions: DefinitionRegisters<AccessDefinition>,
     { accessRules, random, sha256 }: { accessRules?: AccessRules | undefined; random: Random; sha256: Sha256 },
   ) {

@@ -11,6 +11,8 @@ import type { NodeContext } from '../store/context.ts';
 import { asMeridianError, damagedRecord } from '../store/store-errors.ts';
 import { toPortable } from './portable-record.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'localStore' | 'packer' | 'store'>;
+
 const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
 /** Applying changes to their object takes as long as listing about so many times their bytes. */
 const CHANGES_COST = 16;
@@ -25,7 +27,7 @@ const READERS_MAX = 10_000;
  * an hour.
  */
 export class ChangeFeed implements ChangeService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #removedKeys: RemovedKeys;
   /**
    * The readers of the feed, each identified by the sequence that it has reached. The value is the time at which the reader began or last
@@ -33,7 +35,7 @@ export class ChangeFeed implements ChangeService {
    */
   readonly #readers = new Map<Sequence, number>();
 
-  constructor(context: NodeContext, removedKeys: RemovedKeys) {
+  constructor(context: Dependencies, removedKeys: RemovedKeys) {
     this.#context = context;
     this.#removedKeys = removedKeys;
   }

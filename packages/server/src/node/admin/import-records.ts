@@ -29,6 +29,8 @@ import { type SentRows, sendRows } from '../store/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import { fromPortable } from './portable-record.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'coverage' | 'localStore' | 'peers' | 'self' | 'store' | 'upgrade'>;
+
 /** Rows that go to the same replicas. */
 interface RowGroup {
   readonly isHere: boolean;
@@ -47,12 +49,12 @@ interface ImportCounts extends SentRows {
 
 /** Imports versioned records (POST /replicate): from an export, a backup or another cluster. */
 export class RecordImport implements ImportService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   #spreading = 0;
   readonly #namespaces: Namespaces;
   readonly #quotaCheck: QuotaCheck;
 
-  constructor(context: NodeContext, namespaces: Namespaces, quotaCheck: QuotaCheck) {
+  constructor(context: Dependencies, namespaces: Namespaces, quotaCheck: QuotaCheck) {
     this.#context = context;
     this.#namespaces = namespaces;
     this.#quotaCheck = quotaCheck;

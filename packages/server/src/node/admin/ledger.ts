@@ -18,6 +18,8 @@ import type { LedgerAnswer, LedgerService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'packer' | 'placement' | 'upgrade'>;
+
 interface FoundLedger {
   readonly entries: readonly LedgerEntry[];
   /** A session token that covers the ledger entries that were found. */
@@ -29,13 +31,13 @@ interface FoundLedger {
  * and restore one as a new write.
  */
 export class Ledger implements LedgerService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
   readonly #reads: RecordReads;
   readonly #keyValues: KeyValues;
   readonly #tokens: Tokens;
 
-  constructor(context: NodeContext, namespaces: Namespaces, reads: RecordReads, keyValues: KeyValues, tokens: Tokens) {
+  constructor(context: Dependencies, namespaces: Namespaces, reads: RecordReads, keyValues: KeyValues, tokens: Tokens) {
     this.#context = context;
     this.#namespaces = namespaces;
     this.#reads = reads;

@@ -25,6 +25,8 @@ import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { KeyWrite } from '../store/next-record.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'packer' | 'placement' | 'seal'>;
+
 /** A namespace that a restore has prepared is removed if the restore is not completed within this time. */
 const FILL_MS_MAX = 7 * 24 * 3_600_000;
 
@@ -51,11 +53,11 @@ type Outcome = 'written' | 'kept' | 'postponed';
  * writes and would drop them as superseded. Several nodes can restore at once, each with a share of the backup.
  */
 export class Restore implements RestoreService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: RestoreParts;
   readonly #tokens: Tokens;
 
-  constructor(context: NodeContext, parts: RestoreParts) {
+  constructor(context: Dependencies, parts: RestoreParts) {
     this.#context = context;
     this.#parts = parts;
     this.#tokens = new Tokens(context.seal);

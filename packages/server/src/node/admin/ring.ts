@@ -6,8 +6,10 @@ import { roundMs } from '../runtime/timing.ts';
 import type { RingAnswer } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'peers' | 'placement' | 'self'>;
+
 /** The replicas of a key, in the order in which this node asks them, with the reason for each. */
-export function ringOf(context: NodeContext, namespace: Namespace, plainKey: string): RingAnswer {
+export function ringOf(context: Dependencies, namespace: Namespace, plainKey: string): RingAnswer {
   const { catalog, hashes, peers, placement, self } = context;
   const key: RecordKey = recordKey(namespace.id, plainKey);
   const partition = partitionOf(hashes.text, key);
@@ -29,7 +31,7 @@ export function ringOf(context: NodeContext, namespace: Namespace, plainKey: str
 }
 
 function whyThere(
-  { self, peers, placement }: NodeContext,
+  { self, peers, placement }: Dependencies,
   store: StoreName,
   region: RegionName,
   partition: number,

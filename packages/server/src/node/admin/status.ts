@@ -34,6 +34,8 @@ import type { WriteGate } from '../store/write-gate.ts';
 import type { WriteProbe } from '../store/write-probe.ts';
 import { ringOf } from './ring.ts';
 
+type Dependencies = Pick<NodeContext, 'adapterProblems' | 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'hashes' | 'lifecycle' | 'localStore' | 'lostKeys' | 'metrics' | 'packer' | 'peers' | 'placement' | 'quotas' | 'refusals' | 'self' | 'store' | 'storeChunks' | 'upgrade' | 'writesBlocked'>;
+
 /** How long a `/ring` request waits to look up a namespace that this node does not know yet. */
 const RING_TIMEOUT_MS = 5_000;
 /** If the store's bootstrap is still running this long after the start, the node reports that it is ready all the same. */
@@ -63,14 +65,14 @@ export interface StatusParts {
 
 /** Answers /health, /regions and /ring, for operators and load balancers. */
 export class Status implements StatusService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: StatusParts;
   readonly #version: string;
   readonly #startedAtMs: number;
   /** The name of the storage engine, as the store last reported it. */
   #engine = 'unknown';
 
-  constructor(context: NodeContext, parts: StatusParts, version: string) {
+  constructor(context: Dependencies, parts: StatusParts, version: string) {
     this.#context = context;
     this.#parts = parts;
     this.#version = version;

@@ -22,6 +22,8 @@ import { type CopyProgress, copyStore, isUpToDate, type SegmentLimits } from './
 import { Cuts, type Readiness } from './cuts.ts';
 import { Tidying } from './maintenance.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'hashes' | 'lifecycle' | 'localStore' | 'log' | 'lostKeys' | 'metrics' | 'peers' | 'self' | 'store' | 'upgrade'>;
+
 /**
  * Of the nodes that share a store, `LinkOwner` picks one for each task name. Backups use the name of tombstone removal, so that the same
  * node does both. That node can then keep a tombstone until a backup has copied it.
@@ -91,7 +93,7 @@ export class Backups implements BackupService {
   readonly cuts: Cuts;
   /** The targets to which a backup was requested, until its copy has ended. */
   readonly #requested = new Set<string>();
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #linkOwner: LinkOwner;
   readonly #open: OpenBackupTarget;
   readonly #schedules: readonly BackupSchedule[];
@@ -103,7 +105,7 @@ export class Backups implements BackupService {
   #isStopping = false;
   #isStopped = false;
 
-  constructor(context: NodeContext, linkOwner: LinkOwner, options: BackupOptions) {
+  constructor(context: Dependencies, linkOwner: LinkOwner, options: BackupOptions) {
     this.#context = context;
     this.#linkOwner = linkOwner;
     this.#open = options.openBackupTarget;

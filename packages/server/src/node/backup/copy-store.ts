@@ -19,6 +19,8 @@ import type { PackPeriods } from './pack-segments.ts';
 import { type PageToCopy, pagesToCopy } from './pages-to-copy.ts';
 import { isTransacted, SegmentWriter } from './segment.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'lostKeys' | 'metrics' | 'store' | 'upgrade'>;
+
 /** The sizes of segments (the files of a backup) and of the pages read for them. The simulator sets small ones to get many segments. */
 export interface SegmentLimits {
   /** Bytes of keys and records in a segment, before they are compressed. */
@@ -68,7 +70,7 @@ export interface CopyOptions extends CopySettings {
  * @throws BackupTargetError, StoreFailedError, and what `ensureGoingOn` throws
  */
 export async function copyStore(
-  context: NodeContext,
+  context: Dependencies,
   backup: Backup,
   options: CopyOptions,
 ): Promise<{ readonly end: SegmentName; readonly completeAtMs: number }> {
@@ -157,7 +159,7 @@ export async function copyStore(
 }
 
 /** Whether the row of `key` belongs in a backup target in `region`. The catalog's definitions belong in every target. */
-function isFor(region: string | undefined, key: RecordKey, { catalog }: NodeContext): boolean {
+function isFor(region: string | undefined, key: RecordKey, { catalog }: Dependencies): boolean {
   if (region === undefined || isInCatalog(key)) return true;
   const namespace = catalog.byId(namespaceIdOf(key));
   if (!namespace || namespace === 'dropped') return false;
@@ -165,7 +167,7 @@ function isFor(region: string | undefined, key: RecordKey, { catalog }: NodeCont
 }
 
 /** Whether the copy that ends with `last` needs no further segment now. */
-export function isUpToDate(last: SegmentName, context: NodeContext): boolean {
+export function isUpToDate(last: SegmentName, context: Dependencies): boolean {
   const isRecent = context.clusterClock.wallMs() - last.atMs < QUIET_MS_MAX;
   return isRecent && last.upTo === context.store.sequence && canBeContinued(last, context);
 }
@@ -176,7 +178,7 @@ export function isUpToDate(last: SegmentName, context: NodeContext): boolean {
  */
 async function lastSegment(
   target: BackupTarget,
-  { store, clusterClock }: NodeContext,
+  { store, clusterClock }: Dependencies,
   { publicKey, region, onCovered }: CopyOptions,
 ): Promise<{ readonly found: SegmentName | undefined; readonly isSound: boolean }> {
   const listing = await listBackup(target, segmentsOf(store.id));
@@ -200,7 +202,7 @@ async function lastSegment(
 }
 
 /** Whether incremental segments can be appended to the copy that ends with `last`. If not, a new full copy is needed. */
-function canBeContinued(last: SegmentName, context: NodeContext): boolean {
+function canBeContinued(last: SegmentName, context: Dependencies): boolean {
   const { store, clusterClock, catalog } = context;
   if (last.isByKey || last.store !== store.id || last.upTo > store.sequence) return false;
   if (clusterClock.wallMs() - last.copy > COPY_AGAIN_MS) return false;
@@ -209,11 +211,11 @@ function canBeContinued(last: SegmentName, context: NodeContext): boolean {
 }
 
 /** Whether the store has removed tombstones that the target does not have. A restore from that copy would bring the deleted keys back. */
-function hasRemovedSince({ upTo, copy }: SegmentName, context: NodeContext): boolean {
+function hasRemovedSince({ upTo, copy }: SegmentName, context: Dependencies): boolean {
   return removedUpTo(context) > upTo || untracedRemovalMs(context.store) >= copy;
 }
 
-function removedUpTo({ catalog, localStore }: NodeContext): Sequence {
+function removedUpTo({ catalog, localStore }: Dependencies): Sequence {
   return catalog.held().reduce((upTo, { id }) => {
     const removed = localStore.removedFrom(id)?.upTo ?? NO_SEQUENCE;
     return removed > upTo ? removed : upTo;

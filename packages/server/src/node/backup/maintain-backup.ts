@@ -7,6 +7,8 @@ import { listBackup, type Segment } from './listing.ts';
 import { hasAll, type PackPeriods, runsToPack, writePack } from './pack-segments.ts';
 import { removeAll } from './side-by-side.ts';
 
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'peers' | 'self' | 'store'>;
+
 export interface TidyOptions {
   readonly keepMs: number;
   readonly periods: PackPeriods;
@@ -19,7 +21,7 @@ export interface TidyOptions {
  * does not grow with the age of the backup. Copying goes on meanwhile. If the target refuses to remove objects, packs are still made.
  * @throws BackupTargetError, and what `ensureGoingOn` throws
  */
-export async function tidyBackup(context: NodeContext, target: BackupTarget, options: TidyOptions): Promise<void> {
+export async function tidyBackup(context: Dependencies, target: BackupTarget, options: TidyOptions): Promise<void> {
   const { keepMs, periods, ensureGoingOn } = options;
   const nowMs = context.clusterClock.wallMs();
   const listing = await listBackup(target, `stores/${context.self.store}.`);
@@ -49,7 +51,7 @@ export async function tidyBackup(context: NodeContext, target: BackupTarget, opt
 const namesOf = (segments: readonly Segment[]): readonly string[] => segments.map(({ object }) => object.name);
 
 /** The live stores of which the target has no object. Their nodes do not copy to it, or mean another place by its URL. */
-export async function storesNotIn(target: BackupTarget, { peers, store }: NodeContext): Promise<readonly StoreName[]> {
+export async function storesNotIn(target: BackupTarget, { peers, store }: Dependencies): Promise<readonly StoreName[]> {
   const missing = new Set<StoreName>();
   for (const peer of peers.all()) {
     if (!peers.isLive(peer) || !peer.storeId || peer.storeId === store.id) continue;

@@ -4,6 +4,8 @@ import type { NodeContext } from '../store/context.ts';
 import { storesNotIn, tidyBackup } from './maintain-backup.ts';
 import type { PackPeriods } from './pack-segments.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'lifecycle' | 'log' | 'peers' | 'self' | 'store'>;
+
 const PERIODS: PackPeriods = { shortMs: 3_600_000, longMs: 86_400_000 };
 /** The time that other stores get to write their first object. It is also the pause between two looks while one is missing. */
 const OTHERS_MS = 60_000;
@@ -18,12 +20,12 @@ interface Round {
 
 /** Tidies each scheduled target once an hour, beside the copying, and notices if other stores do not write to it. */
 export class Tidying {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #ensureGoingOn: () => void;
   readonly #periods: PackPeriods;
   readonly #rounds = new Map<string, Round>();
 
-  constructor(context: NodeContext, ensureGoingOn: () => void, periods = PERIODS) {
+  constructor(context: Dependencies, ensureGoingOn: () => void, periods = PERIODS) {
     this.#context = context;
     this.#ensureGoingOn = ensureGoingOn;
     this.#periods = periods;

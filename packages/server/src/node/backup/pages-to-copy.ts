@@ -4,6 +4,8 @@ import { restAfter, yieldToOthers } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { above } from '../store/pages.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'metrics' | 'store'>;
+
 export interface PageToCopy {
   readonly rows: readonly StoredRow[];
   /** This page and the earlier ones together contain all rows up to this sequence. `undefined` while the store is read in key order. */
@@ -32,7 +34,7 @@ const REST_MS_MAX = 20;
  * key order. That is their order on disk, so it is several times faster, but it cannot be resumed after an interruption.
  */
 export async function* pagesToCopy(
-  context: NodeContext,
+  context: Dependencies,
   after: Sequence | 'all',
   limits: PageLimits,
 ): AsyncGenerator<PageToCopy, never> {
@@ -53,7 +55,7 @@ export async function* pagesToCopy(
  * Yields the store's rows in key order. It skips rows with a sequence above `upTo`, which the caller reads afterwards in sequence order.
  */
 async function* pagesByKey(
-  { store, clusterClock }: NodeContext,
+  { store, clusterClock }: Dependencies,
   upTo: Sequence,
   pace: Pace,
 ): AsyncGenerator<PageToCopy> {
@@ -81,13 +83,13 @@ async function* pagesByKey(
 
 /** Throttles a backup while the node serves clients: it reads smaller pages, and pauses so that clients get half of the time. */
 class Pace {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #limits: PageLimits;
   #served = 0;
   #servedAtMs = 0;
   #beganAtMs = 0;
 
-  constructor(context: NodeContext, limits: PageLimits) {
+  constructor(context: Dependencies, limits: PageLimits) {
     this.#context = context;
     this.#limits = limits;
     this.#servedAtMs = context.clock.monotonicMs();

@@ -13,6 +13,8 @@ import type { NodeContext } from '../store/context.ts';
 import { isCounted } from '../store/readiness.ts';
 import { removedOf, untracedRemoval } from '../store/removed-notes.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clusterClock' | 'coverage' | 'filling' | 'localStore' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'storeChunks' | 'writesBlocked'>;
+
 /** The maximum number of keys in one call that asks a peer which of them it lacks. */
 const KEYS_MAX = 1_000;
 
@@ -23,9 +25,9 @@ const KEYS_MAX = 1_000;
  * The rule: if a fully bootstrapped replica has merged a write and yet has no record of its key, the key was deleted there.
  */
 export class AbsentRecords {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
 
-  constructor(context: NodeContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
   }
 

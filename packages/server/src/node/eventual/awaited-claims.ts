@@ -5,6 +5,8 @@ import type { Peer } from '../cluster/peer.ts';
 import { liveReplicas, patienceFor } from '../routing/peer-reads.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'filling' | 'layoutFingerprint' | 'peers' | 'self' | 'sharedCalls' | 'store'>;
+
 /** What a write needs of the streams that carry this store's changes. */
 export interface OwnStreams {
   /** Whether the peer's stream has the write with this sequence, or will have it with its next batch. */
@@ -41,12 +43,12 @@ const TRIES_LEFT_MIN = 3;
  * it is on its disk. That holds only for keys that the follower holds, so it is relied on only while the layout stays the same.
  */
 export class AwaitedClaims {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #streams: OwnStreams;
   /** In the order of their sequences. */
   readonly #waiters = new WeakMap<Peer, Waiter[]>();
 
-  constructor(context: NodeContext, streams: OwnStreams) {
+  constructor(context: Dependencies, streams: OwnStreams) {
     this.#context = context;
     this.#streams = streams;
   }

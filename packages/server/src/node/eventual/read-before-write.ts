@@ -13,6 +13,8 @@ import type { AbsentRecords } from './absent-records.ts';
 import { readQuorum } from './quorum-reads.ts';
 import type { RecordReads } from './record-reads.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'coverage' | 'filling' | 'localStore' | 'log' | 'lostKeys' | 'metrics' | 'peers' | 'placement' | 'refusals' | 'self' | 'sharedCalls' | 'store' | 'writesBlocked'>;
+
 export interface ReadBefore extends Pick<ReadOutcome, 'rounds' | 'hops'> {
   /**
    * The key's version vector as read from a majority. Set only at level strong, for changes such as a create or a delete, whose outcome
@@ -42,11 +44,11 @@ const CONTEXT_WAIT_MS = 1_000;
  * - A write at level strong must follow everything that a majority holds (the writer of Attiya, Bar-Noy and Dolev, 1995).
  */
 export class ReadBeforeWrite {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #reads: RecordReads;
   readonly #absentRecords: AbsentRecords;
 
-  constructor(context: NodeContext, reads: RecordReads, absentRecords: AbsentRecords) {
+  constructor(context: Dependencies, reads: RecordReads, absentRecords: AbsentRecords) {
     this.#context = context;
     this.#reads = reads;
     this.#absentRecords = absentRecords;

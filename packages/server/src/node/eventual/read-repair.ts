@@ -5,9 +5,11 @@ import { type QuorumRead, staleReplicas } from '@meridian/core/replication/quoru
 import { REPAIR_WAIT_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'localStore' | 'log' | 'metrics' | 'peers' | 'self'>;
+
 /** Read repair: sends the merged record of a quorum read to the replicas that answered with stale data. It runs in the background. */
 export function repairReplicas(
-  { self, localStore, peers, calls, log, metrics }: NodeContext,
+  { self, localStore, peers, calls, log, metrics }: Dependencies,
   key: RecordKey,
   read: QuorumRead,
   requestId: string,

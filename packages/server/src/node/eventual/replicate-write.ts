@@ -24,6 +24,8 @@ import type { LocalWriteResult } from '../store/next-record.ts';
 import { isReachable, storeWithin } from '../store/readiness.ts';
 import type { AwaitedClaims } from './awaited-claims.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'filling' | 'localStore' | 'peers' | 'self' | 'store'>;
+
 export interface WriteToReplicate {
   readonly key: RecordKey;
   readonly bytes: Uint8Array;
@@ -53,7 +55,7 @@ export interface StoredWrite {
 
 /** Refuses a write before it is stored if too few replicas would confirm it. @throws QUORUM_UNAVAILABLE */
 export function ensureReachable(
-  context: NodeContext,
+  context: Dependencies,
   replicas: readonly Replica[],
   quorum: Quorum,
   isEverywhere: boolean,
@@ -73,7 +75,7 @@ export function ensureReachable(
  * @throws OUTCOME_UNKNOWN, QUORUM_UNAVAILABLE
  */
 export async function replicateStored(
-  context: NodeContext,
+  context: Dependencies,
   claims: AwaitedClaims,
   write: StoredWrite,
   replicas: readonly Replica[],
@@ -128,7 +130,7 @@ function byClaims(
 }
 
 async function replicateOnce(
-  context: NodeContext,
+  context: Dependencies,
   { key, stored, isEverywhere, request }: StoredWrite,
   served: Served,
   replicas: readonly Replica[],
@@ -163,7 +165,7 @@ function notConfirmed({ quorum, durable }: QuorumWrite, missing: readonly Replic
  * Sends a record to all replicas that are not known to have it. Resolves once a quorum has the record on disk, or once so many replicas
  * have failed that no quorum is possible. Call `isWriteDecided` on the result to tell the two cases apart.
  */
-export function replicateWrite(context: NodeContext, input: WriteToReplicate): Promise<ReplicatedWrite> {
+export function replicateWrite(context: Dependencies, input: WriteToReplicate): Promise<ReplicatedWrite> {
   const { self, clock, localStore } = context;
   const { key, bytes, replicas } = input;
   const { deadline } = input.request;
@@ -210,7 +212,7 @@ export function replicateWrite(context: NodeContext, input: WriteToReplicate): P
  * with the node that made the record durable.
  */
 async function mergeAt(
-  { peers, calls }: NodeContext,
+  { peers, calls }: Dependencies,
   store: StoreName,
   { key, bytes, request }: WriteToReplicate,
 ): Promise<Peer> {

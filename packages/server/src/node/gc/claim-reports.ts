@@ -4,6 +4,8 @@ import { addReport, NO_REPORTS, type Report, type Reports } from '@meridian/core
 import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'coverage' | 'peers'>;
+
 /**
  * What `ClaimReports` needs to know about anti-entropy comparisons. They matter because the last writes of a lost disk spread only through
  * comparisons, not through replication streams.
@@ -23,11 +25,11 @@ interface Comparisons {
  * this store has merged everything that the report covers, so that any write concurrent with the delete has arrived here.
  */
 export class ClaimReports {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #comparisons: Comparisons;
   readonly #reports = new Map<StoreName, Reports>();
 
-  constructor(context: NodeContext, comparisons: Comparisons) {
+  constructor(context: Dependencies, comparisons: Comparisons) {
     this.#context = context;
     this.#comparisons = comparisons;
   }

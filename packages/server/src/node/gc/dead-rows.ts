@@ -9,6 +9,8 @@ import type { NodeContext } from '../store/context.ts';
 import { notedPromise } from '../store/promise-note.ts';
 import type { ClaimReports } from './claim-reports.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'coverage' | 'peers' | 'self' | 'store'>;
+
 /** A deleted or expired ("dead") row that every replica has seen, so that it may be removed from the store. */
 export interface RemovableRow extends StoredRow {
   readonly vector: VersionVector;
@@ -32,7 +34,7 @@ export interface WaitingRow extends StoredRow {
  * `RegisterRemoval` handles, and rows of dropped namespaces, which are purged separately.
  */
 export function sortDeadRows(
-  { catalog, store, coverage, self, peers }: NodeContext,
+  { catalog, store, coverage, self, peers }: Dependencies,
   reports: ClaimReports,
   rows: readonly StoredRow[],
 ) {

@@ -5,6 +5,8 @@ import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { notedPromise, promiseNote } from '../store/promise-note.ts';
 
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'filling' | 'log' | 'peers' | 'store'>;
+
 /**
  * Maintains this store's expiry promise: a time T such that the store will never prolong a value that had expired by T
  * (`core/replication/expiry-promise.ts`). Pings carry T to the other stores, which need it before they remove an expired record.
@@ -13,7 +15,7 @@ import { notedPromise, promiseNote } from '../store/promise-note.ts';
  * higher T because it has some. An idle cluster writes nothing.
  */
 export class ExpiryPromises {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #isUpToDate: () => boolean;
   #isWriting = false;
 
@@ -21,7 +23,7 @@ export class ExpiryPromises {
    * `isUpToDate` says whether it is certain that this store has lost none of the writes that it sent to its peers. A disk that was restored
    * from an old copy may have lost some.
    */
-  constructor(context: NodeContext, isUpToDate: () => boolean) {
+  constructor(context: Dependencies, isUpToDate: () => boolean) {
     this.#context = context;
     this.#isUpToDate = isUpToDate;
   }

@@ -19,6 +19,8 @@ import type { RegisterRemoval } from './register-gc.ts';
 import type { RemovedKeys } from './removed-keys.ts';
 import { WaitingRows } from './waiting-rows.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'filling' | 'localStore' | 'log' | 'peers' | 'self' | 'store' | 'storeChunks'>;
+
 /**
  * The longest pause between two passes of garbage collection. After a slow pass that removed little, the pause is made longer, up to this
  * limit, so that such passes take only the fraction `PASS_SHARE` of the time.
@@ -72,7 +74,7 @@ interface RemovalParts {
  * Rows that wait for an absent store are skipped by later passes, until that store is back or `LOOK_AGAIN_MS` has passed.
  */
 export class Removal {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: RemovalParts;
   #deleted = newSection();
   #expired = newSection();
@@ -84,7 +86,7 @@ export class Removal {
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
 
-  constructor(context: NodeContext, parts: RemovalParts) {
+  constructor(context: Dependencies, parts: RemovalParts) {
     this.#context = context;
     this.#parts = parts;
   }

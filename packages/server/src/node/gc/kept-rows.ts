@@ -6,6 +6,8 @@ import type { StoredRow } from '../../ports/store.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'log' | 'store'>;
+
 /** The store had reached this sequence by this time of the cluster's clock. */
 type Sample = readonly [atMs: number, sequence: Sequence];
 
@@ -20,13 +22,13 @@ const PRECISION = 1 / 8;
  * counts from when the row reached this store, which can be long after the delete.
  */
 export class KeptRows {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #defaultMs: number;
   /** The oldest first. */
   #samples: readonly Sample[] | undefined;
   #storedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: NodeContext, defaultMs: number) {
+  constructor(context: Dependencies, defaultMs: number) {
     this.#context = context;
     this.#defaultMs = defaultMs;
   }

@@ -7,6 +7,8 @@ import type { NodeContext } from '../store/context.ts';
 import type { ClaimReports } from './claim-reports.ts';
 import type { RemovableRow, WaitingRow } from './dead-rows.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'peers'>;
+
 /**
  * How long an expired row waits for normal removal, before this store fetches the key from the other replicas to check that none has
  * prolonged it. Normal removal takes only a few pings. The wait is much longer, because fetching transfers whole records.
@@ -22,7 +24,7 @@ const TIMEOUT_MS = 10_000;
  * key from each replica that has promised, and checks that the replica has no write of it that this store lacks.
  */
 export async function confirmOverdue(
-  context: NodeContext,
+  context: Dependencies,
   reports: ClaimReports,
   waiting: readonly WaitingRow[],
   dueMs: number,
@@ -44,7 +46,7 @@ function endOf(record: Uint8Array): number {
 }
 
 /** Whether `store` is known to have merged all writes of the row, and has promised in its latest ping not to prolong it. */
-function hasPromised({ peers }: NodeContext, reports: ClaimReports, store: StoreName, row: RemovableRow): boolean {
+function hasPromised({ peers }: Dependencies, reports: ClaimReports, store: StoreName, row: RemovableRow): boolean {
   const peer = peers.ofStore(store);
   const counted = reports.of(store);
   if (!peer || !counted || !peers.isLive(peer) || !peer.isFilled || peer.storeId !== counted.id) return false;
@@ -56,7 +58,7 @@ function hasPromised({ peers }: NodeContext, reports: ClaimReports, store: Store
  * answer, all keys are returned.
  */
 async function mayBeChangedAt(
-  { peers, calls }: NodeContext,
+  { peers, calls }: Dependencies,
   store: StoreName,
   rows: readonly RemovableRow[],
 ): Promise<readonly RecordKey[]> {

@@ -31,6 +31,8 @@ import type { WaitingRow } from './dead-rows.ts';
 import type { RemovedKeys } from './removed-keys.ts';
 import type { TombstoneQuestions } from './tombstone-questions.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'peers' | 'self' | 'store' | 'storeChunks'>;
+
 const READ_TIMEOUT_MS = 5_000;
 /** How many registers are read or removed in one batch. It is small enough that client requests do not wait long behind a batch. */
 const AT_ONCE = 256;
@@ -69,13 +71,13 @@ interface RegisterRemovalParts {
  * replaced by a tombstone, through consensus.
  */
 export class RegisterRemoval {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: RegisterRemovalParts;
   /** Rows up to this sequence were written at least `keptMs` ago, and so are old enough to be removed. */
   #oldUpTo = NO_SEQUENCE;
   #next: { readonly atMs: number; readonly sequence: Sequence } | undefined;
 
-  constructor(context: NodeContext, parts: RegisterRemovalParts) {
+  constructor(context: Dependencies, parts: RegisterRemovalParts) {
     this.#context = context;
     this.#parts = parts;
   }

@@ -21,6 +21,8 @@ import { pagesOf } from '../store/pages.ts';
 import { floorOfNamespace, raisedFloor } from '../store/register-floors.ts';
 import { type Removed, untracedRemoval } from '../store/removed-notes.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clusterClock' | 'localStore' | 'lostKeys' | 'peers' | 'self' | 'store' | 'storeChunks'>;
+
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const TIMEOUT_MS = 10_000;
 
@@ -39,7 +41,7 @@ const TIMEOUT_MS = 10_000;
  * Tells a bootstrapping peer what this store has garbage-collected. The answer has two summaries per namespace. The floor is an upper bound
  * on the ballots and versions of the removed Paxos registers. The version vector covers all removed records.
  */
-export async function answerRemoved(context: NodeContext, [, namespaces]: RemovedCall): Promise<readonly unknown[]> {
+export async function answerRemoved(context: Dependencies, [, namespaces]: RemovedCall): Promise<readonly unknown[]> {
   const { store, localStore } = context;
   await store.shared?.refresh();
   const removed = namespaces.map((id) => {
@@ -54,7 +56,7 @@ export async function answerRemoved(context: NodeContext, [, namespaces]: Remove
  * @throws CallFailed, MeridianError; the caller must then retry
  */
 export async function learnRemovals(
-  context: NodeContext,
+  context: Dependencies,
   mayLack: (stores: readonly StoreName[]) => boolean,
 ): Promise<void> {
   const { catalog, store } = context;
@@ -76,7 +78,7 @@ export async function learnRemovals(
  * whether it is safe to go on without the peers that cannot be reached.
  */
 export async function takeOverFloors(
-  context: NodeContext,
+  context: Dependencies,
   ids: readonly NamespaceId[],
   mayLack: (stores: readonly StoreName[]) => boolean,
 ): Promise<void> {
@@ -113,7 +115,7 @@ export async function takeOverFloors(
   });
 }
 
-async function removeFormer(context: NodeContext, id: NamespaceId): Promise<void> {
+async function removeFormer(context: Dependencies, id: NamespaceId): Promise<void> {
   const { store, lostKeys } = context;
   // Skip a namespace that has no replica on another store, because then no other store can have removed any of its keys.
   if (lostKeys.isWithoutReplica(recordKey(id, ''), endOfNamespace(id))) return;
@@ -132,7 +134,7 @@ async function removeFormer(context: NodeContext, id: NamespaceId): Promise<void
   }
 }
 
-async function remove(context: NodeContext, id: NamespaceId, removable: readonly StoredRow[]): Promise<void> {
+async function remove(context: Dependencies, id: NamespaceId, removable: readonly StoredRow[]): Promise<void> {
   const { store, storeChunks, clusterClock } = context;
   const keys = removable.map(({ key }) => key);
   await store.update(keys, (view) => {
@@ -155,7 +157,7 @@ async function remove(context: NodeContext, id: NamespaceId, removable: readonly
  * the stores that confirmed its absence.
  */
 async function lackingAt(
-  context: NodeContext,
+  context: Dependencies,
   keys: readonly RecordKey[],
 ): Promise<ReadonlyMap<RecordKey, ReadonlySet<StoreName>>> {
   const { calls, catalog, peers } = context;
@@ -181,7 +183,7 @@ async function lackingAt(
  * only because it has removed it. This holds even if this store's lost disk was in the quorum that chose the value.
  * @throws REPLICA_UNAVAILABLE if the answer depends on a replica that cannot be reached
  */
-function isRemoved(context: NodeContext, key: RecordKey, lacking: ReadonlySet<StoreName> | undefined): boolean {
+function isRemoved(context: Dependencies, key: RecordKey, lacking: ReadonlySet<StoreName> | undefined): boolean {
   const { catalog, peers, self } = context;
   if (!lacking || lacking.size === 0) return false;
   const replicas = catalog.replicas(key);

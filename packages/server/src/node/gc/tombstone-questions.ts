@@ -16,6 +16,8 @@ import { countedRemoval, raisedFloor } from '../store/register-floors.ts';
 import { sendRows } from '../store/send-rows.ts';
 import type { KnownStores } from '../strong/registers/known-stores.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'filling' | 'localStore' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+
 const TIMEOUT_MS = 5_000;
 const OPTIONS = { requestId: 'removal', level: 'eventual', timeoutMs: TIMEOUT_MS } as const;
 /** The most tombstones that one call asks about. The answering store reads them all in one transaction. */
@@ -33,10 +35,10 @@ export interface AskedTombstone extends Proposal {
  * every key without a row.
  */
 export class TombstoneQuestions {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #knownStores: KnownStores;
 
-  constructor(context: NodeContext, knownStores: KnownStores) {
+  constructor(context: Dependencies, knownStores: KnownStores) {
     this.#context = context;
     this.#knownStores = knownStores;
   }

@@ -9,6 +9,8 @@ import type { NodeContext } from '../store/context.ts';
 import type { Commit, Committed } from './commit.ts';
 import { SLOW_FROM_MS, type SlowRequests } from './slow-requests.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'metrics'>;
+
 export interface EndedOperation {
   /** Its name in the metrics, such as `get`. */
   readonly operation: string;
@@ -32,11 +34,11 @@ const REFUSALS_OF_ONE_KEY: ReadonlySet<string> = new Set<ErrorCode>([
 
 /** Records each operation on keys as it ends: in the metrics, and among the slow requests if it was slow. */
 export class OperationRecords {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #meter: Meter | undefined;
   readonly #slowRequests: SlowRequests;
 
-  constructor(context: NodeContext, meter: Meter | undefined, slowRequests: SlowRequests) {
+  constructor(context: Dependencies, meter: Meter | undefined, slowRequests: SlowRequests) {
     this.#context = context;
     this.#meter = meter;
     this.#slowRequests = slowRequests;

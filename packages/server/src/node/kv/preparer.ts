@@ -14,6 +14,8 @@ import type { QuotaCheck } from './quota-check.ts';
 import type { Tokens } from './tokens.ts';
 import { wholeChangeOf } from './whole-change.ts';
 
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'packer'>;
+
 type Prepared = readonly Outcome<PreparedOperation>[];
 
 /** What all operations of one commit share. */
@@ -27,11 +29,11 @@ interface Run {
 
 /** Checks the operations of a commit against their namespace, and brings them into the form in which replicas store them. */
 export class Preparer {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #tokens: Tokens;
   readonly #quotaCheck: QuotaCheck;
 
-  constructor(context: NodeContext, tokens: Tokens, quotaCheck: QuotaCheck) {
+  constructor(context: Dependencies, tokens: Tokens, quotaCheck: QuotaCheck) {
     this.#context = context;
     this.#tokens = tokens;
     this.#quotaCheck = quotaCheck;

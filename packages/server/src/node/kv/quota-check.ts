@@ -17,6 +17,8 @@ import type { RelaxedReads } from '../strong/registers/relaxed-reads.ts';
 import type { PreparedOperation } from './commit.ts';
 import { showingOf } from './seen-values.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'packer' | 'placement' | 'quotas' | 'upgrade'>;
+
 /** A value that a client wants to write. */
 export interface PlannedWrite {
   readonly key: RecordKey;
@@ -37,11 +39,11 @@ type HeldValue = Pick<Sibling, 'body' | 'contentType' | 'expiresAtMs'>;
  * writes are never checked: they were accepted already, and refusing them would make replicas diverge.
  */
 export class QuotaCheck {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #reads: RecordReads;
   readonly #relaxedReads: RelaxedReads;
 
-  constructor(context: NodeContext, reads: RecordReads, relaxedReads: RelaxedReads) {
+  constructor(context: Dependencies, reads: RecordReads, relaxedReads: RelaxedReads) {
     this.#context = context;
     this.#reads = reads;
     this.#relaxedReads = relaxedReads;

@@ -22,6 +22,8 @@ import { seenValues, seenWithFields, showingOf } from './seen-values.ts';
 import { levelIn, type StrongKeyValues } from './strong-key-values.ts';
 import type { Tokens } from './tokens.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'localStore' | 'lostKeys' | 'packer' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'upgrade' | 'writesBlocked'>;
+
 /** A record of up to this size is decoded in a few microseconds. */
 const QUICK_BYTES_MAX = 1024;
 
@@ -45,10 +47,10 @@ export interface ReadParts {
  * take longer than the read itself.
  */
 export class Reads {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: ReadParts;
 
-  constructor(context: NodeContext, parts: ReadParts) {
+  constructor(context: Dependencies, parts: ReadParts) {
     this.#context = context;
     this.#parts = parts;
   }

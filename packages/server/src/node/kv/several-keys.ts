@@ -12,6 +12,8 @@ import type { Reads } from './read.ts';
 import type { Updates } from './update.ts';
 import type { Writes } from './write.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'filling' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+
 interface Parts {
   readonly namespaces: Namespaces;
   readonly reads: Reads;
@@ -24,10 +26,10 @@ type Answers = readonly ReadAnswer[];
 
 /** The service for atomic steps on several keys. `read.ts`, `write.ts` and `update.ts` do the work. */
 export class SeveralKeys implements SeveralKeysService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: Parts;
 
-  constructor(context: NodeContext, parts: Parts) {
+  constructor(context: Dependencies, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
   }

@@ -45,6 +45,8 @@ import { headOf } from './answer-heads.ts';
 import { seenValue, seenValues, seenWithFields } from './seen-values.ts';
 import type { Tokens } from './tokens.ts';
 
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'hashes' | 'packer' | 'placement' | 'seal' | 'self' | 'upgrade'>;
+
 /** What the client originally asked for. A strong write carries this along with the prepared change, to recognize a retried request. */
 export interface AsAsked {
   /** The change as the client has sent it, before its value was packed. */
@@ -71,12 +73,12 @@ const KEPT_BESIDE_BYTES_MAX = 256;
  * staleness: they return the last value that the nearest replica knows to be chosen.
  */
 export class StrongKeyValues {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #requests: RegisterRequests;
   readonly #relaxed: RelaxedReads;
   readonly #tokens: Tokens;
 
-  constructor(context: NodeContext, requests: RegisterRequests, relaxed: RelaxedReads, tokens: Tokens) {
+  constructor(context: Dependencies, requests: RegisterRequests, relaxed: RelaxedReads, tokens: Tokens) {
     this.#context = context;
     this.#requests = requests;
     this.#relaxed = relaxed;

@@ -27,13 +27,15 @@ import type { TransactionRouting } from '../strong/transactions/transaction-rout
 import type { Commit, Committed, PreparedOperation } from './commit.ts';
 import { type StrongKeyValues, toKeep } from './strong-key-values.ts';
 
+type Dependencies = Pick<NodeContext, 'hashes' | 'packer'>;
+
 /** Applies an atomic commit in a strong namespace: turns it into a transaction, has `transactions/` commit that, and answers. */
 export class StrongTransactions {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #strong: StrongKeyValues;
   readonly #routing: TransactionRouting;
 
-  constructor(context: NodeContext, strong: StrongKeyValues, routing: TransactionRouting) {
+  constructor(context: Dependencies, strong: StrongKeyValues, routing: TransactionRouting) {
     this.#context = context;
     this.#strong = strong;
     this.#routing = routing;

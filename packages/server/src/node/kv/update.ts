@@ -15,6 +15,8 @@ import type { KeyLocks } from './key-locks.ts';
 import type { Reads } from './read.ts';
 import type { Writes } from './write.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock'>;
+
 interface Parts {
   readonly namespaces: Namespaces;
   readonly reads: Reads;
@@ -54,10 +56,10 @@ const IDEMPOTENCY_KEY_LENGTH = 26;
  * write of them. So of two nodes that share a store, only one wins.
  */
 export class Updates {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: Parts;
 
-  constructor(context: NodeContext, parts: Parts) {
+  constructor(context: Dependencies, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
   }

@@ -5,6 +5,8 @@ import type { PutValue, SeenValue, UpdateChange, Updated } from '../service/key-
 import type { NodeContext } from '../store/context.ts';
 import { withDefaultLifetime, withLifetime } from './lifetime.ts';
 
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'packer'>;
+
 /** The key that an update has read, with its winning value. */
 interface ReadKey {
   readonly namespace: Namespace;
@@ -17,7 +19,7 @@ interface ReadKey {
  * @throws what a refused edit throws
  */
 export function wholeChangeOf(
-  { clusterClock, packer }: NodeContext,
+  { clusterClock, packer }: Dependencies,
   read: ReadKey,
   { change, edits = [] }: Omit<Updated<unknown>, 'result'>,
 ): UpdateChange {

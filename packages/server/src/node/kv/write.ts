@@ -26,6 +26,8 @@ import type { StrongKeyValues } from './strong-key-values.ts';
 import type { StrongTransactions } from './strong-transactions.ts';
 import type { Tokens } from './tokens.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'filling' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+
 export interface WriteParts {
   readonly catalogWatch: CatalogWatch;
   readonly namespaces: Namespaces;
@@ -63,10 +65,10 @@ type Mutations = readonly Outcome<PreparedWrite>[];
  * A restore (`admin/restore.ts`) prepares its values itself and goes straight to the third stage, so no quota refuses it.
  */
 export class Writes {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: WriteParts;
 
-  constructor(context: NodeContext, parts: WriteParts) {
+  constructor(context: Dependencies, parts: WriteParts) {
     this.#context = context;
     this.#parts = parts;
   }

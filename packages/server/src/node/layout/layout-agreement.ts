@@ -15,6 +15,8 @@ import { isDoneWithin } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'log' | 'peers' | 'placement' | 'self'>;
+
 const AGREE_TIMEOUT_MS = 5_000;
 const AGREE_AGAIN_MS = 5_000;
 /** How long a request waits for the nodes of a new cluster to report their layouts to each other. That takes a few pings. */
@@ -26,7 +28,7 @@ const DIFFERENCE_UNREPORTED_MS = 10_000;
 const fingerprints = new WeakMap<readonly PlacedRegion[], number>();
 
 /**
- * A 32-bit hash of the way in which these regions place keys. It can be compared with `NodeContext.layoutFingerprint`, the same hash for
+ * A 32-bit hash of the way in which these regions place keys. It can be compared with `Dependencies.layoutFingerprint`, the same hash for
  * the layout in this node's cluster file.
  */
 export function fingerprintOf(regions: readonly PlacedRegion[], hashes: Hashes): number {
@@ -43,14 +45,14 @@ export function fingerprintOf(regions: readonly PlacedRegion[], hashes: Hashes):
  * nodes with different files never keep overwriting each other's layout.
  */
 export class LayoutAgreement {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters<LayoutDefinition>;
   #agreeing: Promise<unknown> | undefined;
   #triedAtMs = Number.NEGATIVE_INFINITY;
   #differsSinceMs: number | undefined;
   #isReported = false;
 
-  constructor(context: NodeContext, definitions: DefinitionRegisters<LayoutDefinition>) {
+  constructor(context: Dependencies, definitions: DefinitionRegisters<LayoutDefinition>) {
     this.#context = context;
     this.#definitions = definitions;
   }

@@ -21,6 +21,8 @@ import type { NodeContext } from '../store/context.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 import { refuseStranded } from './stranded-namespaces.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'placement' | 'self' | 'store' | 'storeChunks'>;
+
 /**
  * How many rows are sampled to estimate the fraction of a store's rows for which it is still a replica. The other rows are leftovers of
  * earlier layouts. 512 rows give an error below 5% with 95% confidence.
@@ -34,7 +36,7 @@ const SAMPLE = { rowsMax: 512, bytesMax: 512 * 1024 };
  * if another change is under way, or if the nodes have different layouts
  */
 export async function planChange(
-  context: NodeContext,
+  context: Dependencies,
   agreement: LayoutAgreement,
   regions: readonly PlacedRegion[] | undefined,
   options: RequestOptions,
@@ -67,12 +69,12 @@ export async function planChange(
 }
 
 /** Returns the current regions, adjusted so that each store's share of its region's data matches its capacity. */
-export async function evenedLayout(context: NodeContext): Promise<readonly LayoutRegion[]> {
+export async function evenedLayout(context: Dependencies): Promise<readonly LayoutRegion[]> {
   return evened(context, present(context), await measured(context));
 }
 
 async function evened(
-  { clock, hashes, self }: NodeContext,
+  { clock, hashes, self }: Dependencies,
   before: PlacementTable,
   namespaces: readonly MeasuredNamespace[],
 ): Promise<readonly LayoutRegion[]> {
@@ -80,7 +82,7 @@ async function evened(
   return inSteps(clock, evenedRegions(before, groups, hashes.text));
 }
 
-async function measured(context: NodeContext): Promise<readonly MeasuredNamespace[]> {
+async function measured(context: Dependencies): Promise<readonly MeasuredNamespace[]> {
   const namespaces: MeasuredNamespace[] = [];
   for (const { id, name, placement } of context.catalog.all())
     namespaces.push({ name, placement, usage: await usageOf(context, id) });
@@ -92,7 +94,7 @@ async function measured(context: NodeContext): Promise<readonly MeasuredNamespac
  * leftovers of keys that have moved to other stores. Their fraction is estimated from the first rows, which are a fair sample because keys
  * are placed by hash. Returns `undefined` if the namespace's size has not been computed yet, or if the store cannot be read.
  */
-async function usageOf({ storeChunks, store, catalog }: NodeContext, id: NamespaceId): Promise<Size | undefined> {
+async function usageOf({ storeChunks, store, catalog }: Dependencies, id: NamespaceId): Promise<Size | undefined> {
   const { keys, bytes, isComplete } = storeChunks.usage(id);
   if (!isComplete) return undefined;
   if (keys === 0) return { keys, bytes };
@@ -114,7 +116,7 @@ function refuseDifferingNodes(agreement: LayoutAgreement): void {
 }
 
 /** Returns a snapshot of the current placement, which stays the same even if a change of the layout begins during the planning. */
-function present({ placement, hashes }: NodeContext): PlacementTable {
+function present({ placement, hashes }: Dependencies): PlacementTable {
   return completed(placement.continuedBy(placement.layout, hashes.text));
 }
 
@@ -122,7 +124,7 @@ function present({ placement, hashes }: NodeContext): PlacementTable {
  * Validates the requested regions, and fills in from the current layout when each store was added or removed (`continuedLayout`).
  * @throws INVALID_BODY, LAYOUT_CONFLICT
  */
-function continuedRegions(context: NodeContext, regions: readonly PlacedRegion[]): readonly LayoutRegion[] {
+function continuedRegions(context: Dependencies, regions: readonly PlacedRegion[]): readonly LayoutRegion[] {
   const stores = regions.reduce(
     (sum, { stores: { length }, formerStores = [] }) => sum + length + formerStores.length,
     0,

@@ -7,6 +7,8 @@ import type { KnownStores } from '../strong/registers/known-stores.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 import { namespacesLostWith } from './only-replicas.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'coverage' | 'peers' | 'placement' | 'self'>;
+
 /**
  * Retires a store that is permanently lost, so that the other stores remove tombstones without waiting for it. A retired store may still
  * come back (`ReturnedStore`). The other stores' claims about it are not raised, because it may have had writes that none of them merged.
@@ -16,7 +18,7 @@ import { namespacesLostWith } from './only-replicas.ts';
  * QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
  */
 export async function retireStore(
-  context: NodeContext,
+  context: Dependencies,
   agreement: LayoutAgreement,
   knownStores: KnownStores,
   wanted: string,
@@ -40,7 +42,7 @@ export async function retireStore(
   return changed ?? catalog.layout.latest ?? agreed;
 }
 
-function refuseLive(context: NodeContext, store: StoreName): void {
+function refuseLive(context: Dependencies, store: StoreName): void {
   const witnesses = reachedBy(context, store);
   if (witnesses.length === 0) return;
   throw new MeridianError(
@@ -53,13 +55,13 @@ function refuseLive(context: NodeContext, store: StoreName): void {
 /**
  * Returns live nodes that can reach the store. The peers' reports count too, because this node may be the only one that is cut off from it.
  */
-function reachedBy({ self, peers }: NodeContext, store: StoreName): readonly NodeName[] {
+function reachedBy({ self, peers }: Dependencies, store: StoreName): readonly NodeName[] {
   if (store === self.store || peers.isStoreLive(store)) return [self.node];
   const others = [...peers.all()].filter((peer) => peer.storeName !== store && peers.isLive(peer));
   return others.filter(({ layout }) => !layout?.unreachable.includes(store)).map(({ node }) => node);
 }
 
-function refuseOnlyHolder({ catalog }: NodeContext, store: StoreName): void {
+function refuseOnlyHolder({ catalog }: Dependencies, store: StoreName): void {
   const namespaces = namespacesLostWith(catalog, store);
   if (namespaces.length > 0)
     throw new MeridianError(
@@ -77,7 +79,7 @@ function refuseOnlyHolder({ catalog }: NodeContext, store: StoreName): void {
 }
 
 /** All ids that the store is known to have had. */
-function idsOf({ peers, coverage }: NodeContext, knownStores: KnownStores, store: StoreName): ReadonlySet<StoreId> {
+function idsOf({ peers, coverage }: Dependencies, knownStores: KnownStores, store: StoreName): ReadonlySet<StoreId> {
   const known = knownStores.idOf(store);
   const ids = new Set<StoreId>(known === undefined ? [] : [known]);
   for (const claims of [coverage.claims(), ...[...peers.all()].map(({ applied }) => applied)])

@@ -6,6 +6,8 @@ import type { NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'store'>;
+
 /**
  * Keeps a store that returns after it was retired (declared lost) from taking a new id twice. Under this key, the store's metadata holds
  * the layout version of the retirement, and the new id.
@@ -29,12 +31,12 @@ interface ReturnParts {
  * only this store has are replicated as writes of its former id.
  */
 export class ReturnedStore {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: ReturnParts;
   #isReturning = false;
   #triedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: NodeContext, parts: ReturnParts) {
+  constructor(context: Dependencies, parts: ReturnParts) {
     this.#context = context;
     this.#parts = parts;
   }

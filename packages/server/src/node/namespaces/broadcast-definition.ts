@@ -6,6 +6,8 @@ import type { NodeContext } from '../store/context.ts';
 import type { RowToMerge } from '../store/merge-rows.ts';
 import { sendRows } from '../store/send-rows.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'peers'>;
+
 /**
  * The longest wait for a node to confirm a new definition. After it the node is treated as cut off even if it still sends pings, so that
  * one broken disk cannot block all changes. It is longer than `SUSPECT_MS`, so a node that really is cut off has been detected by then.
@@ -27,7 +29,7 @@ const NO_RETRY_NEEDED: ReadonlySet<ErrorCode> = new Set(['STORE_FULL', 'STORE_UN
  * @throws OUTCOME_UNKNOWN if the request times out first
  */
 export async function broadcastDefinition(
-  context: NodeContext,
+  context: Dependencies,
   row: RowToMerge,
   request: RunningRequest,
 ): Promise<void> {
@@ -48,7 +50,7 @@ export async function broadcastDefinition(
 
 /** Sends the row to one node, with retries. Resolves to `true` once the node has it or is cut off, and to `false` at the deadline. */
 async function sendToNode(
-  { peers, calls, clock }: NodeContext,
+  { peers, calls, clock }: Dependencies,
   peer: Peer,
   row: RowToMerge,
   requestId: string,

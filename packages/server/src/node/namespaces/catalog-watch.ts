@@ -11,6 +11,8 @@ import type { NodeContext } from '../store/context.ts';
 import { untilReady } from '../store/readiness.ts';
 import type { Namespaces } from './namespaces.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'store' | 'writesBlocked'>;
+
 const READ_TIMEOUT_MS = 5_000;
 /**
  * The timeout for each of the two steps of rereading the namespace definitions: waiting for this node to be ready, and asking a majority.
@@ -32,7 +34,7 @@ const REQUEST_ID = 'catalog';
  * it is cut off, suspended or down. After such an interruption, it rereads the definitions from a majority before its next write.
  */
 export class CatalogWatch {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
   /** The peers whose last ping had a different hash of the definitions than this node has. */
   readonly #differing = new Map<NodeName, { readonly fingerprint: number; isChecked: boolean }>();
@@ -47,7 +49,7 @@ export class CatalogWatch {
    */
   #isUntaught: boolean;
 
-  constructor(context: NodeContext, namespaces: Namespaces) {
+  constructor(context: Dependencies, namespaces: Namespaces) {
     this.#context = context;
     this.#namespaces = namespaces;
     this.#isFresh = context.store.isNew || context.peers.count === 0;

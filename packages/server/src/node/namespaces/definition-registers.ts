@@ -12,6 +12,8 @@ import type { Registers } from '../strong/registers/registers.ts';
 import { broadcastDefinition } from './broadcast-definition.ts';
 import { chosenRow } from './chosen-rows.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers'>;
+
 interface ChosenDefinition<Stored> {
   readonly definition: Stored | undefined;
   /** The version of the register that stores the definition; 0 if there is no such register. */
@@ -23,10 +25,10 @@ interface ChosenDefinition<Stored> {
  * so concurrent changes apply one after the other, and all nodes see the same definition.
  */
 export class DefinitionRegisters<Stored extends object = Definition> {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #registers: Registers;
 
-  constructor(context: NodeContext, registers: Registers) {
+  constructor(context: Dependencies, registers: Registers) {
     this.#context = context;
     this.#registers = registers;
   }

@@ -20,6 +20,8 @@ import {
 } from './namespace-errors.ts';
 import { ensureLasting } from './placement-checks.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'peers' | 'placement' | 'self'>;
+
 /**
  * Keeps the nodes from all ending the retention of a dropped namespace at once, since only one has to record that. The live node with the
  * lowest name acts as soon as the time is up. Each further node waits this much longer, and so acts only if those before it failed.
@@ -34,13 +36,13 @@ const REMOVE_TIMEOUT_MS = 5_000;
  * the dropped data that can be restored. Data that is not in that list is removed by every store (`purge.ts`).
  */
 export class NamespaceDrops implements DropService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters;
   readonly #keepMs: number;
   /** The earliest monotonic time for the next attempt to mark expired dropped namespaces for deletion. Infinite during an attempt. */
   #nextRemovalMs = 0;
 
-  constructor(context: NodeContext, definitions: DefinitionRegisters, keepMs: number) {
+  constructor(context: Dependencies, definitions: DefinitionRegisters, keepMs: number) {
     this.#context = context;
     this.#definitions = definitions;
     this.#keepMs = keepMs;

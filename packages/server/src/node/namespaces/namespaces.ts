@@ -18,6 +18,8 @@ import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'placement'>;
+
 /** The longest default lifetime and ledger retention: 100 years, the same limit as for the lifetime of a single value. */
 const TTL_SECONDS_MAX = 100 * 366 * 24 * 3600;
 
@@ -25,14 +27,14 @@ export type MoveNamespace = (namespace: Namespace, placement: Placement, options
 
 /** Finds, creates and changes namespaces. `NamespaceDrops` drops and restores them. */
 export class Namespaces implements NamespaceService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters;
   readonly #move: MoveNamespace;
   /** The running lookups of `learnOf`, by namespace name, so that concurrent requests for one unknown namespace share a lookup. */
   readonly #learning = new Map<string, Promise<void>>();
 
   /** `move` takes the keys of a namespace to the replicas of another placement. */
-  constructor(context: NodeContext, definitions: DefinitionRegisters, move: MoveNamespace) {
+  constructor(context: Dependencies, definitions: DefinitionRegisters, move: MoveNamespace) {
     this.#context = context;
     this.#definitions = definitions;
     this.#move = move;

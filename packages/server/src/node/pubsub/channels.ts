@@ -28,19 +28,21 @@ import { bytesOfMessage } from './run.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { checkCounted } from './topics.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'coverage' | 'filling' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+
 /**
  * Publish and subscribe. Subscriptions are known only to their own node, and each message is broadcast to all nodes in the regions of its
  * namespace. So a subscription gets messages from all regions as soon as it is confirmed, and no shared state needs repair after a crash.
  */
 export class Channels implements ChannelService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
   readonly #relay: Relay;
   readonly #subscriptions: Subscriptions;
   readonly #inbox: Inbox;
   #published = 0;
 
-  constructor(context: NodeContext, namespaces: Namespaces, relay: Relay) {
+  constructor(context: Dependencies, namespaces: Namespaces, relay: Relay) {
     this.#context = context;
     this.#namespaces = namespaces;
     this.#relay = relay;

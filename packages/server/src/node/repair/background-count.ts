@@ -5,6 +5,8 @@ import { SCRUB_EVERY_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { DamagedRecords } from './damaged-records.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'storeChunks'>;
+
 /**
  * The interval of the background scan that updates digests and sizes. Each run takes about `COUNT_FOR_MS`, so the scan uses about 2% of one
  * core and leaves the rest to requests.
@@ -30,7 +32,7 @@ const LOOKED_AT_MAX = 10_000;
  * `SCRUB_EVERY_MS`.
  */
 export class BackgroundCount {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #damaged: DamagedRecords;
   /** The namespaces that this round has yet to visit. `#place` is the index of the next chunk in the first of them. */
   #left: readonly NamespaceId[] = [];
@@ -40,7 +42,7 @@ export class BackgroundCount {
   #isStopped = false;
   #hasFailed = false;
 
-  constructor(context: NodeContext, damaged: DamagedRecords) {
+  constructor(context: Dependencies, damaged: DamagedRecords) {
     this.#context = context;
     this.#damaged = damaged;
   }

@@ -7,6 +7,8 @@ import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 import { changePositions } from '../store/positions.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'coverage' | 'filling' | 'peers' | 'placement' | 'self' | 'store'>;
+
 /** What this store knows of another store at the start of an anti-entropy comparison with it. */
 interface BeforeComparison extends Report {
   /**
@@ -33,10 +35,10 @@ interface Compared extends BeforeComparison {
  * every write that they have. It then raises its claims to theirs, as far as is safe if the lost store should come back.
  */
 export class ClaimsOfLostStores {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #compared = new Map<StoreName, Compared>();
 
-  constructor(context: NodeContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
   }
 

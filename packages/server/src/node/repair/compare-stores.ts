@@ -28,6 +28,8 @@ import { sendRows } from '../store/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import { countAgain, differingForLonger, differingIn } from './digest-comparison.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'hashes' | 'localStore' | 'metrics' | 'peers' | 'placement' | 'self' | 'store' | 'storeChunks'>;
+
 /** Limits of one page of a comparison. */
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 
@@ -55,11 +57,11 @@ interface Run {
  * those keys are exchanged.
  */
 export class StoreComparison implements ComparisonService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
   readonly #absentRecords: AbsentRecords;
 
-  constructor(context: NodeContext, namespaces: Namespaces, absentRecords: AbsentRecords) {
+  constructor(context: Dependencies, namespaces: Namespaces, absentRecords: AbsentRecords) {
     this.#context = context;
     this.#namespaces = namespaces;
     this.#absentRecords = absentRecords;
@@ -246,7 +248,7 @@ const BEFORE_FILLED_MS = 10_000;
  * peers have garbage-collected since. An anti-entropy comparison with each live, fully bootstrapped peer removes them here too. It covers
  * only the eventual namespaces.
  */
-export async function compareBeforeFilled(context: NodeContext, comparison: StoreComparison): Promise<void> {
+export async function compareBeforeFilled(context: Dependencies, comparison: StoreComparison): Promise<void> {
   const { peers } = context;
   const options = { requestId: 'fill', level: 'eventual', timeoutMs: BEFORE_FILLED_MS } as const;
   for (const [store] of peers.otherStores()) {

@@ -7,6 +7,8 @@ import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
 import { type MergeRules, mergeRows, type RowToMerge } from '../store/merge-rows.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'log' | 'metrics' | 'peers' | 'self' | 'store'>;
+
 /** The most damaged keys that are remembered for repair. Any further ones are found again when the background scan next reads them. */
 const KEYS_MAX = 10_000;
 const FETCH_TIMEOUT_MS = 10_000;
@@ -19,12 +21,12 @@ const REGISTER_WAIT_MS = 5 * 60_000;
 
 /** Repairs single records that can no longer be decoded, by replacing them with the merged copies of the other replicas. */
 export class DamagedRecords {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   /** When each key was found, in monotonic time. */
   readonly #foundAtMs = new Map<RecordKey, number>();
   #isReplacing = false;
 
-  constructor(context: NodeContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
   }
 

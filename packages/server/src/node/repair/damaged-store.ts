@@ -2,6 +2,8 @@ import { SALVAGE_NOTE, type Salvage } from '../../ports/store.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'filling' | 'log' | 'lostKeys' | 'metrics' | 'peers' | 'store'>;
+
 /**
  * Recovers a store whose files are damaged. The store stops answering, and the node restarts with whatever data could be salvaged.
  *
@@ -9,13 +11,13 @@ import type { NodeContext } from '../store/context.ts';
  * what it lost. The peers in turn get any salvaged writes that they lack.
  */
 export class DamagedStore {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #startAgain: () => void;
   #isReported = false;
   #isEnding = false;
 
   /** `startAgain` restarts the node with a salvaged store. See `NodeOptions.onStoreDamaged`. */
-  constructor(context: NodeContext, startAgain: () => void) {
+  constructor(context: Dependencies, startAgain: () => void) {
     this.#context = context;
     this.#startAgain = startAgain;
   }

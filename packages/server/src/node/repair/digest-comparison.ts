@@ -15,6 +15,8 @@ import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'hashes' | 'placement' | 'self' | 'store' | 'storeChunks'>;
+
 /**
  * How many chunks (ranges of adjacent keys) each digest covers in the first step of an anti-entropy comparison. Stores with equal data then
  * exchange only 150 bytes for a million keys. Where such a digest differs, the second step compares the digests of single chunks.
@@ -35,7 +37,7 @@ const WORK_MS = 10;
  * one of the ranges, unless it was written during the comparison. @throws CallFailed, MeridianError
  */
 export async function* differingIn(
-  context: NodeContext,
+  context: Dependencies,
   peer: Peer,
   range: KeyRange,
   options: RequestOptions,
@@ -49,7 +51,7 @@ export async function* differingIn(
  * `REPLICATED_MS`, and compares the differing ranges again. That leaves out differences that were only writes in flight.
  */
 export async function* differingForLonger(
-  context: NodeContext,
+  context: Dependencies,
   peer: Peer,
   range: KeyRange,
   options: RequestOptions,
@@ -66,7 +68,7 @@ export async function* differingForLonger(
 }
 
 async function* compare(
-  context: NodeContext,
+  context: Dependencies,
   peer: Peer,
   { after, upTo }: KeyRange,
   chunksJoined: number,
@@ -89,13 +91,13 @@ async function* compare(
  * Schedules the digests of a range of keys to be recomputed. Call it if the digests of two stores differed although all their records were
  * equal. The cached digest is then out of date, because a record was removed or changed without a commit that this node saw.
  */
-export function countAgain(context: NodeContext, { after, upTo }: KeyRange): void {
+export function countAgain(context: Dependencies, { after, upTo }: KeyRange): void {
   context.storeChunks.of(namespaceIdOf(after))?.list.countAgain(after, upTo);
 }
 
 /** Answers a peer's anti-entropy request with this store's digests for a range of keys. */
 export async function answerDigests(
-  context: NodeContext,
+  context: Dependencies,
   from: NodeName,
   [, after, upTo, keys]: DigestsCall,
 ): Promise<readonly unknown[]> {
@@ -106,7 +108,7 @@ export async function answerDigests(
   return [store.id, read.upTo, encodeRanges(rangesOf(read.chunks, pair, keys))];
 }
 
-function pairWith(context: NodeContext, other: StoreName): Pair {
+function pairWith(context: Dependencies, other: StoreName): Pair {
   const { self, catalog, hashes } = context;
   return {
     stores: [self.store, other],
@@ -119,7 +121,7 @@ function pairWith(context: NodeContext, other: StoreName): Pair {
  * Returns the chunks that cover a range of keys, with their digests brought up to date. A chunk is a run of adjacent keys. If that takes
  * longer than `forMs`, it stops early, at the next chunk whose last key belongs on both stores. The returned `upTo` says how far it got.
  */
-async function readChunks(context: NodeContext, { after, upTo }: KeyRange, forMs: number, { isShared }: Pair) {
+async function readChunks(context: Dependencies, { after, upTo }: KeyRange, forMs: number, { isShared }: Pair) {
   const { clock, storeChunks } = context;
   let workingSinceMs = clock.monotonicMs();
   const untilMs = workingSinceMs + forMs;

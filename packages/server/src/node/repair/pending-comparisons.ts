@@ -9,6 +9,8 @@ import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import type { StoreComparison } from './compare-stores.ts';
 import type { RegularComparisons } from './regular-comparisons.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'metrics' | 'peers' | 'placement' | 'self' | 'store'>;
+
 /** The delay before the first anti-entropy comparison after a peer's disk was replaced, and before a failed comparison is retried. */
 const COMPARE_AFTER_MS = 5_000;
 /**
@@ -81,7 +83,7 @@ interface HeldOfAbsent {
  * - With all others, if one has a higher claim about a lost store than this one.
  */
 export class PendingComparisons {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #comparison: StoreComparison;
   readonly #lostClaims: ClaimsOfLostStores;
   readonly #regular: RegularComparisons;
@@ -112,7 +114,7 @@ export class PendingComparisons {
   #isStopped = false;
 
   constructor(
-    context: NodeContext,
+    context: Dependencies,
     comparison: StoreComparison,
     lostClaims: ClaimsOfLostStores,
     regular: RegularComparisons,

@@ -2,6 +2,8 @@ import type { StoreName } from '@meridian/core/base/ids';
 import type { LinkOwner } from '../replication/link-owner.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'filling' | 'peers'>;
+
 /**
  * A store that was unreachable for this long gets an anti-entropy comparison ahead of the regular interval. After a shorter absence, the
  * replication streams bring all that it missed.
@@ -21,12 +23,12 @@ interface Seen {
 
 /** Decides when periodic anti-entropy comparisons are due: at a fixed interval, and soon after a store returns from a long absence. */
 export class RegularComparisons {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #linkOwner: LinkOwner;
   readonly #everyMs: number;
   readonly #seen = new Map<StoreName, Seen>();
 
-  constructor(context: NodeContext, linkOwner: LinkOwner, everyMs: number) {
+  constructor(context: Dependencies, linkOwner: LinkOwner, everyMs: number) {
     this.#context = context;
     this.#linkOwner = linkOwner;
     this.#everyMs = everyMs;

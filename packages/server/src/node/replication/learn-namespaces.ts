@@ -7,6 +7,8 @@ import { STREAM_STALL_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { RowToMerge } from '../store/merge-rows.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'localStore' | 'peers'>;
+
 /**
  * The longest timeout for fetching namespace definitions. The answer queues behind the peer's replication batches, so this is longer than a
  * full flow-control window of batches takes on the slowest usable link.
@@ -21,7 +23,7 @@ const FETCH_TIMEOUT_MS_MAX = 16_000;
  * they had been merged.
  */
 export async function learnNamespaces(
-  context: NodeContext,
+  context: Dependencies,
   sender: NodeName,
   rows: readonly RowToMerge[],
   isFollowed: () => boolean,
@@ -41,7 +43,7 @@ export async function learnNamespaces(
  * it can be slow. Giving up early would force the node to resend the batches that are waiting here.
  */
 async function fetchRecords(
-  { calls, peers }: NodeContext,
+  { calls, peers }: Dependencies,
   node: NodeName,
   keys: readonly RecordKey[],
   isFollowed: () => boolean,

@@ -3,6 +3,8 @@ import { START_POSITION } from '@meridian/core/replication/change-stream';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'filling' | 'hashes' | 'peers' | 'self' | 'store'>;
+
 /**
  * How long replication from a peer may stall before all nodes that share this store step in. Normally only one of them replicates from that
  * peer. After this time, each that can reach the peer does.
@@ -20,14 +22,14 @@ const STANDSTILL_MS = 5_000;
  * There are two exceptions: every node steps in when a stream stands still, and during a fill (bootstrap) one node reads all origins.
  */
 export class LinkOwner {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   /** For each origin that this store lags behind: the replication position, and the time since which it has not moved. */
   readonly #behindSinceMs = new Map<
     StoreName,
     { readonly cursor: number; readonly applied: number; readonly atMs: number }
   >();
 
-  constructor(context: NodeContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
   }
 

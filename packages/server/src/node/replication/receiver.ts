@@ -24,6 +24,8 @@ import { learnNamespaces } from './learn-namespaces.ts';
 import type { LinkOwner } from './link-owner.ts';
 import { type MergedChanges, mergeChanges } from './merge-changes.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'filling' | 'localStore' | 'log' | 'metrics' | 'packer' | 'peers' | 'placement' | 'store'>;
+
 /** Another store from which this node replicates, and the state of the stream from one of its nodes. */
 interface Origin {
   readonly node: NodeName;
@@ -75,7 +77,7 @@ interface ReceiverParts {
  * - Batches of a stream that has since been requested again are dropped on arrival.
  */
 export class StreamReceiver {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: ReceiverParts;
   readonly #origins = new Map<NodeName, Origin>();
   /** Origins whose cursor is being reset on disk, so that they are read again from the beginning. */
@@ -90,7 +92,7 @@ export class StreamReceiver {
    * `firstStream` is where the numbering of stream requests starts. It is random, so that late batches for a request from before a restart
    * match no new request.
    */
-  constructor(context: NodeContext, firstStream: number, parts: ReceiverParts) {
+  constructor(context: Dependencies, firstStream: number, parts: ReceiverParts) {
     this.#context = context;
     this.#parts = parts;
     this.#lastStream = firstStream;

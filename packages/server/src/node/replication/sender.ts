@@ -20,6 +20,8 @@ import type { NodeContext } from '../store/context.ts';
 import { heldAtStart } from '../store/disk-notes.ts';
 import { CommitTimes } from './commit-times.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'peers' | 'store'>;
+
 /**
  * The longest silence towards a follower while this store scans its index of changes and finds nothing to send. After this time the
  * follower gets an empty batch that reports the progress. It is well below `STREAM_STALL_MS`, after which the follower would request the
@@ -96,7 +98,7 @@ interface SenderParts {
  * - No changes are queued for a follower that is away, because the index has everything that it will need.
  */
 export class StreamSender {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: SenderParts;
   readonly #followers = new Map<NodeName, Follower>();
   /**
@@ -110,7 +112,7 @@ export class StreamSender {
   #rowsSent = 0;
   #batchesSent = 0;
 
-  constructor(context: NodeContext, parts: SenderParts) {
+  constructor(context: Dependencies, parts: SenderParts) {
     const { store, clock } = context;
     this.#context = context;
     this.#parts = parts;

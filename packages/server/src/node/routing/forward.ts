@@ -11,6 +11,8 @@ import { firstSuccess, roundMs } from '../runtime/timing.ts';
 import type { Hop } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self'>;
+
 export interface Forwarded<Result> {
   readonly result: Result;
   /** The node that served the request. */
@@ -35,7 +37,7 @@ const PATIENCE_MS = 400;
  * @throws REPLICA_UNAVAILABLE, or the error of the nearest replica that answered
  */
 export async function forwardRead<Result>(
-  context: NodeContext,
+  context: Dependencies,
   key: RecordKey,
   call: Call,
   shape: Shape<Result>,
@@ -68,7 +70,7 @@ export async function forwardRead<Result>(
  * @throws REPLICA_UNAVAILABLE, OUTCOME_UNKNOWN, or the error of the replica
  */
 export async function forwardWrite<Result>(
-  context: NodeContext,
+  context: Dependencies,
   key: RecordKey,
   request: RunningRequest,
   ask: (peer: Peer) => Promise<Result>,
@@ -98,7 +100,7 @@ export async function forwardWrite<Result>(
  * Yields one node for each replica, nearest first. Replicas that have gone quiet, and may just have stopped, come last. Whether a replica
  * can serve is checked only when the caller asks for the next one.
  */
-function* targetsOf({ catalog, peers, self }: NodeContext, key: RecordKey): Generator<Peer> {
+function* targetsOf({ catalog, peers, self }: Dependencies, key: RecordKey): Generator<Peer> {
   const replicas = preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region));
   const isHeard = ({ store }: Replica): boolean => {
     const peer = peers.ofStore(store);

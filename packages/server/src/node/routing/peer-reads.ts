@@ -10,8 +10,10 @@ import { roundMs } from '../runtime/timing.ts';
 import type { Hop } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'self' | 'sharedCalls'>;
+
 /** One node for each other live replica, nearest first. Stores that are being filled come last, as they may lack the key. */
-export function liveReplicas(context: NodeContext, key: RecordKey): Peer[] {
+export function liveReplicas(context: Dependencies, key: RecordKey): Peer[] {
   const { catalog, peers, self } = context;
   return preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region))
     .filter(({ store }) => store !== self.store && peers.isStoreLive(store))
@@ -19,14 +21,14 @@ export function liveReplicas(context: NodeContext, key: RecordKey): Peer[] {
     .sort((a, b) => Number(b.isFilled) - Number(a.isFilled));
 }
 
-export function hopTo(context: NodeContext, peer: Peer, startedAtMs: number): Hop {
+export function hopTo(context: Dependencies, peer: Peer, startedAtMs: number): Hop {
   const ms = roundMs(context.clock.monotonicMs() - startedAtMs);
   return { node: peer.node, region: peer.region, round: 1, atMs: 0, ms };
 }
 
 /** Asks another node what its store holds of a key. A read with a token may have to wait there, so it shares no call. */
 export function readFromPeer(
-  { calls, sharedCalls }: NodeContext,
+  { calls, sharedCalls }: Dependencies,
   peer: Peer,
   key: RecordKey,
   token: SessionToken | null,

@@ -12,6 +12,8 @@ import { damagedRecord, lostWithDamage } from '../store/store-errors.ts';
 import type { ReadOutcome } from './outcomes.ts';
 import { hopTo, liveReplicas, patienceFor, readFromPeer } from './peer-reads.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'filling' | 'localStore' | 'lostKeys' | 'peers' | 'self' | 'sharedCalls' | 'store'>;
+
 /**
  * Reads of a key from one other replica, in namespaces of both modes. They are hedged: the nearest replica is asked first, and the next one
  * as well if the first fails or is late. The first answer counts.
@@ -34,7 +36,7 @@ const STORE_PATIENCE_MS = 250;
  * Reads a key of which this store is no replica, from the nearest one that is.
  * @throws REPLICA_UNAVAILABLE
  */
-export function readNearest(context: NodeContext, read: ReplicaRead): Promise<ReadOutcome> {
+export function readNearest(context: Dependencies, read: ReplicaRead): Promise<ReadOutcome> {
   const attempts = attemptsAtOthers(context, read);
   if (attempts.length === 0) throw noReplicaReached(context.catalog.replicas(read.key));
   return hedged(context, attempts, read.request.deadline, noneInTime);
@@ -44,7 +46,7 @@ export function readNearest(context: NodeContext, read: ReplicaRead): Promise<Re
  * Reads from the nearest replica that has finished its bootstrap. Returns `undefined` if none answers within half of the remaining time.
  * @throws REPLICA_UNAVAILABLE instead, if this store may have lost the key with a damaged file
  */
-export async function readFilled(context: NodeContext, read: ReplicaRead): Promise<ReadOutcome | undefined> {
+export async function readFilled(context: Dependencies, read: ReplicaRead): Promise<ReadOutcome | undefined> {
   // Check before the wait whether a damaged file may have held this key. The key may be recovered during the wait, but the caller's local
   // read would still have missed it.
   const isLost = context.lostKeys.has(read.key);
@@ -56,7 +58,7 @@ export async function readFilled(context: NodeContext, read: ReplicaRead): Promi
 }
 
 /** Reads another replica if `error` says that this store's record of the key is damaged. Any other error is thrown again. */
-export function readUndamaged(context: NodeContext, read: ReplicaRead, error: unknown): Promise<ReadOutcome> {
+export function readUndamaged(context: Dependencies, read: ReplicaRead, error: unknown): Promise<ReadOutcome> {
   if (!(error instanceof MalformedBytes)) throw error;
   context.localStore.onDamaged(read.key);
   const attempts = attemptsAtOthers(context, read);
@@ -69,7 +71,7 @@ export function readUndamaged(context: NodeContext, read: ReplicaRead, error: un
  * `toAnswer` converts a replica's reply to the type of `here`.
  */
 export async function hereFirst<Answer>(
-  context: NodeContext,
+  context: Dependencies,
   read: ReplicaRead,
   here: Promise<Answer>,
   toAnswer: (found: ReadOutcome) => Answer,
@@ -92,7 +94,7 @@ export async function hereFirst<Answer>(
  * @throws the last refusal of a replica, the error from `late`, or REPLICA_UNAVAILABLE
  */
 export function hedged<Answer>(
-  { clock }: NodeContext,
+  { clock }: Dependencies,
   attempts: readonly Attempt<Answer>[],
   deadline: Deadline,
   late: () => Error,
@@ -102,16 +104,16 @@ export function hedged<Answer>(
   });
 }
 
-function attemptsAtOthers(context: NodeContext, read: ReplicaRead): readonly Attempt<ReadOutcome>[] {
+function attemptsAtOthers(context: Dependencies, read: ReplicaRead): readonly Attempt<ReadOutcome>[] {
   return liveReplicas(context, read.key).map((peer) => attemptAt(context, peer, read));
 }
 
 /** One attempt of a hedged read, at `peer`. */
-export function attemptAt(context: NodeContext, peer: Peer, read: ReplicaRead): Attempt<ReadOutcome> {
+export function attemptAt(context: Dependencies, peer: Peer, read: ReplicaRead): Attempt<ReadOutcome> {
   return { patienceMs: patienceFor(peer), run: () => readAt(context, peer, read) };
 }
 
-async function readAt(context: NodeContext, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {
+async function readAt(context: Dependencies, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {
   const startedAtMs = context.clock.monotonicMs();
   const before = context.filling.isFilled() ? undefined : claimsOf(peer);
   const [bytes, store, isFilled, stalenessMs] = await readFromPeer(context, peer, key, token, request);

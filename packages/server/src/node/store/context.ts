@@ -66,8 +66,8 @@ export interface NodeMetrics {
 }
 
 /**
- * The dependencies that nearly every part of a node shares: its identity, store, peers, clocks and metrics. `buildContext` builds it
- * once.
+ * What the parts of a node share: its identity, store, peers, clocks and metrics. `buildContext` builds it once. Only the wiring takes it
+ * whole. Every other part picks the members that it uses, as its `Dependencies`.
  */
 export interface NodeContext {
   readonly self: Self;
@@ -88,7 +88,6 @@ export interface NodeContext {
   readonly refusals: Refusals;
   readonly calls: Calls;
   readonly sharedCalls: ReturnType<typeof sharedCallsOf>;
-  /** The decoded records of keys that are read often. */
   /** Tracks a rolling upgrade, and says whether features that the previous release lacks may be used yet. */
   readonly upgrade: Upgrade;
   /** The rate limits on clients. `undefined` if none are configured. */

@@ -9,6 +9,8 @@ import { forgetHeldAtStart, heldAtStart, mayBeCopy, noteFile, noteHeldAtStart } 
 import { changePositions } from './positions.ts';
 import type { WriteGate } from './write-gate.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'coverage' | 'filling' | 'log' | 'peers' | 'self' | 'store'>;
+
 /** The delay before a retry, after the disk failed to store a new id or the database did not answer. */
 const RENEW_AGAIN_MS = 500;
 /**
@@ -32,7 +34,7 @@ export interface IdentityEvents {
  * its next write, and is filled (bootstrapped from its peers) again. `WriteGate` holds all writes back until this is decided.
  */
 export class StoreIdentity {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #gate: WriteGate;
   readonly #events: IdentityEvents;
   #tickCount = 0;
@@ -58,7 +60,7 @@ export class StoreIdentity {
   #mustRenew = false;
   #isStopped = false;
 
-  constructor(context: NodeContext, gate: WriteGate, events: IdentityEvents) {
+  constructor(context: Dependencies, gate: WriteGate, events: IdentityEvents) {
     this.#context = context;
     this.#gate = gate;
     this.#events = events;

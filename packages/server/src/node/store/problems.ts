@@ -1,11 +1,13 @@
 import type { NodeContext } from './context.ts';
 import { whyOutside } from './readiness.ts';
 
+type Dependencies = Pick<NodeContext, 'adapterProblems' | 'clusterClock' | 'filling' | 'localStore' | 'lostKeys' | 'metrics' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+
 /**
  * Lists this node's problems for operators, one phrase for each. Peers receive the list and show it in their status too. So it contains
  * no paths and no values: anyone who may read the status of any node can read it.
  */
-export function problemsOf(context: NodeContext): readonly string[] {
+export function problemsOf(context: Dependencies): readonly string[] {
   const { filling, peers, clusterClock, metrics, adapterProblems } = context;
   const outside = whyOutside(context);
   const aheadMs = clusterClock.ownAheadMs();
@@ -43,13 +45,13 @@ function named(names: readonly string[]): string {
   return names.length === 0 ? '' : ` (${names.slice(0, NAMES_MAX).join(', ')}${more})`;
 }
 
-function lostKeysProblem({ lostKeys }: NodeContext): readonly string[] {
+function lostKeysProblem({ lostKeys }: Dependencies): readonly string[] {
   if (lostKeys.withoutReplica().length === 0) return [];
   const files = named(lostKeys.salvage?.files ?? []);
   return [`damaged files${files} held keys that no other store has, so it refuses requests for them`];
 }
 
-function storeProblem({ store, localStore }: NodeContext): readonly string[] {
+function storeProblem({ store, localStore }: Dependencies): readonly string[] {
   if (store.damagedFiles) return [`files of its store are damaged${named(store.damagedFiles)}, so it answers nothing`];
   if (store.shared?.isAnswering === false) return ['its database does not answer'];
   if (localStore.failure === undefined) return [];

@@ -4,11 +4,13 @@ import { notInLayout, storeTooSlow } from '../runtime/errors.ts';
 import { within } from '../runtime/timing.ts';
 import type { NodeContext } from './context.ts';
 
+type Dependencies = Pick<NodeContext, 'filling' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+
 /**
  * Whether this store counts toward a quorum: it has finished its bootstrap, and is known to have lost no writes. Keep `writesBlocked` last:
  * a call of it counts as a waiting write, which can make the store take a new id if no peer has answered yet.
  */
-export function isCounted({ filling, peers, writesBlocked }: NodeContext): boolean {
+export function isCounted({ filling, peers, writesBlocked }: Dependencies): boolean {
   return filling.isFilled() && peers.isAnyGreeted && writesBlocked() === undefined;
 }
 
@@ -16,12 +18,12 @@ export function isCounted({ filling, peers, writesBlocked }: NodeContext): boole
  * Whether damaged files make the store refuse requests, in a way that other replicas cannot repair. It refuses either all requests, or
  * those for lost keys that have no other replica.
  */
-export function isDamaged({ store, lostKeys }: NodeContext): boolean {
+export function isDamaged({ store, lostKeys }: Dependencies): boolean {
   return store.damagedFiles !== undefined || lostKeys.withoutReplica().length > 0;
 }
 
 /** Says why this node is outside the cluster and so lacks its data, as a phrase to follow "it". `undefined` if it belongs to the cluster. */
-export function whyOutside({ placement, self, peers, refusals, filling }: NodeContext): string | undefined {
+export function whyOutside({ placement, self, peers, refusals, filling }: Dependencies): string | undefined {
   if (placement.node(self.node) === undefined) return 'has left the cluster';
   if (filling.isFilled()) return undefined;
   const refusal = filling.isNeverFilled ? refusals.ofEmptyStore : undefined;
@@ -33,7 +35,7 @@ export function whyOutside({ placement, self, peers, refusals, filling }: NodeCo
  * Refuses a request on a node that is outside the cluster. Such a node has no data, and no peer would give it any.
  * @throws REPLICA_UNAVAILABLE
  */
-export function refuseOutside(context: NodeContext): void {
+export function refuseOutside(context: Dependencies): void {
   const why = whyOutside(context);
   if (why !== undefined) throw notInLayout(why);
 }

@@ -7,6 +7,8 @@ import type { Transport } from '../../ports/transport.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from './context.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'coverage' | 'peers' | 'store'>;
+
 /**
  * The timeout and the number of attempts for asking another node of this shared store for the latest transaction that it knows. Both are
  * small, because writes wait for the answer.
@@ -18,20 +20,20 @@ const ASKS_MAX = 3;
  * Makes the nodes that share a store send each other their commits. Each node thus learns of a commit at once, and can replicate it to
  * other stores and serve the sessions that wait for it. If a message is lost, the node finds the commit in the database a moment later.
  */
-export function shareCommits(context: NodeContext, transport: Transport): void {
+export function shareCommits(context: Dependencies, transport: Transport): void {
   const { shared } = context.store;
   shared?.onChange((notice) => sendCommit(context, transport, notice));
   shared?.onReconnected(() => askForLatest(context));
 }
 
 /** Asks the connected nodes of this store for the latest transaction that each knows. This reveals a database that has lost commits. */
-async function askForLatest(context: NodeContext): Promise<readonly TransactionRef[]> {
+async function askForLatest(context: Dependencies): Promise<readonly TransactionRef[]> {
   const up = context.peers.sharingStore().filter(({ isUp }) => isUp);
   const transactions = await Promise.all(up.map((peer) => latestOf(context, peer)));
   return transactions.filter((latest) => latest !== undefined);
 }
 
-async function latestOf(context: NodeContext, { node }: Peer): Promise<TransactionRef | undefined> {
+async function latestOf(context: Dependencies, { node }: Peer): Promise<TransactionRef | undefined> {
   const { calls } = context;
   for (let asked = 0; asked < ASKS_MAX; asked++) {
     try {
@@ -48,14 +50,14 @@ async function latestOf(context: NodeContext, { node }: Peer): Promise<Transacti
  * Tells another node of this shared store the latest database transaction that this node knows.
  * @throws REPLICA_UNAVAILABLE if this node shares its store with no other
  */
-export async function answerLatest(context: NodeContext): Promise<LatestResult> {
+export async function answerLatest(context: Dependencies): Promise<LatestResult> {
   const latest = context.store.shared?.latest;
   if (!latest) throw new MeridianError('REPLICA_UNAVAILABLE', 'This node shares its store with no other node.');
   return [latest.id, latest.version, latest.transaction];
 }
 
 function sendCommit(
-  context: NodeContext,
+  context: Dependencies,
   transport: Transport,
   { store, from, upTo, rows, changesState, transaction }: CommitNotice,
 ): void {
@@ -68,7 +70,7 @@ function sendCommit(
 }
 
 export function onCommitted(
-  context: NodeContext,
+  context: Dependencies,
   [, store, from, upTo, entries, changesState, version, name, before]: Committed,
 ): void {
   const { shared } = context.store;
@@ -87,7 +89,7 @@ export function onCommitted(
  * Lets the adapter of a shared store confirm that it has missed no commit, even while the database does not answer. For that, it is told
  * the highest sequence that the store's other nodes have reported, and the time of their oldest report.
  */
-export function reportOthersProgress({ peers, store, clock }: NodeContext): void {
+export function reportOthersProgress({ peers, store, clock }: Dependencies): void {
   let reached = NO_SEQUENCE;
   let asOfMs = clock.monotonicMs();
   for (const { storeId, sequence, reportedAtMs } of peers.sharingStore()) {

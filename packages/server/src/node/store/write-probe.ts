@@ -1,17 +1,19 @@
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from './context.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'localStore' | 'log' | 'store'>;
+
 /** How often a test write is made to a store that refused one, so that it recovers without waiting for a client. */
 const TRY_AGAIN_MS = 2_000;
 
 /** Notices when this node's store stops taking writes, and probes it until it takes them again. The log reports both. */
 export class WriteProbe {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   /** When the store was first seen to take no writes. */
   #brokenAtMs: number | undefined;
   #triedAtMs = 0;
 
-  constructor(context: NodeContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
   }
 

@@ -8,6 +8,8 @@ import { replicasPerRegion } from '../store/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
 import { type NamespaceKind, stalenessMsIn } from '../store/staleness.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'localStore' | 'peers' | 'placement' | 'store' | 'unstreamed'>;
+
 /** More than are taken while one of them waits for `UNFLAGGED_MS`. */
 const REPORTS_MAX = (2 * UNFLAGGED_MS) / PING_MS;
 /** These are always tracked. Their cuts hold for fewer regions too, so a new namespace has one at once. */
@@ -32,12 +34,12 @@ interface Tracked {
  * do, because a store's index also has the writes of others, and ones that its claims do not cover yet.
  */
 export class Cuts {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   #byKind = new Map<string, Tracked>();
   #definitions: number | undefined;
   #storeId: StoreId | undefined;
 
-  constructor(context: NodeContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
   }
 

@@ -20,6 +20,8 @@ import { partialEndsOf } from './partial-expiries.ts';
 import type { WatchSource } from './source.ts';
 import type { NamespaceView, Views } from './views.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'log' | 'packer' | 'peers' | 'placement' | 'self' | 'upgrade'>;
+
 /** How long a store may take for a page, besides the time that it waits for a change. */
 const PAGE_MS = 2_000;
 /** An event takes about this many bytes besides its key and its values. */
@@ -50,12 +52,12 @@ export function partsUntilMsOf(entries: readonly Entry[]): number {
 
 /** Fetches pages from this node's store or from a peer, and makes events of their rows. */
 export class Pages {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #source: WatchSource;
   readonly #views: Views;
   readonly #tokens: Tokens;
 
-  constructor(context: NodeContext, source: WatchSource, views: Views, tokens: Tokens) {
+  constructor(context: Dependencies, source: WatchSource, views: Views, tokens: Tokens) {
     this.#context = context;
     this.#source = source;
     this.#views = views;

@@ -2,11 +2,13 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { replicasPerRegion } from '../store/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'placement' | 'self' | 'store'>;
+
 /**
  * The share of a namespace's replicas that this node reaches, from 0 to 1, with three decimals. A region counts by its replicas of each
  * key, not by its number of stores, so the side of a split that has the majority has more than half.
  */
-export function reachOf({ placement, catalog, peers, self, store }: NodeContext, namespace: Namespace): number {
+export function reachOf({ placement, catalog, peers, self, store }: Dependencies, namespace: Namespace): number {
   const counted = placement.allStores().filter(({ name }) => !catalog.layout.isWithout(name));
   let [reached, all] = [0, 0];
   for (const [region, stores] of Map.groupBy(counted, (one) => one.region)) {

@@ -22,6 +22,8 @@ import { PartialExpiries } from './partial-expiries.ts';
 import { isWanted, rangeOf, SourceRows } from './source-rows.ts';
 import type { UnshownValues } from './unshown-values.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'lostKeys' | 'peers' | 'store'>;
+
 /** The clocks of two nodes differ by less than this. A place that is further ahead comes from a clock that was wrong. */
 const CLOCKS_APART_MS = 5_000;
 
@@ -34,7 +36,7 @@ interface Waiter {
 
 /** This node's store as a source of watchers, those of this node and of others. It keeps nothing for a watcher between two pages. */
 export class WatchSource {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #cuts: Cuts;
   readonly #flags: PromptFlags;
   readonly #limits: WatchLimits;
@@ -43,7 +45,7 @@ export class WatchSource {
   readonly #rows: SourceRows;
   readonly #waiters = new Set<Waiter>();
 
-  constructor(context: NodeContext, cuts: Cuts, flags: PromptFlags, unshown: UnshownValues, limits: WatchLimits) {
+  constructor(context: Dependencies, cuts: Cuts, flags: PromptFlags, unshown: UnshownValues, limits: WatchLimits) {
     this.#context = context;
     this.#cuts = cuts;
     this.#flags = flags;

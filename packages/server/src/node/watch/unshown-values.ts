@@ -11,6 +11,8 @@ import type { TraceSweep } from '../strong/transactions/trace-sweep.ts';
 import type { PageRequest } from './page.ts';
 import { isWanted } from './source-rows.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'peers' | 'store'>;
+
 /** A little less than a feed waits for a page, so that an idle one gets a new look each time. */
 const LOOK_MS = 200;
 /** A look is forgotten once nobody has asked about its namespace for this long. */
@@ -44,12 +46,12 @@ interface Look {
  * but not flagged as chosen, or stands in the intent of a transaction. Such a key stays as fresh as it was at the last look before.
  */
 export class UnshownValues {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: UnshownParts;
   readonly #looks = new Map<NamespaceId, Look>();
   #reads = 0;
 
-  constructor(context: NodeContext, parts: UnshownParts) {
+  constructor(context: Dependencies, parts: UnshownParts) {
     this.#context = context;
     this.#parts = parts;
   }

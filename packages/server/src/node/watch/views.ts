@@ -9,6 +9,8 @@ import { replicasPerRegion } from '../store/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
 import { refuseOutside } from '../store/readiness.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'filling' | 'hashes' | 'layoutFingerprint' | 'localStore' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+
 /** A store that has given no page for this long is passed over for a while, although its node seems to be well. */
 const FAILING_MS = 1_000;
 const SHUNNED_MS = 3_000;
@@ -33,13 +35,13 @@ interface Known {
 
 /** Chooses the stores that the watchers of a namespace read: those of the nearest region that has all keys. */
 export class Views {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #startedAtMs: number;
   readonly #byName = new Map<string, Known>();
   readonly #failingSinceMs = new Map<StoreName, number>();
   readonly #shunnedUntilMs = new Map<StoreName, number>();
 
-  constructor(context: NodeContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
     this.#startedAtMs = context.clock.monotonicMs();
   }

@@ -25,6 +25,8 @@ import { type NamespaceView, Views } from './views.ts';
 import { readWhenChanged } from './waiting-read.ts';
 import { Watcher, type WatcherParts } from './watcher.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'hashes' | 'layoutFingerprint' | 'lifecycle' | 'localStore' | 'log' | 'lostKeys' | 'packer' | 'peers' | 'placement' | 'refusals' | 'seal' | 'self' | 'store' | 'unstreamed' | 'upgrade' | 'writesBlocked'>;
+
 interface WatchParts extends UnshownParts {
   readonly namespaces: Namespaces;
   readonly keyValues: KeyValues;
@@ -37,7 +39,7 @@ interface WatchParts extends UnshownParts {
  * The pages come from `WatchSource`, at this node or at another. docs/internals/watch.md has the rules.
  */
 export class Watches implements WatchService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: WatchParts;
   readonly #limits: WatchLimits;
   readonly #cuts: Cuts;
@@ -51,7 +53,7 @@ export class Watches implements WatchService {
   #resets = 0;
   #isTicking = false;
 
-  constructor(context: NodeContext, parts: WatchParts, limits: WatchLimits) {
+  constructor(context: Dependencies, parts: WatchParts, limits: WatchLimits) {
     const { clock, log, seal, hashes } = context;
     this.#context = context;
     this.#parts = parts;

@@ -25,6 +25,8 @@ import { problemsOf } from '../store/problems.ts';
 import { notedPromise } from '../store/promise-note.ts';
 import { reportOthersProgress } from '../store/shared-store-nodes.ts';
 
+type Dependencies = Pick<NodeContext, 'adapterProblems' | 'alertNews' | 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'filling' | 'layoutFingerprint' | 'localStore' | 'log' | 'lostKeys' | 'metrics' | 'peers' | 'placement' | 'quotas' | 'refusals' | 'requestLimits' | 'self' | 'store' | 'storeChunks' | 'unstreamed' | 'upgrade' | 'writesBlocked'>;
+
 /** How many unanswered pings are remembered for each peer: those of ten seconds. */
 const PINGS_UNANSWERED_MAX = 20;
 
@@ -40,7 +42,7 @@ export interface HeartbeatEvents {
  * replication progress, prove that it is alive, and measure round trips.
  */
 export class Heartbeat {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #transport: Transport;
   readonly #identity: StoreIdentity;
   readonly #events: HeartbeatEvents;
@@ -56,7 +58,7 @@ export class Heartbeat {
   /** For each peer, the wall time in the ping that announced this node's shutdown. It identifies the pong to wait for. */
   readonly #farewells = new Map<Peer, number>();
 
-  constructor(context: NodeContext, transport: Transport, identity: StoreIdentity, events: HeartbeatEvents) {
+  constructor(context: Dependencies, transport: Transport, identity: StoreIdentity, events: HeartbeatEvents) {
     this.#context = context;
     this.#transport = transport;
     this.#identity = identity;

@@ -31,6 +31,8 @@ import type { TraceTidying } from '../strong/transactions/intent-resolver.ts';
 import type { TransactionRouting } from '../strong/transactions/transaction-routing.ts';
 import type { Watches } from '../watch/watches.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'hashes' | 'lifecycle' | 'localStore' | 'lostKeys' | 'peers' | 'placement' | 'self' | 'store' | 'storeChunks'>;
+
 export interface CallTargets {
   readonly recordReads: RecordReads;
   readonly recordWrites: RecordWrites;
@@ -68,10 +70,10 @@ function dependsOnLayout(call: asked.Call): boolean {
  * retired store, from an incompatible layout, or too late. A failure is returned to the caller with its error code.
  */
 export class PeerCalls {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #targets: CallTargets;
 
-  constructor(context: NodeContext, targets: CallTargets) {
+  constructor(context: Dependencies, targets: CallTargets) {
     this.#context = context;
     this.#targets = targets;
   }

@@ -19,6 +19,8 @@ import type { Tokens } from '../tokens.ts';
 import type { MergedPages } from './listing-pages.ts';
 import type { ListingProgress } from './listing-progress.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'localStore' | 'packer' | 'placement' | 'self' | 'upgrade'>;
+
 export interface ListedItem {
   readonly context: string;
   readonly version?: number | undefined;
@@ -38,11 +40,11 @@ export const READS_AT_ONCE = 256;
 
 /** Converts the rows of several stores into the items of a listing. */
 export class ListedItems {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #keyValues: KeyValues;
   readonly #tokens: Tokens;
 
-  constructor(context: NodeContext, keyValues: KeyValues, tokens: Tokens) {
+  constructor(context: Dependencies, keyValues: KeyValues, tokens: Tokens) {
     this.#context = context;
     this.#keyValues = keyValues;
     this.#tokens = tokens;

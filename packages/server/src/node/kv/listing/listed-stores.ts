@@ -8,6 +8,8 @@ import type { RequestOptions } from '../../service/request.ts';
 import { replicasPerRegion } from '../../store/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'filling' | 'peers' | 'placement' | 'self' | 'store'>;
+
 /** Chooses the stores that a listing has to read from. */
 
 /**
@@ -16,7 +18,7 @@ import type { NodeContext } from '../../store/context.ts';
  * @throws REPLICA_UNAVAILABLE, QUORUM_UNAVAILABLE
  */
 export function storesToAsk(
-  context: NodeContext,
+  context: Dependencies,
   namespace: Namespace,
   options: RequestOptions,
   failed?: ReadonlySet<StoreName>,
@@ -59,7 +61,7 @@ export function storesToAsk(
 }
 
 function coversRegion(
-  context: NodeContext,
+  context: Dependencies,
   namespace: Namespace,
   region: RegionName,
   live: ReadonlySet<StoreName>,
@@ -78,7 +80,7 @@ function coversRegion(
 
 /** Returns QUORUM_UNAVAILABLE unless these stores form a quorum for every partition of the namespace. */
 export function quorumProblem(
-  context: NodeContext,
+  context: Dependencies,
   namespace: Namespace,
   reachable: ReadonlySet<StoreName>,
 ): MeridianError | undefined {

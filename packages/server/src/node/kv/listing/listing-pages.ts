@@ -20,6 +20,8 @@ import { edgeBeyond, isBeforeEdge } from './direction.ts';
 import { quorumProblem, storesToAsk } from './listed-stores.ts';
 import type { LocalPages, Page, PageRange } from './local-pages.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'peers' | 'placement' | 'self' | 'store'>;
+
 export interface PageRequest extends PageRange {
   readonly namespace: Namespace;
   readonly isReverse: boolean;
@@ -56,10 +58,10 @@ const STORE_PATIENCE_MS = 2_000;
 
 /** Reads pages from several stores at once and merges them. */
 export class ListingPages {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #local: LocalPages;
 
-  constructor(context: NodeContext, local: LocalPages) {
+  constructor(context: Dependencies, local: LocalPages) {
     this.#context = context;
     this.#local = local;
   }

@@ -44,6 +44,8 @@ import { ListingPages, type MergedPages } from './listing-pages.ts';
 import { isFull, type ListingProgress, pageRequest } from './listing-progress.ts';
 import { LocalPages, type Page } from './local-pages.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'filling' | 'hashes' | 'localStore' | 'lostKeys' | 'packer' | 'peers' | 'placement' | 'refusals' | 'seal' | 'self' | 'store' | 'upgrade' | 'writesBlocked'>;
+
 /**
  * The factor by which the pages of one listing grow, up to `ROWS_MAX` rows. They grow because in a range with many deleted keys, each page
  * yields only a few items.
@@ -68,7 +70,7 @@ interface Parts {
 
 /** Lists the keys of a namespace: reads pages from several stores and merges them in key order. */
 export class Listing implements ListingService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
   readonly #local: LocalPages;
   readonly #pages: ListingPages;
@@ -77,7 +79,7 @@ export class Listing implements ListingService {
   readonly #tokens: Tokens;
   readonly #operations: OperationRecords;
 
-  constructor(context: NodeContext, { namespaces, keyValues, view, tokens, operations }: Parts) {
+  constructor(context: Dependencies, { namespaces, keyValues, view, tokens, operations }: Parts) {
     this.#context = context;
     this.#namespaces = namespaces;
     this.#local = new LocalPages(context, view);

@@ -20,6 +20,8 @@ import type { VisibleRegister } from '../../strong/registers/chosen/visible-regi
 import { edgeBeyond, type Span } from './direction.ts';
 import { edgeAfter, rowsWithout } from './rows-without-deleted.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'filling' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+
 /** One page of the rows that a store holds in a range of keys. */
 export interface Page {
   readonly rows: readonly (readonly [RecordKey, Uint8Array])[];
@@ -51,10 +53,10 @@ const CALL_ROWS_MAX = 10_000;
 
 /** Reads pages of this node's store, for listings of this node and of its peers. */
 export class LocalPages {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #view: VisibleRegister;
 
-  constructor(context: NodeContext, view: VisibleRegister) {
+  constructor(context: Dependencies, view: VisibleRegister) {
     this.#context = context;
     this.#view = view;
   }

@@ -30,6 +30,8 @@ import { type Fingerprints, fingerprintsAt } from './fingerprints.ts';
 import { reachable } from './reachable-stores.ts';
 import { mustRejoin } from './rejoining.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'hashes' | 'localStore' | 'lostKeys' | 'peers' | 'self' | 'store' | 'storeChunks'>;
+
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
 /** The most records that one call fetches from a peer. */
@@ -48,11 +50,11 @@ const NOTE = 'layout-arrived';
  * because only the old replicas accept clients' writes of those keys meanwhile.
  */
 export class Arrivals {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #absentRecords: AbsentRecords;
   #copied = NOTHING;
 
-  constructor(context: NodeContext, absentRecords: AbsentRecords) {
+  constructor(context: Dependencies, absentRecords: AbsentRecords) {
     this.#context = context;
     this.#absentRecords = absentRecords;
   }
@@ -195,7 +197,7 @@ export class Arrivals {
  * them. So its claim is lowered to the lowest one that a peer had before the copy. The new claims are durable when this resolves.
  */
 async function lowerClaimsOfRetired(
-  { store, catalog }: NodeContext,
+  { store, catalog }: Dependencies,
   claimedBefore: readonly VersionVector[],
 ): Promise<void> {
   if (catalog.layout.away().length === 0) return;

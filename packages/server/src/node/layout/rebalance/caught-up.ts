@@ -2,12 +2,14 @@ import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'coverage' | 'filling' | 'peers'>;
+
 /**
  * A barrier in a change of the layout: it tells when this store has merged all writes that the other stores had when they reached a phase.
  * Every write that was acknowledged under the rules of the previous phase is then in this store too.
  */
 export class CaughtUp {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   #epoch = 0;
   /**
    * For each other store, a sequence that it reported after it had entered the phase `#epoch`, which covers all its writes of earlier
@@ -15,7 +17,7 @@ export class CaughtUp {
    */
   #goal = new Map<StoreId, Sequence>();
 
-  constructor(context: NodeContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
   }
 

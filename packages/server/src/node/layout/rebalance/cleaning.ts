@@ -13,6 +13,8 @@ import { fingerprintsAt } from './fingerprints.ts';
 import type { LeftoverBytes } from './leftover-bytes.ts';
 import { reachable } from './reachable-stores.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'hashes' | 'peers' | 'self' | 'store' | 'storeChunks'>;
+
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
 
@@ -24,7 +26,7 @@ type Row = Pick<StoredRow, 'key' | 'record'>;
  * new replica has either shown an identical copy or been sent the record.
  * @throws REPLICA_UNAVAILABLE, CallFailed; the caller must then retry
  */
-export async function cleanUp(context: NodeContext, leftoverBytes: LeftoverBytes): Promise<void> {
+export async function cleanUp(context: Dependencies, leftoverBytes: LeftoverBytes): Promise<void> {
   const { catalog, self } = context;
   const stays = catalog.layout.latest?.running?.after.some(({ stores }) =>
     stores.some(({ name }) => name === self.store),
@@ -39,7 +41,7 @@ export async function cleanUp(context: NodeContext, leftoverBytes: LeftoverBytes
  * Deletes the rows of one namespace for which this store is no longer a replica. `leftoverBytes` is passed if the namespace has no replicas
  * in this region, because the deleted data must then be erased from the store's files too.
  */
-async function cleanNamespace(context: NodeContext, id: NamespaceId, leftoverBytes?: LeftoverBytes): Promise<void> {
+async function cleanNamespace(context: Dependencies, id: NamespaceId, leftoverBytes?: LeftoverBytes): Promise<void> {
   const { store, catalog, clock } = context;
   for await (const rows of pagesOf(store, id, PAGE, clock)) {
     let left: readonly Row[] = rows.filter(({ key }) => !catalog.isHeldHere(key));
@@ -54,7 +56,7 @@ async function cleanNamespace(context: NodeContext, id: NamespaceId, leftoverByt
   }
 }
 
-async function confirm(context: NodeContext, rows: readonly Row[]): Promise<void> {
+async function confirm(context: Dependencies, rows: readonly Row[]): Promise<void> {
   const { catalog } = context;
   const stores = new Set<StoreName>(rows.flatMap(({ key }) => catalog.replicas(key).map(({ store }) => store)));
   const peers = reachable(context, stores);
@@ -70,7 +72,7 @@ async function confirm(context: NodeContext, rows: readonly Row[]): Promise<void
   await Promise.all(confirmed);
 }
 
-async function confirmAt(context: NodeContext, peer: Peer, rows: readonly Row[]): Promise<void> {
+async function confirmAt(context: Dependencies, peer: Peer, rows: readonly Row[]): Promise<void> {
   const [first, last] = [rows[0], rows.at(-1)];
   if (!first || !last) return;
   const open = new Map(rows.map(({ key, record }) => [key, record]));
@@ -87,7 +89,7 @@ async function confirmAt(context: NodeContext, peer: Peer, rows: readonly Row[])
  * Deletes the rows that are unchanged since they were read, and returns the changed ones for another attempt. A row can still change here:
  * for example, a Paxos register is rewritten when the store learns late which value was chosen.
  */
-async function deleteRows({ store, storeChunks, catalog }: NodeContext, rows: readonly Row[]): Promise<readonly Row[]> {
+async function deleteRows({ store, storeChunks, catalog }: Dependencies, rows: readonly Row[]): Promise<readonly Row[]> {
   const keys = rows.map(({ key }) => key);
   const changed = await store.update(keys, (view) => {
     const left = rows.flatMap(({ key, record }, at) => {

@@ -3,6 +3,8 @@ import { NOTHING, plus, type Size } from '@meridian/core/cluster/placement/plan/
 import type { Store } from '../../../ports/store.ts';
 import type { NodeContext } from '../../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'self' | 'store' | 'storeChunks'>;
+
 /**
  * The key in the store's metadata for its progress in a change of the layout. The value has the epoch (phase number) in which the change
  * began, and the numbers of keys and bytes copied.
@@ -19,7 +21,7 @@ export function noteCopied(store: Store, since: number, { keys, bytes }: Size): 
  */
 const heldNow = new WeakMap<Store, Size & { readonly since: number }>();
 
-function notedHere({ store, catalog }: NodeContext): Size {
+function notedHere({ store, catalog }: Dependencies): Size {
   const running = catalog.layout.latest?.running;
   if (!running || running.phase === 'stable') return NOTHING;
   const [since, keys = 0, bytes = 0] = store.note(COPIED_NOTE)?.split(' ').map(Number) ?? [];
@@ -27,7 +29,7 @@ function notedHere({ store, catalog }: NodeContext): Size {
 }
 
 /** The keys and bytes that this store has received in the current change of the layout, not counting what it held before. */
-export function copiedHere(context: NodeContext): Size {
+export function copiedHere(context: Dependencies): Size {
   const running = context.catalog.layout.latest?.running;
   const noted = notedHere(context);
   const held = heldNow.get(context.store);
@@ -40,7 +42,7 @@ export function copiedHere(context: NodeContext): Size {
  * Records the progress of a new store: how much data it has received since the current change of the layout added it. Does nothing on other
  * stores. The figure on disk is only ever raised, because the store counts its keys again from zero in each phase. Called every `PING_MS`.
  */
-export async function noteFilled(context: NodeContext): Promise<void> {
+export async function noteFilled(context: Dependencies): Promise<void> {
   const { store, catalog, storeChunks, self } = context;
   const running = catalog.layout.latest?.running;
   if (!running || running.phase === 'stable' || running.isCancelled) return;
@@ -57,7 +59,7 @@ export async function noteFilled(context: NodeContext): Promise<void> {
 }
 
 /** The keys and bytes that all stores together have received in the current change, according to their latest pings. */
-export function copiedByAll(context: NodeContext): Size {
+export function copiedByAll(context: Dependencies): Size {
   const byStore = new Map<StoreName, Size>([[context.self.store, copiedHere(context)]]);
   for (const { storeName, copied } of context.peers.all())
     if (copied.keys > (byStore.get(storeName)?.keys ?? 0)) byStore.set(storeName, copied);

@@ -5,6 +5,8 @@ import { restAfter } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { above } from '../../store/pages.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'clock'>;
+
 const PAGE_ROWS_MAX = 1_000;
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 const CALL_TIMEOUT_MS = 10_000;
@@ -17,7 +19,7 @@ export type Fingerprints = ReadonlyMap<RecordKey, Uint8Array>;
  * @throws CallFailed, MeridianError
  */
 export async function* fingerprintsAt(
-  { calls, clock }: NodeContext,
+  { calls, clock }: Dependencies,
   { node }: Peer,
   first: RecordKey,
   end: RecordKey,

@@ -21,6 +21,8 @@ import type { LayoutAgreement } from '../layout-agreement.ts';
 import { namespacesLostWith } from '../only-replicas.ts';
 import { isStranded, losesDropped, refuseStranded } from '../stranded-namespaces.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'peers' | 'placement' | 'self' | 'store'>;
+
 const STEP_TIMEOUT_MS = 5_000;
 /**
  * The shortest time between two attempts of this node to advance a change of the layout to its next phase. If another node makes an attempt
@@ -37,12 +39,12 @@ const STEP_AGAIN_MS = 1_000;
  * - The phase is in the layout's register and the stores report their own progress, so any node can take over from one that stopped.
  */
 export class LayoutChanges {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #agreement: LayoutAgreement;
   #isStepping = false;
   #steppedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: NodeContext, agreement: LayoutAgreement) {
+  constructor(context: Dependencies, agreement: LayoutAgreement) {
     this.#context = context;
     this.#agreement = agreement;
   }

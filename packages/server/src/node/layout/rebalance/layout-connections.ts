@@ -4,19 +4,21 @@ import type { Transport } from '../../../ports/transport.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { LayoutNews } from './layout-news.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'self'>;
+
 /** How long nodes that have left the layout stay connected after the change, so that they can learn that they have left. */
 const LEAVING_MS = 10_000;
 
 /** Keeps the transport's connections in line with the layout: connects to nodes that join, and disconnects from nodes that have left. */
 export class LayoutConnections {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #transport: Transport;
   readonly #news: LayoutNews;
   #leaving: readonly LayoutNode[] = [];
   #remaining: readonly LayoutNode[] | undefined;
   #changedAtMs = 0;
 
-  constructor(context: NodeContext, transport: Transport, news: LayoutNews) {
+  constructor(context: Dependencies, transport: Transport, news: LayoutNews) {
     this.#context = context;
     this.#transport = transport;
     this.#news = news;

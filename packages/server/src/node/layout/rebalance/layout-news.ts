@@ -9,6 +9,8 @@ import type { NodeContext } from '../../store/context.ts';
 import { sendRows } from '../../store/send-rows.ts';
 import { fingerprintOf } from '../layout-agreement.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'hashes' | 'localStore' | 'log' | 'peers' | 'placement' | 'self'>;
+
 const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 const CALL_TIMEOUT_MS = 5_000;
 const AGAIN_MS = 2_000;
@@ -32,7 +34,7 @@ export type LayoutFit = 'fits' | 'ahead' | 'behind';
  * cannot be left to read the layout themselves, because they may be unable to reach a quorum.
  */
 export class LayoutNews {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #toldAtMs = new Map<NodeName, number>();
   /**
    * The epoch (the number of the layout's phase) at this node's last tick. `#epochSinceMs` is the time at which it first saw that epoch.
@@ -40,7 +42,7 @@ export class LayoutNews {
   #epoch = 0;
   #epochSinceMs = 0;
 
-  constructor(context: NodeContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
   }
 

@@ -23,17 +23,19 @@ import { copiedByAll } from './copied-data.ts';
 import type { LayoutChanges } from './layout-changes.ts';
 import { completeRegions } from './wanted-regions.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'hashes' | 'peers' | 'placement' | 'self' | 'store' | 'storeChunks'>;
+
 /** How long a new change waits for all stores to report that they have finished the previous one. That takes a few pings. */
 const SETTLE_MS_MAX = 3_000;
 
 /** Implements the layout API for operators: it shows the layout, plans, starts and steers changes of it, and retires stores. */
 export class LayoutRequests implements LayoutService {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #agreement: LayoutAgreement;
   readonly #changes: LayoutChanges;
   readonly #knownStores: KnownStores;
 
-  constructor(context: NodeContext, agreement: LayoutAgreement, changes: LayoutChanges, knownStores: KnownStores) {
+  constructor(context: Dependencies, agreement: LayoutAgreement, changes: LayoutChanges, knownStores: KnownStores) {
     this.#context = context;
     this.#agreement = agreement;
     this.#changes = changes;

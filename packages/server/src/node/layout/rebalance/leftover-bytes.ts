@@ -1,5 +1,7 @@
 import type { NodeContext } from '../../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'lifecycle' | 'log' | 'store'>;
+
 /**
  * The key of a flag in the store's metadata. It is set while the store's files may still contain deleted data that must not stay in this
  * region.
@@ -12,7 +14,7 @@ const IS_DUE = 'due';
  * this class forces a compaction. A flag on disk makes sure that the erasure happens even if the node restarts.
  */
 export class LeftoverBytes {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   /**
    * Whether more records may have been deleted since the latest erasure began. If so, the flag on disk that asks for an erasure must stay
    * set when that erasure ends.
@@ -20,7 +22,7 @@ export class LeftoverBytes {
   #isMoreExpected = false;
   #removing: Promise<void> = Promise.resolve();
 
-  constructor(context: NodeContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
   }
 

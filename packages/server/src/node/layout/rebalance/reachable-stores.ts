@@ -3,11 +3,13 @@ import type { StoreName } from '@meridian/core/base/ids';
 import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'self'>;
+
 /**
  * Returns a live node for each of `stores`, skipping this node's own store and retired stores.
  * @throws REPLICA_UNAVAILABLE if one of them cannot be reached or is being filled
  */
-export function reachable({ peers, self, catalog }: NodeContext, stores: Iterable<StoreName>): readonly Peer[] {
+export function reachable({ peers, self, catalog }: Dependencies, stores: Iterable<StoreName>): readonly Peer[] {
   const wanted = [...stores].filter((name) => name !== self.store && !catalog.layout.isWithout(name));
   return wanted.map((name) => {
     const peer = peers.ofStore(name);

@@ -3,6 +3,8 @@ import type { NodeContext } from '../../store/context.ts';
 import type { StoreIdentity } from '../../store/identity.ts';
 import { notedEpoch } from '../../store/layout-notes.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'self' | 'store'>;
+
 /**
  * Marks that this store, which had left the cluster and is being added again, has taken its new id. Under this key, the store's metadata
  * holds the id of the change of the layout that adds it (`RunningLayout.since`).
@@ -16,7 +18,7 @@ const NOTE = 'rejoined-since';
  * would drop incoming records of those keys as already seen, including its own old writes. With a new id, it is filled (bootstrapped) like
  * a new store.
  */
-export function mustRejoin({ store, self, catalog }: NodeContext, { since }: RunningLayout): boolean {
+export function mustRejoin({ store, self, catalog }: Dependencies, { since }: RunningLayout): boolean {
   const epochBefore = notedEpoch(store);
   const wasAway = catalog.change?.isNew(self.store) === true && epochBefore > 0 && epochBefore < since;
   return wasAway && store.note(NOTE) !== String(since);
@@ -26,6 +28,6 @@ export function mustRejoin({ store, self, catalog }: NodeContext, { since }: Run
  * Gives a store that rejoins the cluster a new id, which makes it bootstrap again. It takes part in the phases of the layout change only
  * after it has that id.
  */
-export function rejoin({ store }: NodeContext, identity: StoreIdentity, { since }: RunningLayout): void {
+export function rejoin({ store }: Dependencies, identity: StoreIdentity, { since }: RunningLayout): void {
   identity.renewRejoined(() => store.setNote(NOTE, String(since)));
 }

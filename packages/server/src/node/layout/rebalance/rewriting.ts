@@ -7,6 +7,8 @@ import type { NodeContext } from '../../store/context.ts';
 import { pagesOf } from '../../store/pages.ts';
 import type { Registers } from '../../strong/registers/registers.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'peers' | 'self' | 'store'>;
+
 const PAGE = { rowsMax: 512, bytesMax: 1024 * 1024 };
 const REWRITE_TIMEOUT_MS = 5_000;
 
@@ -18,7 +20,7 @@ const REWRITE_TIMEOUT_MS = 5_000;
  * register delay each other, so each store starts with the registers for which it is the first live replica.
  * @throws QUORUM_UNAVAILABLE; the caller must then retry
  */
-export async function rewriteMoved(context: NodeContext, registers: Registers): Promise<void> {
+export async function rewriteMoved(context: Dependencies, registers: Registers): Promise<void> {
   const { catalog, store, clock } = context;
   const strong = catalog.held().filter(({ mode }) => mode === 'strong');
   const ids = [CATALOG_NAMESPACE, ...strong.map(({ id }) => id)];
@@ -34,13 +36,13 @@ export async function rewriteMoved(context: NodeContext, registers: Registers): 
       }
 }
 
-function isFirstReplica({ catalog, peers, self }: NodeContext, key: RecordKey): boolean {
+function isFirstReplica({ catalog, peers, self }: Dependencies, key: RecordKey): boolean {
   return (
     catalog.replicas(key).find(({ store }) => store === self.store || peers.isStoreLive(store))?.store === self.store
   );
 }
 
-function isMoved({ catalog, hashes }: NodeContext, id: NamespaceId, key: RecordKey): boolean {
+function isMoved({ catalog, hashes }: Dependencies, id: NamespaceId, key: RecordKey): boolean {
   const { change } = catalog;
   if (!change) return false;
   if (id === CATALOG_NAMESPACE) return change.isCatalogMoved;

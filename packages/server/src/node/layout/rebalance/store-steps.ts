@@ -8,6 +8,8 @@ import { layoutProgress, noteDone, notedEpoch, noteEpoch } from '../../store/lay
 import { noteFilled } from './copied-data.ts';
 import { mustRejoin, rejoin } from './rejoining.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'filling' | 'log' | 'peers' | 'self' | 'store' | 'storeChunks' | 'writesBlocked'>;
+
 /** The name of the task of doing a store's work in each phase. If several nodes share the store, `LinkOwner` picks one to do it. */
 const TASK = 'layout';
 
@@ -30,11 +32,11 @@ interface StepParts {
  * begins, and the work counts as done only if the phase is still the same when it ends.
  */
 export class StoreSteps {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: StepParts;
   #isWorking = false;
 
-  constructor(context: NodeContext, parts: StepParts) {
+  constructor(context: Dependencies, parts: StepParts) {
     this.#context = context;
     this.#parts = parts;
   }

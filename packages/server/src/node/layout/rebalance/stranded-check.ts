@@ -9,6 +9,8 @@ import { pagesOf } from '../../store/pages.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
 import { definesStranded, isStrandedBy, strandedText } from '../stranded-namespaces.ts';
 
+type Dependencies = Pick<NodeContext, 'log' | 'store'>;
+
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const OPTIONS = { requestId: 'layout', level: 'strong', timeoutMs: 5_000 } as const;
 
@@ -22,7 +24,7 @@ const OPTIONS = { requestId: 'layout', level: 'strong', timeoutMs: 5_000 } as co
  * Returns whether the change may go on. @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN; the caller must then retry
  */
 export async function cancelIfStranding(
-  { store, log }: NodeContext,
+  { store, log }: Dependencies,
   agreement: LayoutAgreement,
   namespaces: DefinitionRegisters,
   running: RunningLayout,

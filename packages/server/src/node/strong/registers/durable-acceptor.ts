@@ -31,6 +31,8 @@ import { asMeridianError } from '../../store/store-errors.ts';
 import { CommitWatch } from './commit-watch.ts';
 import type { KnownStores } from './known-stores.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'localStore' | 'log' | 'peers' | 'store' | 'writesBlocked'>;
+
 /** A proposer's message that an acceptor can answer only after a write to its disk. */
 type WritingQuestion = Prepare | Accept;
 
@@ -47,14 +49,14 @@ const nothing = (): void => undefined;
  */
 export class DurableAcceptor {
   readonly commits: CommitWatch;
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #stores: KnownStores;
   readonly #addChosen: AddChosen;
   readonly #mayAccept: (key: RecordKey, value: RegisterValue | null) => boolean;
   readonly #readersOf: (key: RecordKey) => readonly StoreId[] | undefined;
 
   constructor(
-    context: NodeContext,
+    context: Dependencies,
     stores: KnownStores,
     addChosen: AddChosen,
     mayAccept: (key: RecordKey, value: RegisterValue | null) => boolean,

@@ -30,6 +30,8 @@ import type { TracedReads } from './intents/traced-reads.ts';
 import type { LeasedReads } from './leases/leased-reads.ts';
 import type { RegisterAnswer, Registers } from './registers.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self' | 'store'>;
+
 export interface ReadAnswer {
   readonly value: RegisterValue | null;
   readonly served: Served;
@@ -45,12 +47,12 @@ export interface ChangeAnswer {
  * nearest node whose store is one.
  */
 export class RegisterRequests {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #registers: Registers;
   readonly #reads: LeasedReads;
   readonly #traced: TracedReads;
 
-  constructor(context: NodeContext, registers: Registers, reads: LeasedReads, traced: TracedReads) {
+  constructor(context: Dependencies, registers: Registers, reads: LeasedReads, traced: TracedReads) {
     this.#traced = traced;
     this.#reads = reads;
     this.#context = context;

@@ -42,6 +42,8 @@ import { ProposerIdentity } from './proposing/proposer-identity.ts';
 import { ReplicaSet } from './proposing/replica-set.ts';
 import { Rounds } from './proposing/rounds.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'localStore' | 'packer' | 'peers' | 'self' | 'store'>;
+
 /**
  * Before it picks a ballot, a write reads which round the local replica has promised. It waits at most this long for that read, because
  * the round is only a hint that avoids a refused ballot.
@@ -77,7 +79,7 @@ export class Registers {
   readonly fates: Fates;
   readonly errands: Errands;
   readonly decisions: Decisions;
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #acceptor: DurableAcceptor;
   readonly #notices: ChosenNotices;
   readonly #cache = new BallotCache();
@@ -89,7 +91,7 @@ export class Registers {
   readonly #askReplicas: AskReplicas;
 
   constructor(
-    context: NodeContext,
+    context: Dependencies,
     acceptor: DurableAcceptor,
     knownStores: KnownStores,
     notices: ChosenNotices,

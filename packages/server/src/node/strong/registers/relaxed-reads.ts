@@ -13,6 +13,8 @@ import type { ChosenFlag, ChosenFlags } from './chosen/chosen-flags.ts';
 import type { UnfinishedProposals } from './chosen/unfinished-proposals.ts';
 import type { VisibleRegister } from './chosen/visible-register.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'filling' | 'localStore' | 'lostKeys' | 'metrics' | 'peers' | 'self' | 'sharedCalls' | 'store'>;
+
 export interface RelaxedAnswer {
   readonly value: RegisterValue | null;
   readonly served: Served;
@@ -30,12 +32,12 @@ interface KnownBefore {
  * stale, but it returns only a value that is known to be chosen, never one that was merely accepted.
  */
 export class RelaxedReads {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #flags: ChosenFlags;
   readonly #unfinished: UnfinishedProposals;
   readonly #view: VisibleRegister;
 
-  constructor(context: NodeContext, flags: ChosenFlags, view: VisibleRegister, unfinished: UnfinishedProposals) {
+  constructor(context: Dependencies, flags: ChosenFlags, view: VisibleRegister, unfinished: UnfinishedProposals) {
     this.#context = context;
     this.#flags = flags;
     this.#view = view;

@@ -28,6 +28,8 @@ import type { TraceTidying } from './intent-resolver.ts';
 import { callFor, type IntentParts, type NamespaceCall } from './parts.ts';
 import type { Peeks, Snapshots } from './snapshots.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock'>;
+
 /** Backpressure for tidying: once the notes on a key list more than this many keys in total, transactions on that key are refused. */
 const NOTED_KEYS_MAX = 5_000;
 /** After its intents were refused, a coordinator waits for up to this many round trips, so that the meeting node can write first. */
@@ -56,10 +58,10 @@ interface Group extends NamespaceCall {
 
 /** Runs transactions: reserves a ballot for each key, computes all values, and proposes them as intents. */
 export class Coordinator {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: Parts;
 
-  constructor(context: NodeContext, parts: Parts) {
+  constructor(context: Dependencies, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
   }

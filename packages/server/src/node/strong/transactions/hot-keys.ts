@@ -5,6 +5,8 @@ import { AgedMap } from '../../runtime/aged-map.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { FateNotices } from './status-notices.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'peers' | 'self'>;
+
 const HOT_MS = 5_000;
 const KEYS_MAX = 10_000;
 /** Round-trip times are compared in buckets of this width, so that jitter rarely changes which node is the meeting node. */
@@ -20,12 +22,12 @@ interface Asked {
  * are sent. Nodes need not agree on the hot keys or on the meeting node, because these affect only speed and fairness.
  */
 export class HotKeys {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #notices: FateNotices;
   readonly #hot = new AgedMap<RecordKey, { readonly untilMs: number }>();
   readonly #lastAsked = new AgedMap<RecordKey, Asked>();
 
-  constructor(context: NodeContext, notices: FateNotices) {
+  constructor(context: Dependencies, notices: FateNotices) {
     this.#context = context;
     this.#notices = notices;
   }

@@ -13,6 +13,8 @@ import type { OperationCall } from '../registers/proposing/operation-run.ts';
 import { callFor, type IntentParts, type NamespaceCall } from './parts.ts';
 import type { FateNotices } from './status-notices.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'lifecycle' | 'log' | 'metrics' | 'peers' | 'self'>;
+
 /** The delay before the coordinator resolves its intents. In the meantime, another change of a key may resolve them at no extra cost. */
 const RESOLVE_AFTER_MS = 250;
 /**
@@ -31,14 +33,14 @@ const STEP_MS_MAX = 5_000;
  * has an intent any more. The intents of an attempt that has not committed are discarded.
  */
 export class TraceTidying {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: IntentParts;
   readonly #notices: FateNotices;
   readonly #running = new Set<string>();
   /** The most recently started pause, by its length in milliseconds. Later callers may join it. */
   readonly #pauses = new Map<number, { readonly sinceMs: number; readonly end: Promise<void> }>();
 
-  constructor(context: NodeContext, parts: IntentParts, notices: FateNotices) {
+  constructor(context: Dependencies, parts: IntentParts, notices: FateNotices) {
     this.#context = context;
     this.#parts = parts;
     this.#notices = notices;

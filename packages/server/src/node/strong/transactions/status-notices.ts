@@ -5,6 +5,8 @@ import type { Transport } from '../../../ports/transport.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { IntentParts } from './parts.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'peers' | 'self'>;
+
 /** Notices are collected for this long, and then sent together. */
 const TELL_MS = 2;
 const IDS_MAX = 2_048;
@@ -22,7 +24,7 @@ interface Notice {
 export class FateNotices {
   /** The round-trip time to a majority that each node, including this one, has last reported. */
   readonly roundMs = new Map<NodeName, number>();
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #transport: Transport;
   readonly #parts: IntentParts;
   readonly #pending = new PendingBatch<Notice>({
@@ -31,7 +33,7 @@ export class FateNotices {
     send: (notice) => this.#send(notice),
   });
 
-  constructor(context: NodeContext, transport: Transport, parts: IntentParts) {
+  constructor(context: Dependencies, transport: Transport, parts: IntentParts) {
     this.#context = context;
     this.#transport = transport;
     this.#parts = parts;

@@ -12,6 +12,8 @@ import type { NodeContext } from '../../store/context.ts';
 import type { TraceTidying } from './intent-resolver.ts';
 import type { IntentParts } from './parts.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'log'>;
+
 /** The interval at which a row with an intent is inspected. An attempt that is found in two consecutive inspections is tidied. */
 const LOOK_MS = 2_000;
 /** A row that has only notes skips this many intervals before each inspection, as coordinators keep notes for some seconds on purpose. */
@@ -30,7 +32,7 @@ interface Traced {
 
 /** Cleans up after coordinators that may have died, by tidying the traces that have stayed in this store for several seconds. */
 export class TraceSweep {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: IntentParts;
   readonly #tidying: TraceTidying;
   readonly #scanAgain: () => void;
@@ -39,7 +41,7 @@ export class TraceSweep {
   #hasMore = false;
   #running = 0;
 
-  constructor(context: NodeContext, parts: IntentParts, tidying: TraceTidying, scanAgain: () => void) {
+  constructor(context: Dependencies, parts: IntentParts, tidying: TraceTidying, scanAgain: () => void) {
     this.#context = context;
     this.#parts = parts;
     this.#tidying = tidying;

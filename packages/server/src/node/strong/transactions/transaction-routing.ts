@@ -19,17 +19,19 @@ import type { HotKeys } from './hot-keys.ts';
 import type { NamespaceCall } from './parts.ts';
 import { type Queued, TransactionQueue } from './transaction-queue.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self'>;
+
 /**
  * Chooses the node that runs a transaction. If one of the keys is hot, that is the meeting node. Otherwise it is this node, unless this
  * node's store holds none of the keys, in which case the transaction is forwarded to a replica.
  */
 export class TransactionRouting {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #coordinator: Coordinator;
   readonly #hotKeys: HotKeys;
   readonly #queue: TransactionQueue;
 
-  constructor(context: NodeContext, coordinator: Coordinator, hotKeys: HotKeys) {
+  constructor(context: Dependencies, coordinator: Coordinator, hotKeys: HotKeys) {
     this.#context = context;
     this.#coordinator = coordinator;
     this.#hotKeys = hotKeys;

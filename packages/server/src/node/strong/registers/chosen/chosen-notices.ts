@@ -7,6 +7,8 @@ import type { Peer } from '../../../cluster/peer.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'store'>;
+
 /** Messages that tell other replicas which ballots are chosen are collected for this long, and then sent in one batch. */
 const TELL_MS = 5;
 const ENTRIES_MAX = 2_048;
@@ -22,7 +24,7 @@ interface Entries {
  * if a notice is lost, replication brings the value later.
  */
 export class ChosenNotices {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #transport: Transport;
   readonly #flags: ChosenFlags;
   readonly #pending = new PendingBatch<Map<NodeName, Map<ProposerId, Entries>>>({
@@ -35,7 +37,7 @@ export class ChosenNotices {
   /** Called for each ballot that other nodes report as chosen. */
   onOthers: (key: RecordKey, ballot: Ballot) => void = () => {};
 
-  constructor(context: NodeContext, transport: Transport, flags: ChosenFlags) {
+  constructor(context: Dependencies, transport: Transport, flags: ChosenFlags) {
     this.#context = context;
     this.#transport = transport;
     this.#flags = flags;

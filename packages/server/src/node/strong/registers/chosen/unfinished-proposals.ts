@@ -12,6 +12,8 @@ import { pagesOf } from '../../../store/pages.ts';
 import type { Registers } from '../registers.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'filling' | 'log' | 'store'>;
+
 /**
  * If a proposal was accepted this long ago and is still not known to be chosen, this node finishes it, because its proposer may have
  * died.
@@ -41,7 +43,7 @@ interface Unsettled {
  * previous value until a client writes the key or reads it at a stronger level.
  */
 export class UnfinishedProposals {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #registers: Registers;
   readonly #random: Random;
   readonly #flags: () => ChosenFlags;
@@ -57,7 +59,7 @@ export class UnfinishedProposals {
   /** Called with each page of a scan, so that others need no scan of their own. */
   onScanned: (rows: readonly StoredRow[]) => void = () => {};
 
-  constructor(context: NodeContext, registers: Registers, random: Random, flags: () => ChosenFlags) {
+  constructor(context: Dependencies, registers: Registers, random: Random, flags: () => ChosenFlags) {
     this.#flags = flags;
     this.#context = context;
     this.#registers = registers;

@@ -14,6 +14,8 @@ import type { KeyQueues } from '../proposing/key-queues.ts';
 import { type OperationCall, ROUNDS_AHEAD, type RunOutcome } from '../proposing/operation-run.ts';
 import type { ReplicaSet } from '../proposing/replica-set.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'store'>;
+
 /** The parts of the proposer that transactions share with changes of single keys. */
 export interface Proposing {
   readonly cache: BallotCache;
@@ -45,12 +47,12 @@ interface Chosen {
  * replica proposes the value again when it tidies the traces.
  */
 export class Errands {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #proposing: Proposing;
   /** The reservations that were proposed with, or returned to the cache. */
   readonly #spent = new WeakSet<Reservation>();
 
-  constructor(context: NodeContext, proposing: Proposing) {
+  constructor(context: Dependencies, proposing: Proposing) {
     this.#context = context;
     this.#proposing = proposing;
   }

@@ -17,6 +17,8 @@ import type { Decisions } from './decisions.ts';
 import type { Errands } from './intent-proposer.ts';
 import type { Fates } from './status-cache.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'localStore' | 'lostKeys' | 'metrics' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+
 /** What the nearest replica of a key knows without asking others. */
 export interface Peeked {
   /** The last value that the replica knows to be chosen. */
@@ -39,10 +41,10 @@ interface Parts {
 
 /** Reads registers with their traces, locally or at the nearest replica, and works out which value a reader sees if there is an intent. */
 export class TracedReads {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #parts: Parts;
 
-  constructor(context: NodeContext, parts: Parts) {
+  constructor(context: Dependencies, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
   }

@@ -7,6 +7,8 @@ import { GrantNote } from './grant-note.ts';
 import { type Grantor, PAUSE_MS } from './grantor.ts';
 import type { LeaseView } from './lease-view.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'store'>;
+
 interface Grant {
   /**
    * Identifies the lease, and is never reused, even after a restart. A renewal keeps the number, so an unchanged number proves that the
@@ -28,7 +30,7 @@ interface Grant {
 
 /** The read leases that an embedded store has granted. Only one process uses such a store, so the leases are kept in its memory. */
 export class Grants implements Grantor {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #view: LeaseView;
   readonly #random: Random;
   readonly #note: GrantNote;
@@ -38,7 +40,7 @@ export class Grants implements Grantor {
    * Leases granted before a restart are no longer in memory. So every store in the on-disk list of possible holders (`GrantNote`) is
    * assumed to hold a lease for a full `LEASE_KEPT_MS` from now.
    */
-  constructor(context: NodeContext, view: LeaseView, random: Random) {
+  constructor(context: Dependencies, view: LeaseView, random: Random) {
     this.#context = context;
     this.#view = view;
     this.#random = random;

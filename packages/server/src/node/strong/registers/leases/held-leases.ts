@@ -9,6 +9,8 @@ import { replicasPerRegion } from '../../../store/catalog.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { type LeaseView, SHARED_LEASES_NOTE } from './lease-view.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'localStore' | 'log' | 'peers' | 'self' | 'store'>;
+
 /**
  * A read lease that another store has granted to this one for one namespace. A renewal updates this object in place, while a lease that
  * is granted after a lapse gets a new object. So finding the same object again proves that the lease was held without a gap.
@@ -30,7 +32,7 @@ interface Term {
  * `localReads` setting includes this store's region. All leases are dropped when the layout or the id of any store changes.
  */
 export class HeldLeases {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #view: LeaseView;
   readonly #random: Random;
   readonly #isSlow: () => boolean;
@@ -38,7 +40,7 @@ export class HeldLeases {
   #term: Term | undefined;
   #isStopped = false;
 
-  constructor(context: NodeContext, view: LeaseView, random: Random, isSlow: () => boolean) {
+  constructor(context: Dependencies, view: LeaseView, random: Random, isSlow: () => boolean) {
     this.#isSlow = isSlow;
     this.#context = context;
     this.#view = view;

@@ -5,6 +5,8 @@ import { LEASE_KEPT_MS } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import type { Grantor } from './grantor.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'peers' | 'self'>;
+
 /**
  * How many calls to end the same read lease may be in flight. Without this bound, thousands of blocked writes would each call the store
  * that granted the lease, and would use up the limit on pending calls to that healthy peer.
@@ -26,11 +28,11 @@ interface Calls {
  * *grantor*) to stop renewing it, and waits until the lease has expired.
  */
 export class LeaseEnds {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #grants: Grantor;
   readonly #calls = new Map<string, Calls>();
 
-  constructor(context: NodeContext, grants: Grantor) {
+  constructor(context: Dependencies, grants: Grantor) {
     this.#context = context;
     this.#grants = grants;
   }

@@ -4,12 +4,14 @@ import type { NodeContext } from '../../../store/context.ts';
 import type { Grantor } from './grantor.ts';
 import type { HeldLeases } from './held-leases.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'self'>;
+
 /**
  * Lists the regions that hold read leases, as far as this store knows, for each namespace with the setting `localReads`. These are the
  * regions of the stores to which this store has granted a lease, plus this store's region if it holds a lease itself.
  */
 export function leaseHolders(
-  { catalog, peers, self }: NodeContext,
+  { catalog, peers, self }: Dependencies,
   grants: Grantor,
   held: HeldLeases,
 ): readonly LeaseHolders[] {

@@ -3,6 +3,8 @@ import type { NodeContext } from '../../../store/context.ts';
 import { notedEpoch } from '../../../store/layout-notes.ts';
 import type { KnownStores } from '../known-stores.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'localStore' | 'peers' | 'store'>;
+
 /**
  * The name of the metadata entry in which a shared store lists the leases that it has granted (`SharedGrants`). The entry exists from the
  * first time that the store grants or requests a lease.
@@ -14,11 +16,11 @@ export const SHARED_LEASES_NOTE = 'shared-leases';
  * for every store. Only then is the majority that grants leases sure to overlap every majority that can choose a value.
  */
 export class LeaseView {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #stores: KnownStores;
   #suspensions = 0;
 
-  constructor(context: NodeContext, stores: KnownStores) {
+  constructor(context: Dependencies, stores: KnownStores) {
     this.#context = context;
     this.#stores = stores;
   }

@@ -11,6 +11,8 @@ import type { DurableAcceptor } from '../durable-acceptor.ts';
 import type { RegisterAnswer, Registers } from '../registers.ts';
 import type { HeldLeases, Lease } from './held-leases.ts';
 
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'localStore' | 'metrics' | 'self' | 'store'>;
+
 /**
  * Proof that this store may read a key locally while `leases` last. A quorum read returned `ballot`, and the replicas that granted the
  * leases had accepted nothing newer. Those replicas make proposers send every newer value to this store too.
@@ -22,7 +24,7 @@ interface Confirmation {
 
 /** Linearizable reads: from this store's own row if leases allow it, else from a majority. The rules are in docs/internals/registers.md. */
 export class LeasedReads {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #registers: Registers;
   readonly #acceptor: DurableAcceptor;
   readonly #held: HeldLeases;
@@ -33,7 +35,7 @@ export class LeasedReads {
   #confirmed = new Map<RecordKey, Confirmation>();
   #confirmedEarlier = new Map<RecordKey, Confirmation>();
 
-  constructor(context: NodeContext, registers: Registers, acceptor: DurableAcceptor, held: HeldLeases) {
+  constructor(context: Dependencies, registers: Registers, acceptor: DurableAcceptor, held: HeldLeases) {
     this.#context = context;
     this.#registers = registers;
     this.#acceptor = acceptor;

@@ -8,6 +8,8 @@ import { asMeridianError } from '../../../store/store-errors.ts';
 import { type Grantor, PAUSE_MS } from './grantor.ts';
 import { type LeaseView, SHARED_LEASES_NOTE } from './lease-view.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'store'>;
+
 interface NotedLease {
   readonly namespace: NamespaceId;
   readonly reader: StoreId;
@@ -30,7 +32,7 @@ type Leases = readonly NotedLease[];
  * 2. Each renewal is a transaction. A lease has expired once it has not been renewed for `LEASE_KEPT_MS`.
  */
 export class SharedGrants implements Grantor {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #view: LeaseView;
   readonly #random: Random;
   #note: { readonly text: string | undefined; readonly leases: Leases } = { text: undefined, leases: [] };
@@ -41,7 +43,7 @@ export class SharedGrants implements Grantor {
   readonly #pausedUntilMs = new Map<StoreId, number>();
   #isRemoving = false;
 
-  constructor(context: NodeContext, view: LeaseView, random: Random) {
+  constructor(context: Dependencies, view: LeaseView, random: Random) {
     this.#context = context;
     this.#view = view;
     this.#random = random;

@@ -10,19 +10,21 @@ import type { NodeContext } from '../../../store/context.ts';
 import { storeWithin } from '../../../store/readiness.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 
+type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'peers' | 'self' | 'store'>;
+
 /**
  * Sends a proposer's questions (prepare, accept or query) to the acceptor of a replica: by a direct call for this store, and over the
  * network for the others.
  */
 export class AskReplicas {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #acceptor: DurableAcceptor;
   /** How many Paxos messages to other nodes are unanswered, counting one for each key. */
   #pending = 0;
   /** Caches the encoding of a batch of questions, because the same batch goes to several replicas. */
   readonly #bytesOf = new WeakMap<readonly Question[], Uint8Array>();
 
-  constructor(context: NodeContext, acceptor: DurableAcceptor) {
+  constructor(context: Dependencies, acceptor: DurableAcceptor) {
     this.#context = context;
     this.#acceptor = acceptor;
   }

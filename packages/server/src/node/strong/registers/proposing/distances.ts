@@ -2,6 +2,8 @@ import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
 import type { NodeContext } from '../../../store/context.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'peers' | 'self'>;
+
 /**
  * A replica counts as near if the round trip to it is at most this long. If all replicas are near, a read first asks only a quorum,
  * because asking the others afterwards adds little delay.
@@ -26,11 +28,11 @@ interface Rtts {
 
 /** Estimates round-trip times to a key's replicas from this node's measurements. Proposers derive timeouts and backoffs from them. */
 export class Distances {
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly #rtts = new WeakMap<readonly Replica[], Kept<Rtts>>();
   readonly #enough = new WeakMap<Members, Kept<Members>>();
 
-  constructor(context: NodeContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
   }
 

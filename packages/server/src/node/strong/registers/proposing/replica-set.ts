@@ -11,6 +11,8 @@ import { isReachable } from '../../../store/readiness.ts';
 import type { Distances } from './distances.ts';
 import type { ProposerIdentity } from './proposer-identity.ts';
 
+type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'filling' | 'packer' | 'peers' | 'self' | 'store'>;
+
 /** How long a proposer waits for the replies to a round of Paxos messages, in addition to the time allowed for network round trips. */
 const PATIENCE_MS = 400;
 
@@ -28,7 +30,7 @@ interface Snapshot {
  */
 export class ReplicaSet {
   readonly quorum: Quorum;
-  readonly #context: NodeContext;
+  readonly #context: Dependencies;
   readonly replicas: readonly Replica[];
   readonly #identity: ProposerIdentity;
   readonly #distances: Distances;
@@ -39,7 +41,7 @@ export class ReplicaSet {
 
   /** `quorum` says which sets of replicas can decide. `mayAsk` says whether the store with a given id may vote. */
   constructor(
-    context: NodeContext,
+    context: Dependencies,
     replicas: readonly Replica[],
     identity: ProposerIdentity,
     distances: Distances,
