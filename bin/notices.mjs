@@ -52,9 +52,9 @@ function packageFolderOf(file) {
 }
 
 function dependenciesOf(folder) {
-  const { paths } = createRequire(join(folder, 'package.json')).resolve;
+  const require = createRequire(join(folder, 'package.json'));
   return Object.keys(JSON.parse(read(folder, 'package.json')).dependencies ?? {}).map((name) => {
-    const parent = paths(name).find((path) => existsSync(join(path, name)));
+    const parent = require.resolve.paths(name).find((path) => existsSync(join(path, name)));
     if (!parent)
       throw new Error(`${folder} may contain code of ${name}, whose licence is unknown: it is not installed.`);
     return join(parent, name);

@@ -3,7 +3,7 @@ import { JSON_DEPTH_MAX } from '@meridian/core/base/json/scanner';
 import { REPLICAS_PER_REGION_MAX } from '@meridian/core/cluster/placement/layout';
 import { PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { REQUEST_KEEP_MS, REQUESTS_MAX } from '@meridian/core/consensus/paxos/applied-requests';
-import { RECEIPT_VALUE_BYTES_MAX } from '@meridian/core/consensus/transactions/evaluate';
+import { IDEMPOTENCY_RECORD_BYTES_MAX } from '@meridian/core/consensus/transactions/evaluate';
 import * as transaction from '@meridian/core/consensus/transactions/transaction';
 import * as ledger from '@meridian/core/record/causality/ledger';
 import { SIBLINGS_MAX } from '@meridian/core/record/causality/update';
@@ -22,7 +22,7 @@ import { KEY_BYTES_MAX } from '@meridian/server/admission/check-key';
 import * as http from '@meridian/server/http/limits';
 import * as node from '@meridian/server/node/runtime/limits';
 import { LARGE_STEP_KEYS_MAX, STEP_BYTES_MAX, STEP_KEYS_MAX } from '@meridian/server/node/service/several-keys';
-import { PACKED_FROM_BYTES } from '@meridian/server/node/store/value-compressor';
+import { COMPRESSED_FROM_BYTES } from '@meridian/server/node/store/value-compressor';
 import { WAITING_MAX } from '@meridian/server/node/strong/registers/proposing/key-queues';
 import { TRANSACTIONS_WAITING_MAX } from '@meridian/server/node/strong/transactions/transaction-queue';
 import { HISTORY_EVENTS_MAX, HISTORY_PERIODS_MAX } from '@meridian/server/observability/history/history';
@@ -55,7 +55,7 @@ const constants = new Map([
   ...numbersIn({
     ...ledger,
     ...transaction,
-    RECEIPT_VALUE_BYTES_MAX,
+    IDEMPOTENCY_RECORD_BYTES_MAX,
     TRANSACTIONS_WAITING_MAX,
     AMOUNT_DIGITS_MAX,
     AMOUNT_PLACES,
@@ -76,7 +76,7 @@ const constants = new Map([
     MERGE_BYTES_MAX,
     CHANGES_BYTES_MAX,
     SCANNED_BYTES_MAX,
-    PACKED_FROM_BYTES,
+    COMPRESSED_FROM_BYTES,
     PARTITIONS,
     PATCH_FIELDS_MAX,
     PLAN_PATHS_LENGTH_MAX,

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 
 interface Notices {
-  noticesOf(files: readonly string[]): string;
-  writeNotices(folder: string, modules: readonly string[]): void;
+  readonly noticesOf: (files: readonly string[]) => string;
+  readonly writeNotices: (folder: string, modules: readonly string[]) => void;
 }
 
 // The build is plain JavaScript, so TypeScript has no types for it.

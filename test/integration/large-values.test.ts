@@ -13,7 +13,7 @@ describe('large values in two regions', () => {
   let cluster: Cluster;
   const curl = (path: string, ...flags: string[]): Buffer =>
     execFileSync('curl', ['-sf', ...flags, cluster.url('eu-1') + path], { maxBuffer: 2 ** 25 });
-  const packedBytes = async (): Promise<number> => {
+  const compressedBytes = async (): Promise<number> => {
     const text = await (await fetch(`${cluster.url('us-1')}/metrics`)).text();
     return Number(/^meridian_packed_bytes_total\{.*form="before".*\} (\d+)/m.exec(text)?.[1]);
   };
@@ -24,7 +24,7 @@ describe('large values in two regions', () => {
     await cluster.startAll();
     await cluster.waitUntilConnected();
     const client = cluster.client('us-1');
-    await eventually(() => client.put('first', VALUES.small).then(packedBytes), { what: 'a packed value' });
+    await eventually(() => client.put('first', VALUES.small).then(compressedBytes), { what: 'a packed value' });
     for (const [key, value] of Object.entries(VALUES)) await client.put(key, value, { consistency: 'quorum' });
   });
 

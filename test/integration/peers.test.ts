@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MERGE, READ } from '@meridian/core/protocol/calls';
-import { ANSWER, CHANGES, FOLLOW, GREETING, type Message, REQUEST } from '@meridian/core/protocol/messages';
+import { ANSWER, FOLLOW, GREETING, type Message, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { packSmall } from '@meridian/server/adapters/tcp/message-codec';
 import { readSecret } from '@meridian/server/config/secret-file';
@@ -182,7 +182,7 @@ describe('a connection to the peer port', () => {
     await impostor.send(packed([FOLLOW, 'no-such-store.xxxxxxxx', 'no-such-store.yyyyyyyy', 0, 0, true, 1]));
     await impostor.send(
       packed([
-        CHANGES,
+        REPLICATION_BATCH,
         'no-such-store.xxxxxxxx',
         'us-1.none',
         0,

@@ -81,8 +81,8 @@ describe.each([
     // Wait until both use the entry in Redis.
     for (const node of [writer, other]) {
       const isHit = async () => {
-        const before = node.cached.cacheFigures.hits;
-        return (await read(node)) === 'old' && node.cached.cacheFigures.hits > before;
+        const before = node.cached.cacheMetrics.hits;
+        return (await read(node)) === 'old' && node.cached.cacheMetrics.hits > before;
       };
       await eventually(isHit, { what: 'a hit', everyMs: 10 });
     }

@@ -1,4 +1,4 @@
-import { CHANGES, PUBLISHED } from '@meridian/core/protocol/messages';
+import { PUBLISHED, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { sha256 } from '@meridian/server/adapters/system/sha256';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
 import { CHANNEL_LIMITS } from '@meridian/server/node/runtime/limits';
@@ -211,7 +211,7 @@ describe('channels in a simulated cluster', () => {
         expect(listener.texts).toEqual([]);
         busy.mockReturnValue(0);
         await cluster.time.sleep(1_000);
-        return [listener.texts.splice(0).length, cluster.node('us-1').figures().channels.dropped];
+        return [listener.texts.splice(0).length, cluster.node('us-1').metrics().channels.dropped];
       };
       expect(await whileBusy(1_000, 'patient')).toEqual([1, 0]);
       // Each message is meant for us-2 and eu-1.
@@ -241,7 +241,7 @@ describe('a message behind a write of its connection', () => {
   async function publishWhileReplicationWaits(cluster: TestCluster): Promise<Listener> {
     const listener = await listen(serviceAt(cluster, 'ap-1'), 'default', channel('changed'));
     const connection = optionsOf({ lastWrites: new Map() });
-    cluster.passes = (_from, _to, [kind]) => kind !== CHANGES;
+    cluster.passes = (_from, _to, [kind]) => kind !== REPLICATION_BATCH;
     await cluster.put('eu-1', 'price', 'new', connection);
     for (const text of ['first', 'second']) {
       await serviceAt(cluster, 'eu-1').channels.publish('default', channel('changed'), Buffer.from(text), connection);

@@ -12,7 +12,7 @@ export interface Kind {
 export const OTHER_KINDS: Readonly<Record<string, string>> = {
   laws: 'test/simulation/laws/run.ts',
   leases: 'test/simulation/leases/leases.ts',
-  'lease-scenes': 'test/simulation/leases/lease-scenarios.ts',
+  'lease-scenarios': 'test/simulation/leases/lease-scenarios.ts',
   backups: 'test/simulation/backups/backups.ts',
   'backup-months': 'test/simulation/backups/backup-months.ts',
   restores: 'test/simulation/backups/restores.ts',

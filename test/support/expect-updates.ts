@@ -77,5 +77,5 @@ async function expectRows(store: Store, others: readonly StoredRow[]): Promise<v
   expect(placesOf(changes.rows)).toEqual(placesOf(rows.toSorted((left, right) => left.sequence - right.sequence)));
   const dead = (await deadPagesOf(store, NOW_MS)).flat();
   expect(placesOf(dead)).toEqual(placesOf(deadPageOf(rows, NOW_MS, undefined, ALL).rows));
-  expect((await store.figures()).records).toBe(rows.length);
+  expect((await store.metrics()).records).toBe(rows.length);
 }

@@ -17,10 +17,10 @@ export async function playRound(
   const sides: Side[] = [];
   for (const program of programs) sides.push(await startSide(session, program, workload.nodes ?? 1));
   if (workload.fill) {
-    using fill = await inTurns(sides, workload.fill);
+    using fill = await inTimeSlices(sides, workload.fill);
     await fill.play(1);
   }
-  using load = await inTurns(sides, workload);
+  using load = await inTimeSlices(sides, workload);
   const costsOf = async (turns: number): Promise<readonly Counters[]> => {
     const before = await onceQuiet(sides, workload);
     const operations = await load.play(turns);
@@ -36,7 +36,7 @@ export async function playRound(
 }
 
 /** Gives all sides the same requests in short turns, so that a slow second of the machine hits all. `play` returns the operations of each. */
-async function inTurns(sides: readonly Side[], load: Load) {
+async function inTimeSlices(sides: readonly Side[], load: Load) {
   const { connections = CONNECTIONS, operations = 1, waves, request } = load;
   const clients = await Promise.all(sides.map((side) => connectTo(side, load)));
   let index = 0;

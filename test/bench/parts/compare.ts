@@ -15,7 +15,7 @@ import { PlacementTable } from '@meridian/core/cluster/placement/placement-table
 import type { Call } from '@meridian/core/protocol/calls';
 import * as asked from '@meridian/core/protocol/calls';
 import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
-import { NO_PACKING } from '@meridian/core/record/codec/compressed-value.testing';
+import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
@@ -88,7 +88,7 @@ class Side {
       placement,
       self: { node: name, store: name },
       storeChunks: new StoreChunks({ ...shared, onDamaged: () => undefined }),
-      localStore: new LocalStore(store, catalog, systemClock, NO_PACKING, HOOKS_OF_LONE_STORE),
+      localStore: new LocalStore(store, catalog, systemClock, NO_COMPRESSION, HOOKS_OF_LONE_STORE),
       peers: { ofStore: () => peer, isLive: () => true },
       calls: { call: (_to: string, _id: string, _timeoutMs: number, call: Call) => this.#call(call) },
       metrics: newMetrics(),

@@ -19,7 +19,7 @@ export function describeClosing(subject: StoreUnderTest): void {
         subject.store.setNote('a', '1'),
         subject.store.renewId(),
         subject.store.forgetPositions(),
-        subject.store.figures(),
+        subject.store.metrics(),
       ];
       for (const call of refused)
         expect(await failureOf(Promise.resolve<unknown>(call))).toBeInstanceOf(StoreFailedError);

@@ -59,7 +59,7 @@ export function describeIdentity(subject: StoreUnderTest): void {
     it('counts records, not writes', async () => {
       for (const name of ['a', 'b', 'a']) await put(subject.store, name, name);
       await remove(subject.store, 'b');
-      const figures = await subject.store.figures();
+      const figures = await subject.store.metrics();
       expect(figures.records).toBe(1);
       expect(figures.bytesUsed).toBeGreaterThan(0);
       expect(figures.bytesFree ?? 1).toBeGreaterThan(0);

@@ -121,7 +121,7 @@ class ModelRun {
     expect(await allChanges(store)).toEqual(bySequence.map((row) => row.line));
     expect(await this.#pagedChanges()).toEqual(bySequence.map((row) => row.line));
     expect(store.sequence).toBe(this.#sequence);
-    expect((await store.figures()).records).toBe(rows.length);
+    expect((await store.metrics()).records).toBe(rows.length);
     const sequences = this.#notified.map((row) => row.sequence);
     expect(sequences).toEqual([...sequences].sort((left, right) => left - right));
     for (const row of rows) expect(sequences).toContain(row.sequence);

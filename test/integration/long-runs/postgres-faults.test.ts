@@ -526,7 +526,7 @@ describe('closing', () => {
     await Promise.all(
       Array.from({ length: 40 }, (_none, at) => Promise.all([put(database, `k${at}`, 'v'), read(database, 'k')])),
     );
-    await Promise.all(Array.from({ length: 8 }, () => database.figures()));
+    await Promise.all(Array.from({ length: 8 }, () => database.metrics()));
     // The proxy has two sockets for each connection of the node.
     const ours = (socketsOpen() - before) / 3;
     expect(ours).toBeGreaterThan(2);

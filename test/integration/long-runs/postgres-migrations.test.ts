@@ -18,7 +18,7 @@ interface Asked {
 }
 
 /** Statements that change the database, not those that read it or belong to a transaction. */
-const CHANGES = /^(create|alter|drop|insert|update|delete) /i;
+const REPLICATION_BATCH = /^(create|alter|drop|insert|update|delete) /i;
 const DEFINITIONS = /^(create|alter|drop) /i;
 
 let server: PostgresServer;
@@ -33,7 +33,8 @@ beforeAll(async () => {
   const name = await server.newDatabase();
   await open(name);
   for (const [text, values] of spy.mock.calls as unknown[][])
-    if (typeof text === 'string' && CHANGES.test(text)) asked.push({ text, values: values as unknown[] | undefined });
+    if (typeof text === 'string' && REPLICATION_BATCH.test(text))
+      asked.push({ text, values: values as unknown[] | undefined });
   spy.mockRestore();
   steps = asked.filter(({ text }) => !text.includes('DATABASE'));
   schema = await schemaOf(name);
@@ -74,7 +75,7 @@ async function runStatements(name: string, some: readonly Asked[]): Promise<void
 
 describe('a first start that was interrupted, on an engine without transactional definitions', () => {
   it.each([
-    ['all earlier statements', CHANGES],
+    ['all earlier statements', REPLICATION_BATCH],
     ['the definitions, but no rows', DEFINITIONS],
   ])('is continued from any point if the engine kept %s', async (_, kept) => {
     const made = steps.filter(({ text }) => kept.test(text));

@@ -106,9 +106,9 @@ describe('one Redis', () => {
       const entry = random.chance(0.4)
         ? none(random.below(9), random.below(3))
         : row(random.below(9), random.below(9), random.below(3));
-      const isFill = random.chance(0.5);
+      const isBootstrap = random.chance(0.5);
       const tell = async (one: Cache, look: CacheLook | undefined) =>
-        isFill
+        isBootstrap
           ? (await one.fill(STORE, [{ key, entry, lease: look?.lease }]))[0]
           : (await one.write(STORE, [{ key, entry }]))[0];
       const expected = await tell(model, ofModel);

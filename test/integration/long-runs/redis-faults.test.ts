@@ -85,7 +85,7 @@ async function readText(cached: CachedStore, key: RecordKey): Promise<string | u
 
 /** Waits for the fills, because reads do not wait until the cache has their value. */
 async function hasFilled(cached: CachedStore, fills: number): Promise<void> {
-  await eventually(async () => cached.cacheFigures.fills === fills, { what: `${fills} fills`, everyMs: 5 });
+  await eventually(async () => cached.cacheMetrics.fills === fills, { what: `${fills} fills`, everyMs: 5 });
 }
 
 /** Reads and writes without a pause, and checks each read. */
@@ -149,12 +149,12 @@ describe('a cache whose Redis fails under reads and writes', () => {
     const bench = await openBench(server.url, { timeoutMs: IMPATIENT_MS });
     const { cached } = bench;
     const isBack = () =>
-      eventually(async () => cached.cacheFigures.breaker === 'closed', { what: 'a closed breaker', everyMs: 20 });
+      eventually(async () => cached.cacheMetrics.breaker === 'closed', { what: 'a closed breaker', everyMs: 20 });
     const isNotAsked = () =>
-      eventually(async () => cached.cacheFigures.breaker !== 'closed', { what: 'an open breaker', everyMs: 5 });
+      eventually(async () => cached.cacheMetrics.breaker !== 'closed', { what: 'an open breaker', everyMs: 5 });
     const isOfUse = async () => {
-      const { hits } = cached.cacheFigures;
-      await eventually(async () => cached.cacheFigures.hits > hits + 100, { what: 'reads from the cache' });
+      const { hits } = cached.cacheMetrics;
+      await eventually(async () => cached.cacheMetrics.hits > hits + 100, { what: 'reads from the cache' });
     };
     const readers = new Readers(bench);
     await isOfUse();
@@ -177,7 +177,7 @@ describe('a cache whose Redis fails under reads and writes', () => {
     await isOfUse();
     await readers.stop();
     expect(readers.problems).toEqual([]);
-    console.info(`reads: ${readers.reads.join(', ')}; ${JSON.stringify(cached.cacheFigures)}`);
+    console.info(`reads: ${readers.reads.join(', ')}; ${JSON.stringify(cached.cacheMetrics)}`);
     expect(bench.logged.join('\n')).not.toMatch(/key \d|redis:\/\//);
   });
 
@@ -189,13 +189,13 @@ describe('a cache whose Redis fails under reads and writes', () => {
     await eventually(
       async () => {
         await readText(cached, KEYS[0] as RecordKey);
-        return cached.cacheFigures.breaker === 'open';
+        return cached.cacheMetrics.breaker === 'open';
       },
       { what: 'an open breaker', everyMs: 1 },
     );
-    const { bypasses } = cached.cacheFigures;
+    const { bypasses } = cached.cacheMetrics;
     for (let count = 0; count < 500; count++) expect(await readText(cached, KEYS[0] as RecordKey)).toBe('one');
-    expect(cached.cacheFigures.bypasses).toBe(bypasses + 500);
+    expect(cached.cacheMetrics.bypasses).toBe(bypasses + 500);
     server.resume();
   });
 
@@ -204,12 +204,12 @@ describe('a cache whose Redis fails under reads and writes', () => {
     const { cached, logged } = await openBench(`redis://:wr0ng@127.0.0.1:${server.port}`, { refusal: 'WRONGPASS' });
     await put(cached, KEYS[0] as RecordKey, 'one');
     const isOpen = async () =>
-      (await readText(cached, KEYS[0] as RecordKey)) === 'one' && cached.cacheFigures.breakerOpened > 0;
+      (await readText(cached, KEYS[0] as RecordKey)) === 'one' && cached.cacheMetrics.breakerOpened > 0;
     await eventually(isOpen, { what: 'an open breaker', everyMs: 5 });
     expect(logged[0]).toMatch(/does not answer.*WRONGPASS/);
     expect(logged.join('\n')).not.toMatch(/wr0ng/);
     await server.command('CONFIG', 'SET', 'requirepass', 'wr0ng');
-    await eventually(async () => cached.cacheFigures.breaker === 'closed', { what: 'a closed breaker' });
+    await eventually(async () => cached.cacheMetrics.breaker === 'closed', { what: 'a closed breaker' });
   });
 
   it('works after Redis lost its scripts', async () => {
@@ -222,7 +222,7 @@ describe('a cache whose Redis fails under reads and writes', () => {
     await server.command('SCRIPT', 'FLUSH');
     await put(cached, KEYS[0] as RecordKey, 'two');
     expect(await readText(cached, KEYS[0] as RecordKey)).toBe('two');
-    expect(cached.cacheFigures).toMatchObject({ hits: 1, fills: 1, writeThroughs: 1, errors: 0 });
+    expect(cached.cacheMetrics).toMatchObject({ hits: 1, fills: 1, writeThroughs: 1, errors: 0 });
   });
 
   it('serves no stale value from a full Redis without eviction', async () => {
@@ -237,7 +237,7 @@ describe('a cache whose Redis fails under reads and writes', () => {
     await put(cached, fresh, 'new');
     await put(cached, known, 'two');
     expect([await readText(cached, known), await readText(cached, fresh)]).toEqual(['two', 'new']);
-    expect(cached.cacheFigures).toMatchObject({ hits: 0, errors: 0, breaker: 'closed' });
+    expect(cached.cacheMetrics).toMatchObject({ hits: 0, errors: 0, breaker: 'closed' });
     await server.command('CONFIG', 'SET', 'maxmemory', '0');
   });
 });
@@ -284,7 +284,7 @@ describe('data in Redis', () => {
     await Promise.all(KEYS.map((key) => put(cached, key, 'two')));
     for (let round = 0; round < 10; round++)
       expect(await Promise.all(KEYS.map((key) => readText(cached, key)))).toEqual(KEYS.map(() => 'two'));
-    const { hits, errors, breaker } = cached.cacheFigures;
+    const { hits, errors, breaker } = cached.cacheMetrics;
     expect({ hits, breaker }).toEqual({ hits: 10 * others.length, breaker: 'closed' });
     // Less than one in each round. On a busy machine, a single request can time out.
     expect(errors).toBeLessThan(10);
@@ -334,12 +334,12 @@ describe('a connection that the network dropped silently', () => {
     await eventually(
       async () => {
         await readText(cached, KEYS[0] as RecordKey);
-        return cached.cacheFigures.breaker !== 'closed';
+        return cached.cacheMetrics.breaker !== 'closed';
       },
       { what: 'an open breaker', everyMs: 1 },
     );
     isSilent = false;
-    await eventually(async () => cached.cacheFigures.breaker === 'closed', { what: 'a new connection', everyMs: 50 });
+    await eventually(async () => cached.cacheMetrics.breaker === 'closed', { what: 'a new connection', everyMs: 50 });
     expect(await readText(cached, KEYS[0] as RecordKey)).toBe('one');
   });
 });
@@ -368,9 +368,9 @@ describe('a Redis Cluster that loses a server', () => {
       for (const [at, key] of entries) expect(await readText(cached, key)).toBe(`${at}`);
     };
     const hitsOfAll = async () => {
-      const before = cached.cacheFigures.hits;
+      const before = cached.cacheMetrics.hits;
       await readAll();
-      return cached.cacheFigures.hits - before;
+      return cached.cacheMetrics.hits - before;
     };
     const hitsAll = async () => (await hitsOfAll()) === KEYS.length;
     await eventually(hitsAll, { what: 'hits for all keys' });

@@ -93,7 +93,7 @@ describe('two nodes on one PostgreSQL, under load and faults', () => {
       clients: 10,
       requestsPerSecond: 25,
     });
-    console.info(figures());
+    console.info(metrics());
   });
 
   async function story({ world, random }: Nemesis): Promise<void> {
@@ -183,7 +183,7 @@ describe('two nodes on one PostgreSQL, under load and faults', () => {
     await eventually(isWritten, { what: `writes at ${node}` });
   }
 
-  function figures(): string {
+  function metrics(): string {
     const of = (name: string, { out, into }: Passages) => {
       const most = (list: readonly Passage[], field: 'longestGapMs' | 'longestDelayMs') =>
         Math.max(...list.map((passage) => passage[field]));

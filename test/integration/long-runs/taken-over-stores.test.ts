@@ -59,7 +59,7 @@ describe('an embedded store in LMDB', () => {
     const [{ rows }, changes, { records }] = await Promise.all([
       store.scan(FIRST, LAST, ALL),
       store.changes(NO_SEQUENCE, ALL),
-      store.figures(),
+      store.metrics(),
     ]);
     expect(records).toBe(rows.length);
     expect(changes.rows.toSorted((left, right) => (left.key < right.key ? -1 : 1))).toEqual(

@@ -115,7 +115,7 @@ class MonthsRun {
   async #live(): Promise<void> {
     const { members } = this.#cluster;
     for (const member of members) await this.#cluster.start(member);
-    while (!members.every(({ process }) => process?.node.isFilled)) await this.#time.sleep(50);
+    while (!members.every(({ process }) => process?.node.isBootstrapped)) await this.#time.sleep(50);
     for (const { name, ...settings } of NAMESPACES.slice(1))
       await this.#ask((service) => service.namespaces.put(name, settings, this.#requests.options('quorum')));
     for (let visit = 0; visit < VISITS; visit++) await this.#visit();

@@ -173,7 +173,7 @@ class BackupRun {
   async #script(): Promise<void> {
     const { members } = this.#cluster;
     for (const member of members) await this.#cluster.start(member);
-    while (!members.every(({ process }) => process?.node.isFilled)) await this.#time.sleep(50);
+    while (!members.every(({ process }) => process?.node.isBootstrapped)) await this.#time.sleep(50);
     for (const { name, ...settings } of ALL_NAMESPACES.slice(1))
       await members[0]?.process?.node.service.namespaces.put(name, settings, this.#requests.options('quorum'));
     if (this.#isScheduled) await this.#emptyTarget();

@@ -33,7 +33,7 @@ export function ownDisk({ disk, name }: Member): SimulatedDisk {
 /** Whether the store still holds all that it acknowledged. False for a lost store that is being filled again. */
 export function isWhole({ disk, process }: Member): boolean {
   if (disk instanceof SimulatedServer && disk.hasLostUnnoticed) return false;
-  return process?.node.isFilled === true;
+  return process?.node.isBootstrapped === true;
 }
 
 export interface Process {

@@ -256,7 +256,7 @@ export class SimulatedCluster {
       await node.start();
       alerts?.start(() => {
         const more = { outcomes: new Map(), secretsRefused: 0, certificateExpiresAtMs: Infinity };
-        return { node: node.figures(), ...more };
+        return { node: node.metrics(), ...more };
       });
     } catch (error) {
       // A node starts on a full disk, unless it is its first start there, at which it must note the protocol version in the store.
@@ -374,7 +374,7 @@ export class SimulatedCluster {
     const known = new Map<StoreName, Member>();
     for (const member of this.members) {
       const other = known.get(member.storeName);
-      if (!other || (!isFilled(other) && isFilled(member))) known.set(member.storeName, member);
+      if (!other || (!isBootstrapped(other) && isBootstrapped(member))) known.set(member.storeName, member);
     }
     return [...known.values()];
   }
@@ -390,6 +390,6 @@ export class SimulatedCluster {
   }
 }
 
-function isFilled({ process }: Member): boolean {
-  return process?.node.isFilled === true;
+function isBootstrapped({ process }: Member): boolean {
+  return process?.node.isBootstrapped === true;
 }

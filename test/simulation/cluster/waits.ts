@@ -46,7 +46,7 @@ export function untilChanged({ time, members }: SimulatedCluster, hasEnded: () =
 function lagIn({ members }: SimulatedCluster): string[] {
   const lagging: string[] = [];
   for (const { name, process } of members) {
-    const figures = process?.node.figures();
+    const figures = process?.node.metrics();
     if (!figures?.isFilled) lagging.push(`${name} is not filled`);
     for (const peer of figures?.peers ?? [])
       if (!peer.reachable || peer.lagMs !== 0) lagging.push(`${name} > ${peer.node}: ${peer.lagMs} ms`);

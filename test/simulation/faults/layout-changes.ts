@@ -121,7 +121,7 @@ export class LayoutChanges implements Fault {
   #isInForce(layout: Layout): boolean {
     const names = nodesOf(layout).map(({ name }) => name);
     return names.every((name) => {
-      const figures = this.#cluster.members.find((member) => member.name === name)?.process?.node.figures();
+      const figures = this.#cluster.members.find((member) => member.name === name)?.process?.node.metrics();
       if (!figures) return false;
       const { phase, epoch, waitsFor } = figures.layout;
       const known = [name, ...figures.peers.map(({ node }) => node)];

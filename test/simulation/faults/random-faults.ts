@@ -320,7 +320,7 @@ export class RandomFaults implements Fault {
   /** Cuts off a replica once a new store is filled. The new store must then answer with what it has learned. */
   async #cutOffOnceFilled(filled: Member, candidates: readonly Member[]): Promise<void> {
     const { time, members } = this.#cluster;
-    for (let tries = 0; !filled.process?.node.isFilled; tries++) {
+    for (let tries = 0; !filled.process?.node.isBootstrapped; tries++) {
       if (tries > 400 || this.#isOver) return;
       await time.sleep(25);
     }

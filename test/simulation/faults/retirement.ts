@@ -49,7 +49,7 @@ export async function retireForAWhile(
 }
 
 async function isBack(lost: Member, nodes: readonly Member[], others: readonly Member[]): Promise<boolean> {
-  if (!nodes.every(({ process }) => process?.node.isFilled)) return false;
+  if (!nodes.every(({ process }) => process?.node.isBootstrapped)) return false;
   for (const { process } of others) {
     const retired = (await process?.node.service.status.health())?.layout.retired;
     if (retired?.includes(lost.storeName) !== false) return false;

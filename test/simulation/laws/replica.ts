@@ -3,7 +3,7 @@ import type { Context } from '@meridian/core/record/causality/context';
 import { mergeRecords } from '@meridian/core/record/causality/merge';
 import type { Sibling, VersionedRecord } from '@meridian/core/record/causality/record';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
-import { NO_PACKING } from '@meridian/core/record/codec/compressed-value.testing';
+import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
 import { decodeRecord, encodeRecord, recordDeadFromMs } from '@meridian/core/record/codec/record-codec';
 import { checkChanges } from '@meridian/core/record/crdt/check-changes';
 import { RecordWriter } from '@meridian/core/record/crdt/record-writer';
@@ -33,7 +33,7 @@ export class Replica {
   }
 
   get #showing() {
-    return { nowMs: this.nowMs(), isLww: this.#isLww, unpack: NO_PACKING.unpack };
+    return { nowMs: this.nowMs(), isLww: this.#isLww, decompress: NO_COMPRESSION.decompress };
   }
 
   values(): readonly WholeValue[] {
@@ -50,7 +50,7 @@ export class Replica {
   context(rank: number | undefined): Context {
     return rank === undefined
       ? contextOfAll(this.record)
-      : contextOfValue(this.record!, this.values()[rank]!, NO_PACKING.unpack, this.isUpgraded);
+      : contextOfValue(this.record!, this.values()[rank]!, NO_COMPRESSION.decompress, this.isUpgraded);
   }
 
   /** The context in the answer to this store's last write. */
@@ -64,7 +64,7 @@ export class Replica {
       wallMs: this.nowMs(),
       session: EMPTY_VECTOR,
       ledgerPolicy: this.#isLww ? { keepMs: 1e9 } : undefined,
-      packing: NO_PACKING,
+      compression: NO_COMPRESSION,
       mayWriteNotes: this.isUpgraded,
     });
     const answer = act(writer);

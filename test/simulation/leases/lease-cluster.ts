@@ -62,7 +62,7 @@ export class LeaseCluster extends TestCluster {
   }
 
   #kindsOf(from: NodeName, to: NodeName, message: wire.Message): readonly Kind[] {
-    if (message[0] === wire.CHOSEN || message[0] === wire.CHANGES) return ['all', 'news'];
+    if (message[0] === wire.CHOSEN || message[0] === wire.REPLICATION_BATCH) return ['all', 'news'];
     if (message[0] === wire.ANSWER) return ['all', this.#answers.get(`${to} ${message[1]}`) ?? 'all'];
     if (message[0] !== wire.REQUEST || (message[4][0] !== asked.LEASE && message[4][0] !== asked.REGISTER))
       return ['all'];
@@ -79,7 +79,7 @@ export class LeaseCluster extends TestCluster {
     };
   }
 
-  /** A fate of messages. */
+  /** A status of messages. */
   late(delayMs: number): (send: () => void) => void {
     return (send) => void this.time.at(delayMs, send);
   }

@@ -2,12 +2,12 @@ import { THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing
 import { DRIFT, type Kind, LeaseCluster, type LeaseRun, type Trouble } from './lease-cluster.ts';
 
 /**
- * Faults that are too rare at random. In each scene the reader has confirmed the key with a lease of the grantor, whose clock is faster than its
+ * Faults that are too rare at random. In each scenario the reader has confirmed the key with a lease of the grantor, whose clock is faster than its
  * own. The writer grants it no lease, and it hears nothing of what is chosen.
  */
 
 const [GRANTOR, WRITER, READER] = ['us-1', 'eu-1', 'ap-1'];
-/** Each scene is played at so many distances from the ticks of the nodes. */
+/** Each scenario is played at so many distances from the ticks of the nodes. */
 const VARIANTS = 5;
 
 const toReader = (from: string, kind: Kind): Trouble => ({ from, to: READER, kind });
@@ -34,17 +34,17 @@ async function withoutLease(cluster: LeaseCluster): Promise<() => void> {
 async function writeAfterStart(cluster: LeaseCluster): Promise<void> {
   await cluster.start(GRANTOR);
   const isBack = () =>
-    cluster.node(GRANTOR).isFilled &&
+    cluster.node(GRANTOR).isBootstrapped &&
     cluster
       .node(WRITER)
-      .figures()
+      .metrics()
       .peers.every(({ reachable }) => reachable);
   do await cluster.time.sleep(50);
   while (!isBack());
   await cluster.write(WRITER);
 }
 
-const SCENES: readonly ((cluster: LeaseCluster, letNewsPass: () => void) => Promise<unknown>)[] = [
+const SCENARIOS: readonly ((cluster: LeaseCluster, letNewsPass: () => void) => Promise<unknown>)[] = [
   // The reader has promised a higher ballot, which nobody else has seen.
   async (cluster) => {
     cluster.trouble(fromReader(GRANTOR, 'questions'), fromReader(WRITER, 'questions'));
@@ -109,7 +109,7 @@ const SCENES: readonly ((cluster: LeaseCluster, letNewsPass: () => void) => Prom
   async (cluster, letNewsPass) => {
     letNewsPass();
     const former = await cluster.replaceRunning(READER);
-    while (!cluster.node(READER).isFilled) await cluster.time.sleep(20);
+    while (!cluster.node(READER).isBootstrapped) await cluster.time.sleep(20);
     await cluster.write(WRITER);
     await cluster.read(READER, former);
   },
@@ -142,19 +142,19 @@ async function duringSlowWrite(cluster: LeaseCluster, slow: string, slowness: nu
 }
 
 /** In the second half, all stores are databases. */
-export const SCENE_SEEDS = 2 * SCENES.length * VARIANTS;
+export const SCENARIO_SEEDS = 2 * SCENARIOS.length * VARIANTS;
 
 export function runSeed(seed: number): Promise<LeaseRun> {
-  const scene = SCENES[(seed - 1) % SCENES.length];
+  const scene = SCENARIOS[(seed - 1) % SCENARIOS.length];
   const regions = scene === unnoticedLoss ? { ...THREE_REGIONS, sa: 1, af: 1 } : THREE_REGIONS;
   const cluster = new LeaseCluster(regions, (node) => 1 + (node === READER ? -DRIFT : DRIFT));
-  if (seed > SCENE_SEEDS / 2)
+  if (seed > SCENARIO_SEEDS / 2)
     for (const member of cluster.simulated.members) member.disk = cluster.simulated.newServer();
   return cluster.play(['ap'], async () => {
     cluster.trouble(fromReader(WRITER, 'leases'), fromReader('af-1', 'leases'));
     await cluster.write(WRITER);
     await cluster.settle();
-    await cluster.time.sleep(110 * (Math.floor((seed - 1) / SCENES.length) % VARIANTS));
+    await cluster.time.sleep(110 * (Math.floor((seed - 1) / SCENARIOS.length) % VARIANTS));
     await cluster.read(READER);
     await cluster.time.sleep(300);
     await cluster.read(READER);

@@ -3,8 +3,8 @@ import * as scenes from './lease-scenarios.ts';
 import { runSeed, SHARING_SEEDS } from './leases.ts';
 
 describe('reads by lease show nothing old', () => {
-  it('in the scripted scenes', async () => {
-    for (let seed = 1; seed <= scenes.SCENE_SEEDS; seed++) {
+  it('in the scripted scenarios', async () => {
+    for (let seed = 1; seed <= scenes.SCENARIO_SEEDS; seed++) {
       const { failure, byLease, written } = await scenes.runSeed(seed);
       expect([seed, failure, byLease > 0, written]).toEqual([seed, undefined, true, 2]);
     }

@@ -90,7 +90,7 @@ const restart: Fault = async (cluster, random) => {
 
 /** Only while all stores are whole. */
 const loseDisk: Fault = async (cluster, random) => {
-  if (!cluster.nodes.every((node) => cluster.node(node).isFilled)) return;
+  if (!cluster.nodes.every((node) => cluster.node(node).isBootstrapped)) return;
   const node = random.pick(cluster.nodes);
   if (cluster.member(node).process?.store.shared) return;
   cluster.wipe(node);

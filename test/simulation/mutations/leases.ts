@@ -44,7 +44,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: "reply?.kind !== 'promised') return reply?.kind === 'refused';",
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'higher-acceptance-confirms': {
     rule: 'a replica that has accepted something above the answer confirms nothing',
@@ -55,7 +55,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'return true || (answer',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'open-value-shown': {
     rule: 'a value that is only accepted is not shown',
@@ -93,7 +93,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'leases-noted-late': {
     rule: 'only leases from before a read confirm it',
@@ -105,7 +105,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
           '    if (answer.found) void this.#confirm(key, answer.found, this.#held.in(namespaceIdOf(key)), requestId);',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'any-grant-counts': {
     rule: 'a new lease does not stand for the one that has confirmed',
@@ -116,7 +116,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'leases.some(({ grantor }) => grantor === lease.grantor)',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'counted-from-answer': {
     rule: 'a reader counts from when it has asked',
@@ -127,7 +127,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'clock.monotonicMs() + LEASE_HELD_MS',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'no-margin': {
     rule: 'a grantor keeps its word for longer than the reader counts on it',
@@ -138,7 +138,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'LEASE_KEPT_MS = 2_000',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'grant-numbers-repeat': {
     rule: 'the number of a lease is never used again',
@@ -149,7 +149,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: "'1'",
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'grant-number-kept': {
     rule: 'a lease that has lapsed is not renewed',
@@ -165,7 +165,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '<= 0) grants.delete(reader);',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'grants-forgotten': {
     rule: 'a store keeps its word over a restart',
@@ -176,7 +176,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'of [])',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'ended-lease-renewed': {
     rule: 'a lease that a proposer waits for is not renewed',
@@ -198,7 +198,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '    }\n    return',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'readers-before-commit': {
     rule: 'readers are named once the acceptance can be read',
@@ -214,7 +214,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'early[at]',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'replaced-at-once': {
     rule: 'a new disk is filled only when the leases from before are over',
@@ -225,7 +225,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'new-disk-at-once': {
     rule: 'a new disk gets nothing from a store that has not noted its id',
@@ -236,7 +236,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'Promise.race([this.#parts.learn(follower.storeId), undefined]).then(',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'shared-lease-over-at-once': {
     rule: 'a lease of a shared store is over only when it has run out',
@@ -247,7 +247,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'if (lease) void this.#sleep(',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'shared-ended-lease-renewed': {
     rule: 'a shared store renews no lease that a proposer waits for',
@@ -258,7 +258,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'one',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'shared-replaced-at-once': {
     rule: 'a shared store fills a new disk only when the leases from before are over',
@@ -269,7 +269,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
   'lost-grants-count': {
     rule: 'what a lost disk has granted counts no more',
@@ -281,6 +281,6 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '',
       },
     ],
-    foundBy: seeds('lease-scenes', 120),
+    foundBy: seeds('lease-scenarios', 120),
   },
 };

@@ -235,8 +235,8 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/read-before-write.ts',
-        find: "change?.kind !== 'put')",
-        replacement: "change?.kind !== 'put' && change?.kind !== 'edit')",
+        find: "mutation?.kind !== 'put')",
+        replacement: "mutation?.kind !== 'put' && mutation?.kind !== 'edit')",
       },
     ],
     foundBy: seeds('mixed+usual-faults+long-splits'),

@@ -162,7 +162,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/merge-register.ts',
-        find: 'isFill ? recover : replay',
+        find: 'isBootstrap ? recover : replay',
         replacement: 'replay',
       },
     ],
@@ -173,7 +173,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
-        find: 'if (!this.#context.filling.isFilled())',
+        find: 'if (!this.#context.bootstrap.isBootstrapped())',
         replacement: 'if (this.#context.localStore.failure)',
       },
     ],

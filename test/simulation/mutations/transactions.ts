@@ -7,8 +7,8 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/transactions/coordinator.ts',
-        find: 'return errands.propose(one,',
-        replacement: 'return (written.size > 0 && !next) || errands.propose(one,',
+        find: 'return intentProposer.propose(',
+        replacement: 'return (written.size > 0 && !next) || intentProposer.propose(',
       },
     ],
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
@@ -63,8 +63,8 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/transactions/traces.ts',
-        find: 'notes: [...notes, intent.attempt]',
-        replacement: 'notes',
+        find: 'commitMarkers: [...commitMarkers, intent.attempt]',
+        replacement: 'commitMarkers',
       },
     ],
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
@@ -96,7 +96,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/intents/traced-reads.ts',
-        find: 'if (isCommitted(fates.of(id))) return true;',
+        find: 'if (isCommitted(statusCache.of(id))) return true;',
         replacement: 'if (id) return true;',
       },
     ],
@@ -208,7 +208,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
       {
         file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
         find: "replicas.attempt(aboveRound), 'fence')",
-        replacement: "replicas.attempt(aboveRound), 'tidy')",
+        replacement: "replicas.attempt(aboveRound), 'resolve')",
       },
     ],
     foundBy: scenario('transaction-races', 'intentAtOneReplica'),
@@ -218,8 +218,8 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/transactions/traces.ts',
-        find: "fateOf(id) !== 'resolved'",
-        replacement: "fateOf(id) !== 'resolved' && id === intent?.attempt.id",
+        find: "statusOf(id) !== 'resolved'",
+        replacement: "statusOf(id) !== 'resolved' && id === intent?.attempt.id",
       },
     ],
     foundBy: scenario('transaction-races', 'writeBesideAnOpenIntent'),
@@ -289,7 +289,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/backup-holds.ts',
-        find: 'if (!accepted?.value?.traces?.notes.length) return false;',
+        find: 'if (!accepted?.value?.traces?.commitMarkers.length) return false;',
         replacement: 'if (record) return false;',
       },
     ],

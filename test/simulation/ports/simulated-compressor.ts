@@ -1,5 +1,5 @@
 import { constants, zstdCompressSync } from 'node:zlib';
-import { expand, unpack } from '@meridian/server/adapters/compression/codings';
+import { decompress, expand } from '@meridian/server/adapters/compression/codings';
 import type { Clock } from '@meridian/server/ports/clock';
 import type { Compressor } from '@meridian/server/ports/compressor';
 
@@ -16,7 +16,8 @@ export function simulatedCompressor(clock: Clock, level: number): Compressor {
     codings: ['zstd'],
     compress: (bytes) => whenDone(bytes.length, zstd(bytes)),
     expand,
-    unpack: (frames) => whenDone(Math.max(0, ...frames.map(({ plainBytes }) => plainBytes)), frames.map(unpack)),
-    atOnce: { zstd, unpack },
+    decompress: (frames) =>
+      whenDone(Math.max(0, ...frames.map(({ plainBytes }) => plainBytes)), frames.map(decompress)),
+    atOnce: { zstd, decompress },
   };
 }

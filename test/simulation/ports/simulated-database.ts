@@ -27,7 +27,7 @@ import {
   type ScanLimits,
   type StoredRow,
   StoreFailedError,
-  type StoreFigures,
+  type StoreMetrics,
   type TransactionRef,
 } from '@meridian/server/ports/store';
 import { deadPageOf } from './dead-page.ts';
@@ -394,7 +394,7 @@ export class SimulatedDatabase implements SharedDatabase {
     });
   }
 
-  figures(): Promise<StoreFigures> {
+  metrics(): Promise<StoreMetrics> {
     return this.#read((image) => {
       let bytesUsed = 0;
       for (const { record } of image.rows.values()) bytesUsed += record.length;

@@ -122,7 +122,7 @@ describe('a simulated disk at a crash', () => {
     const dead = open();
     disk.crash(LOSES_ALL);
     const heard: string[] = [];
-    const calls = [get(dead, 'a'), dead.setNote('a', '1'), dead.close(), dead.figures(), dead.renewId()];
+    const calls = [get(dead, 'a'), dead.setNote('a', '1'), dead.close(), dead.metrics(), dead.renewId()];
     for (const call of calls) {
       call.then(
         () => heard.push('settled'),

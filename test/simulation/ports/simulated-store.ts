@@ -27,8 +27,8 @@ import {
   type Store,
   type StoredRow,
   StoreFailedError,
-  type StoreFigures,
   StoreFullError,
+  type StoreMetrics,
   StoreOpenError,
 } from '@meridian/server/ports/store';
 import { deadPageOf } from './dead-page.ts';
@@ -276,7 +276,7 @@ export class SimulatedStore implements Store {
     });
   }
 
-  figures(): Promise<StoreFigures> {
+  metrics(): Promise<StoreMetrics> {
     return this.#read(() => {
       let bytesUsed = 0;
       for (const { record } of this.#visible.rows.values()) bytesUsed += record.length;

@@ -118,7 +118,7 @@ class Runner implements Run {
     const { members } = this.cluster;
     for (const member of members) await this.cluster.start(member);
     await until(this.#time, 'all stores to be filled', SETUP_MS, () =>
-      members.every(({ process }) => process?.node.isFilled),
+      members.every(({ process }) => process?.node.isBootstrapped),
     );
     const { namespaces } = members[0]!.process!.node.service;
     const options = { requestId: 'setup', level: 'quorum', timeoutMs: SETUP_MS } as const;
@@ -131,7 +131,7 @@ class Runner implements Run {
         namespaces.put(name, settings.mode === 'strong' ? { ...settings, localReads } : settings, options),
       ),
     );
-    await Promise.all(this.workloads.map((workload) => workload.prepare?.()));
+    await Promise.all(this.workloads.flatMap((workload) => workload.prepare?.() ?? []));
   }
 
   #result(): RunResult {

@@ -13,7 +13,7 @@ import { createNamespace, KEYS, until, withoutStream } from './staging.testing.t
 const MOVING = { in: 'moving' } as const;
 
 function phaseOf(cluster: TestCluster, node = 'us-1'): string {
-  return cluster.node(node).figures().layout.phase;
+  return cluster.node(node).metrics().layout.phase;
 }
 
 function untilPhase(cluster: TestCluster, phase: string): Promise<void> {

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { REGISTER } from '@meridian/core/protocol/calls';
-import { CHANGES, REQUEST } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 
 const [LOST, WITNESS, RIVAL] = ['us-1', 'eu-1', 'ap-1'];
@@ -22,7 +22,7 @@ function fillFromRivalFirst(laterMs: number): Promise<void> {
     let isAnswered = false;
     let mayWitnessFill = false;
     cluster.passes = (from, to, message) => {
-      if (message[0] === CHANGES) return isAnswered && to === LOST && (from === RIVAL || mayWitnessFill);
+      if (message[0] === REPLICATION_BATCH) return isAnswered && to === LOST && (from === RIVAL || mayWitnessFill);
       const isConsensus = message[0] === REQUEST && message[4][0] === REGISTER;
       return !isConsensus || (!isAnswered && from === LOST && to === WITNESS);
     };
@@ -34,7 +34,7 @@ function fillFromRivalFirst(laterMs: number): Promise<void> {
     await cluster.start(LOST);
     await cluster.time.sleep(laterMs);
     mayWitnessFill = true;
-    while (!cluster.node(LOST).isFilled) await cluster.time.sleep(50);
+    while (!cluster.node(LOST).isBootstrapped) await cluster.time.sleep(50);
     cluster.crash(WITNESS);
     cluster.passes = () => true;
     await cluster.settle();

@@ -1,7 +1,7 @@
 // The levels `quorum` and `strong` in an eventual namespace.
 
 import { deepStrictEqual } from 'node:assert';
-import { CHANGES, REQUEST } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { onCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { unlessRefused } from './staging.testing.ts';
 
@@ -11,7 +11,8 @@ const STRONG = { level: 'strong' } as const;
 /** A write at level `quorum` reaches only two of five regions, which then fail. If it was acknowledged, the other three must show it. */
 export function quorumWriteReachesTwoOfFive(): Promise<void> {
   return onCluster({ us: 1, eu: 1, ap: 1, sa: 1, af: 1 }, async (cluster) => {
-    cluster.passes = (from, to, [kind]) => from !== 'us-1' || to === 'eu-1' || (kind !== CHANGES && kind !== REQUEST);
+    cluster.passes = (from, to, [kind]) =>
+      from !== 'us-1' || to === 'eu-1' || (kind !== REPLICATION_BATCH && kind !== REQUEST);
     const answer = await unlessRefused(cluster.put('us-1', 'key', 'value', QUORUM));
     for (const node of ['us-1', 'eu-1']) cluster.crash(node);
     const found = await cluster.get('ap-1', 'key', QUORUM);
@@ -24,7 +25,7 @@ export function readerCrashesAfterStrongRead(): Promise<void> {
   return onCluster(THREE_REGIONS, async (cluster) => {
     await cluster.put('us-1', 'key', 'old');
     await cluster.settle();
-    cluster.passes = (_from, _to, [kind]) => kind !== CHANGES;
+    cluster.passes = (_from, _to, [kind]) => kind !== REPLICATION_BATCH;
     await cluster.put('us-1', 'key', 'new');
     const first = await cluster.get('us-1', 'key', STRONG);
     cluster.crash('us-1');

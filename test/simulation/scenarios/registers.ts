@@ -1,7 +1,7 @@
 // Keys of a strong namespace that one replica has missed or lost.
 
 import { deepStrictEqual } from 'node:assert';
-import { CHANGES } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { onCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isChosenNotice } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import {
@@ -82,7 +82,7 @@ export function missedWriteArrivesAfterRemovalOfAnotherKey(): Promise<void> {
       cluster.passes = (_from, to) => to !== 'ap-1';
       await cluster.put('us-1', 'missed', 'value', LOCKS);
       await cluster.time.sleep(200);
-      cluster.passes = (_from, to, [kind]) => to !== 'ap-1' || kind !== CHANGES;
+      cluster.passes = (_from, to, [kind]) => to !== 'ap-1' || kind !== REPLICATION_BATCH;
       await cluster.put('us-1', 'brief', 'value', LOCKS);
       await deleteKey(cluster, 'us-1', 'brief', LOCKS.in);
       await untilRemoved(cluster, ['us-1', 'eu-1', 'ap-1'], 'brief');

@@ -11,7 +11,7 @@ import { onCluster, optionsOf, type TestCluster } from '../../../packages/server
 const BANK = namespaceIdFor('bank', 1);
 const LOOK_MS = 5;
 const EVENT_MS_MAX = 30_000;
-/** For a request that a scene holds up. */
+/** For a request that a scenario holds up. */
 export const PATIENT = { timeoutMs: 30_000 } as const;
 
 interface Sent {
@@ -29,7 +29,7 @@ interface Rule {
   readonly end: () => void;
 }
 
-/** Plays a scene on a new stage. */
+/** Plays a scenario on a new stage. */
 export function onStage(play: (stage: Stage) => Promise<void>): Promise<void> {
   return onCluster(
     { us: 2, eu: 1, ap: 1 },
@@ -43,7 +43,7 @@ export function onStage(play: (stage: Stage) => Promise<void>): Promise<void> {
 }
 
 /**
- * A cluster in which a scene loses or holds up chosen messages, and waits for events. eu-1 and ap-1 are replicas of all keys. The third
+ * A cluster in which a scenario loses or holds up chosen messages, and waits for events. eu-1 and ap-1 are replicas of all keys. The third
  * replica of `a` is us-1, and that of `b` is us-2, so no message is about both.
  */
 export class Stage {

@@ -2,7 +2,7 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf } from '@meridian/core/base/ids';
-import { CHANGES } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
 import { optionsOf, type Passes, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 
@@ -39,7 +39,7 @@ export function isolate(cluster: TestCluster, node: string): void {
 
 /** Loses the batches of one stream. Pings and calls still arrive. */
 export function withoutStream(origin: string, follower: string): Passes {
-  return (from, to, message) => !(from === origin && to === follower && message[0] === CHANGES);
+  return (from, to, message) => !(from === origin && to === follower && message[0] === REPLICATION_BATCH);
 }
 
 /** Prepares a cluster whose stores remove what is deleted within seconds. */

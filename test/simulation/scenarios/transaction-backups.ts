@@ -2,7 +2,7 @@
 
 import { deepStrictEqual } from 'node:assert';
 import { hasTraces } from '@meridian/core/consensus/transactions/traces';
-import { CUT, type CutCall, TIDY, TOMBSTONES } from '@meridian/core/protocol/calls';
+import { CUT, type CutCall, RESOLVE, TOMBSTONES } from '@meridian/core/protocol/calls';
 import { ANSWER, DECIDED, type Message, REQUEST } from '@meridian/core/protocol/messages';
 import { restored } from '../../../packages/server/src/node/backup/cuts.testing.ts';
 import { optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
@@ -19,7 +19,7 @@ function isStep(message: Message, step: CutCall[1]): boolean {
   return message[0] === REQUEST && message[4][0] === CUT && message[4][1] === step;
 }
 
-/** Plays a scene that starts a backup. Returns `a` and `b` as a restore of the first cut shows them. */
+/** Plays a scenario that starts a backup. Returns `a` and `b` as a restore of the first cut shows them. */
 async function restoredAfter(play: (stage: Stage) => Promise<void>): Promise<readonly (number | undefined)[]> {
   let played!: Stage;
   await onStage(async (stage) => {
@@ -58,10 +58,10 @@ async function untilCopiedExcept(stage: Stage, late: readonly string[], begin: (
 export async function backupOfAnIntent(): Promise<void> {
   const values = await restoredAfter(async (stage) => {
     const { cluster, a, b } = stage;
-    stage.lose(({ message }) => isCall(message, TIDY));
+    stage.lose(({ message }) => isCall(message, RESOLVE));
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)]);
     stage.lose(({ message }) => isAbout(message, b));
-    await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.traces?.notes.length);
+    await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.traces?.commitMarkers.length);
     await startBackup(stage);
   });
   deepStrictEqual(values, [2, 2]);

@@ -51,7 +51,7 @@ export function createdAfterRemoval(): Promise<void> {
     const [before] = (await transact(cluster, 'us-1', [put('a', 1), put('b', 1)])).results;
     await transact(cluster, 'us-1', [{ key: 'a', action: { kind: 'delete' } }]);
     await cluster.time.sleep(120_000);
-    ok(cluster.node('us-1').figures().removal.removed > 0);
+    ok(cluster.node('us-1').metrics().removal.removed > 0);
     const [after] = (await transact(cluster, 'eu-1', [put('a', 2), put('b', 2)])).results;
     ok(after!.head.version! > before!.head.version! + 1);
   });

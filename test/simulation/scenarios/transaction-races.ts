@@ -1,8 +1,8 @@
 // Orders of events that need single messages to be lost or held up. The rules are those of docs/internals/transactions.md.
 
 import { deepStrictEqual, notDeepStrictEqual } from 'node:assert';
-import { TIDY } from '@meridian/core/protocol/calls';
-import { CHANGES, DECIDED, REQUEST } from '@meridian/core/protocol/messages';
+import { RESOLVE } from '@meridian/core/protocol/calls';
+import { DECIDED, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
   isAccept,
@@ -63,14 +63,14 @@ export function intentAtOneReplica(): Promise<void> {
   });
 }
 
-/** Rule 5: `a` is written while it has the note, and `b` still has the intent. */
+/** Rule 5: `a` is written while it has the commit marker, and `b` still has the intent. */
 export function writeBesideAnOpenIntent(): Promise<void> {
   return onStage(async (stage) => {
     const { cluster, a, b } = stage;
     await stage.open('eu-1');
-    stage.lose(({ message }) => message[0] === DECIDED || isCall(message, TIDY));
+    stage.lose(({ message }) => message[0] === DECIDED || isCall(message, RESOLVE));
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)]);
-    await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.traces?.notes.length);
+    await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.traces?.commitMarkers.length);
     await stage.write('us-1', a, 3);
     deepStrictEqual(await stage.read('eu-1', b), 2);
   });
@@ -87,7 +87,7 @@ export function tidyingWithAnOldCache(): Promise<void> {
     stage.lose(({ message }) => message[0] === DECIDED);
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)]);
     await stage.until('the attempt counts as resolved', () => resolutions.count > 0);
-    // This write drops the note of `a`.
+    // This write drops the commit marker of `a`.
     await stage.write('us-1', a, 3);
     deepStrictEqual(await stage.read('eu-1', b), 2);
   });
@@ -118,7 +118,7 @@ export function snapshotBesideAnUnchosenValue(): Promise<void> {
 export function snapshotAcrossARemoval(): Promise<void> {
   return onStage(async (stage) => {
     const { cluster, a, b } = stage;
-    stage.lose(({ to, message }) => to === 'ap-1' && (isAbout(message, a) || message[0] === CHANGES));
+    stage.lose(({ to, message }) => to === 'ap-1' && (isAbout(message, a) || message[0] === REPLICATION_BATCH));
     await stage.write('eu-1', a, 1);
     await stage.write('ap-1', b, 2);
     const slow = stage.holdUp(({ from, message }) => from === 'ap-1' && isAbout(message, a));
@@ -139,7 +139,7 @@ export function tombstoneWithTheOnlyNote(): Promise<void> {
     stage.lose(({ message }) => message[0] === DECIDED);
     await transact(cluster, 'us-1', [put(a, 2), { key: b, action: 'get' }]);
     stage.lose(({ from, message }) => from === 'us-1' && isAbout(message, a));
-    await stage.until('b has the note', async () => (await stage.accepted('us-2', b))?.traces?.notes.length);
+    await stage.until('b has the note', async () => (await stage.accepted('us-2', b))?.traces?.commitMarkers.length);
     await stage.comesWithin(REMOVAL_MS, () => stage.isRemovedAt(['us-2', 'eu-1', 'ap-1'], b));
     cluster.crash('us-1');
     deepStrictEqual(await stage.read('eu-1', a), 2);

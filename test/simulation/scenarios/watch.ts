@@ -26,7 +26,12 @@ class Follower {
     this.#close?.();
     const asked = { scope: { text: '', isPrefix: true }, cursor: this.#cursor, withValues: true, progressMs: 1_000 };
     const client = { checkAhead: () => undefined };
-    const sink = { reidentify: () => client, hasRoom: () => true, onRoom: () => undefined, fail: () => undefined };
+    const sink = {
+      reidentify: () => client,
+      hasRoom: () => true,
+      onRoom: () => undefined,
+      fail: (error: unknown) => cluster.simulated.onBrokenInvariant(`a watcher has failed: ${String(error)}`),
+    };
     const { watches } = cluster.node(node).service;
     const watch = await watches.open(namespace, { ...asked, reachAbove }, { ...sink, send: this.#take }, optionsOf());
     this.#close = () => watch.close();

@@ -38,7 +38,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     readAndPut(service, namespace, key, field, { ...options, refusesOverlap: true }),
   update: ({ keyValues }, namespace, key, field, options) => {
     const decide = (read: ReadAnswer) =>
-      ({ result: true, change: { kind: 'put', value: jsonOf({ ...fieldsIn(read), [field]: true }) } }) as const;
+      ({ result: true, mutation: { kind: 'put', value: jsonOf({ ...fieldsIn(read), [field]: true }) } }) as const;
     return keyValues.update(namespace, key, { decide }, options);
   },
   merge: ({ keyValues }, namespace, key, field, options) =>

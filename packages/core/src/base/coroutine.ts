@@ -1,8 +1,8 @@
 /** A long computation as a generator. It yields between short steps, so that the caller can let other work run. */
-export type Steps<Result> = Generator<void, Result, void>;
+export type Coroutine<Result> = Generator<void, Result, void>;
 
 /** Runs all steps without pausing, and returns the result. */
-export function completed<Result>(steps: Steps<Result>): Result {
+export function completed<Result>(steps: Coroutine<Result>): Result {
   let step = steps.next();
   while (!step.done) step = steps.next();
   return step.value;
@@ -26,7 +26,7 @@ export class Pace {
 }
 
 /** Like `texts.forEach`, with pauses. */
-export function* eachInSteps(texts: Iterable<string>, use: (text: string, at: number) => unknown): Steps<void> {
+export function* eachWithPauses(texts: Iterable<string>, use: (text: string, at: number) => unknown): Coroutine<void> {
   const pace = new Pace();
   let at = 0;
   for (const text of texts) {
@@ -36,9 +36,12 @@ export function* eachInSteps(texts: Iterable<string>, use: (text: string, at: nu
 }
 
 /** Like `texts.map`, with pauses. */
-export function* mapInSteps<Result>(texts: Iterable<string>, convert: (text: string) => Result): Steps<Result[]> {
+export function* mapWithPauses<Result>(
+  texts: Iterable<string>,
+  convert: (text: string) => Result,
+): Coroutine<Result[]> {
   const results: Result[] = [];
-  yield* eachInSteps(texts, (text) => results.push(convert(text)));
+  yield* eachWithPauses(texts, (text) => results.push(convert(text)));
   return results;
 }
 
@@ -46,10 +49,10 @@ export function* mapInSteps<Result>(texts: Iterable<string>, convert: (text: str
  * Whether `work` is a generator that must still be run, rather than a finished result. Some functions return a generator only when their
  * work is long.
  */
-export function isSteps<Result>(work: Result | Steps<Result>): work is Steps<Result> {
+export function isCoroutine<Result>(work: Result | Coroutine<Result>): work is Coroutine<Result> {
   return typeof work === 'object' && work !== null && 'next' in work;
 }
 
-export function* stepsOf<Result>(work: Result | Steps<Result>): Steps<Result> {
-  return isSteps(work) ? yield* work : work;
+export function* stepsOf<Result>(work: Result | Coroutine<Result>): Coroutine<Result> {
+  return isCoroutine(work) ? yield* work : work;
 }

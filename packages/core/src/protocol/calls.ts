@@ -56,7 +56,7 @@ export const WRITE_MANY = 19;
 export const WATCH = 20;
 export const TRANSACT = 21;
 export const INSPECT = 22;
-export const TIDY = 23;
+export const RESOLVE = 23;
 export const CUT = 24;
 export const SUBSCRIBERS = 25;
 
@@ -218,7 +218,7 @@ const stepChange = tuple(nullable(tuple(bytes, text(255), nullable(whole), nulla
 /** Fields: key, whether it is a `get`, the change (null for a `get` or `check`), and the condition as in a CHANGE call. */
 const transactionStep = tuple(text(1024), flag, nullable(stepChange), text(16), list(whole, 64));
 /**
- * Forwards a transaction. Fields: namespace, steps, session token, the receipt (key and id), whether it is a read for update,
+ * Forwards a transaction. Fields: namespace, steps, session token, the idempotency record (key and id), whether it is a read for update,
  * whether it may only be a repeat, and the keys on which the caller has met contention. Result: `transactResult`.
  */
 const transact = tuple(
@@ -236,8 +236,8 @@ const transact = tuple(
  * replica answers what it knows to be chosen. Result: `inspectResult`.
  */
 const inspect = tuple(only(INSPECT), recordKey, flag);
-/** Has a replica propose a register without the traces that can go. Fields: record key, and the id and fate of an attempt. */
-const tidy = tuple(only(TIDY), recordKey, text(32), text(16));
+/** Has a replica propose a register without the traces that can go. Fields: record key, and the id and status of an attempt. */
+const resolveTraces = tuple(only(RESOLVE), recordKey, text(32), text(16));
 /** A step of a cut, which ends the backups of all stores together. Fields: the step, the target, and the cut's id. Result: `cutResult`. */
 const cut = tuple(
   only(CUT),
@@ -281,7 +281,7 @@ export const allCalls = [
   watch,
   transact,
   inspect,
-  tidy,
+  resolveTraces,
   cut,
   subscribers,
 ] as const;
@@ -416,7 +416,7 @@ export const watchResult = tuple(
 export const transactResult = tuple(text(16), bytes, whole, text(32), flag, list(text(1024), 100));
 /** The result of an INSPECT call: the encoded value, and after a local read the promised round and the replica's mark of removals. */
 export const inspectResult = tuple(bytes, whole, nullable(text(300)));
-export const tidyResult = flag;
+export const resolveResult = flag;
 /**
  * The result of a CUT call: whether the step was done, and a text. After `prepare`, that is the id of a cut since which the store has not
  * changed. After `lead` and `lead-now`, it is `enough` if a restore can use the cut for all strong namespaces.
@@ -431,7 +431,7 @@ export type TransactCall = ValueOf<typeof transact>;
 export type TransactResult = ValueOf<typeof transactResult>;
 export type InspectCall = ValueOf<typeof inspect>;
 export type InspectResult = ValueOf<typeof inspectResult>;
-export type TidyCall = ValueOf<typeof tidy>;
+export type ResolveCall = ValueOf<typeof resolveTraces>;
 export type CutCall = ValueOf<typeof cut>;
 export type CutResult = ValueOf<typeof cutResult>;
 export type WatchCall = ValueOf<typeof watch>;

@@ -80,8 +80,8 @@ export const EXTRA = {
    */
   neededByAll: 20,
   /**
-   * PING: set if the sender's store was retired, and now runs again on a new disk that has never been filled. That disk has taken part in
-   * no quorum, so other stores need not wait to read it. The value has the shape `isNeverFilled`.
+   * PING: set if the sender's store was retired, and now runs again on a new disk that has never been bootstrapped. That disk has taken part in
+   * no quorum, so other stores need not wait to read it. The value has the shape `isNeverBootstrapped`.
    */
   neverFilled: 21,
   /**
@@ -167,7 +167,7 @@ export const hasUntold = flag;
 export const toldUnstreamed = tuple(flag, flag);
 export const promisedPast = whole;
 export const neededByAll = whole;
-export const isNeverFilled = flag;
+export const isNeverBootstrapped = flag;
 /**
  * The details of a forwarded write. Fields: the time at which a put expires, the write's edits in order, `UpdateSteps.hadValue` if the
  * write ends a read-modify-write, and whether it begins with the first edit, rather than with a put or a delete.

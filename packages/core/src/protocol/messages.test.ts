@@ -88,7 +88,7 @@ const request = (call: unknown) => [wire.REQUEST, 1, 'request-1', 500, call];
 const messages: Readonly<Record<string, readonly unknown[]>> = {
   greeting: [wire.GREETING, 'us-1', 'us-1.a1', 7, true, vector],
   follow: [wire.FOLLOW, 'us-1.a1', 'eu-1.b2', 7, 5, false, 1],
-  changes: [wire.CHANGES, 'us-1.a1', 'eu-1.b2', 5, 7, true, rows, 1],
+  changes: [wire.REPLICATION_BATCH, 'us-1.a1', 'eu-1.b2', 5, 7, true, rows, 1],
   applied: [wire.APPLIED, 'us-1.a1', 'eu-1.b2', 7, 7],
   ping: [wire.PING, 1, 'us-1.a1', 7, true, [], 9, true],
   pong: [wire.PONG, 1],

@@ -38,7 +38,7 @@ import {
 
 export const GREETING = 0;
 export const FOLLOW = 1;
-export const CHANGES = 2;
+export const REPLICATION_BATCH = 2;
 export const APPLIED = 3;
 export const PING = 4;
 export const PONG = 5;
@@ -51,7 +51,7 @@ export const DECIDED = 11;
 export const PUBLISHED = 12;
 
 /**
- * The first message on a connection. Fields: the sender's store name, store id and sequence, whether that store is filled, and its claims.
+ * The first message on a connection. Fields: the sender's store name, store id and sequence, whether that store is bootstrapped, and its claims.
  *
  * The claims let the receiver detect that it runs on an old copy of its disk: the sender then claims more of the receiver's writes than the
  * receiver has. The receiver takes a new store id in that case.
@@ -62,7 +62,7 @@ const greeting = tuple(only(GREETING), storeName, storeId, sequence, flag, vecto
  * - the ids of origin and follower;
  * - the origin's sequence at which the stream resumes;
  * - the follower's claim on the origin's writes;
- * - whether to send all records, to fill the follower. Otherwise only records with writes of the origin are sent;
+ * - whether to send all records, to bootstrap the follower. Otherwise only records with writes of the origin are sent;
  * - the number that identifies this stream.
  */
 const follow = tuple(only(FOLLOW), storeId, storeId, sequence, sequence, flag, whole);
@@ -78,7 +78,7 @@ const unfollow = tuple(only(UNFOLLOW), storeId, storeId, whole);
  * - whether the batch reaches the end of a consistent view of the origin's index, so that no write up to `upTo` is missing;
  * - the rows, and the number that identifies the stream.
  */
-const changes = tuple(only(CHANGES), storeId, storeId, sequence, sequence, flag, rows, whole);
+const changes = tuple(only(REPLICATION_BATCH), storeId, storeId, sequence, sequence, flag, rows, whole);
 /**
  * The receiver of a change stream acknowledges that changes are on its disk. Fields: the ids of the sending and the receiving store, the
  * sequence up to which the stream was read (the cursor), and the sequence up to which all of the sender's writes are merged (the claim).
@@ -87,7 +87,7 @@ const applied = tuple(only(APPLIED), storeId, storeId, sequence, sequence);
 /**
  * The heartbeat. Fields:
  * - the sender's wall clock in milliseconds;
- * - its store's id and sequence, whether that store is filled, and its claims;
+ * - its store's id and sequence, whether that store is bootstrapped, and its claims;
  * - a hash of the namespaces that the sender knows;
  * - whether its store is responding.
  */
@@ -165,9 +165,9 @@ export const message = oneOfOrLater(
 export type Message = ValueOf<(typeof messages)[number]>;
 export type Greeting = ValueOf<typeof greeting>;
 export type Follow = ValueOf<typeof follow>;
-export type Changes = ValueOf<typeof changes>;
+export type ReplicationBatch = ValueOf<typeof changes>;
 
-export function rowsOf(sent: Changes): RowEntries {
+export function rowsOf(sent: ReplicationBatch): RowEntries {
   return sent[6];
 }
 

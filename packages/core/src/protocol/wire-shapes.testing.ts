@@ -19,12 +19,12 @@ import {
   readResult,
   registerResult,
   removedResult,
+  resolveResult,
   scanResult,
   sentFieldContext,
   sentTotals,
   statusResult,
   subscribersResult,
-  tidyResult,
   tombstonesResult,
   transactResult,
   writeManyResult,
@@ -67,7 +67,7 @@ export function wireShapes(): string {
     writeManyResult,
     transactResult,
     inspectResult,
-    tidyResult,
+    resolveResult,
     subscribersResult,
   ]
     .map((shape) => shape.name)

@@ -6,7 +6,7 @@ import { createsKey, type Edit } from './edits/edit.ts';
  * Only the type of the value differs along the way. As a client sends it, the value is uncompressed, and may lack a lifetime, so that the
  * namespace's default applies. After the write has been checked, the value is a `ValueToStore`.
  */
-export type Change<Value = ValueToStore> =
+export type Mutation<Value = ValueToStore> =
   /** Writes a value, whether or not the key has one. */
   | { readonly kind: 'put'; readonly value: Value }
   /** Writes a value only if the key has no live one. */
@@ -39,19 +39,19 @@ export interface UpdateSteps {
 export const DELETE = { kind: 'delete' } as const;
 
 /** The value that a put or a create writes. Other changes bring none. */
-export function valueIn<Value>(change: Change<Value>): Value | undefined {
-  return change.kind === 'put' || change.kind === 'create' ? change.value : undefined;
+export function valueIn<Value>(mutation: Mutation<Value>): Value | undefined {
+  return mutation.kind === 'put' || mutation.kind === 'create' ? mutation.value : undefined;
 }
 
 /** All edits of a write, in order. */
-export function editsOf(change: Change<unknown>, update: UpdateSteps | undefined): readonly Edit[] {
-  return [...(change.kind === 'edit' ? [change.edit] : []), ...(update?.edits ?? [])];
+export function editsOf(mutation: Mutation<unknown>, update: UpdateSteps | undefined): readonly Edit[] {
+  return [...(mutation.kind === 'edit' ? [mutation.edit] : []), ...(update?.edits ?? [])];
 }
 
 /**
  * Whether the change takes effect only if the key has a value (delete, touch, a merge that does not create), or only if it has none
  * (create). Puts and the edits that create a key apply in both cases.
  */
-export function dependsOnPresence(change: Change<unknown>): boolean {
-  return change.kind === 'edit' ? !createsKey(change.edit) : change.kind !== 'put';
+export function dependsOnPresence(mutation: Mutation<unknown>): boolean {
+  return mutation.kind === 'edit' ? !createsKey(mutation.edit) : mutation.kind !== 'put';
 }

@@ -37,7 +37,7 @@ describe('what each rule prevents', () => {
     expectFound('no-gaps', 'lost');
   });
 
-  it('a fill with all records: writes of a store that is gone never reach the one in its place', () => {
+  it('a bootstrap with all records: writes of a store that is gone never reach the one in its place', () => {
     expectFound('fill', 'diverged', { wipes: true });
   });
 

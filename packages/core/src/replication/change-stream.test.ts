@@ -38,7 +38,7 @@ describe('isWanted', () => {
     expect(isWanted(origin, new Map([[other, at(90)]]), at(0), false)).toBe(false);
   });
 
-  it('sends a store that is being filled everything', () => {
+  it('sends a store that is being bootstrapped everything', () => {
     expect(isWanted(origin, new Map([[other, at(90)]]), at(0), true)).toBe(true);
     expect(isWanted(origin, vector, at(7), true)).toBe(true);
   });

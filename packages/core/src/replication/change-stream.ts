@@ -39,8 +39,8 @@ export interface StreamBatch {
  *
  * A bootstrapping follower gets every record, because the writes of lost stores reach it in no other way.
  */
-export function isWanted(origin: StoreId, vector: VersionVector, applied: Sequence, isFill: boolean): boolean {
-  return isFill || sequenceIn(vector, origin) > applied;
+export function isWanted(origin: StoreId, vector: VersionVector, applied: Sequence, isBootstrap: boolean): boolean {
+  return isBootstrap || sequenceIn(vector, origin) > applied;
 }
 
 /**

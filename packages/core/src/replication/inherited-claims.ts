@@ -4,7 +4,7 @@ import { PARTITIONS, type Partition } from '../cluster/placement/partition.ts';
 import type { PlacementTable } from '../cluster/placement/placement-table.ts';
 import { EMPTY_VECTOR, join, sequenceIn, type VersionVector } from '../record/causality/version-vector.ts';
 
-/** A peer from which this store was filled (bootstrapped), with the claims that the peer had before its records were read. */
+/** A peer from which this store was bootstrapped, with the claims that the peer had before its records were read. */
 interface Source {
   readonly store: StoreName;
   readonly claims: VersionVector;

@@ -54,7 +54,7 @@ export function deadFromMs(bytes: Uint8Array): number | undefined {
   return ofReadable(() => registerRemembersUntilMs(bytes));
 }
 
-/** The length that a stored row would have if none of its values were packed. */
+/** The length that a stored row would have if none of its values were compressed. */
 export function plainLengthOf(bytes: Uint8Array): number {
   const saved = ofReadable(() =>
     valuesIn(bytes).reduce((sum, value) => sum + plainBytesOf(value) - (value.body?.length ?? 0), 0),
@@ -66,7 +66,7 @@ export function plainLengthOf(bytes: Uint8Array): number {
 const REGISTER_BYTES = 100;
 
 /**
- * For a key that has been in a transaction, the length that its row will have once it is tidied. Until then the row holds the value up to
+ * For a key that has been in a transaction, the length that its row will have once its intents are resolved. Until then the row holds the value up to
  * four times. `undefined` for all other rows.
  */
 export function transactedLengthOf(bytes: Uint8Array): number | undefined {
@@ -77,7 +77,7 @@ export function transactedLengthOf(bytes: Uint8Array): number | undefined {
 }
 
 /**
- * Returns the values of a row that may be packed (compressed). A record that certainly has none is not decoded, and gives an empty list.
+ * Returns the values of a row that may be compressed. A record that certainly has none is not decoded, and gives an empty list.
  */
 function valuesIn(bytes: Uint8Array): readonly Pick<Sibling, 'body' | 'contentType'>[] {
   if (isRegisterBytes(bytes)) {

@@ -49,7 +49,7 @@ interface Follower {
   readonly stream: number;
   sentTo: Sequence;
   claim: Sequence;
-  isFill: boolean;
+  isBootstrap: boolean;
 }
 
 export interface Follow {
@@ -57,7 +57,7 @@ export interface Follow {
   readonly stream: number;
   readonly cursor: Sequence;
   readonly applied: Sequence;
-  readonly isFill: boolean;
+  readonly isBootstrap: boolean;
 }
 
 export interface ModelOptions {
@@ -103,7 +103,7 @@ export class ModelStore {
     this.#clockAheadMs = clockAheadMs;
   }
 
-  /** A copy of the disk as it is now, for a store that takes a new id and has to be filled. */
+  /** A copy of the disk as it is now, for a store that takes a new id and has to be bootstrapped. */
   copyAs(id: StoreId, options: ModelOptions): ModelStore {
     const copy = new ModelStore(id, false, options);
     for (const [key, row] of this.rows) copy.rows.set(key, row);
@@ -183,11 +183,11 @@ export class ModelStore {
     const { cursor, applied, isFilled } = this.position(origin);
     const stream = (this.#streams.get(origin) ?? 0) + 1;
     this.#streams.set(origin, stream);
-    return { stream, cursor, applied, isFill: !isFilled && !this.#isFilled && !this.#without.has('fill') };
+    return { stream, cursor, applied, isBootstrap: !isFilled && !this.#isFilled && !this.#without.has('fill') };
   }
 
-  onFollow(follower: StoreId, { stream, cursor, applied, isFill }: Follow): void {
-    this.#followers.set(follower, { stream, sentTo: cursor, claim: applied, isFill });
+  onFollow(follower: StoreId, { stream, cursor, applied, isBootstrap }: Follow): void {
+    this.#followers.set(follower, { stream, sentTo: cursor, claim: applied, isBootstrap });
   }
 
   onApplied(follower: StoreId, applied: Sequence): void {
@@ -198,16 +198,16 @@ export class ModelStore {
   /** The next rows for a follower, at most `rowsMax`; nothing for one who has been sent all, or never asked. */
   nextBatch(to: StoreId, rowsMax: number): Batch | undefined {
     const follower = this.#followers.get(to);
-    if (!follower || (follower.sentTo >= this.#sequence && !follower.isFill)) return undefined;
+    if (!follower || (follower.sentTo >= this.#sequence && !follower.isBootstrap)) return undefined;
     const from = follower.sentTo;
     const above = [...this.rows].filter(([, { sequence }]) => sequence > from);
     above.sort(([, left], [, right]) => left.sequence - right.sequence);
     const taken = above.slice(0, rowsMax);
     const isWhole = taken.length === above.length;
     const bound = this.#without.has('filter-by-claim') ? from : follower.claim;
-    const wanted = taken.filter(([, { bytes }]) => isWanted(this.id, decodeVector(bytes), bound, follower.isFill));
+    const wanted = taken.filter(([, { bytes }]) => isWanted(this.id, decodeVector(bytes), bound, follower.isBootstrap));
     follower.sentTo = isWhole ? this.#sequence : (taken.at(-1)?.[1].sequence ?? from);
-    if (isWhole) follower.isFill = false;
+    if (isWhole) follower.isBootstrap = false;
     return {
       stream: follower.stream,
       from,
@@ -258,8 +258,8 @@ export class ModelStore {
     }
   }
 
-  /** Ends the fill once all others were read. */
-  checkFilled(others: readonly ModelStore[]): void {
+  /** Ends the bootstrap once all others were read. */
+  checkBootstrapped(others: readonly ModelStore[]): void {
     if (this.#isFilled || !others.every(({ id }) => this.position(id).isFilled)) return;
     const claimed = others.map(({ id }) => this.#claimedBefore.get(id) ?? EMPTY_VECTOR).reduce(join);
     this.claim(new Map([...claimed].filter(([id]) => others.every((other) => other.id !== id))));

@@ -232,7 +232,7 @@ class Run {
     this.#tell(
       `batch ${batch.from}..${batch.upTo}${batch.isWhole ? ' whole' : ''} (${batch.rows.length}) of ${from} ${joins ? 'joins' : 'leaves a gap'} at ${store.id}`,
     );
-    store.checkFilled(this.#othersOf(store));
+    store.checkBootstrapped(this.#othersOf(store));
     const origin = this.#stores.find(({ id }) => id === from);
     if (joins && origin) this.#send(store, origin, { kind: 'applied', applied: store.position(from).applied });
   }
@@ -296,7 +296,7 @@ class Run {
   /** The receiver asks, and gets batch after batch until there is no more. Merging moves rows: but never for ever. */
   #stream(origin: ModelStore, receiver: ModelStore): void {
     const follow = receiver.follow({ id: origin.id, claims: origin.claims() });
-    if (follow.applied >= origin.sequence && !follow.isFill) return;
+    if (follow.applied >= origin.sequence && !follow.isBootstrap) return;
     origin.onFollow(receiver.id, follow);
     for (;;) {
       const batch = origin.nextBatch(receiver.id, 1 + Math.floor(this.#random() * ROWS_MAX));

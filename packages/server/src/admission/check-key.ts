@@ -1,5 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import { RECEIPT_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
+import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 
 export const KEY_BYTES_MAX = 1024;
 
@@ -14,7 +14,7 @@ export function checkKey(key: string): string {
       'INVALID_KEY',
       `"${key}" cannot be a key, because clients remove it from paths. Use another key.`,
     );
-  if (key.startsWith(RECEIPT_PREFIX))
+  if (key.startsWith(IDEMPOTENCY_RECORD_PREFIX))
     throw new MeridianError(
       'INVALID_KEY',
       'Keys that begin like this are reserved for the receipts of transactions. Use another key.',

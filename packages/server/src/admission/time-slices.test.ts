@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { inTurns, WorkQueue } from './time-slices.ts';
+import { inTimeSlices, WorkQueue } from './time-slices.ts';
 
 function* steps(count: number, onStep: () => void = () => {}): Generator<void, number> {
   for (let step = 0; step < count; step++) {
@@ -12,7 +12,7 @@ function* steps(count: number, onStep: () => void = () => {}): Generator<void, n
 
 describe('inTurns', () => {
   it('does work without a pause at once', () => {
-    expect(inTurns(steps(0))).toBe(0);
+    expect(inTimeSlices(steps(0))).toBe(0);
   });
 
   it('lets other work go on during longer work', async () => {
@@ -22,7 +22,7 @@ describe('inTurns', () => {
       const untilMs = performance.now() + 1;
       while (performance.now() < untilMs);
     };
-    const work = Promise.resolve(inTurns(steps(20, slowStep))).then(() => {
+    const work = Promise.resolve(inTimeSlices(steps(20, slowStep))).then(() => {
       isDone = true;
     });
     for (; !isDone; turns++) await nextTurn();
@@ -32,7 +32,7 @@ describe('inTurns', () => {
 
   it('alternates between several', async () => {
     const order: string[] = [];
-    await Promise.all(['a', 'b'].map(async (name) => inTurns(steps(3, () => order.push(name)))));
+    await Promise.all(['a', 'b'].map(async (name) => inTimeSlices(steps(3, () => order.push(name)))));
     expect(order).toEqual(['a', 'b', 'a', 'b', 'a', 'b']);
   });
 
@@ -42,9 +42,9 @@ describe('inTurns', () => {
         yield* steps(after);
         throw new Error('no');
       })();
-    expect(() => inTurns(failing(0))).toThrow('no');
-    await expect(inTurns(failing(2))).rejects.toThrow('no');
-    expect(await inTurns(steps(2))).toBe(2);
+    expect(() => inTimeSlices(failing(0))).toThrow('no');
+    await expect(inTimeSlices(failing(2))).rejects.toThrow('no');
+    expect(await inTimeSlices(steps(2))).toBe(2);
   });
 });
 

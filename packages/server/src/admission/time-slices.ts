@@ -1,4 +1,4 @@
-import type { Steps } from '@meridian/core/base/coroutine';
+import type { Coroutine } from '@meridian/core/base/coroutine';
 
 /** For how long such work may hold up each turn of the event loop. Small requests get as much (request-queue.ts). */
 export const TURN_MS = 2;
@@ -7,20 +7,20 @@ export const TURN_MS = 2;
 export const TURN_WRITTEN_BYTES = 4 * 1024 * 1024;
 
 /** Does a step, and returns whether it was the last. It never throws. */
-type Step = () => boolean;
+type Slice = () => boolean;
 
-const waiting: Step[] = [];
+const waiting: Slice[] = [];
 
 /**
  * Does work on large data. What is not finished at its first pause goes on in later turns of the event loop, alternately with other such
  * work, so that requests in between are answered.
  */
-export function inTurns<Result>(work: Steps<Result>): Result | Promise<Result> {
+export function inTimeSlices<Result>(work: Coroutine<Result>): Result | Promise<Result> {
   const first = work.next();
   return first.done ? first.value : later(work, wait);
 }
 
-function later<Result>(work: Pick<Steps<Result>, 'next'>, enqueue: (step: Step) => void): Promise<Result> {
+function later<Result>(work: Pick<Coroutine<Result>, 'next'>, enqueue: (step: Slice) => void): Promise<Result> {
   return new Promise((resolve, reject) =>
     enqueue(() => {
       try {
@@ -39,7 +39,7 @@ let isTurnDue = false;
 /** When the time ends for work that begins at once in this turn of the event loop. `undefined` until there is such work. */
 let atOnceUntilMs: number | undefined;
 
-function wait(step: Step): void {
+function wait(step: Slice): void {
   waiting.push(step);
   scheduleTurn();
 }
@@ -53,7 +53,7 @@ function doTurn(): void {
   isTurnDue = false;
   const untilMs = performance.now() + TURN_MS;
   while (waiting.length > 0) {
-    const step = waiting.shift() as Step;
+    const step = waiting.shift() as Slice;
     if (!step()) waiting.push(step);
     if (performance.now() >= untilMs) break;
   }
@@ -75,11 +75,11 @@ interface TaskLimit {
 }
 
 /**
- * The work of one client. Unlike with `inTurns`, even its first step waits if this turn of the event loop has no time left, so hundreds of
+ * The work of one client. Unlike with `inTimeSlices`, even its first step waits if this turn of the event loop has no time left, so hundreds of
  * short tasks hold up nobody either. Its tasks run one after another, and together get the share of one.
  */
 export class WorkQueue {
-  readonly #tasks: Step[] = [];
+  readonly #tasks: Slice[] = [];
   readonly #limit: TaskLimit | undefined;
   readonly #onIdle: (() => void) | undefined;
 
@@ -94,7 +94,7 @@ export class WorkQueue {
   }
 
   /** Returns, or throws, without a promise if there is time for all steps now. */
-  run<Result>(work: Steps<Result | Promise<Result>>): Result | Promise<Result> {
+  run<Result>(work: Coroutine<Result | Promise<Result>>): Result | Promise<Result> {
     while (!this.isBusy && hasTime()) {
       const next = work.next();
       if (next.done) return next.value;
@@ -108,11 +108,11 @@ export class WorkQueue {
     return later({ next: () => ({ done: true, value: task() }) }, this.#enqueue) as Promise<Result>;
   }
 
-  readonly #enqueue = (task: Step): void => {
+  readonly #enqueue = (task: Slice): void => {
     if (this.#tasks.push(task) === 1) wait(this.#step);
   };
 
-  readonly #step: Step = () => {
+  readonly #step: Slice = () => {
     if (this.#tasks[0]?.()) this.#tasks.shift();
     if (this.isBusy) return false;
     this.#onIdle?.();
@@ -120,7 +120,7 @@ export class WorkQueue {
   };
 }
 
-function limited<Result>(work: Steps<Result>, { msMax, error }: TaskLimit): Pick<Steps<Result>, 'next'> {
+function limited<Result>(work: Coroutine<Result>, { msMax, error }: TaskLimit): Pick<Coroutine<Result>, 'next'> {
   let spentMs = 0;
   return {
     next: () => {

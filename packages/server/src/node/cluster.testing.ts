@@ -149,7 +149,7 @@ export function valuesOf({ values }: ReadAnswer): readonly string[] {
   return values.map(({ body }) => decoder.decode(body));
 }
 
-/** Runs `play` in virtual time on a new cluster. All nodes are running and filled. */
+/** Runs `play` in virtual time on a new cluster. All nodes are running and bootstrapped. */
 export async function onCluster(
   regions: Regions,
   play: (cluster: TestCluster) => Promise<void>,

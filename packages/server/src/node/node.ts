@@ -48,7 +48,7 @@ export class MeridianNode {
   async start(): Promise<void> {
     const { store, transport, clock } = this.#options;
     const { context, identity, purge, peerMessages } = this.#parts;
-    const { catalog, filling, lifecycle } = context;
+    const { catalog, bootstrap, lifecycle } = context;
     catalog.listen(
       (namespace) => this.#onPlacementChange(namespace),
       (id) => lifecycle.isStarted && purge.start(id),
@@ -61,8 +61,8 @@ export class MeridianNode {
     shareCommits(context, transport);
     await context.upgrade.start();
     identity.start();
-    await this.#parts.damagedStore.beginFill();
-    await filling.start();
+    await this.#parts.damagedStore.beginBootstrap();
+    await bootstrap.start();
     await transport.start(peerMessages);
     lifecycle.isStarted = true;
     for (const task of this.#tasks) task.start?.();
@@ -110,7 +110,7 @@ export class MeridianNode {
   #onPlacementChange(namespace: Namespace): void {
     const { context, receiver } = this.#parts;
     if (!context.lifecycle.isStarted) return;
-    const begun = context.filling
+    const begun = context.bootstrap
       .begin(`the placement of ${namespace.name} has changed`)
       .then(() => receiver.followAllAgain());
     inBackground(context.log, 'filling', begun);
@@ -136,8 +136,8 @@ export class MeridianNode {
   }
 
   /** Whether the store has all its data. A new one gets it from the other replicas first. */
-  get isFilled(): boolean {
-    return this.#parts.context.filling.isFilled();
+  get isBootstrapped(): boolean {
+    return this.#parts.context.bootstrap.isBootstrapped();
   }
 
   get layoutProgress(): ReturnType<NodeParts['layoutChanges']['progress']> {
@@ -145,14 +145,14 @@ export class MeridianNode {
   }
 
   /** Figures for monitoring and for the simulator. */
-  figures() {
+  metrics() {
     const { context, sender, receiver, service, writeProbe } = this.#parts;
     const isMember = service.status.isMember();
     return {
       ...context.metrics,
-      packedBytes: context.packer.bytes,
-      sender: sender.figures(),
-      receiver: receiver.figures(),
+      compressedBytes: context.valueCompressor.bytes,
+      sender: sender.metrics(),
+      receiver: receiver.metrics(),
       callsPending: context.calls.pendingCount,
       stalenessMs: stalenessMs(context),
       isMember,
@@ -161,14 +161,14 @@ export class MeridianNode {
       sequence: this.#options.store.sequence,
       unsettled: this.#parts.unfinished.count,
       traced: this.#parts.traceSweep.count,
-      removal: this.#parts.removal.figures(),
-      watch: this.#parts.watches.figures(),
-      channels: this.#parts.channels.figures(),
+      removal: this.#parts.removal.metrics(),
+      watch: this.#parts.watches.metrics(),
+      channels: this.#parts.channels.metrics(),
       backups: this.#parts.backups.health(),
       namespacesWithoutBackup: this.#parts.backups.uncovered(),
       version: this.#options.version,
-      ofStore: () => service.status.storeFigures(),
-      isFilled: this.isFilled,
+      ofStore: () => service.status.storeMetrics(),
+      isFilled: this.isBootstrapped,
       layout: this.layoutProgress,
       namespaces: service.status.namespaces(),
       quotas: context.quotas.usage(),

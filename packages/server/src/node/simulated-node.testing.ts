@@ -3,7 +3,7 @@ import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { EPOCH_MS } from '../../../../test/simulation/ports/virtual-time.ts';
 import { optionsOf, type Regions, TestCluster } from './cluster.testing.ts';
 import type { MeridianNode } from './node.ts';
-import type { Mutation } from './service/key-values.ts';
+import type { KeyMutation } from './service/key-values.ts';
 import type { RequestOptions } from './service/request.ts';
 import type { Service } from './service/service.ts';
 
@@ -132,7 +132,7 @@ export class SimulatedNode {
     this.#arguments.push(args);
     const running = this.#running;
     if (part !== 'keyValues' && part !== 'listing') return running.call(part, call, args);
-    const [namespace, target] = args as [string, string | { readonly prefix: string } | Mutation[]];
+    const [namespace, target] = args as [string, string | { readonly prefix: string } | KeyMutation[]];
     const options = args.at(-1) as RequestOptions;
     if (Array.isArray(target))
       for (const { key, action } of target) this.calls.push({ call: action.kind, namespace, key, options });

@@ -4,10 +4,10 @@ import { cacheMetrics } from '../adapters/cache/metrics.ts';
 import { newCounters, postgresMetrics } from '../adapters/postgres/metrics.ts';
 import { compressionMetric, noFigures, peerMetrics } from '../adapters/tcp/metrics.ts';
 import type { MeridianNode } from '../node/node.ts';
-import type { AdapterFigure } from '../ports/adapter-figure.ts';
+import type { AdapterMetric } from '../ports/adapter-metric.ts';
 import { Metrics } from './metrics.ts';
 
-const cacheFigures = {
+const cacheCounts = {
   hits: 1,
   misses: 2,
   staleRefusals: 3,
@@ -38,7 +38,7 @@ const peers = [
 const figures = [
   ...peerMetrics(tcpFigures),
   ...postgresMetrics({ ...newCounters(), doubts: 2 }),
-  ...cacheMetrics(() => cacheFigures),
+  ...cacheMetrics(() => cacheCounts),
 ];
 const nodeFigures = {
   readsLocal: 0,
@@ -70,16 +70,16 @@ const nodeFigures = {
     { name: 'new', keys: null, bytes: null },
   ],
   readsByLease: 0,
-  packedBytes: { before: 0, after: 0 },
+  compressedBytes: { before: 0, after: 0 },
   leases: [],
   watch: { watchers: 0, resets: 0 },
   channels: { subscriptions: 0, published: 0, delivered: 0, dropped: 0 },
   quotas: [{ name: 'carts', bytes: 410, quotaBytes: 500 }],
-} as unknown as ReturnType<MeridianNode['figures']>;
+} as unknown as ReturnType<MeridianNode['metrics']>;
 
-async function textOf(adapterFigures: readonly AdapterFigure[]): Promise<string> {
+async function textOf(adapterMetrics: readonly AdapterMetric[]): Promise<string> {
   const metrics = new Metrics({ node: 'us-1' });
-  metrics.watch(() => nodeFigures, adapterFigures, [compressionMetric(tcpFigures, () => peers)]);
+  metrics.watch(() => nodeFigures, adapterMetrics, [compressionMetric(tcpFigures, () => peers)]);
   return metrics.text();
 }
 

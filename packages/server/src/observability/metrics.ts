@@ -1,9 +1,9 @@
 import { Counter, collectDefaultMetrics, Gauge, type Metric, Registry } from 'prom-client';
 import type { MeridianNode } from '../node/node.ts';
-import type { AdapterFigure, FigureOfEach } from '../ports/adapter-figure.ts';
+import type { AdapterMetric, MetricOfEach } from '../ports/adapter-metric.ts';
 import { OperationTimes } from './operation-times.ts';
 
-type NodeFigures = ReturnType<MeridianNode['figures']>;
+type NodeMetricsSnapshot = ReturnType<MeridianNode['metrics']>;
 
 /**
  * The metrics of one node. Most figures are counted elsewhere, and read when somebody asks. Only operations are
@@ -25,12 +25,12 @@ export class Metrics {
 
   /** Adds the figures of the node and its adapters. */
   watch(
-    figures: () => NodeFigures,
-    adapterFigures: readonly AdapterFigure[],
-    figuresOfEach: readonly FigureOfEach[] = [],
+    metrics: () => NodeMetricsSnapshot,
+    adapterMetrics: readonly AdapterMetric[],
+    figuresOfEach: readonly MetricOfEach[] = [],
   ): void {
-    const add = (name: string, help: string, read: (now: NodeFigures) => number): void =>
-      this.#readOne(name, help, () => read(figures()));
+    const add = (name: string, help: string, read: (now: NodeMetricsSnapshot) => number): void =>
+      this.#readOne(name, help, () => read(metrics()));
     add('reads_local_total', 'Reads answered from this store alone', (now) => now.readsLocal);
     add('reads_quorum_total', 'Reads of a majority', (now) => now.readsQuorum);
     add('read_repairs_total', 'Replicas repaired after a quorum read found them outdated', (now) => now.readRepairs);
@@ -46,13 +46,13 @@ export class Metrics {
       name: 'leases_held',
       help: 'How many other stores have granted this one a lease, in a namespace with local reads',
       labels: ['namespace'],
-      read: () => figures().leases.map(({ name, held }) => ({ labels: { namespace: name }, value: held })),
+      read: () => metrics().leases.map(({ name, held }) => ({ labels: { namespace: name }, value: held })),
     });
     this.#readEach({
       name: 'packed_bytes_total',
       help: 'Bytes of the values that this node has packed, before and after',
       labels: ['form'],
-      read: () => Object.entries(figures().packedBytes).map(([form, value]) => ({ labels: { form }, value })),
+      read: () => Object.entries(metrics().compressedBytes).map(([form, value]) => ({ labels: { form }, value })),
     });
     add('stores_replaced_total', 'Peers that came back with another store', (now) => now.storesReplaced);
     add('comparisons_total', 'Comparisons with other stores that have ended', (now) => now.comparisons);
@@ -116,14 +116,14 @@ export class Metrics {
       name: 'removal_waiting_for_keys',
       help: 'Of these keys, those that wait for this store',
       labels: ['store'],
-      read: () => figures().removal.waitingFor.map(({ store, keys }) => ({ labels: { store }, value: keys })),
+      read: () => metrics().removal.waitingFor.map(({ store, keys }) => ({ labels: { store }, value: keys })),
     });
     this.#readEach({
       name: 'removal_waiting_since_seconds',
       help: 'When the first of the keys that wait for this store was deleted or expired, in seconds since 1970',
       labels: ['store'],
       read: () =>
-        figures().removal.waitingFor.map(({ store, sinceMs }) => ({
+        metrics().removal.waitingFor.map(({ store, sinceMs }) => ({
           labels: { store },
           value: Math.floor(sinceMs / 1_000),
         })),
@@ -133,7 +133,7 @@ export class Metrics {
       help: 'Up to when each backup has what this store held, in seconds since 1970. It is 0 until a complete copy is known',
       labels: ['target'],
       read: () =>
-        figures().backups.map(({ target, ageSeconds }) => {
+        metrics().backups.map(({ target, ageSeconds }) => {
           const coveredUntilMs = ageSeconds === null ? 0 : Date.now() - 1_000 * ageSeconds;
           return { labels: { target }, value: Math.floor(coveredUntilMs / 1_000) };
         }),
@@ -142,7 +142,7 @@ export class Metrics {
       name: 'backup_uncovered',
       help: '1 for each namespace that none of the backups in the cluster file gets',
       labels: ['namespace'],
-      read: () => figures().namespacesWithoutBackup.map((namespace) => ({ labels: { namespace }, value: 1 })),
+      read: () => metrics().namespacesWithoutBackup.map((namespace) => ({ labels: { namespace }, value: 1 })),
     });
     add('replication_inbox_bytes', 'Bytes received and not merged yet', (now) => now.receiver.inboxBytes);
     add('calls_pending', 'Calls to peers that wait for an answer', (now) => now.callsPending);
@@ -157,21 +157,21 @@ export class Metrics {
       name: 'info',
       help: '1, with the version of the program as a label',
       labels: ['version'],
-      read: () => [{ labels: { version: figures().version }, value: 1 }],
+      read: () => [{ labels: { version: metrics().version }, value: 1 }],
     });
-    this.#storeGauge('store_used_bytes', 'What this store takes on its disk', figures, 'bytesUsed');
-    this.#storeGauge('store_free_bytes', 'What is free on the disk of this store', figures, 'bytesFree');
+    this.#storeGauge('store_used_bytes', 'What this store takes on its disk', metrics, 'bytesUsed');
+    this.#storeGauge('store_free_bytes', 'What is free on the disk of this store', metrics, 'bytesFree');
     add('store_writable', '0 while the disk is full or failing', (now) => (now.isWritable ? 1 : 0));
-    this.#peerGauge('peer_reachable', '1 while the peer answers', figures, (peer) => (peer.reachable ? 1 : 0));
-    this.#peerGauge('peer_round_trip_ms', 'Round trip to the peer', figures, (peer) => peer.rttMs);
+    this.#peerGauge('peer_reachable', '1 while the peer answers', metrics, (peer) => (peer.reachable ? 1 : 0));
+    this.#peerGauge('peer_round_trip_ms', 'Round trip to the peer', metrics, (peer) => peer.rttMs);
     this.#peerGauge(
       'replication_lag_ms',
       'Age of the first change that the peer has not applied',
-      figures,
+      metrics,
       (peer) => peer.lagMs,
     );
-    const sizes = () => figures().namespaces;
-    const quotas = () => figures().quotas;
+    const sizes = () => metrics().namespaces;
+    const quotas = () => metrics().quotas;
     this.#namespaceGauge('namespace_keys', 'Keys with a value in this store', sizes, ({ keys }) => keys);
     this.#namespaceGauge('namespace_bytes', 'Bytes of these keys and their values', sizes, ({ bytes }) => bytes);
     this.#namespaceGauge('namespace_quota_bytes', 'The quota of the namespace', quotas, ({ quotaBytes }) => quotaBytes);
@@ -181,9 +181,9 @@ export class Metrics {
       quotas,
       ({ bytes }) => bytes,
     );
-    for (const { gauge: name, counter, help, read } of adapterFigures)
+    for (const { gauge: name, counter, help, read } of adapterMetrics)
       this.#readOne(name, counter === undefined ? help : `Use meridian_${counter}`, read);
-    const counted = adapterFigures.filter(({ counter }) => counter !== undefined);
+    const counted = adapterMetrics.filter(({ counter }) => counter !== undefined);
     for (const [name = '', sources] of Map.groupBy(counted, ({ counter }) => counter))
       this.#readCounters(name, sources);
     for (const ofEach of figuresOfEach) this.#readEach(ofEach);
@@ -204,7 +204,7 @@ export class Metrics {
   }
 
   /** Adds several counters of one name, with different labels. */
-  #readCounters(name: string, sources: readonly AdapterFigure[]): void {
+  #readCounters(name: string, sources: readonly AdapterMetric[]): void {
     const [first] = sources;
     this.#readEach({
       name,
@@ -215,13 +215,13 @@ export class Metrics {
   }
 
   /** Has no value while the store does not answer, or if it does not know. */
-  #storeGauge(name: string, help: string, figures: () => NodeFigures, figure: 'bytesUsed' | 'bytesFree'): void {
+  #storeGauge(name: string, help: string, metrics: () => NodeMetricsSnapshot, figure: 'bytesUsed' | 'bytesFree'): void {
     const gauge: Gauge = new Gauge({
       name: `meridian_${name}`,
       help,
       registers: [this.#registry],
       collect: async () => {
-        const value = (await figures().ofStore())?.[figure];
+        const value = (await metrics().ofStore())?.[figure];
         if (value === undefined) gauge.remove();
         else gauge.set(value);
       },
@@ -231,11 +231,11 @@ export class Metrics {
   #peerGauge(
     name: string,
     help: string,
-    figures: () => NodeFigures,
-    read: (peer: NodeFigures['peers'][number]) => number | null,
+    metrics: () => NodeMetricsSnapshot,
+    read: (peer: NodeMetricsSnapshot['peers'][number]) => number | null,
   ): void {
     const readPeers = () =>
-      figures().peers.flatMap((peer) => {
+      metrics().peers.flatMap((peer) => {
         const value = read(peer);
         return value === null ? [] : [{ labels: { peer: peer.node, peer_region: peer.region }, value }];
       });
@@ -257,7 +257,7 @@ export class Metrics {
   }
 
   /** Adds a counter if the name ends in `_total`, and a gauge otherwise. */
-  #readEach({ name, help, labels: labelNames, read }: FigureOfEach): void {
+  #readEach({ name, help, labels: labelNames, read }: MetricOfEach): void {
     const Kind = name.endsWith('_total') ? Counter : Gauge;
     const metric: Counter | Gauge = new Kind({
       name: `meridian_${name}`,

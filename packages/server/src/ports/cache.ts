@@ -85,7 +85,7 @@ export interface Cache {
 }
 
 /** Counted since the start. */
-export interface CacheFigures {
+export interface CacheMetrics {
   /** Reads answered from an entry. */
   readonly hits: number;
   /** Reads that found no entry, or an expired one. */

@@ -3,7 +3,7 @@ import type { VersionVector } from '@meridian/core/record/causality/version-vect
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 
 /**
- * A record as a store holds it. `record` is its encoding (`core/wire/record-codec`), and `sequence` is the number that this store gave to
+ * A record as a store holds it. `record` is its encoding (`core/record/codec/record-codec`), and `sequence` is the number that this store gave to
  * the key's last write.
  */
 export interface StoredRow {
@@ -109,7 +109,7 @@ export interface ScanLimits extends PageLimits {
   readonly isReverse?: boolean | undefined;
 }
 
-export interface StoreFigures {
+export interface StoreMetrics {
   readonly engine: string;
   readonly records: number;
   readonly bytesUsed: number;
@@ -292,7 +292,7 @@ export interface Store {
   /** Rows above a sequence, in order, from one consistent view. Each key has one row, at its latest sequence. */
   changes(after: Sequence, limits: PageLimits): Promise<ChangesPage>;
   /**
-   * Pages through the rows that are deleted or expired at `atMs`, as `deadFromMs` (`core/wire/stored-record`) defines it. They are ordered
+   * Pages through the rows that are deleted or expired at `atMs`, as `deadFromMs` (`core/replication/stored-record`) defines it. They are ordered
    * by their time of death and then by sequence, so deleted rows come first. Pages are not one consistent view: a row that is written
    * meanwhile may be missed, but no other, wherever the first page begins. Rows that an earlier release wrote may be missing until the store has scanned all of its records.
    */
@@ -316,7 +316,7 @@ export interface Store {
    * @throws StoreFailedError
    */
   eraseRemoved?(): Promise<void>;
-  figures(): Promise<StoreFigures>;
+  metrics(): Promise<StoreMetrics>;
   /** Called after each commit that wrote records, in order, when all of it is durable and visible. */
   onCommit(listener: (commit: Commit) => void): void;
   /** Finishes the calls that are running, then closes. Later calls fail with StoreFailedError. */

@@ -1,4 +1,4 @@
-import { isSteps, type Steps } from '@meridian/core/base/coroutine';
+import { type Coroutine, isCoroutine } from '@meridian/core/base/coroutine';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import type { ReadAnswer } from '../node/service/key-values.ts';
@@ -6,7 +6,7 @@ import {
   type KeysUpdated,
   type KeyUpdated,
   LARGE_STEP_KEYS_MAX,
-  NotOneStep,
+  NotAtomic,
   STEP_BYTES_MAX,
 } from '../node/service/several-keys.ts';
 import type { Reserve } from './budget.ts';
@@ -14,17 +14,17 @@ import type { Client } from './client.ts';
 import { KeptListings } from './kept-listings.ts';
 import { type Keyspace, writtenBytesOf } from './keyspace.ts';
 import { hasCode, type Reply, refusal } from './replies.ts';
-import { Dice } from './seeded-random.ts';
-import { EndOfAttempt, MissingKey, Slots } from './working-copies.ts';
-import type { Slot } from './working-copy.ts';
+import { SeededRandom } from './seeded-random.ts';
+import { EndOfAttempt, MissingKey, WorkingCopies } from './working-copies.ts';
+import type { WorkingCopy } from './working-copy.ts';
 
-/** Works on keys in memory. It is called again for each attempt, so it must change nothing else (see `Slots.afterCommit`). */
-export type OnSlots = (slots: Slots) => Reply | Steps<Reply> | Promise<Reply>;
+/** Works on keys in memory. It is called again for each attempt, so it must change nothing else (see `WorkingCopies.afterCommit`). */
+export type OnCopies = (copies: WorkingCopies) => Reply | Coroutine<Reply> | Promise<Reply>;
 
 export interface StepOptions {
-  /** Promises that no slot is changed. The keys are then neither locked nor reserved. */
+  /** Promises that no working copy is changed. The keys are then neither locked nor reserved. */
   readonly isReadOnly?: boolean | undefined;
-  /** Further keys, which are replaced without being read, and so need no right to read. Their slots begin empty. */
+  /** Further keys, which are replaced without being read, and so need no right to read. Their working copies begin empty. */
   readonly replaced?: readonly string[] | undefined;
   /** See `UpdatedKeys.unlocked`. */
   readonly unlocked?: readonly string[] | undefined;
@@ -39,17 +39,24 @@ export const SEARCHES_MAX = 100;
  * Runs a transaction, a script or a command on several keys: a function from the values of some keys to changes and a reply. The node
  * reads the keys, makes all changes together, and calls the function again if a value has changed meanwhile
  * (`node/service/several-keys.ts`).
- * @throws NotOneStep; also what `onSlots` throws. Nothing is written then.
+ * @throws NotAtomic; also what `onCopies` throws. Nothing is written then.
  */
-export async function inOneStep(
+export async function inAtomicBatch(
   client: Client,
   keys: readonly string[],
-  onSlots: OnSlots,
+  onCopies: OnCopies,
   options: StepOptions = {},
 ): Promise<Reply> {
   const space = client.keyspace();
   const read = [...new Set(keys)];
-  const step = { space, read, named: read.length, dice: new Dice(space.door.random), onSlots, options };
+  const step = {
+    space,
+    read,
+    named: read.length,
+    seededRandom: new SeededRandom(space.door.random),
+    onCopies,
+    options,
+  };
   try {
     return await committed(step);
   } catch (thrown) {
@@ -62,7 +69,7 @@ export async function inOneStep(
  * The node's locks are released between attempts. So scripts that name a key after a counter would keep taking the number that another has
  * just found, unless they take turns.
  */
-async function searchInTurn(step: OneStep): Promise<Reply> {
+async function searchInTurn(step: AtomicBatch): Promise<Reply> {
   const { door, budget, name, options } = step.space;
   const untilMs = door.clock.wallMs() + options.timeoutMs;
   const keys = step.read.map((key) => `${name} ${key}`);
@@ -79,7 +86,7 @@ const NO_TURN = refusal(
 );
 
 /** Repeats a step until it has read all keys that it uses. */
-async function search(step: OneStep): Promise<Reply> {
+async function search(step: AtomicBatch): Promise<Reply> {
   const repeated = { ...step, listings: new KeptListings() };
   for (let count = 0; count < SEARCHES_MAX; count++) {
     try {
@@ -95,10 +102,10 @@ async function search(step: OneStep): Promise<Reply> {
 }
 
 /** @throws MissingKey */
-async function committed(step: OneStep): Promise<Reply> {
+async function committed(step: AtomicBatch): Promise<Reply> {
   const { budget } = step.space;
-  const { reply, slots } = await budget.withMemory((reserve) => budget.queue.call(() => attempt(step, reserve)));
-  for (const effect of slots.effects) effect();
+  const { reply, copies } = await budget.withMemory((reserve) => budget.queue.call(() => attempt(step, reserve)));
+  for (const effect of copies.effects) effect();
   return reply;
 }
 
@@ -107,27 +114,27 @@ async function committed(step: OneStep): Promise<Reply> {
  * what they read, such as `MSET`, then go on in that way.
  */
 export function mayGoKeyByKey(thrown: unknown): boolean {
-  return thrown instanceof NotOneStep || hasCode(thrown, 'STORE_UNAVAILABLE', 'STORE_FULL');
+  return thrown instanceof NotAtomic || hasCode(thrown, 'STORE_UNAVAILABLE', 'STORE_FULL');
 }
 
-interface OneStep {
+interface AtomicBatch {
   readonly space: Keyspace;
   /** The named keys. Each attempt adds those that it has missed. */
   readonly read: string[];
   /** How many keys were named. */
   readonly named: number;
-  readonly dice: Dice;
+  readonly seededRandom: SeededRandom;
   readonly listings?: KeptListings;
-  readonly onSlots: OnSlots;
+  readonly onCopies: OnCopies;
   readonly options: StepOptions;
 }
 
 interface Outcome {
   readonly reply: Reply;
-  readonly slots: Slots;
+  readonly copies: WorkingCopies;
 }
 
-async function attempt(step: OneStep, reserve: Reserve): Promise<Outcome> {
+async function attempt(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
   const { space, read } = step;
   const { isReadOnly, replaced, unlocked } = step.options;
   const { severalKeys } = space.service;
@@ -137,7 +144,7 @@ async function attempt(step: OneStep, reserve: Reserve): Promise<Outcome> {
   const options = {
     ...space.options,
     takesFields: true,
-    onUnpacking: reserve,
+    onDecompress: reserve,
     inTurn,
     isLargeStep: read.length > step.named,
     isTentative: step.options.isTentative,
@@ -145,13 +152,13 @@ async function attempt(step: OneStep, reserve: Reserve): Promise<Outcome> {
   if (isReadOnly) return run(step, await severalKeys.get(space.name, read, options), reserve);
   const decide = async (found: readonly ReadAnswer[], namespace: Namespace): Promise<KeysUpdated<Outcome>> => {
     const result = await run(step, found, reserve, namespace);
-    return { result, writes: await space.budget.queue.run(writesOf(result.slots, space.nowMs(), reserve)) };
+    return { result, writes: await space.budget.queue.run(writesOf(result.copies, space.nowMs(), reserve)) };
   };
   return severalKeys.update(space.name, { read, replaced, unlocked }, { decide }, options);
 }
 
 async function run(
-  { space, read, named, dice, listings, onSlots, options }: OneStep,
+  { space, read, named, seededRandom, listings, onCopies, options }: AtomicBatch,
   found: readonly ReadAnswer[],
   reserve: Reserve,
   namespace?: Namespace,
@@ -164,36 +171,36 @@ async function run(
   // Each attempt may find as many new keys as all before it, so few are read in vain. Those few must not take it past a limit.
   const room = (read.length < TRANSACTION_KEYS_MAX ? TRANSACTION_KEYS_MAX : LARGE_STEP_KEYS_MAX) - read.length;
   const missingMax = Math.max(1, Math.min(read.length - named, room));
-  const guess = (missing: number): Slot | undefined =>
-    missing < missingMax ? space.slotOf(undefined, namespace, nowMs) : undefined;
-  const slots: Slots = new Slots(guess, dice.fromStart(), (madeBytes) => {
-    if (madeBytes > STEP_BYTES_MAX && slots.byKey.size > 1) throw writesTooMuch();
+  const guess = (missing: number): WorkingCopy | undefined =>
+    missing < missingMax ? space.copyOf(undefined, namespace, nowMs) : undefined;
+  const copies: WorkingCopies = new WorkingCopies(guess, seededRandom.fromStart(), (madeBytes) => {
+    if (madeBytes > STEP_BYTES_MAX && copies.byKey.size > 1) throw writesTooMuch();
     reserve(Math.max(readBytes, madeBytes));
   });
-  slots.listings = listings;
-  for (const [at, key] of read.entries()) slots.add(key, space.slotOf(found[at], namespace, nowMs), found[at]);
-  for (const key of options.replaced ?? []) slots.add(key, space.slotOf(undefined, namespace, nowMs));
+  copies.listings = listings;
+  for (const [at, key] of read.entries()) copies.add(key, space.copyOf(found[at], namespace, nowMs), found[at]);
+  for (const key of options.replaced ?? []) copies.add(key, space.copyOf(undefined, namespace, nowMs));
   try {
-    const work = onSlots(slots);
-    const reply = await (work instanceof Promise || !isSteps(work) ? work : space.budget.queue.run(work));
-    if (slots.missing.length === 0) return { reply, slots };
+    const work = onCopies(copies);
+    const reply = await (work instanceof Promise || !isCoroutine(work) ? work : space.budget.queue.run(work));
+    if (copies.missing.length === 0) return { reply, copies };
   } catch (thrown) {
     // After a wrong guess, any failure may be due to that.
-    if (slots.missing.length === 0) throw thrown instanceof EndOfAttempt ? thrown.cause : thrown;
+    if (copies.missing.length === 0) throw thrown instanceof EndOfAttempt ? thrown.cause : thrown;
   }
-  read.push(...slots.missing);
+  read.push(...copies.missing);
   throw new MissingKey();
 }
 
-function* writesOf({ byKey }: Slots, nowMs: number, reserve: Reserve): Steps<readonly KeyUpdated[]> {
+function* writesOf({ byKey }: WorkingCopies, nowMs: number, reserve: Reserve): Coroutine<readonly KeyUpdated[]> {
   const writes: KeyUpdated[] = [];
   let bytes = 0;
-  for (const [key, slot] of byKey) {
-    reserve(bytes + slot.madeBytes);
-    const { change, edits = [] } = yield* slot.writes(nowMs);
-    if (!change && edits.length === 0) continue;
-    writes.push({ key, change, edits });
-    bytes += writtenBytesOf({ change, edits });
+  for (const [key, copy] of byKey) {
+    reserve(bytes + copy.madeBytes);
+    const { mutation, edits = [] } = yield* copy.writes(nowMs);
+    if (!mutation && edits.length === 0) continue;
+    writes.push({ key, mutation, edits });
+    bytes += writtenBytesOf({ mutation, edits });
     if (byKey.size > 1 && bytes > STEP_BYTES_MAX) throw writesTooMuch();
     reserve(bytes);
     yield;
@@ -201,6 +208,6 @@ function* writesOf({ byKey }: Slots, nowMs: number, reserve: Reserve): Steps<rea
   return writes;
 }
 
-function writesTooMuch(): NotOneStep {
-  return new NotOneStep('size', `One step may write at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
+function writesTooMuch(): NotAtomic {
+  return new NotAtomic('size', `One step may write at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
 }

@@ -3,7 +3,7 @@ import { encodeCommand } from '../../../../test/support/resp-client.ts';
 import type { Service } from '../node/service/service.ts';
 import { Output } from './output.ts';
 import { holdWrites, openResp } from './resp.testing.ts';
-import { Slot } from './working-copy.ts';
+import { WorkingCopy } from './working-copy.ts';
 
 const KIB = 1024;
 const TOO_LARGE = expect.stringContaining('-VALUE_TOO_LARGE');
@@ -137,7 +137,7 @@ describe('commands on large values', () => {
 
   it('end a step as soon as it has made more than it may write', async () => {
     const client = (await openResp()).connect();
-    const made = vi.spyOn(Slot.prototype, 'setText');
+    const made = vi.spyOn(WorkingCopy.prototype, 'setText');
     onTestFinished(() => made.mockRestore());
     const script = "for _, key in ipairs(KEYS) do redis.call('SETRANGE', key, 8000000, 'x') end";
     expect(await client.send(['EVAL', script, '50', ...times(50, (at) => `map${at}`)])).toEqual(TOO_LARGE);

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { describe, expect, it, vi } from 'vitest';
 import { sha256 } from '../adapters/system/sha256.ts';
-import { NotOneStep } from '../node/service/several-keys.ts';
+import { NotAtomic } from '../node/service/several-keys.ts';
 import { holdWrites, openResp } from './resp.testing.ts';
 
 const ADMIN = { requestId: 'test', level: 'eventual', timeoutMs: 60_000 } as const;
@@ -124,7 +124,7 @@ describe.each(['eventual', 'strong'] as const)('a pipeline in a namespace of mod
 it('runs only the commands of one key in order where a step is impossible', async () => {
   const { connect, service } = await openResp();
   const { begun, release } = holdWrites(service);
-  service.severalKeys.update = vi.fn().mockRejectedValue(new NotOneStep('placement', 'This store lacks the keys.'));
+  service.severalKeys.update = vi.fn().mockRejectedValue(new NotAtomic('placement', 'This store lacks the keys.'));
   const replies = connect().pipeline('SET a 1', 'SET b 2', 'SET a 3', 'GET a', 'PING', 'DBSIZE');
   await expect.poll(() => begun).toEqual(['a', 'b']);
   release(1);

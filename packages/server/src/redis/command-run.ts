@@ -5,13 +5,13 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { KeyMap } from '@meridian/core/base/key-map';
 import type { ReadAnswer } from '../node/service/key-values.ts';
 import { type Outcome, resultOf } from '../node/service/outcome.ts';
-import { NotOneStep, STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
-import { inOneStep } from './atomic-batch.ts';
+import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
+import { inAtomicBatch } from './atomic-batch.ts';
 import type { Client } from './client.ts';
 import { Gathering } from './gathering.ts';
 import { hasCode, RedisError, Refusal, type Reply, type Single } from './replies.ts';
 import { type PlainCommand, runEach, type Work } from './work.ts';
-import type { Slots } from './working-copies.ts';
+import type { WorkingCopies } from './working-copies.ts';
 
 export type RunOutcome =
   | { readonly kind: 'answered'; readonly replies: readonly Single[] }
@@ -42,7 +42,7 @@ export function runLengthOf(works: readonly Work[]): number {
   let keys = 0;
   for (const [at, work] of works.entries()) {
     keys += keysOf(work).length;
-    if (!work.onSlots || keys > STEP_KEYS_MAX) return Math.max(1, at);
+    if (!work.onCopies || keys > STEP_KEYS_MAX) return Math.max(1, at);
   }
   return works.length;
 }
@@ -89,7 +89,7 @@ function afterFailure(
   beganAtMs: number,
 ): RunOutcome {
   if (thrown instanceof MustCut) return { kind: 'cut', before: thrown.before };
-  if (thrown instanceof NotOneStep && thrown.obstacle !== 'size') return { kind: 'no-steps' };
+  if (thrown instanceof NotAtomic && thrown.obstacle !== 'size') return { kind: 'no-steps' };
   if (thrown === CONTENDED || hasCode(thrown, 'RATE_LIMITED')) return { kind: 'cut', before: [...works.keys()] };
   if (thrown instanceof Refusal && failedAt < works.length) return { kind: 'cut', before: [failedAt, failedAt + 1] };
   const isUntouched =
@@ -149,16 +149,16 @@ async function readAndWrite(client: Client, works: readonly Work[], replies: Sin
     // A single key gets no turn among its rivals, as a transaction does.
     let attemptsLeft = unlocked.length > 0 || keys.length === 1 ? ATTEMPTS_MAX : Number.POSITIVE_INFINITY;
     let gathering = new Gathering(client);
-    const onSlots = (slots: Slots) => {
+    const onCopies = (copies: WorkingCopies) => {
       if (attemptsLeft-- === 0) throw CONTENDED;
       gathering.end();
       gathering = new Gathering(client);
       replies.length = 0;
       return written.size > 0
-        ? runChanging(client, works, slots, gathering, replies)
-        : runEach(client, works, slots, gathering, replies);
+        ? runChanging(client, works, copies, gathering, replies)
+        : runEach(client, works, copies, gathering, replies);
     };
-    await inOneStep(client, read, onSlots, {
+    await inAtomicBatch(client, read, onCopies, {
       replaced: [...replaced],
       isReadOnly: written.size === 0,
       unlocked,
@@ -187,14 +187,14 @@ function onlySetIn(works: readonly Work[]): ReadonlySet<string> {
 async function runChanging(
   client: Client,
   works: readonly Work[],
-  slots: Slots,
+  copies: WorkingCopies,
   gathering: Gathering,
   replies: Single[],
 ): Promise<Reply> {
-  const hasValue = (key: string): boolean => slots.of(key).type !== undefined;
+  const hasValue = (key: string): boolean => copies.of(key).type !== undefined;
   const present = new Set(works.flatMap(keysOf).filter(hasValue));
   const [flipped, cuts, hits] = [new Set<string>(), [] as number[], [] as boolean[]];
-  await runEach(client, works, slots, gathering, replies, (work) => {
+  await runEach(client, works, copies, gathering, replies, (work) => {
     if (work.reads) hits.push(...keysOf(work).map(hasValue));
     const flips = new Set(keysOf(work).filter((key) => hasValue(key) !== present.has(key)));
     if ([...flips].some((key) => flipped.has(key))) {
@@ -207,6 +207,6 @@ async function runChanging(
     }
   });
   if (cuts.length > 0) throw new MustCut(cuts);
-  slots.afterCommit(() => hits.map((isHit) => client.door.statistics.countRead(isHit)));
+  copies.afterCommit(() => hits.map((isHit) => client.door.statistics.countRead(isHit)));
   return replies;
 }

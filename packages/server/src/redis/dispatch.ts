@@ -1,4 +1,4 @@
-import { isSteps } from '@meridian/core/base/coroutine';
+import { isCoroutine } from '@meridian/core/base/coroutine';
 import { overloaded } from '../admission/request-queue.ts';
 import type { Client } from './client.ts';
 import { checkWhileSubscribed } from './commands/channels.ts';
@@ -31,7 +31,7 @@ export function dispatch(
     if (known.changesKeyspace && earlier?.isIdle === false)
       return earlier.untilIdle().then(() => dispatch(client, command, isOverloaded, earlier));
     const planning = known.work(command.slice(1), client);
-    const work = isSteps(planning) ? client.budget.queue.run(planning) : planning;
+    const work = isCoroutine(planning) ? client.budget.queue.run(planning) : planning;
     if (work instanceof Promise)
       return work.then(
         (later) => admitted(client, later, isOverloaded),

@@ -1,4 +1,4 @@
-import type { Steps } from '@meridian/core/base/coroutine';
+import type { Coroutine } from '@meridian/core/base/coroutine';
 import type { Client } from './client.ts';
 import { Output } from './output.ts';
 import { encodeList, isList, type RedisError, type Reply, refusal, type Single } from './replies.ts';
@@ -39,7 +39,7 @@ export class Gathering {
 }
 
 /** Encodes a list, which then takes no more memory than its bytes. @throws RedisError if it is too long */
-export function* encoded(client: Client, reply: Reply): Steps<Single> {
+export function* encoded(client: Client, reply: Reply): Coroutine<Single> {
   if (!isList(reply)) return reply;
   const [output, gathering] = [new Output(), new Gathering(client)];
   try {

@@ -1,4 +1,4 @@
-import { type Steps, stepsOf } from '@meridian/core/base/coroutine';
+import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { Verb } from '@meridian/core/cluster/access/grants';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -12,10 +12,10 @@ import type { StepOperation } from '../node/service/several-keys.ts';
 import type { Budget, Reserve } from './budget.ts';
 import type { Door } from './door.ts';
 import { hasCode, RedisError } from './replies.ts';
-import { Slot } from './working-copy.ts';
+import { WorkingCopy } from './working-copy.ts';
 
 /** Works on a key in memory. Work that can be long is done in steps. */
-export type OnSlot<Result> = (slot: Slot, head: AnswerHead) => Result | Steps<Result>;
+export type OnCopy<Result> = (copy: WorkingCopy, head: AnswerHead) => Result | Coroutine<Result>;
 
 /** The fields of a hash take about so many times the memory of its stored form. */
 const FIELDS_GROWTH = 8;
@@ -86,7 +86,7 @@ export class Keyspace {
   }
 
   /** The fields are named one by one, because a spread would take a tenth of the time of a read. */
-  #optionsOfRead(onUnpacking: Reserve, isTentative = false): RequestOptions {
+  #optionsOfRead(onDecompress: Reserve, isTentative = false): RequestOptions {
     const { requestId, address, level, isDefaultLevel, timeoutMs, isOrderedWithUpdates, lastWrites } = this.options;
     const inTurn = this.#inTurn;
     return {
@@ -98,7 +98,7 @@ export class Keyspace {
       isOrderedWithUpdates,
       lastWrites,
       takesFields: true,
-      onUnpacking,
+      onDecompress,
       inTurn,
       isTentative,
     };
@@ -126,10 +126,10 @@ export class Keyspace {
     return Math.max(bytes, Math.min(FIELDS_GROWTH * bytes, this.door.limits.connectionBytesMax));
   }
 
-  /** A slot that is only looked at needs no `namespace`, which has the default lifetime. */
-  slotOf(found: ReadAnswer | undefined, namespace?: Namespace, nowMs = this.nowMs()): Slot {
+  /** A working copy that is only looked at needs no `namespace`, which has the default lifetime. */
+  copyOf(found: ReadAnswer | undefined, namespace?: Namespace, nowMs = this.nowMs()): WorkingCopy {
     const seconds = namespace?.defaultTtlSeconds;
-    return new Slot(found?.values[0], nowMs, seconds ? seconds * 1_000 : null, this.door.limits);
+    return new WorkingCopy(found?.values[0], nowMs, seconds ? seconds * 1_000 : null, this.door.limits);
   }
 
   put(key: string, value: PutValue): Promise<WriteAnswer> {
@@ -197,24 +197,24 @@ export class Keyspace {
   }
 
   /** Reads a key, for commands that only look at it. */
-  look<Result>(key: string, onSlot: OnSlot<Result>): Result | Promise<Result> {
+  look<Result>(key: string, onCopy: OnCopy<Result>): Result | Promise<Result> {
     return this.budget.withMemory((reserve) => {
       this.ensureConnected();
-      return this.load(key, reserve, onSlot);
+      return this.load(key, reserve, onCopy);
     });
   }
 
-  /** Reads a key once the client's earlier work is done, and lets `onSlot` work on it. */
-  load<Result>(key: string, reserve: Reserve, onSlot: OnSlot<Result>): Result | Promise<Result> {
+  /** Reads a key once the client's earlier work is done, and lets `onCopy` work on it. */
+  load<Result>(key: string, reserve: Reserve, onCopy: OnCopy<Result>): Result | Promise<Result> {
     const { queue } = this.budget;
     const { statistics } = this.door;
     const read = (): ReadAnswer | Promise<ReadAnswer> => this.#read(key, reserve);
-    const slotOf = (answer: ReadAnswer): Slot => this.slotOf(answer);
-    function* use(answer: ReadAnswer): Steps<Result> {
+    const copyOf = (answer: ReadAnswer): WorkingCopy => this.copyOf(answer);
+    function* use(answer: ReadAnswer): Coroutine<Result> {
       statistics.countRead(answer.values.length > 0);
-      return yield* stepsOf(onSlot(slotOf(answer), answer.head));
+      return yield* stepsOf(onCopy(copyOf(answer), answer.head));
     }
-    function* readAndUse(): Steps<Result | Promise<Result>> {
+    function* readAndUse(): Coroutine<Result | Promise<Result>> {
       const answer = read();
       return answer instanceof Promise ? answer.then((later) => queue.run(use(later))) : yield* use(answer);
     }
@@ -222,33 +222,36 @@ export class Keyspace {
   }
 
   /**
-   * Lets `onSlot` change a key. The node reads the key, calls `decide` with its value, and writes what that returns
-   * (`node/requests/key-update.ts`). It calls `decide` again if another write came first.
+   * Lets `onCopy` change a key. The node reads the key, calls `decide` with its value, and writes what that returns
+   * (`node/kv/update.ts`). It calls `decide` again if another write came first.
    *
    * The rest only keeps one connection from holding up the others: `reserve` counts its memory, and `queue` runs the read (`schedule`) and
    * the command in turn with other clients.
    */
-  async update<Result>(key: string, onSlot: OnSlot<Result>): Promise<Result> {
+  async update<Result>(key: string, onCopy: OnCopy<Result>): Promise<Result> {
     const { queue } = this.budget;
-    function* decided(slot: Slot, head: AnswerHead, reserve: Reserve): Steps<Updated<Result>> {
-      const result = yield* stepsOf(onSlot(slot, head));
-      reserve(MADE_COPIES * slot.madeBytes);
-      const { change, edits } = yield* slot.writes();
-      reserve(writtenBytesOf({ change, edits }));
-      return { result, change, edits };
+    function* decided(copy: WorkingCopy, head: AnswerHead, reserve: Reserve): Coroutine<Updated<Result>> {
+      const result = yield* stepsOf(onCopy(copy, head));
+      reserve(MADE_COPIES * copy.madeBytes);
+      const { mutation, edits } = yield* copy.writes();
+      reserve(writtenBytesOf({ mutation, edits }));
+      return { result, mutation, edits };
     }
     return this.budget.withMemory((reserve) => {
       const updater: Updater<Result> = {
         schedule: (read) => queue.call(() => this.#reservedOnceRead(read(), reserve)),
-        decide: (found, namespace) => queue.run(decided(this.slotOf(found, namespace), found.head, reserve)),
+        decide: (found, namespace) => queue.run(decided(this.copyOf(found, namespace), found.head, reserve)),
       };
-      return this.service.keyValues.update(this.name, key, updater, { ...this.options, onUnpacking: reserve });
+      return this.service.keyValues.update(this.name, key, updater, { ...this.options, onDecompress: reserve });
     });
   }
 }
 
-export function writtenBytesOf({ change, edits = [] }: Omit<Updated<unknown>, 'result'>): number {
-  return edits.reduce((sum, edit) => sum + addedBytesMax(edit), change?.kind === 'put' ? change.value.body.length : 0);
+export function writtenBytesOf({ mutation, edits = [] }: Omit<Updated<unknown>, 'result'>): number {
+  return edits.reduce(
+    (sum, edit) => sum + addedBytesMax(edit),
+    mutation?.kind === 'put' ? mutation.value.body.length : 0,
+  );
 }
 
 /** Resolves with `false` if the write was refused with one of these codes. */

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ERRORS, type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import { describe, expect, it } from 'vitest';
-import { NotOneStep } from '../node/service/several-keys.ts';
+import { NotAtomic } from '../node/service/several-keys.ts';
 import { redisErrorOf } from './replies.ts';
 import { openResp } from './resp.testing.ts';
 
@@ -37,7 +37,7 @@ describe("Meridian's own errors", () => {
   it('do not ask to try again when a command has written some of its keys', async () => {
     const { connect, service } = await openResp();
     const { keyValues } = service;
-    service.severalKeys.commit = () => Promise.reject(new NotOneStep('placement', 'Why.'));
+    service.severalKeys.commit = () => Promise.reject(new NotAtomic('placement', 'Why.'));
     const remove = keyValues.delete.bind(keyValues);
     keyValues.delete = (...args) =>
       args[1].startsWith('far') ? Promise.reject(new MeridianError('REPLICA_UNAVAILABLE', 'Why.')) : remove(...args);

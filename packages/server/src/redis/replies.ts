@@ -1,6 +1,6 @@
-import { Pace, type Steps } from '@meridian/core/base/coroutine';
+import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
 import { ERRORS, type ErrorCode, MeridianError } from '@meridian/core/base/errors';
-import { NotOneStep } from '../node/service/several-keys.ts';
+import { NotAtomic } from '../node/service/several-keys.ts';
 import { LARGE_BYTES } from './limits.ts';
 import { Output } from './output.ts';
 
@@ -83,7 +83,7 @@ export function* encodeList(
   output: Output,
   count: (bytes: number) => void,
   pace = new Pace(),
-): Steps<void> {
+): Coroutine<void> {
   const isMap = list instanceof Map;
   const size = 'size' in list ? list.size : list.length;
   if (protocol === 3 && 'size' in list) output.add(`${isMap ? '%' : '~'}${size}\r\n`);
@@ -155,7 +155,7 @@ export function redisErrorOf(thrown: unknown): RedisError | undefined {
     return new RedisError(
       'NOAUTH Authentication required. Log in with a namespace as the user, and a valid token as the password.',
     );
-  if (thrown instanceof NotOneStep && thrown.obstacle === 'placement')
+  if (thrown instanceof NotAtomic && thrown.obstacle === 'placement')
     return unsupported('several stores', thrown.message);
   return refusal(thrown.code, thrown.message);
 }

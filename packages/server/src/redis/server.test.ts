@@ -8,12 +8,12 @@ import { holdWrites, openResp } from './resp.testing.ts';
 const MIB = 1024 * 1024;
 
 describe('a pipeline', () => {
-  it('begins few reads of values that are being unpacked, however small earlier answers were', async () => {
+  it('begins few reads of values that are being decompressed, however small earlier answers were', async () => {
     const { connect, service } = await openResp();
     const get = service.severalKeys.get.bind(service.severalKeys);
     let [running, most] = [0, 0];
     service.severalKeys.get = async (namespace, keys, options) => {
-      options.onUnpacking?.(8 * MIB);
+      options.onDecompress?.(8 * MIB);
       most = Math.max(most, ++running);
       await new Promise(setImmediate);
       running -= 1;

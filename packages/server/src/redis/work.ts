@@ -1,8 +1,8 @@
-import { eachInSteps, type Steps, stepsOf } from '@meridian/core/base/coroutine';
+import { type Coroutine, eachWithPauses, stepsOf } from '@meridian/core/base/coroutine';
 import type { Verb } from '@meridian/core/cluster/access/grants';
 import type { ReadAnswer, WriteAnswer } from '../node/service/key-values.ts';
 import { STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
-import { inOneStep, mayGoKeyByKey, type OnSlots } from './atomic-batch.ts';
+import { inAtomicBatch, mayGoKeyByKey, type OnCopies } from './atomic-batch.ts';
 import type { Client } from './client.ts';
 import { encoded, Gathering } from './gathering.ts';
 import { KeyOrder } from './key-order.ts';
@@ -19,14 +19,14 @@ import {
   type Single,
   unsupported,
 } from './replies.ts';
-import { EndOfAttempt, type Slots } from './working-copies.ts';
-import type { Slot } from './working-copy.ts';
+import { EndOfAttempt, type WorkingCopies } from './working-copies.ts';
+import type { WorkingCopy } from './working-copy.ts';
 
 /** Waits for all commands before it, and all behind it wait. */
 export const ALONE = Symbol('alone');
 
 /** Work that can be long is done in steps. */
-export type SlotWork = (slot: Slot) => Reply | Steps<Reply>;
+export type CopyWork = (copy: WorkingCopy) => Reply | Coroutine<Reply>;
 
 /** What a command does, once its arguments are checked. */
 export interface Work {
@@ -34,7 +34,7 @@ export interface Work {
   readonly keys: readonly string[] | typeof ALONE;
   readonly run: () => Answer;
   /** The same on keys in memory. Without it, the command cannot be part of a script, or of a transaction that is one step. */
-  readonly onSlots?: OnSlots | undefined;
+  readonly onCopies?: OnCopies | undefined;
   /** Where its keys are, if it only reads them. */
   readonly reads?: Keyspace | undefined;
   /** Whether it only deletes its keys. */
@@ -49,7 +49,7 @@ export interface Work {
   readonly bytes?: number;
 }
 
-/** A command that is one operation of the node on its only key. A run of such commands needs no slots, and is never repeated. */
+/** A command that is one operation of the node on its only key. A run of such commands needs no working copies, and is never repeated. */
 export interface PlainCommand {
   action(): StepOperation['action'];
   /** @throws RedisError */
@@ -59,7 +59,7 @@ export interface PlainCommand {
 const NO_KEYS: readonly string[] = [];
 
 export function answering(reply: Reply): Work {
-  return { keys: NO_KEYS, run: () => reply, onSlots: () => reply };
+  return { keys: NO_KEYS, run: () => reply, onCopies: () => reply };
 }
 
 export function alone(run: () => Answer): Work {
@@ -67,30 +67,35 @@ export function alone(run: () => Answer): Work {
 }
 
 /** Looks at one key. */
-export function reading(space: Keyspace, key: string, onSlot: SlotWork): Work {
-  return { keys: [key], run: () => space.look(key, onSlot), onSlots: (slots) => onSlot(slots.of(key)), reads: space };
+export function reading(space: Keyspace, key: string, onCopy: CopyWork): Work {
+  return {
+    keys: [key],
+    run: () => space.look(key, onCopy),
+    onCopies: (copies) => onCopy(copies.of(key)),
+    reads: space,
+  };
 }
 
 /** Changes one key. `withoutRead` does the same in one call of the node, which is faster, and needs no other region to agree. */
 export function changing(
   space: Keyspace,
   key: string,
-  onSlot: SlotWork,
+  onCopy: CopyWork,
   withoutRead?: () => Answer,
   plain?: PlainCommand,
 ): Work {
-  const run = withoutRead ?? ((): Answer => space.update(key, onSlot));
-  return { keys: [key], run, onSlots: (slots) => onSlot(slots.of(key)), plain };
+  const run = withoutRead ?? ((): Answer => space.update(key, onCopy));
+  return { keys: [key], run, onCopies: (copies) => onCopy(copies.of(key)), plain };
 }
 
 /** Changes several keys in one step. */
-export function changingAll(client: Client, keys: readonly string[], onSlots: OnSlots): Work {
-  return { keys, run: () => inOneStep(client, keys, onSlots), onSlots };
+export function changingAll(client: Client, keys: readonly string[], onCopies: OnCopies): Work {
+  return { keys, run: () => inAtomicBatch(client, keys, onCopies), onCopies };
 }
 
 /** Runs work on keys in memory. @throws EndOfAttempt; RedisError if the work cannot run there */
-export function runOn(work: Work, slots: Slots): ReturnType<OnSlots> {
-  if (work.onSlots) return work.onSlots(slots);
+export function runOn(work: Work, copies: WorkingCopies): ReturnType<OnCopies> {
+  if (work.onCopies) return work.onCopies(copies);
   throw unsupported('command in script', 'This command does not name its keys, so it cannot be part of a script.');
 }
 
@@ -98,7 +103,7 @@ export function runOn(work: Work, slots: Slots): ReturnType<OnSlots> {
 export interface ForEachKey {
   readonly verb: Verb;
   readonly keys: readonly string[];
-  /** Called when a key has its turn. It must not throw, and its work must not wait on slots. */
+  /** Called when a key has its turn. It must not throw, and its work must not wait on working copies. */
   readonly workOf: (key: string, at: number) => Work;
   readonly combine: (replies: readonly Reply[]) => Reply;
   /** Does it all in one step. A command that only reads needs none. */
@@ -108,12 +113,15 @@ export interface ForEachKey {
 /** Runs such a command in one step if the node can do that, and otherwise key by key. */
 export function together(client: Client, command: ForEachKey): Work {
   const { keys, combine, workOf } = command;
-  function* onSlots(slots: Slots): Steps<Reply> {
+  function* onCopies(copies: WorkingCopies): Coroutine<Reply> {
     const replies: Reply[] = [];
     const gathering = new Gathering(client);
     try {
       for (const [at, key] of keys.entries()) {
-        const reply = yield* encoded(client, yield* stepsOf(runOn(workOf(key, at), slots) as Reply | Steps<Reply>));
+        const reply = yield* encoded(
+          client,
+          yield* stepsOf(runOn(workOf(key, at), copies) as Reply | Coroutine<Reply>),
+        );
         gathering.count(bytesOf(reply));
         replies.push(reply);
         yield;
@@ -123,11 +131,11 @@ export function together(client: Client, command: ForEachKey): Work {
     }
     return combine(replies);
   }
-  const atOnce = command.atOnce ?? ((): Promise<Reply> => inOneStep(client, keys, onSlots, { isReadOnly: true }));
+  const atOnce = command.atOnce ?? ((): Promise<Reply> => inAtomicBatch(client, keys, onCopies, { isReadOnly: true }));
   return {
     keys,
     run: () => atOnceOr(keys, atOnce, () => keyByKey(client, command)),
-    onSlots,
+    onCopies,
     reads: command.verb === 'read' ? client.keyspace() : undefined,
     deletes: command.verb === 'delete',
   };
@@ -149,7 +157,7 @@ export async function keyByKey(client: Client, { verb, keys, workOf, combine }: 
   function* parts(): Iterable<Work> {
     for (const [at, key] of keys.entries()) yield workOf(key, at);
   }
-  await client.budget.queue.run(eachInSteps(keys, (key) => space.checkAhead(verb, key)));
+  await client.budget.queue.run(eachWithPauses(keys, (key) => space.checkAhead(verb, key)));
   const replies = await runAll(client, parts());
   const failure = replies.find((reply) => reply instanceof RedisError);
   if (!failure) return combine(replies);
@@ -244,7 +252,7 @@ export async function runAll(client: Client, works: Iterable<Work>): Promise<rea
 export async function runEach(
   client: Client,
   works: readonly Work[],
-  slots: Slots,
+  copies: WorkingCopies,
   gathering: Gathering,
   replies: Single[] = [],
   afterEach?: (work: Work) => void,
@@ -253,7 +261,7 @@ export async function runEach(
     if (thrown instanceof EndOfAttempt) throw thrown;
     return client.failed(thrown);
   };
-  function* add(made: Reply | Steps<Reply>): Steps<void> {
+  function* add(made: Reply | Coroutine<Reply>): Coroutine<void> {
     let reply: Single;
     try {
       reply = yield* encoded(client, yield* stepsOf(made));
@@ -267,11 +275,11 @@ export async function runEach(
     yield;
   }
   /** Runs commands until one of them, such as a script, returns a promise. */
-  function* untilWaiting(): Steps<void | Promise<void>> {
+  function* untilWaiting(): Coroutine<void | Promise<void>> {
     while (replies.length < works.length) {
       let made: ReturnType<typeof runOn>;
       try {
-        made = runOn(works[replies.length] as Work, slots);
+        made = runOn(works[replies.length] as Work, copies);
       } catch (thrown) {
         made = failed(thrown);
       }

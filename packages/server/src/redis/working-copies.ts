@@ -1,9 +1,9 @@
 import type { AnswerHead, ReadAnswer } from '../node/service/key-values.ts';
 import type { KeptListings } from './kept-listings.ts';
 import type { Draws } from './seeded-random.ts';
-import type { Slot } from './working-copy.ts';
+import type { WorkingCopy } from './working-copy.ts';
 
-/** Ends an attempt in the middle of a command, for the reason in its `cause`. Only `inOneStep` handles it, and all others rethrow it. */
+/** Ends an attempt in the middle of a command, for the reason in its `cause`. Only `inAtomicBatch` handles it, and all others rethrow it. */
 export class EndOfAttempt extends Error {}
 
 /** The attempt needs keys which were not read, so the step is retried with those keys added. */
@@ -12,8 +12,8 @@ export class MissingKey extends EndOfAttempt {
 }
 
 /** The in-memory working copies of a step's keys, for one attempt. */
-export class Slots {
-  readonly byKey = new Map<string, Slot>();
+export class WorkingCopies {
+  readonly byKey = new Map<string, WorkingCopy>();
   readonly effects: (() => unknown)[] = [];
   readonly #found = new Map<string, ReadAnswer>();
   /** The keys that the attempt asked for, but that had not been read. If there are any, the attempt is never committed. */
@@ -22,42 +22,46 @@ export class Slots {
   readonly random: Draws;
   /** Set if the step has been repeated several times. */
   listings: KeptListings | undefined;
-  readonly #guess: (missing: number) => Slot | undefined;
+  readonly #guess: (missing: number) => WorkingCopy | undefined;
   readonly #onGrowth: (madeBytes: number) => void;
   #madeBytes = 0;
-  /** The slot that a command has asked for last, and what it had made by then. */
-  #last: { readonly slot: Slot; readonly madeBytes: number } | undefined;
+  /** The working copy that a command has asked for last, and what it had made by then. */
+  #last: { readonly copy: WorkingCopy; readonly madeBytes: number } | undefined;
 
   /**
-   * `guess` may return an empty slot for a key that was not read. The attempt then continues speculatively, and reveals more of the keys
+   * `guess` may return an empty working copy for a key that was not read. The attempt then continues speculatively, and reveals more of the keys
    * that it needs before the retry. The argument of `guess` is the number of missing keys so far. `onGrowth` is told the size of the
    * strings that commands have made, and may end the attempt by throwing.
    */
-  constructor(guess: (missing: number) => Slot | undefined, random: Draws, onGrowth: (madeBytes: number) => void) {
+  constructor(
+    guess: (missing: number) => WorkingCopy | undefined,
+    random: Draws,
+    onGrowth: (madeBytes: number) => void,
+  ) {
     this.#onGrowth = onGrowth;
     this.#guess = guess;
     this.random = random;
   }
 
   /** `found` is missing for a key that is replaced without being read. */
-  add(key: string, slot: Slot, found?: ReadAnswer): void {
-    this.byKey.set(key, slot);
+  add(key: string, copy: WorkingCopy, found?: ReadAnswer): void {
+    this.byKey.set(key, copy);
     if (found) this.#found.set(key, found);
   }
 
   /** @throws EndOfAttempt */
-  of(key: string): Slot {
+  of(key: string): WorkingCopy {
     this.#countLast();
-    const slot = this.byKey.get(key) ?? this.#guess(this.missing.push(key));
-    if (!slot) throw new MissingKey();
-    this.byKey.set(key, slot);
-    this.#last = { slot, madeBytes: slot.madeBytes };
-    return slot;
+    const copy = this.byKey.get(key) ?? this.#guess(this.missing.push(key));
+    if (!copy) throw new MissingKey();
+    this.byKey.set(key, copy);
+    this.#last = { copy, madeBytes: copy.madeBytes };
+    return copy;
   }
 
   /** A short command can make a string of the largest size, so each is counted before the next command begins. */
   #countLast(): void {
-    const growth = this.#last ? this.#last.slot.madeBytes - this.#last.madeBytes : 0;
+    const growth = this.#last ? this.#last.copy.madeBytes - this.#last.madeBytes : 0;
     this.#last = undefined;
     this.#madeBytes += growth;
     try {

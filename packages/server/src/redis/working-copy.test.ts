@@ -1,17 +1,17 @@
 import { completed } from '@meridian/core/base/coroutine';
 import { expect, it } from 'vitest';
 import type { SeenValue } from '../node/service/key-values.ts';
-import { Slot } from './working-copy.ts';
+import { WorkingCopy } from './working-copy.ts';
 
 const NOW_MS = 1_000_000;
 
-function slotOf(read?: SeenValue): Slot {
-  return new Slot(read, NOW_MS, null, { valueBytesMax: 100, fieldsMax: 100 });
+function copyOf(read?: SeenValue): WorkingCopy {
+  return new WorkingCopy(read, NOW_MS, null, { valueBytesMax: 100, fieldsMax: 100 });
 }
 
-function writtenBy(slot: Slot): unknown {
-  const { change } = completed(slot.writes());
-  return change?.kind === 'put' && change.value;
+function writtenBy(copy: WorkingCopy): unknown {
+  const { mutation } = completed(copy.writes());
+  return mutation?.kind === 'put' && mutation.value;
 }
 
 // Symfony's lock begins with a script that sets a lifetime of 1 ms.
@@ -19,26 +19,29 @@ it.each([
   [1, { ttlSeconds: 0.001 }],
   [60_000, { expiresAtMs: NOW_MS + 60_000 }],
 ])('writes a new lifetime of %i ms as %j', (ttlMs, lifetime) => {
-  const slot = slotOf();
-  slot.setText('new');
-  slot.expire(NOW_MS + ttlMs);
-  expect(writtenBy(slot)).toMatchObject(lifetime);
+  const copy = copyOf();
+  copy.setText('new');
+  copy.expire(NOW_MS + ttlMs);
+  expect(writtenBy(copy)).toMatchObject(lifetime);
 });
 
 it('does not prolong a short lifetime that a value keeps, or takes to another key', () => {
   const read = { body: Uint8Array.of(65), contentType: 'text/plain', expiresAtMs: NOW_MS + 1 } as SeenValue;
-  const [kept, copied] = [slotOf(read), slotOf()];
+  const [kept, copied] = [copyOf(read), copyOf()];
   copied.copy(kept);
   kept.setText('new');
-  for (const slot of [kept, copied]) expect(writtenBy(slot)).toMatchObject({ expiresAtMs: NOW_MS + 1 });
+  for (const copy of [kept, copied]) expect(writtenBy(copy)).toMatchObject({ expiresAtMs: NOW_MS + 1 });
 });
 
 it('a lifetime that has ended while a script ran is written as the shortest one, which the node accepts', () => {
   const limits = { valueBytesMax: 100, fieldsMax: 100 };
-  const [text, hash] = [new Slot(undefined, 1_000, null, limits), new Slot(undefined, 1_000, null, limits)];
+  const [text, hash] = [
+    new WorkingCopy(undefined, 1_000, null, limits),
+    new WorkingCopy(undefined, 1_000, null, limits),
+  ];
   text.setText('a');
   hash.fields('hash').set('a', '1');
-  for (const slot of [text, hash]) slot.expire(3_000);
-  expect(completed(text.writes(4_000)).change).toMatchObject({ value: { ttlSeconds: 0.001 } });
+  for (const copy of [text, hash]) copy.expire(3_000);
+  expect(completed(text.writes(4_000)).mutation).toMatchObject({ value: { ttlSeconds: 0.001 } });
   expect(completed(hash.writes(4_000)).edits?.at(-1)).toEqual({ kind: 'touch', ttlMs: 1 });
 });

@@ -1,4 +1,4 @@
-import { eachInSteps, type Steps } from '@meridian/core/base/coroutine';
+import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
 import { type Amount, amountText } from '@meridian/core/record/edits/amount';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { FIELD_ENTRIES_MAX } from '@meridian/core/record/legacy/field-map';
@@ -9,7 +9,7 @@ import type { RespLimits } from './limits.ts';
 import { tooLarge } from './parser.ts';
 import { RedisError, refusal } from './replies.ts';
 import { binaryOf, copyOf, replyOf, storedForm, typeOf, type ValueType, wrongType } from './values.ts';
-import { canCount, SlotFields } from './working-fields.ts';
+import { canCount, WorkingFields } from './working-fields.ts';
 
 /**
  * A shorter lifetime that a command names counts from the write. The node refuses a time of expiry that has passed, and runs the commands
@@ -31,7 +31,7 @@ interface ChangedText {
  * A key as it was read, in memory. Commands look at it and change it without asking the node. Afterwards `writes` translates what they did
  * into a put or a delete, and edits. How those meet the writes of other regions is the node's business.
  */
-export class Slot {
+export class WorkingCopy {
   readonly nowMs: number;
   readonly #hadValue: boolean;
   /** The value on which the commands build: the one that was read, or one that was copied from another key. */
@@ -49,7 +49,7 @@ export class Slot {
   /** Such an end never moves. If it passes during the step, the next attempt deletes the key. */
   #isEndAbsolute = false;
   #changed: ChangedText | undefined;
-  #fields: SlotFields | undefined;
+  #fields: WorkingFields | undefined;
 
   /** `read` is the key's winning value, and `defaultTtlMs` the default lifetime of its namespace. */
   constructor(
@@ -66,7 +66,7 @@ export class Slot {
     this.#type = read && typeOf(read);
     this.#expiresAtMs = read?.expiresAtMs ?? null;
     this.#ownExpiresAtMs = this.#expiresAtMs;
-    if (typeof read?.fields === 'object') this.#fields = new SlotFields(read.fields.type, read.fields);
+    if (typeof read?.fields === 'object') this.#fields = new WorkingFields(read.fields.type, read.fields);
   }
 
   get type(): ValueType | undefined {
@@ -133,11 +133,11 @@ export class Slot {
   }
 
   /** The entries of a hash or set. What is changed in them is written. Without a value there are none. @throws WRONGTYPE */
-  fields(type: Collection): SlotFields {
+  fields(type: Collection): WorkingFields {
     if (this.type && this.type !== type) throw wrongType();
     if (!this.type) {
       this.#begin(type);
-      this.#fields = new SlotFields(type, undefined);
+      this.#fields = new WorkingFields(type, undefined);
     }
     if (this.#fields) return this.#fields;
     if (this.#read?.fields !== 'too-large')
@@ -172,7 +172,7 @@ export class Slot {
   }
 
   /** Replaces the value and its lifetime with those of another key, which must have a value. */
-  copy(source: Slot): void {
+  copy(source: WorkingCopy): void {
     if (source.#type !== 'string') source.fields(source.#type as Collection);
     this.#begin(source.#type as ValueType);
     this.#read = source.#read;
@@ -187,21 +187,21 @@ export class Slot {
    * What the node has to write. `writtenAtMs` is the time after the commands, which a script can make much later than `nowMs`.
    * @throws RedisError if the value has become too large
    */
-  *writes(writtenAtMs = this.nowMs): Steps<Omit<Updated<unknown>, 'result'>> {
+  *writes(writtenAtMs = this.nowMs): Coroutine<Omit<Updated<unknown>, 'result'>> {
     const deletion = this.#hadValue ? DELETE : undefined;
-    if (!this.type) return { change: deletion };
+    if (!this.type) return { mutation: deletion };
     const { written, step, isDecimal } = this.#changed ?? {};
     const edits: Edit[] =
       step === undefined ? [] : [{ kind: 'increment', by: amountText(step), needsWhole: !isDecimal }];
     if (written !== undefined)
-      return { change: { kind: 'put', value: this.#withLifetime(storedForm(written), writtenAtMs) }, edits };
+      return { mutation: { kind: 'put', value: this.#withLifetime(storedForm(written), writtenAtMs) }, edits };
     if (this.#fields) edits.push(...(yield* this.#fields.edits(this.#limits.valueBytesMax)));
-    if (this.#isCopied) return { change: { kind: 'put', value: this.value() }, edits };
+    if (this.#isCopied) return { mutation: { kind: 'put', value: this.value() }, edits };
     if (this.#expiresAtMs !== this.#ownExpiresAtMs) {
       const isOver = this.#expiresAtMs !== null && this.#expiresAtMs <= writtenAtMs;
       edits.push(isOver ? { kind: 'touch', ttlMs: 1 } : touchUntil(this.#expiresAtMs, this.nowMs));
     }
-    return { change: this.#isNew ? deletion : undefined, edits };
+    return { mutation: this.#isNew ? deletion : undefined, edits };
   }
 
   /** The value as it was read, whole and with its lifetime. There must be one. */
@@ -221,11 +221,11 @@ export class Slot {
   }
 
   /** Must be called before fields are added. Regions that add at the same time can leave more, and these can still be changed. */
-  *ensureRoomForFields(type: Collection, names: readonly string[]): Steps<void> {
+  *ensureRoomForFields(type: Collection, names: readonly string[]): Coroutine<void> {
     const fields = this.fields(type);
     const { fieldsMax } = this.#limits;
     const added = new Set<string>();
-    yield* eachInSteps(names, (name) => added.size > fieldsMax || fields.has(name) || added.add(name));
+    yield* eachWithPauses(names, (name) => added.size > fieldsMax || fields.has(name) || added.add(name));
     if (added.size > 0 && fields.hasMoreThan(fieldsMax - added.size))
       throw refusal(
         'VALUE_TOO_LARGE',

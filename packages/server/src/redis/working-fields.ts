@@ -1,4 +1,4 @@
-import { Pace, type Steps } from '@meridian/core/base/coroutine';
+import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
 import { type Amount, amountOf, bodyOfAmount, isInRange } from '@meridian/core/record/edits/amount';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { JSON_NULL, objectOfMembers } from '@meridian/core/record/edits/json-members';
@@ -17,7 +17,7 @@ interface Entry {
 }
 
 /** The entries of a hash or set as they were read, with what commands have changed since. */
-export class SlotFields {
+export class WorkingFields {
   readonly #type: Collection;
   readonly #read: CollectionFields | undefined;
   readonly #changed = new Map<string, Entry>();
@@ -30,8 +30,8 @@ export class SlotFields {
   }
 
   /** Returns the same entries, which can then be changed apart from these. */
-  copy(): SlotFields {
-    const copy = new SlotFields(this.#type, this.#read);
+  copy(): WorkingFields {
+    const copy = new WorkingFields(this.#type, this.#read);
     for (const [name, entry] of this.#changed) copy.#changed.set(name, entry);
     copy.#growth = this.#growth;
     return copy;
@@ -57,7 +57,7 @@ export class SlotFields {
   }
 
   /** All entries, in the order in which they were added. */
-  *all(): Steps<Map<string, string>> {
+  *all(): Coroutine<Map<string, string>> {
     const all = new Map<string, string>();
     const pace = new Pace();
     for (const [name, value] of this.#read?.entries() ?? []) {
@@ -72,7 +72,7 @@ export class SlotFields {
     return all;
   }
 
-  *names(): Steps<readonly string[]> {
+  *names(): Coroutine<readonly string[]> {
     return [...(yield* this.all()).keys()];
   }
 
@@ -106,7 +106,7 @@ export class SlotFields {
    * The edits that make these changes. Removals come last, so that the collection is never empty in between, which would end its lifetime.
    * @throws RedisError if it would grow beyond `bytesMax`
    */
-  *edits(bytesMax: number): Steps<readonly Edit[]> {
+  *edits(bytesMax: number): Coroutine<readonly Edit[]> {
     const type = this.#type;
     const [sets, steps, removals]: [Member[], Member[], Member[]] = [[], [], []];
     const pace = new Pace();

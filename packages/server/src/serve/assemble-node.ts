@@ -19,7 +19,7 @@ import { linkName } from '../config/wan-places.ts';
 import { createHttpServer } from '../http/server.ts';
 import { leaveFormerCluster } from '../node/layout/former-cluster.ts';
 import { MeridianNode } from '../node/node.ts';
-import type { AlertFigures } from '../observability/alerts/figure-memory.ts';
+import type { AlertMetrics } from '../observability/alerts/figure-memory.ts';
 import { History } from '../observability/history/history.ts';
 import { openLog } from '../observability/log.ts';
 import { Metrics } from '../observability/metrics.ts';
@@ -80,7 +80,7 @@ interface NodeStart extends StartOptions {
 /** Assembles a node and starts it. If the start fails, everything is closed again. */
 async function startOnce(options: NodeStart): Promise<StartedNode> {
   const assembled = await assembleNode(options);
-  const { meridian, http, redis, tls, address, alerts, alertFigures, history } = assembled;
+  const { meridian, http, redis, tls, address, alerts, alertMetrics, history } = assembled;
   const running = runningNode(assembled, options);
   try {
     tuneHeap();
@@ -91,7 +91,7 @@ async function startOnce(options: NodeStart): Promise<StartedNode> {
     await redis?.listen();
     await http.listen(host, port);
     tls?.files.watch();
-    alerts?.start(alertFigures);
+    alerts?.start(alertMetrics);
     history.start();
   } catch (error) {
     await running.stop().catch(() => undefined);
@@ -154,22 +154,22 @@ async function assembleNode(options: NodeStart) {
   const redis = await openRedisPort(settings.redisListen, limits, { meridian, tls, log, version });
   const refusedForLoad = (): number => http.refusedForLoad + (redis?.refusedForLoad() ?? 0);
   metrics.watch(
-    () => meridian.figures(),
-    [...peerMetrics(() => tcp.figures()), ...storeMetrics, ...(tls?.metrics ?? [])],
+    () => meridian.metrics(),
+    [...peerMetrics(() => tcp.metrics()), ...storeMetrics, ...(tls?.metrics ?? [])],
     [
       compressionMetric(
-        () => tcp.figures(),
-        () => meridian.figures().peers,
+        () => tcp.metrics(),
+        () => meridian.metrics().peers,
       ),
       ...(tls?.metricsOfEach ?? []),
       ...(redis?.metrics ?? []),
     ],
   );
-  const refusals = () => ({ ...meridian.figures().requestsRefused, nodeLoad: refusedForLoad() });
+  const refusals = () => ({ ...meridian.metrics().requestsRefused, nodeLoad: refusedForLoad() });
   const history = new History({
     clock: systemClock,
     log,
-    figures: () => meridian.figures(),
+    metrics: () => meridian.metrics(),
     counts: () => ({
       buckets: metrics.meter.buckets(),
       sumMs: metrics.meter.sumMs(),
@@ -197,13 +197,13 @@ async function assembleNode(options: NodeStart) {
   metrics.watchRefusals(refusals);
   if (!clusterFile.access)
     log.info({}, 'this cluster is open: without the section "access" in its file, every client may do everything');
-  const alertFigures = (): AlertFigures => ({
-    node: meridian.figures(),
+  const alertMetrics = (): AlertMetrics => ({
+    node: meridian.metrics(),
     outcomes: metrics.meter.outcomes(),
-    secretsRefused: tcp.figures().rejected.secret,
+    secretsRefused: tcp.metrics().rejected.secret,
     certificateExpiresAtMs: Math.min(...(tls?.files.current.expiries ?? []).map(({ expiresAtMs }) => expiresAtMs)),
   });
-  return { meridian, http, redis, tls, log, alerts, alertFigures, history, address: place.http };
+  return { meridian, http, redis, tls, log, alerts, alertMetrics, history, address: place.http };
 }
 
 type Assembled = Awaited<ReturnType<typeof assembleNode>>;

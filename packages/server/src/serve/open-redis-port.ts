@@ -1,7 +1,7 @@
 import { systemRandom } from '../adapters/system/system-random.ts';
 import { splitAddress } from '../adapters/tcp/address.ts';
 import type { MeridianNode } from '../node/node.ts';
-import type { FigureOfEach } from '../ports/adapter-figure.ts';
+import type { MetricOfEach } from '../ports/adapter-metric.ts';
 import type { Log } from '../ports/log.ts';
 import type { RespSettings } from '../redis/limits.ts';
 import type { OpenedTls } from './open-tls.ts';
@@ -11,7 +11,7 @@ export interface RedisPort {
   stop(graceMs: number): Promise<void>;
   /** How many commands were refused because the node had too many. */
   refusedForLoad(): number;
-  readonly metrics: readonly FigureOfEach[];
+  readonly metrics: readonly MetricOfEach[];
 }
 
 interface Parts {

@@ -6,7 +6,7 @@ import type { RedisSettings } from '../config/redis-url.ts';
 import { SettingError } from '../config/setting-error.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { storePlace } from '../config/store-place.ts';
-import type { AdapterFigure } from '../ports/adapter-figure.ts';
+import type { AdapterMetric } from '../ports/adapter-metric.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 import type { Random } from '../ports/random.ts';
@@ -21,7 +21,7 @@ interface System {
 export interface OpenedStore {
   readonly store: Store;
   /** What the store's adapters count. */
-  readonly storeMetrics: readonly AdapterFigure[];
+  readonly storeMetrics: readonly AdapterMetric[];
 }
 
 type CacheSettings = RedisSettings & { readonly tls: ConnectionOptions };
@@ -137,5 +137,5 @@ async function addCache(opened: OpenedStore, settings: CacheSettings, system: Sy
   ]);
   const cache = new RedisCache({ ...settings, ...system });
   const store = new CachedStore({ ...settings, ...system, store: opened.store, cache });
-  return { store, storeMetrics: [...opened.storeMetrics, ...cacheMetrics(() => store.cacheFigures)] };
+  return { store, storeMetrics: [...opened.storeMetrics, ...cacheMetrics(() => store.cacheMetrics)] };
 }

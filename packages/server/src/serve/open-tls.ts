@@ -6,7 +6,7 @@ import { SettingError } from '../config/setting-error.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { type TlsSettings, tlsSettings } from '../config/tls-settings.ts';
 import { HTTP_LIMITS } from '../http/limits.ts';
-import type { AdapterFigure, FigureOfEach } from '../ports/adapter-figure.ts';
+import type { AdapterMetric, MetricOfEach } from '../ports/adapter-metric.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 
@@ -22,8 +22,8 @@ export interface OpenedTls {
   readonly redisPort: () => TlsPort | undefined;
   /** `undefined` if nodes speak without TLS. */
   readonly peers: PeerTls | undefined;
-  readonly metrics: readonly AdapterFigure[];
-  readonly metricsOfEach: readonly FigureOfEach[];
+  readonly metrics: readonly AdapterMetric[];
+  readonly metricsOfEach: readonly MetricOfEach[];
   /** The certificate files. `watch` and `stop` begin and end the search for changes. */
   readonly files: CertificateFiles;
 }

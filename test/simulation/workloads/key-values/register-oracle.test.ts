@@ -20,7 +20,7 @@ function whileLayoutChanges() {
   const rows = new Map<string, Uint8Array>();
   const members = ['old-1', 'old-2', 'stays', 'new-1', 'new-2'].map((name) => {
     const disk = { durableRecord: () => rows.get(name) };
-    const process = { node: { isFilled: true, figures: () => ({ isFilled: true }) } };
+    const process = { node: { isFilled: true, metrics: () => ({ isFilled: true }) } };
     return { name, storeName: name, disk, process } as unknown as Member;
   });
   oracle.holdersOf = () => members;

@@ -68,7 +68,7 @@ export class StrongCounters {
     const decide = ({ values }: ReadAnswer): Updated<number> => {
       const next = numberIn(values) + 1;
       const value = { body: Buffer.from(String(next)), contentType: 'application/json' };
-      return { result: next, change: { kind: 'put', value } };
+      return { result: next, mutation: { kind: 'put', value } };
     };
     const told = await this.#requests.ask(member, (node) =>
       node.service.keyValues.update(namespace, KEY, { decide }, this.#requests.options('strong')),

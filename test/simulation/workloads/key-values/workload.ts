@@ -1,6 +1,6 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
-import { CHANGES, type Message } from '@meridian/core/protocol/messages';
+import { type Message, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
@@ -89,7 +89,8 @@ export class KeyValueWorkload implements Workload {
     const origin = this.#run.cluster.members.find(({ name }) => name === from);
     if (!origin) return;
     try {
-      if (message[0] === CHANGES) for (const [key, bytes] of message[6]) this.#oracle.checkShipped(origin, key, bytes);
+      if (message[0] === REPLICATION_BATCH)
+        for (const [key, bytes] of message[6]) this.#oracle.checkShipped(origin, key, bytes);
       else this.#oracle.registers.inspect(origin, to, message);
     } catch (error) {
       this.#run.fail(error);
@@ -130,7 +131,7 @@ export class KeyValueWorkload implements Workload {
     for (;;) {
       await cluster.time.sleep(SAMPLE_MS);
       for (const { name, process } of cluster.alive) {
-        const figures = process!.node.figures();
+        const figures = process!.node.metrics();
         // A node that has left the layout names no peers, but they go on with its stream until they know.
         const peers = figures.isMember ? figures.peers.length : cluster.members.length - 1;
         const { inFlightBytes } = figures.sender;

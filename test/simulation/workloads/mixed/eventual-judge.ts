@@ -18,7 +18,7 @@ import type { UpdateWatcher } from '../../cluster/watched-store.ts';
 import { type Front, type Route, UNKNOWN } from './front.ts';
 import { JudgedRequest } from './judged-request.ts';
 import { describeShown, describeVector, KeyHistory, type KnownWrite, SHOWN } from './key-history.ts';
-import type { CompanyNamespace } from './namespaces.ts';
+import type { MixedNamespace } from './namespaces.ts';
 import { describeReply, isFailure, type Operation, type Reply } from './operation.ts';
 import { surplusIn } from './record-shape.ts';
 
@@ -51,7 +51,7 @@ export class EventualJudge {
     this.#onBroken = onBroken;
   }
 
-  historyOf(namespace: CompanyNamespace, name: string): KeyHistory {
+  historyOf(namespace: MixedNamespace, name: string): KeyHistory {
     const key = keyIn(namespace, name);
     const history = this.histories.get(key) ?? new KeyHistory(namespace, name);
     this.histories.set(key, history);
@@ -60,7 +60,7 @@ export class EventualJudge {
   }
 
   /** Sends a request, and judges all that it reads, writes and answers. */
-  async run(namespace: CompanyNamespace, operation: Operation, route: Route, mayWrite: boolean): Promise<Verdict> {
+  async run(namespace: MixedNamespace, operation: Operation, route: Route, mayWrite: boolean): Promise<Verdict> {
     const histories = operation.keys.map((key) => this.historyOf(namespace, key));
     const nowMs = () => this.#timeAt(route.member, histories);
     const request = new JudgedRequest(operation, route, histories, nowMs, this.#guarded);

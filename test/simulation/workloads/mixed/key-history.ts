@@ -4,7 +4,7 @@ import { covers, EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import { keyIn } from '../../cluster/targets.ts';
 import { EPOCH_MS } from '../../ports/virtual-time.ts';
-import type { CompanyNamespace } from './namespaces.ts';
+import type { MixedNamespace } from './namespaces.ts';
 import type { KeptContext } from './operation.ts';
 import type { WriteEffect } from './oracle/effect.ts';
 import { type Fact, standing } from './oracle/facts.ts';
@@ -30,7 +30,7 @@ export interface KnownWrite extends WriteEffect {
 
 /** All that has happened to one key of an eventual namespace. What a record or a context has seen is what its vector covers. */
 export class KeyHistory {
-  readonly namespace: CompanyNamespace;
+  readonly namespace: MixedNamespace;
   readonly name: string;
   readonly key: RecordKey;
   readonly isLww: boolean;
@@ -43,7 +43,7 @@ export class KeyHistory {
   readonly #story: string[] = [];
   #order = 0;
 
-  constructor(namespace: CompanyNamespace, name: string) {
+  constructor(namespace: MixedNamespace, name: string) {
     this.namespace = namespace;
     this.name = name;
     this.key = keyIn(namespace, name);

@@ -4,7 +4,7 @@ import type { SeededRandom } from '../../ports/seeded-random.ts';
 import type { EventualJudge, Verdict } from './eventual-judge.ts';
 import type { Front, Route } from './front.ts';
 import { checkLedger, exportAndImport } from './ledger-and-import.ts';
-import type { CompanyNamespace } from './namespaces.ts';
+import type { MixedNamespace } from './namespaces.ts';
 import { type Choice, isFailure, type Operation } from './operation.ts';
 import { get } from './service-operations.ts';
 import { StrongJudge } from './strong-judge.ts';
@@ -42,8 +42,8 @@ const TWINS = ['GETDEL', 'SPOP', 'HSETNX', 'APPEND', 'RENAMENX', 'SMOVE', 'MSETN
  * The only client of one namespace. It works on a pair of keys for a while, one request at a time and at any node, so the requests of a key
  * are concurrent only through lag and splits.
  */
-export class CompanyClient {
-  readonly namespace: CompanyNamespace;
+export class MixedClient {
+  readonly namespace: MixedNamespace;
   readonly allKeys: string[] = [];
   readonly counts = { acknowledged: 0, reads: 0 };
   readonly #front: Front;
@@ -59,7 +59,7 @@ export class CompanyClient {
   #unique = 0;
 
   /** With `only`, it makes no other operations, and reads only if that has some that read. */
-  constructor(namespace: CompanyNamespace, front: Front, judge: EventualJudge, random: SeededRandom, only?: Theme) {
+  constructor(namespace: MixedNamespace, front: Front, judge: EventualJudge, random: SeededRandom, only?: Theme) {
     this.namespace = namespace;
     this.#front = front;
     this.#judge = judge;

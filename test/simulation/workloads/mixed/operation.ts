@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
-import type { CompanyNamespace } from './namespaces.ts';
+import type { MixedNamespace } from './namespaces.ts';
 import { type Draft, Refusal } from './oracle/draft.ts';
 import type { Seen } from './oracle/facts.ts';
 import type { Value } from './oracle/values.ts';
@@ -63,7 +63,7 @@ export interface KeptContext {
 /** What an operation is made from. */
 export interface Choice {
   readonly random: SeededRandom;
-  readonly namespace: CompanyNamespace;
+  readonly namespace: MixedNamespace;
   readonly key: string;
   /** Another key that is in use. */
   readonly other: string;

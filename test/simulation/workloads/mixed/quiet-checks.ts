@@ -4,7 +4,7 @@ import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { EventualJudge } from './eventual-judge.ts';
 import type { Front } from './front.ts';
 import { describeShown, type KeyHistory } from './key-history.ts';
-import type { CompanyClient } from './mixed-client.ts';
+import type { MixedClient } from './mixed-client.ts';
 import { describeRecord } from './record-shape.ts';
 import { get, list } from './service-operations.ts';
 
@@ -50,7 +50,7 @@ export function checkNothingIsLost(judge: EventualJudge, nowMs: number): void {
 }
 
 /** Reads and lists every key of an eventual namespace at every node. A listing must have the keys that live throughout. */
-export async function readEverywhere(front: Front, judge: EventualJudge, client: CompanyClient): Promise<void> {
+export async function readEverywhere(front: Front, judge: EventualJudge, client: MixedClient): Promise<void> {
   const { namespace, allKeys } = client;
   if (namespace.mode === 'strong' || allKeys.length === 0) return;
   await Promise.all(

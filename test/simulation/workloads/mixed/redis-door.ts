@@ -1,4 +1,4 @@
-import type { Steps } from '@meridian/core/base/coroutine';
+import type { Coroutine } from '@meridian/core/base/coroutine';
 import { isErrorCode } from '@meridian/core/base/errors';
 import { inThreadLua } from '@meridian/server/adapters/lua/in-thread-lua.testing';
 import { Pauses } from '@meridian/server/admission/pauses';
@@ -29,7 +29,7 @@ NO_PAUSES.close();
 const AT_ONCE = {
   isBusy: false,
   call: (task: () => unknown) => task(),
-  run: (work: Steps<unknown>) => {
+  run: (work: Coroutine<unknown>) => {
     for (;;) {
       const next = work.next();
       if (next.done) return next.value;

@@ -220,7 +220,7 @@ function update(choice: Choice): Operation {
     decide: ({ values: [winner] }) => {
       const value = changed(winner && shownOf(winner).value);
       const lifetime = winner?.expiresAtMs ? { expiresAtMs: winner.expiresAtMs } : { ttlSeconds: null };
-      return { result: describe(value), change: { kind: 'put', value: { ...toBody(value), ...lifetime } } };
+      return { result: describe(value), mutation: { kind: 'put', value: { ...toBody(value), ...lifetime } } };
     },
   };
   return onKey(
@@ -323,7 +323,7 @@ export function list({ namespace, prefix, allKeys }: Pick<Choice, 'namespace' | 
   };
 }
 
-/** The calls of the service that are one request. Those on the ledger and the change feed take several, and are in `intent-proposer.ts`. */
+/** The calls of the service that are one request. Those on the ledger and the change feed take several, and are in `ledger-and-import.ts`. */
 export const SERVICE_OPERATIONS: Operations = {
   get,
   list,

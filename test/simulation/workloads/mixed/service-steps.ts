@@ -1,7 +1,7 @@
 // The calls of the service on several keys.
 
 import { DELETE } from '@meridian/core/record/mutation';
-import type { KeyOperation, ReadAnswer, UpdateChange } from '@meridian/server/node/service/key-values';
+import type { KeyOperation, ReadAnswer, UpdateMutation } from '@meridian/server/node/service/key-values';
 import { resultOf } from '@meridian/server/node/service/outcome';
 import type { KeysUpdater } from '@meridian/server/node/service/several-keys';
 import { TransactionFailed } from '@meridian/server/node/service/transactions';
@@ -35,7 +35,7 @@ function winnerOf({ values: [winner] }: ReadAnswer): Shown | undefined {
   return winner && shownOf(winner);
 }
 
-function someOverwrite(choice: Choice, key: string): Part<UpdateChange> {
+function someOverwrite(choice: Choice, key: string): Part<UpdateMutation> {
   const { random } = choice;
   if (random.chance(0.3))
     return { key, action: DELETE, text: 'delete', play: (draft) => draft.take({ kind: 'delete' }) };
@@ -205,7 +205,7 @@ function writeEach(choice: Choice): Operation {
 /** Gives each key the value and the end of the other. */
 function swap({ namespace, key, other }: Choice): Operation {
   const keys = [key, other];
-  const changeTo = (shown: Shown | undefined): UpdateChange => {
+  const changeTo = (shown: Shown | undefined): UpdateMutation => {
     if (!shown) return DELETE;
     const lifetime = shown.endMs === NEVER ? { ttlSeconds: null } : { expiresAtMs: shown.endMs };
     return { kind: 'put', value: { ...toBody(shown.value), ...lifetime } };
@@ -213,7 +213,7 @@ function swap({ namespace, key, other }: Choice): Operation {
   const updater: KeysUpdater<Reply> = {
     decide: async (found) => {
       const winners = found.map(winnerOf);
-      const writes = keys.map((one, at) => ({ key: one, change: changeTo(winners[1 - at]) }));
+      const writes = keys.map((one, at) => ({ key: one, mutation: changeTo(winners[1 - at]) }));
       return { result: winners.map(told), writes };
     },
   };

@@ -4,7 +4,7 @@ import { EPOCH_MS } from '../../ports/virtual-time.ts';
 import type { Verdict } from './eventual-judge.ts';
 import { type Front, type Route, UNKNOWN } from './front.ts';
 import { describeShown, SHOWN } from './key-history.ts';
-import { type CompanyNamespace, defaultTtlMsOf } from './namespaces.ts';
+import { defaultTtlMsOf, type MixedNamespace } from './namespaces.ts';
 import { describeReply, isFailure, matches, type Operation, type Reply, replyOf } from './operation.ts';
 import { Draft } from './oracle/draft.ts';
 import type { Shown } from './oracle/values.ts';
@@ -25,12 +25,12 @@ interface Found {
  */
 export class StrongJudge {
   readonly #front: Front;
-  readonly #namespace: CompanyNamespace;
+  readonly #namespace: MixedNamespace;
   /** The keys in use. */
   readonly #values = new Map<string, Shown | undefined>();
   readonly #story: string[] = [];
 
-  constructor(front: Front, namespace: CompanyNamespace) {
+  constructor(front: Front, namespace: MixedNamespace) {
     this.#front = front;
     this.#namespace = namespace;
   }

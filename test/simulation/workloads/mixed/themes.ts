@@ -6,7 +6,7 @@ import { SERVICE_STEPS } from './service-steps.ts';
 
 export const OPERATIONS: Operations = { ...SERVICE_OPERATIONS, ...SERVICE_STEPS, ...REDIS_OPERATIONS, ...REDIS_STEPS };
 
-/** They take several requests. See `intent-proposer.ts`. */
+/** They take several requests. See `ledger-and-import.ts`. */
 export const ERRANDS = ['ledger', 'import', 'twins'] as const;
 
 /** Names of operations and errands, each as often as its weight says. */

@@ -5,8 +5,8 @@ import type { Run, Workload } from '../../runner/parts.ts';
 import { checkBackup, takeBackup } from './backup-check.ts';
 import { EventualJudge } from './eventual-judge.ts';
 import { Front } from './front.ts';
-import { CompanyClient } from './mixed-client.ts';
-import { type CompanyNamespace, someNamespaces } from './namespaces.ts';
+import { MixedClient } from './mixed-client.ts';
+import { type MixedNamespace, someNamespaces } from './namespaces.ts';
 import { checkNothingIsLost, difference, readEverywhere } from './quiet-checks.ts';
 
 /** Enough to compare the records of a replaced store. */
@@ -14,11 +14,11 @@ const SETTLED_MS = 60_000;
 
 /** Every operation of every door meets all the others. Where clocks are wrong or stores retired, the replicas only have to agree. */
 export class MixedWorkload implements Workload {
-  readonly namespaces: readonly CompanyNamespace[];
+  readonly namespaces: readonly MixedNamespace[];
   readonly #run: Run;
   readonly #front: Front;
   readonly #judge: EventualJudge;
-  readonly #clients: readonly CompanyClient[];
+  readonly #clients: readonly MixedClient[];
 
   constructor(run: Run, random: SeededRandom) {
     // `OPERATIONS=merge,touch,get` shortens the history of a failure.
@@ -29,7 +29,7 @@ export class MixedWorkload implements Workload {
     this.#judge = new EventualJudge(this.#front, run.fail);
     this.#judge.hasRetirements = run.has('retirements');
     this.#judge.hasLayoutChanges = run.has('layout-changes') || run.has('namespace-moves');
-    this.#clients = this.namespaces.map((one) => new CompanyClient(one, this.#front, this.#judge, random.fork(), only));
+    this.#clients = this.namespaces.map((one) => new MixedClient(one, this.#front, this.#judge, random.fork(), only));
     run.cluster.watchers.push({ onUpdate: (member, keys) => this.#judge.watch(member, keys) });
   }
 

@@ -100,8 +100,8 @@ function numberAfter(step: Step, { values: [winner] }: ReadAnswer): number | nul
 function writesOf(step: Step): readonly KeyUpdated[] {
   const { key, op } = step;
   if (op === 'add') return [{ key, edits: [{ kind: 'increment', by: String(step.amount) }] }];
-  if (op !== 'put') return op === 'delete' ? [{ key, change: DELETE }] : [];
+  if (op !== 'put') return op === 'delete' ? [{ key, mutation: DELETE }] : [];
   const ttlSeconds = step.expires ? LIFETIME_MS / 1_000 : null;
   const value = { body: Buffer.from(String(step.value)), contentType: 'application/json', ttlSeconds };
-  return [{ key, change: { kind: 'put', value } }];
+  return [{ key, mutation: { kind: 'put', value } }];
 }

@@ -1,13 +1,13 @@
 import { compareKeys, NO_SEQUENCE, plainKeyOf, type RecordKey, recordKey, type StoreId } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { isReceiptKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
 import { descends } from '@meridian/core/record/causality/version-vector';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { isShown } from '@meridian/core/record/view/whole-values';
 import type { Place } from '@meridian/core/replication/watch/place';
 import type { Position } from '@meridian/core/replication/watch/position';
 import { isInScope, type Scope } from '@meridian/core/replication/watch/scope';
-import { unpack } from '@meridian/server/adapters/compression/codings';
+import { decompress } from '@meridian/server/adapters/compression/codings';
 import type { SeenValue } from '@meridian/server/node/service/key-values';
 import type { KeyEvent } from '@meridian/server/node/service/watch';
 import { decodedRow, unseenFrom } from '../../cluster/decoded.ts';
@@ -39,7 +39,7 @@ export function checkCursor(cluster: SimulatedCluster, position: Position, scope
         sequence > place.sequence ||
         !key.startsWith(prefix) ||
         !isInScope(plainKeyOf(key), scope) ||
-        isReceiptKey(key)
+        isIdempotencyRecordKey(key)
       )
         continue;
       const missed = isAlone(key) && whatIsMissed(cluster, position, place, plainKeyOf(key), bytes, copy);
@@ -83,7 +83,7 @@ function whatIsMissed(
     return held?.type === 'put' && descends(version, versionOf(held)) ? 'the end' : undefined;
   const nowMs = cluster.hasHadWrongClock ? Number.MAX_SAFE_INTEGER : EPOCH_MS + cluster.time.nowMs + CLOCK_AHEAD_MS;
   if (held && descends(versionOf(held), version)) return undefined;
-  return isShown(record, { nowMs, isLww, unpack }) ? 'a change' : undefined;
+  return isShown(record, { nowMs, isLww, decompress }) ? 'a change' : undefined;
 }
 
 /** A value that a watcher is shown was flagged as chosen on a disk. */

@@ -1,4 +1,4 @@
-import { STEP_LENGTH, type Steps } from '../coroutine.ts';
+import { type Coroutine, STEP_LENGTH } from '../coroutine.ts';
 
 const [QUOTE, COMMA, BACKSLASH, LIST, LIST_END, OBJECT, OBJECT_END] = [34, 44, 92, 91, 93, 123, 125];
 /** The nesting depth inside a list, and inside one of its rows. The outer object has depth 1. */
@@ -12,7 +12,7 @@ const ROW_CELLS_MAX = 100;
  * milliseconds for a few megabytes of short rows, so long lists are given to it in pieces.
  * @throws SyntaxError, also for a long text of another shape; RangeError if a long text has more than `rowsMax` rows
  */
-export function* parseLists(text: string, rowsMax: number): Steps<unknown> {
+export function* parseLists(text: string, rowsMax: number): Coroutine<unknown> {
   if (text.length <= STEP_LENGTH) return JSON.parse(text);
   const scan = new ListScan(text);
   while (scan.step()) {

@@ -143,7 +143,7 @@ function compareStores(one: LayoutStore, other: LayoutStore): number {
 
 /**
  * One store's entry in the layout's fingerprint. Fields with default values are left out, so that existing clusters keep their
- * fingerprint. A changed fingerprint would make nodes fill (bootstrap) their stores again.
+ * fingerprint. A changed fingerprint would make nodes bootstrap their stores again.
  */
 function storeFingerprint(store: LayoutStore & Partial<FormerStore>): unknown[] {
   const { name, capacity, correction = 1, joined = 1, left } = store;

@@ -1,4 +1,4 @@
-import { completed, type Steps } from '../../base/coroutine.ts';
+import { type Coroutine, completed } from '../../base/coroutine.ts';
 import type { NodeName, RegionName, StoreName } from '../../base/ids.ts';
 import type { Replica } from './by-distance.ts';
 import type { Layout, LayoutNode, LayoutRegion, LayoutStore, Placement } from './layout.ts';
@@ -56,7 +56,7 @@ export class PlacementTable {
    * Builds the table for `layout`, which must be this table's layout or one change of stores later. It derives the new hash rings from the
    * present ones, which is much faster than replaying every past change of the stores.
    */
-  *continuedBy(layout: Layout, hash: Hash64): Steps<PlacementTable> {
+  *continuedBy(layout: Layout, hash: Hash64): Coroutine<PlacementTable> {
     const rings = new Map<RegionName, Ring>();
     for (const region of layout.regions) {
       const [before, ring] = [this.#regions.get(region.name), this.#rings.get(region.name)];

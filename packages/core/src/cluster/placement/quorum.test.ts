@@ -3,7 +3,7 @@ import type { RegionName, StoreId, StoreName } from '../../base/ids.ts';
 import type { Answer, Held, Member } from '../../consensus/paxos/messages.ts';
 import { onAnswers, startRead as startRegisterRead } from '../../consensus/paxos/proposer.ts';
 import { ballot, holding, P, proposal } from '../../consensus/paxos/register.testing.ts';
-import { NO_PACKING } from '../../record/codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
 import {
   addReadFailure,
   addReply,
@@ -23,7 +23,7 @@ import { subsetsOf } from './quorum.testing.ts';
 import { isAsStrict, isEnough, majorityOf, majorityOfBoth } from './quorum.ts';
 
 /** The replicas of a key by the old layout and by the new one. */
-const CHANGES = [
+const REPLICATION_BATCH = [
   { what: 'one of three is replaced', before: 'a b c', after: 'a b d' },
   { what: 'a region joins', before: 'a b c', after: 'a b c d' },
   { what: 'a region leaves', before: 'a b c d', after: 'a b c' },
@@ -40,7 +40,7 @@ const replicasIn = (text: string): readonly Replica[] =>
 const isMajority = (text: string, stores: ReadonlySet<StoreName>): boolean =>
   text === '' || namesIn(text).filter((store) => stores.has(store)).length * 2 > namesIn(text).length;
 
-describe.each(CHANGES)('while two layouts decide, and $what', ({ before, after }) => {
+describe.each(REPLICATION_BATCH)('while two layouts decide, and $what', ({ before, after }) => {
   const quorum = majorityOfBoth(replicasIn(before), replicasIn(after));
   const all = [...new Set([...namesIn(before), ...namesIn(after)])];
   const answers = subsetsOf(all).map((stores) => ({
@@ -71,7 +71,10 @@ describe.each(CHANGES)('while two layouts decide, and $what', ({ before, after }
     const members = all.map((name): Member => ({ name, id: `${name}.1` as StoreId }));
     const reply: Held = { kind: 'held', promised: ballot(4), ...holding(proposal(4)) };
     for (const { stores, suffices } of answers) {
-      const { operation } = startRegisterRead({ id: P, quorum, packing: NO_PACKING }, { round: 9, wallMs: 0, members });
+      const { operation } = startRegisterRead(
+        { id: P, quorum, compression: NO_COMPRESSION },
+        { round: 9, wallMs: 0, members },
+      );
       const heard = members.map((member): Answer => ({ member, reply: stores.has(member.name) ? reply : undefined }));
       expect([...stores, onAnswers(operation, heard).kind]).toEqual([...stores, suffices ? 'done' : 'retry']);
     }

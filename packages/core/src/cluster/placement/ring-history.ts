@@ -1,4 +1,4 @@
-import type { Steps } from '../../base/coroutine.ts';
+import type { Coroutine } from '../../base/coroutine.ts';
 import { type LayoutRegion, type LayoutStore, layoutFingerprint } from './layout.ts';
 import type { Hash64 } from './partition.ts';
 import { buildRing, changeRing, type Ring } from './ring.ts';
@@ -10,7 +10,7 @@ import { buildRing, changeRing, type Ring } from './ring.ts';
  * No store may be listed twice for the same version. A change of capacity is recorded as a removal and an addition in the same version, and
  * such a store keeps as many of its tokens as its new capacity allows.
  */
-export function* replayRing({ stores, formerStores = [] }: LayoutRegion, hash: Hash64): Steps<Ring> {
+export function* replayRing({ stores, formerStores = [] }: LayoutRegion, hash: Hash64): Coroutine<Ring> {
   const storesAt = (version: number): LayoutStore[] =>
     [...stores, ...formerStores.filter(({ left }) => version < left)].filter(({ joined = 1 }) => joined <= version);
   const joinedAt = [...stores, ...formerStores].map(({ joined = 1 }) => joined);
@@ -25,7 +25,7 @@ export function* replayRing({ stores, formerStores = [] }: LayoutRegion, hash: H
  * Derives a region's next hash ring from its present one, `ring`, which belongs to `before`. `after` may be at most one layout version
  * later. The result equals `replayRing(after, hash)`, but past changes of the stores need not be replayed.
  */
-export function* continueRing(ring: Ring, before: LayoutRegion, after: LayoutRegion, hash: Hash64): Steps<Ring> {
+export function* continueRing(ring: Ring, before: LayoutRegion, after: LayoutRegion, hash: Hash64): Coroutine<Ring> {
   const isSame = layoutFingerprint({ regions: [before] }) === layoutFingerprint({ regions: [after] });
   return isSame ? ring : yield* changeRing(ring, after.stores, hash);
 }

@@ -1,4 +1,4 @@
-import type { Steps } from '../../base/coroutine.ts';
+import type { Coroutine } from '../../base/coroutine.ts';
 import { compareKeys, type StoreName } from '../../base/ids.ts';
 import type { LayoutStore } from './layout.ts';
 import { type Hash64, PARTITIONS, type Partition } from './partition.ts';
@@ -19,7 +19,7 @@ export interface Ring {
  * Builds a ring from the names and capacities of its stores. Their order does not matter, so all nodes with the same
  * layout compute the same ring. The tokens of each store are within 5% of its capacity share, or within one token.
  */
-export function buildRing(stores: readonly LayoutStore[], hash: Hash64): Steps<Ring> {
+export function buildRing(stores: readonly LayoutStore[], hash: Hash64): Coroutine<Ring> {
   return ringOf(stores, (byName) => allocateTokens(byName, hash));
 }
 
@@ -28,7 +28,7 @@ export function buildRing(stores: readonly LayoutStore[], hash: Hash64): Steps<R
  * and as few tokens as possible move: a new store takes its share from the others, and a removed one gives its tokens
  * away. The order of stores does not matter.
  */
-export function changeRing(before: Ring, stores: readonly LayoutStore[], hash: Hash64): Steps<Ring> {
+export function changeRing(before: Ring, stores: readonly LayoutStore[], hash: Hash64): Coroutine<Ring> {
   if (before.stores.length === 0) return buildRing(stores, hash);
   const tokens = new Map(before.stores.map((store): [StoreName, number[]] => [store, []]));
   before.tokens.forEach((store, token) => {
@@ -39,8 +39,8 @@ export function changeRing(before: Ring, stores: readonly LayoutStore[], hash: H
 
 function* ringOf(
   stores: readonly LayoutStore[],
-  allocate: (byName: readonly LayoutStore[]) => Steps<Uint16Array>,
-): Steps<Ring> {
+  allocate: (byName: readonly LayoutStore[]) => Coroutine<Uint16Array>,
+): Coroutine<Ring> {
   if (stores.length === 0) return { stores: [], tokens: [] };
   const byName = stores.toSorted((left, right) => compareKeys(left.name, right.name));
   const names = byName.map((store) => store.name);

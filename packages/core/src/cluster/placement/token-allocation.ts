@@ -1,4 +1,4 @@
-import type { Steps } from '../../base/coroutine.ts';
+import type { Coroutine } from '../../base/coroutine.ts';
 import type { StoreName } from '../../base/ids.ts';
 import { drawAffinities } from './affinity.ts';
 import { CheapestMoves } from './cheapest-moves.ts';
@@ -16,7 +16,7 @@ import { nextTokenCounts, tokenBounds } from './token-counts.ts';
  *    closer the result is to step 1, the less it changes when a store is added or removed. This is a minimum-cost flow, found by successive
  *    shortest paths.
  */
-export function* allocateTokens(stores: readonly LayoutStore[], hash: Hash64): Steps<Uint16Array> {
+export function* allocateTokens(stores: readonly LayoutStore[], hash: Hash64): Coroutine<Uint16Array> {
   const allocation = new Allocation(yield* drawAffinities(stores, hash));
   const bounds = tokenBounds(stores);
   yield* allocation.shiftTowards(bounds.map(({ most }) => most));
@@ -39,7 +39,7 @@ export function* reallocateTokens(
   stores: readonly LayoutStore[],
   before: ReadonlyMap<StoreName, readonly number[]>,
   hash: Hash64,
-): Steps<Uint16Array> {
+): Coroutine<Uint16Array> {
   const affinities = yield* drawAffinities(stores, hash);
   const kept = stores.map(({ name }) => before.get(name));
   kept.forEach((tokens, store) => {
@@ -66,7 +66,7 @@ class Allocation {
    * Moves tokens from stores that have more than their entry in `counts` to stores that have fewer, always along the cheapest
    * path, until one of the two groups is empty.
    */
-  *shiftTowards(counts: readonly number[]): Steps<void> {
+  *shiftTowards(counts: readonly number[]): Coroutine<void> {
     const cheapest = new CheapestMoves(this.#affinity, this.owner, (store) => this.#held[store]! > counts[store]!);
     for (;;) {
       const moves = cheapest.next((store) => this.#held[store]! < counts[store]!);

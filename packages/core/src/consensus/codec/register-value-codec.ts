@@ -1,7 +1,7 @@
 import { ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
-import { checkPacked, PACKED } from '../../record/codec/compressed-value.ts';
+import { COMPRESSED, checkCompressed } from '../../record/codec/compressed-value.ts';
 import { addVector } from '../../record/codec/record-codec.ts';
 import { readTime, readVector, writeTime, writeVector } from '../../record/codec/vector-codec.ts';
 import { OWN_REQUEST_VERSIONS, REQUEST_ID_LENGTH_MAX, REQUESTS_MAX } from '../paxos/applied-requests.ts';
@@ -22,9 +22,9 @@ const FLAG_TOMBSTONE = 2;
 const FLAG_EXPIRES = 4;
 const FLAG_SESSION = 8;
 const FLAG_REQUESTS = 16;
-/** Set if the value is packed (compressed). Its type is then written as an empty text. */
-const FLAG_PACKED = 32;
-/** Set if an intent or notes follow the body. */
+/** Set if the value is compressed. Its type is then written as an empty text. */
+const FLAG_COMPRESSED = 32;
+/** Set if an intent or commit markers follow the body. */
 const FLAG_TRACES = 64;
 /** Set once the key has been in a transaction. */
 const FLAG_TRANSACTED = 128;
@@ -40,7 +40,7 @@ const REQUEST_EXPIRES = 8;
 const REQUEST_WRITER = 16;
 /** Set if the request was an increment, whose result follows its id. */
 const REQUEST_COUNTED = 32;
-/** Set in the receipt of a transaction, whose results follow the id. */
+/** Set in the idempotency record of a transaction, whose results follow the id. */
 const REQUEST_ANSWERED = 64;
 /** The flags for a request's own expiry and writer. The request that wrote the current value must not have them: it uses the value's. */
 const REQUEST_NOT_OF_VALUE = REQUEST_EXPIRES | REQUEST_WRITER;
@@ -143,7 +143,7 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
     (expiresAtMs === null ? 0 : FLAG_EXPIRES) |
     (session.size === 0 ? 0 : FLAG_SESSION) |
     (requests.length === 0 ? 0 : FLAG_REQUESTS) |
-    (contentType === PACKED ? FLAG_PACKED : 0) |
+    (contentType === COMPRESSED ? FLAG_COMPRESSED : 0) |
     (traces ? FLAG_TRANSACTED : 0) |
     (hasTraces(value) ? FLAG_TRACES : 0);
   if (!isNamed(flags, version, value.writer.length)) writer.refuse('a value has no version or no writer');
@@ -151,7 +151,7 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
   writer.varint(version);
   writer.shortText(value.writer);
   writeTime(writer, timeMs);
-  writer.shortText(contentType === PACKED ? '' : contentType);
+  writer.shortText(contentType === COMPRESSED ? '' : contentType);
   if (expiresAtMs !== null) writeTime(writer, expiresAtMs);
   if (session.size > 0) writeVector(writer, session);
   if (requests.length > 0) writeRequests(writer, value);
@@ -262,7 +262,7 @@ export function readValue(reader: ByteReader): RegisterValue | null {
   const head = readHead(reader, flags);
   const requests = flags & FLAG_REQUESTS ? readRequests(reader, head) : [];
   const value = { ...head, requests, body: readBody(reader, flags) };
-  checkPacked(value);
+  checkCompressed(value);
   const wrong = flags & FLAG_REQUESTS ? wrongRequests(value) : undefined;
   if (wrong) throw new MalformedBytes(wrong);
   if (!(flags & FLAG_TRANSACTED)) return value;
@@ -287,8 +287,8 @@ function readHead(reader: ByteReader, flags: number): Omit<ShownValue, 'body'> {
   if (!isNamed(flags, version, writer.length)) throw new MalformedBytes('a value has no version or no writer');
   const timeMs = readTime(reader);
   const type = reader.shortText();
-  if (flags & FLAG_PACKED && type !== '') throw new MalformedBytes('a packed value has a type');
-  const contentType = flags & FLAG_PACKED ? PACKED : type;
+  if (flags & FLAG_COMPRESSED && type !== '') throw new MalformedBytes('a packed value has a type');
+  const contentType = flags & FLAG_COMPRESSED ? COMPRESSED : type;
   const expiresAtMs = flags & FLAG_EXPIRES ? readTime(reader) : null;
   const session = flags & FLAG_SESSION ? readVector(reader) : EMPTY_VECTOR;
   if (flags & FLAG_SESSION && session.size === 0) throw new MalformedBytes('a session is missing');
@@ -314,7 +314,7 @@ export function isAbsentNext(reader: ByteReader): boolean {
   return flags === VALUE_NONE || (flags & (FLAG_TOMBSTONE | FLAG_TRACES)) === FLAG_TOMBSTONE;
 }
 
-/** Whether the next value has an intent or a note. Reads only its first byte. @throws MalformedBytes */
+/** Whether the next value has an intent or a commit marker. Reads only its first byte. @throws MalformedBytes */
 export function hasTracesNext(reader: ByteReader): boolean {
   return (reader.uint8() & FLAG_TRACES) !== 0;
 }
@@ -378,7 +378,7 @@ function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
   reader.skipText();
   if (flags & FLAG_EXPIRES) readTime(reader);
   if (flags & FLAG_SESSION && readVector(reader).size === 0) throw new MalformedBytes('a session is missing');
-  if (flags & FLAG_PACKED || (flags & FLAG_REQUESTS && !skipRequests(reader, version))) {
+  if (flags & FLAG_COMPRESSED || (flags & FLAG_REQUESTS && !skipRequests(reader, version))) {
     reader.rewind(from);
     return readValue(reader) as RegisterValue;
   }

@@ -14,9 +14,9 @@ import {
 const attempt = { id: 'life/9', proposer: P, keys: ['a', 'größe'], rounds: [7, 300] };
 const next = value(4, { requests: [applied('life/9', 4, { hasIdempotencyKey: false, writer: null })] });
 const traced = (traces: Traces | undefined): RegisterValue => value(3, { traces });
-const WRITING = traced({ intent: { attempt, next }, notes: [attempt] });
-const READING = traced({ intent: { attempt, next: undefined }, notes: [] });
-const NOTED = traced({ intent: undefined, notes: [attempt] });
+const WRITING = traced({ intent: { attempt, next }, commitMarkers: [attempt] });
+const READING = traced({ intent: { attempt, next: undefined }, commitMarkers: [] });
+const NOTED = traced({ intent: undefined, commitMarkers: [attempt] });
 
 function isRefused(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): boolean {
   try {
@@ -45,8 +45,8 @@ describe('traces that are not decoded', () => {
   });
 
   it('show whether they have an intent, and its value', () => {
-    const rows = [WRITING, READING, NOTED, traced({ intent: undefined, notes: [] }), traced(undefined)].map((one) =>
-      encodeRegister(state(ballot(1), { ballot: ballot(1), value: one })),
+    const rows = [WRITING, READING, NOTED, traced({ intent: undefined, commitMarkers: [] }), traced(undefined)].map(
+      (one) => encodeRegister(state(ballot(1), { ballot: ballot(1), value: one })),
     );
     expect(rows.map(hasIntentInRegister)).toEqual([true, true, false, false, false]);
     expect(rows.map((row) => intendedInRegister(row)?.version)).toEqual([4, 3, 3, 3, undefined]);

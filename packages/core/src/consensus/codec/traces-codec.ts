@@ -10,14 +10,14 @@ const WRITING_INTENT = 2;
 /** Writes the intent and the notes that follow the body of a register's value. `writeNext` writes the value in an intent. */
 export function writeTraces(
   writer: ByteWriter,
-  { intent, notes }: Traces,
+  { intent, commitMarkers }: Traces,
   writeNext: (writer: ByteWriter, value: RegisterValue) => void,
 ): void {
   writer.uint8(!intent ? NO_INTENT : intent.next ? WRITING_INTENT : READING_INTENT);
   if (intent) writeAttempt(writer, intent.attempt);
   if (intent?.next) writeNext(writer, intent.next);
-  writer.varint(notes.length);
-  for (const note of notes) writeAttempt(writer, note);
+  writer.varint(commitMarkers.length);
+  for (const commitMarker of commitMarkers) writeAttempt(writer, commitMarker);
 }
 
 function writeAttempt(writer: ByteWriter, { id, proposer, keys, rounds }: TransactionAttempt): void {
@@ -37,10 +37,10 @@ export function readTraces(reader: ByteReader, readNext: (reader: ByteReader) =>
     kind === NO_INTENT
       ? undefined
       : { attempt: readAttempt(reader), next: kind === WRITING_INTENT ? readNext(reader) : undefined };
-  const notes: TransactionAttempt[] = [];
-  for (let left = reader.count(); left > 0; left--) notes.push(readAttempt(reader));
-  if (!intent && notes.length === 0) throw new MalformedBytes('the traces are missing');
-  return { intent, notes };
+  const commitMarkers: TransactionAttempt[] = [];
+  for (let left = reader.count(); left > 0; left--) commitMarkers.push(readAttempt(reader));
+  if (!intent && commitMarkers.length === 0) throw new MalformedBytes('the traces are missing');
+  return { intent, commitMarkers };
 }
 
 function readAttempt(reader: ByteReader): TransactionAttempt {
@@ -72,9 +72,9 @@ export function skipTraces(reader: ByteReader, skipNext: (reader: ByteReader) =>
   const kind = readKind(reader);
   if (kind !== NO_INTENT) skipAttempt(reader);
   if (kind === WRITING_INTENT) skipNext(reader);
-  const notes = reader.count();
-  if (kind === NO_INTENT && notes === 0) throw new MalformedBytes('the traces are missing');
-  for (let left = notes; left > 0; left--) skipAttempt(reader);
+  const commitMarkers = reader.count();
+  if (kind === NO_INTENT && commitMarkers === 0) throw new MalformedBytes('the traces are missing');
+  for (let left = commitMarkers; left > 0; left--) skipAttempt(reader);
 }
 
 /** Whether the next traces have an intent. Reads only their first byte. @throws MalformedBytes */

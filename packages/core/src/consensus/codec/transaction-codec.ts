@@ -8,7 +8,7 @@ const COUNTED = 2;
 
 const writer = new ByteWriter();
 
-/** Encodes the results of a transaction's steps. They are stored in its receipt, or sent back to the node that forwarded it. */
+/** Encodes the results of a transaction's steps. They are stored in its idempotency record, or sent back to the node that forwarded it. */
 export function encodeResults(results: readonly StepResult[]): Uint8Array {
   writer.varint(results.length);
   for (const { value, existed, counter } of results) {

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { StoreId, StoreName } from '../../base/ids.ts';
-import { NO_PACKING } from '../../record/codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
 import { type Ballot, ZERO_BALLOT } from './ballot.ts';
 import type { Member, Reply } from './messages.ts';
-import type { Attempt, Step } from './operation.ts';
+import type { Attempt, Transition } from './operation.ts';
 import { onAnswers, startChanges, startRead } from './proposer.ts';
 import { ballot, holding, P, proposal, Q, request, value } from './register.testing.ts';
 
@@ -56,7 +56,7 @@ function mostly(yes: fc.Arbitrary<Reply>, asked: Ballot): fc.Arbitrary<readonly 
   return fc.array(one, { minLength: 5, maxLength: 5 });
 }
 
-const proposer = (required: number) => ({ id: P, quorum: { required }, packing: NO_PACKING });
+const proposer = (required: number) => ({ id: P, quorum: { required }, compression: NO_COMPRESSION });
 
 describe.each([
   {
@@ -88,7 +88,7 @@ describe.each([
         const first = start(required, { round: OWN.round, wallMs: NOW_MS, members }, { condition });
         expect(first).toMatchObject({ kind: 'wait', send: { repliesNeeded: required } });
         const answers = members.slice(0, required).map((member, at) => ({ member, reply: all[at] }));
-        let step: Step = first;
+        let step: Transition = first;
         for (const answer of answers) {
           expect(step.kind).toBe('wait');
           step = onAnswers(step.operation, [answer]);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreId } from '../../base/ids.ts';
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
-import { NO_PACKING } from '../../record/codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
 import {
   IDEMPOTENCY_KEY_LENGTH,
   mayBeForgotten,
@@ -23,7 +23,7 @@ const SETTING: ChangeSetting = {
   wallMs: NOW,
   isExpired: false,
   agreedMs: null,
-  packing: NO_PACKING,
+  compression: NO_COMPRESSION,
   floor: NO_FLOOR,
 };
 const apply = (

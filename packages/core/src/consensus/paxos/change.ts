@@ -4,11 +4,11 @@
 import type { StoreId } from '../../base/ids.ts';
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
-import type { Packing } from '../../record/codec/compressed-value.ts';
+import type { Compression } from '../../record/codec/compressed-value.ts';
 import { amountIn, amountText } from '../../record/edits/amount.ts';
 import type { EditRefusal } from '../../record/edits/edit-refusals.ts';
 import { editValue, endOf, type PlainValue } from '../../record/edits/edit-value.ts';
-import type { Change } from '../../record/mutation.ts';
+import type { Mutation } from '../../record/mutation.ts';
 import { unlessBlank } from '../transactions/traces.ts';
 import { appliedUnderKey, keptRequests, mayBeSame, REQUESTS_MAX, versionBefore } from './applied-requests.ts';
 import { type ProposerId, proposerStoreOf } from './ballot.ts';
@@ -45,7 +45,7 @@ export interface ChangeRequest {
    * The write to apply. The caller must already have filled in the namespace's default time to live, also for an edit such as an
    * increment. A create is applied like a put, because its `condition` already requires the key to be absent.
    */
-  readonly change: Change;
+  readonly mutation: Mutation;
   readonly condition: Condition;
   /** What the writer's session had seen. It is stored with the value. */
   readonly session: VersionVector;
@@ -77,7 +77,7 @@ export interface ChangeSetting {
    * next version must be above this bound, because versions must not be reused.
    */
   readonly floor: Floor;
-  readonly packing: Packing;
+  readonly compression: Compression;
 }
 
 export type VerdictKind =
@@ -183,9 +183,9 @@ function repeatedVerdict(request: AppliedRequest, current: RegisterValue): Verdi
 function refusal(
   current: RegisterValue | null,
   live: RegisterValue | null,
-  { change, condition, past }: ChangeRequest,
+  { mutation, condition, past }: ChangeRequest,
 ): VerdictKind | undefined {
-  const isNeedless = change.kind === 'delete' && !live && !past?.requests.length;
+  const isNeedless = mutation.kind === 'delete' && !live && !past?.requests.length;
   return conditionRefusal(current, live, condition) ?? (isNeedless ? 'unchanged' : undefined);
 }
 
@@ -214,15 +214,15 @@ const COUNTER_LENGTH_MAX = 255;
 
 function nextValue(
   live: RegisterValue | null,
-  { change }: ChangeRequest,
-  { wallMs, packing }: ChangeSetting,
+  { mutation }: ChangeRequest,
+  { wallMs, compression }: ChangeSetting,
 ): NextValue | EditRefusal {
-  if (change.kind === 'delete') return NO_VALUE;
-  if (change.kind === 'edit') {
-    const edited = editValue(live?.body ? (live as PlainValue) : undefined, change.edit, wallMs, packing);
+  if (mutation.kind === 'delete') return NO_VALUE;
+  if (mutation.kind === 'edit') {
+    const edited = editValue(live?.body ? (live as PlainValue) : undefined, mutation.edit, wallMs, compression);
     return typeof edited === 'string' ? edited : { ...(edited.value ?? NO_VALUE), counter: edited.counter };
   }
-  const { body, contentType, ttlMs, expiresAtMs } = change.value;
+  const { body, contentType, ttlMs, expiresAtMs } = mutation.value;
   return {
     body,
     contentType,

@@ -1,4 +1,4 @@
-import { NO_PACKING } from '../../record/codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
 import { accept, commit, prepare, query, replay } from './acceptor.ts';
 import type { Held } from './messages.ts';
 import { onAnswers, startRead } from './proposer.ts';
@@ -9,7 +9,7 @@ const ACCEPTORS = [0, 1, 2] as const;
 const REQUIRED = 2;
 const NOBODY = (): undefined => undefined;
 const READ = startRead(
-  { id: P, quorum: { required: REQUIRED }, packing: NO_PACKING },
+  { id: P, quorum: { required: REQUIRED }, compression: NO_COMPRESSION },
   { round: 9, wallMs: 0, members: MEMBERS },
 );
 

@@ -11,7 +11,7 @@ export type AddChosen = (key: RecordKey, state: RegisterState) => RegisterState;
 /**
  * Merges another replica's row of a register into the local row. Returns the new bytes, or `undefined` if nothing changes.
  *
- * Normally the merge respects this store's promises (`replay`). While the store is bootstrapped to replace a lost disk (`isFill`), it
+ * Normally the merge respects this store's promises (`replay`). While the store is bootstrapped to replace a lost disk (`isBootstrap`), it
  * takes the highest ballots regardless of promises (`recover`).
  *
  * A row that could bring back a deleted and removed value is not merged. Only its ballot is noted, for a later quorum read. A bootstrap
@@ -21,7 +21,7 @@ export function mergeRegister(
   key: RecordKey,
   stored: Uint8Array | undefined,
   incoming: Uint8Array,
-  isFill: boolean,
+  isBootstrap: boolean,
   addChosen: AddChosen,
   floor: Floor,
   takesAll: boolean,
@@ -35,7 +35,7 @@ export function mergeRegister(
     const noted = withMissed(before, other);
     return noted && encodeRegister(noted);
   }
-  const merge = isFill ? recover : replay;
+  const merge = isBootstrap ? recover : replay;
   const isDoubted = !takesAll && mayBeRemoved(floor, local, other);
   const merged = merge(before, isDoubted ? { ...other, committed: undefined } : other);
   const noted = isDoubted && !merged.state.accepted ? withMissed(merged.state, other) : undefined;

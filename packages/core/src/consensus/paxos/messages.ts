@@ -56,7 +56,7 @@ export type Question = Prepare | Accept | Query;
 
 /** Whether a question carries the note of a transaction. A backup holds such accepts back for a moment. */
 export function acceptsNotes(question: Question): boolean {
-  return question.kind === 'accept' && (question.value?.traces?.notes.length ?? 0) > 0;
+  return question.kind === 'accept' && (question.value?.traces?.commitMarkers.length ?? 0) > 0;
 }
 
 export interface Fenced {

@@ -26,7 +26,7 @@ export type Rule =
   | 'requests-remembered';
 
 /** A store wants to remove a tombstone, and has asked these replicas. */
-export interface Removal {
+export interface GarbageCollector {
   readonly by: StoreId;
   readonly tombstone: Ballot;
   readonly floor: Floor;
@@ -75,7 +75,7 @@ export class ModelAcceptor {
   }
 
   #save(state: RegisterState): void {
-    // A store that is being filled has promised nothing yet.
+    // A store that is being bootstrapped has promised nothing yet.
     const floor = this.isRecovering ? NO_FLOOR : this.#floor;
     const before = stateAbove(floor, this.state);
     const accepted = state.accepted?.ballot ?? ZERO_BALLOT;
@@ -123,7 +123,7 @@ export class ModelAcceptor {
   }
 
   /** What this store would remove, and the replicas that must agree, as it knows them. */
-  removal(names: readonly StoreName[]): Removal | undefined {
+  removal(names: readonly StoreName[]): GarbageCollector | undefined {
     const { state } = this;
     if (!state || this.isRecovering) return undefined;
     const tombstone = removableProposal(state);
@@ -137,7 +137,7 @@ export class ModelAcceptor {
     return { by: this.#id, tombstone: tombstone.ballot, floor: floorFor(state), members };
   }
 
-  agrees({ tombstone, floor, members }: Removal): boolean {
+  agrees({ tombstone, floor, members }: GarbageCollector): boolean {
     if (this.isRecovering) return false;
     const knownId = this.#knownId('accept');
     const isStale = members.some(({ name, id }) => (knownId(name) ?? id) !== id);
@@ -151,7 +151,7 @@ export class ModelAcceptor {
   }
 
   /** Removes its own row once all have agreed. */
-  remove({ by, tombstone }: Removal): boolean {
+  remove({ by, tombstone }: GarbageCollector): boolean {
     const { state } = this;
     if (!state || this.#id !== by || !sameBallot(removableProposal(state)?.ballot, tombstone)) return false;
     this.#removeRow(state);

@@ -3,8 +3,8 @@
 
 import type { StoreName } from '../../base/ids.ts';
 import type { Quorum } from '../../cluster/placement/quorum.ts';
-import type { Packing } from '../../record/codec/compressed-value.ts';
-import type { FateOf } from '../transactions/traces.ts';
+import type { Compression } from '../../record/codec/compressed-value.ts';
+import type { StatusOf } from '../transactions/traces.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import type { CacheEntry, Reservation } from './cache-entry.ts';
 import type { ChangeRequest, Verdict } from './change.ts';
@@ -26,9 +26,9 @@ export interface Proposer {
   readonly id: ProposerId;
   /** The quorum among all replicas of the key, including those whose ids are unknown. */
   readonly quorum: Quorum;
-  readonly packing: Packing;
+  readonly compression: Compression;
   /** What this node knows of transactions. Each proposal resolves and drops the traces that this allows. */
-  readonly fateOf?: FateOf | undefined;
+  readonly statusOf?: StatusOf | undefined;
 }
 
 /** The changes that one attempt asked the replicas to accept. They may have taken effect even if the attempt failed. */
@@ -61,7 +61,7 @@ export type Phase =
   | { readonly kind: 'over' };
 
 /** What an operation does for a transaction: see reservation.ts. */
-export type Errand = 'reserve' | 'propose' | 'look' | 'fence' | 'tidy';
+export type IntentOperation = 'reserve' | 'propose' | 'look' | 'fence' | 'resolve';
 
 /** The state of a read, or of one or several changes that are made together. Immutable. */
 export interface Operation {
@@ -77,7 +77,7 @@ export interface Operation {
   readonly mustPrepare: boolean;
   /** Whether to propose the current value again, even if it is known to be chosen: see `startIdentity`. */
   readonly mustPropose: boolean;
-  readonly errand?: Errand | undefined;
+  readonly intentOperation?: IntentOperation | undefined;
   /** The attempts so far that sent the changes for acceptance. Any of them may have taken effect. */
   readonly sent: readonly SentChanges[];
   /**
@@ -147,7 +147,7 @@ export interface Found {
   readonly queries: Tally<QueryReply>;
 }
 
-export type Step =
+export type Transition =
   | {
       readonly kind: 'wait';
       readonly operation: Operation;
@@ -170,7 +170,7 @@ export type Step =
   | { readonly kind: 'blocked'; readonly operation: Operation; readonly by: TransactionAttempt }
   | ({ readonly kind: 'done'; readonly operation: Operation } & Done);
 
-export function waiting(operation: Operation, canSettle = false): Step {
+export function waiting(operation: Operation, canSettle = false): Transition {
   return { kind: 'wait', operation, send: undefined, canSettle };
 }
 
@@ -181,13 +181,13 @@ export function sending(
   to: Members,
   message: Outgoing['message'],
   repliesNeeded: number,
-): Step {
+): Transition {
   const round = operation.rounds + 1;
   const send = { to, message, repliesNeeded, round };
   return { kind: 'wait', operation: { ...operation, phase, rounds: round }, send, canSettle: false };
 }
 
-export function retrying(operation: Operation, replies: readonly Reply[]): Step {
+export function retrying(operation: Operation, replies: readonly Reply[]): Transition {
   let aboveRound = operation.seenRound;
   let reason: RetryReason = 'failed';
   for (const reply of replies) {
@@ -207,7 +207,7 @@ export interface Ending {
   readonly cache?: CacheEntry | undefined;
 }
 
-export function ended(operation: Operation, result: OperationResult, ending: Ending = {}): Step {
+export function ended(operation: Operation, result: OperationResult, ending: Ending = {}): Transition {
   const { chosen = null, behind = [], isSpread = false, cache, found } = ending;
   const over: Operation = { ...operation, phase: { kind: 'over' } };
   return { kind: 'done', operation: over, result, chosen, behind, isSpread, cache, found };

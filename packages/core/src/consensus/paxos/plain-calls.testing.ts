@@ -1,6 +1,6 @@
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
 import { isEditRefusal } from '../../record/edits/edit-refusals.ts';
-import { type Change, DELETE } from '../../record/mutation.ts';
+import { DELETE, type Mutation } from '../../record/mutation.ts';
 import type { ChangeRequest, Condition, Verdict } from './change.ts';
 import type { PlainAnswer, PlainCall } from './linearizable.testing.ts';
 import type { OperationResult } from './operation.ts';
@@ -17,13 +17,13 @@ export function requestOf(call: Exclude<PlainCall, { op: 'read' }>, idempotencyI
         ? { kind: 'versions', versions: [call.version] }
         : { kind: 'always' };
   const ttlMs = 'expires' in call && call.expires ? TTL_MS : null;
-  const change: Change =
+  const mutation: Mutation =
     call.op === 'add'
       ? { kind: 'edit', edit: { kind: 'increment', by: call.by, max: call.max, ttlMs } }
       : 'token' in call
         ? { kind: 'put', value: { body: new TextEncoder().encode(call.token), contentType: 'text/plain', ttlMs } }
         : DELETE;
-  return { change, condition, session: EMPTY_VECTOR, idempotencyId };
+  return { mutation, condition, session: EMPTY_VECTOR, idempotencyId };
 }
 
 /** The answer to one of the calls that were made together. */

@@ -1,20 +1,20 @@
 // The two phases of a Paxos proposal: the replicas first promise a ballot (prepare), then accept a value under it (accept).
 
-import { blank, tidied } from '../transactions/traces.ts';
+import { blank, cleanedUp } from '../transactions/traces.ts';
 import { isRemembered, mayBeForgotten, ownRequestId, versionBefore } from './applied-requests.ts';
 import type { Ballot } from './ballot.ts';
 import { type CacheEntry, entryAfter } from './cache-entry.ts';
 import { applyChanges, type ChangesOutcome, expireValue, type Verdict } from './change.ts';
 import { type Floor, NO_FLOOR } from './floor.ts';
 import type { Accepted, AcceptReply, PrepareReply, Promised } from './messages.ts';
-import { ended, type Operation, type Phase, retrying, type Step, sending, waiting } from './operation.ts';
+import { ended, type Operation, type Phase, retrying, sending, type Transition, waiting } from './operation.ts';
 import { isFenced, mayCount } from './readers.ts';
 import type { Proposal, RegisterValue } from './register.ts';
 import { floorAmong, highestAccepted, isExpiredBy, isKnownChosen, middleClockMs } from './register-read.ts';
 import { isImpossible, isQuorum, repliesOf, startTally, type Tally } from './tally.ts';
 
 /** Starts the prepare phase, by asking all replicas to promise this attempt's ballot. */
-export function startPrepare(operation: Operation): Step {
+export function startPrepare(operation: Operation): Transition {
   const { proposer, attempt } = operation;
   const ballot: Ballot = { round: attempt.round, proposer: proposer.id };
   const promises = startTally<PrepareReply>(attempt.members, proposer.quorum);
@@ -23,7 +23,7 @@ export function startPrepare(operation: Operation): Step {
   return sending(operation, { kind: 'prepare', ballot, promises }, attempt.members, message, proposer.quorum.required);
 }
 
-export function afterPromise(operation: Operation, phase: Phase & { kind: 'prepare' }): Step {
+export function afterPromise(operation: Operation, phase: Phase & { kind: 'prepare' }): Transition {
   const { promises, ballot } = phase;
   if (isQuorum(promises, isPromise)) return onPromised(operation, ballot, promises);
   return isImpossible(promises, isPromise) ? retrying(operation, repliesOf(promises)) : waiting(operation);
@@ -42,20 +42,21 @@ export function isAcceptance(reply: AcceptReply): reply is Accepted {
  * replies, because that value is chosen or may become so. The accept phase is skipped if that value stays unchanged and is already
  * known to be chosen.
  */
-function onPromised(operation: Operation, ballot: Ballot, promises: Tally<PrepareReply>): Step {
+function onPromised(operation: Operation, ballot: Ballot, promises: Tally<PrepareReply>): Transition {
   const promised = repliesOf(promises).filter(isPromise);
   const { proposer, attempt, changes } = operation;
   const found = highestAccepted(promised);
   const isSettled = found === undefined || isKnownChosen(found, promises);
   const floor = found ? NO_FLOOR : floorAmong(promised);
-  if (operation.errand === 'reserve') {
+  if (operation.intentOperation === 'reserve') {
     const reservation = { ballot, proposal: found, members: attempt.members, floor, isSettled, promises: promised };
     return ended(operation, { kind: 'reserved', reservation, rounds: operation.rounds });
   }
   const stored = found?.value ?? null;
   // A fence must be accepted even if the key has no row, because a promise alone does not keep an older intent from being chosen.
   const value =
-    tidied(stored, proposer.fateOf) ?? (operation.errand === 'fence' ? blank(versionBefore(null, floor)) : null);
+    cleanedUp(stored, proposer.statusOf) ??
+    (operation.intentOperation === 'fence' ? blank(versionBefore(null, floor)) : null);
   const intent = value?.traces?.intent;
   if (intent && changes.length > 0)
     return { kind: 'blocked', operation: { ...operation, phase: { kind: 'over' } }, by: intent.attempt };
@@ -101,7 +102,7 @@ function decideChanges(
     isExpired,
     agreedMs,
     floor,
-    packing: proposer.packing,
+    compression: proposer.compression,
   });
 }
 
@@ -116,9 +117,9 @@ function repeated(verdict: Verdict): Verdict {
  * - The cached value does not show whether the changes were already applied.
  * - The value's list of idempotency keys is full. Dropping old keys needs the replicas' clocks, which come with their promises.
  */
-export function startCached(operation: Operation, entry: CacheEntry): Step | undefined {
+export function startCached(operation: Operation, entry: CacheEntry): Transition | undefined {
   const { proposer, attempt } = operation;
-  const value = tidied(entry.proposal?.value ?? null, proposer.fateOf);
+  const value = cleanedUp(entry.proposal?.value ?? null, proposer.statusOf);
   if (value?.traces?.intent) return undefined;
   const decided = decideChanges(operation, value, false, null, entry.floor ?? NO_FLOOR);
   if (decided === 'unknown' || decided.verdicts.some(({ kind }) => kind === 'too-many-requests')) return undefined;
@@ -133,7 +134,7 @@ export function startAccept(
   next: Ballot,
   chosen: Ballot | null,
   verdicts: readonly Verdict[],
-): Step {
+): Transition {
   const { attempt, proposer } = operation;
   const { members } = attempt;
   const accepts = startTally<AcceptReply>(members, proposer.quorum);
@@ -151,7 +152,7 @@ export function startAccept(
   );
 }
 
-export function afterAccept(operation: Operation, phase: Phase & { kind: 'accept' }): Step {
+export function afterAccept(operation: Operation, phase: Phase & { kind: 'accept' }): Transition {
   const { accepts, proposal, next, verdicts } = phase;
   if (isQuorum(accepts, (reply) => isAcceptance(reply) && isFenced(reply, proposal.ballot, accepts))) {
     return answered(operation, verdicts, proposal.value, proposal.ballot, entryAfter(accepts, proposal, next));
@@ -159,7 +160,7 @@ export function afterAccept(operation: Operation, phase: Phase & { kind: 'accept
   return whileUndecided(operation, accepts);
 }
 
-export function whileUndecided(operation: Operation, accepts: Tally<AcceptReply>): Step {
+export function whileUndecided(operation: Operation, accepts: Tally<AcceptReply>): Transition {
   const isLost = isImpossible(accepts, (reply) => mayCount(reply, accepts));
   return isLost ? retrying(operation, repliesOf(accepts)) : waiting(operation);
 }
@@ -170,7 +171,7 @@ function answered(
   value: RegisterValue | null,
   chosen: Ballot | null,
   cache: CacheEntry | undefined,
-): Step {
+): Transition {
   const { rounds, sent, changes } = operation;
   if (changes.length === 0)
     return ended(operation, { kind: 'read', value, rounds, ballot: chosen ?? undefined }, { chosen, cache });

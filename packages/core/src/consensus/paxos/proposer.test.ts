@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreId } from '../../base/ids.ts';
-import { NO_PACKING } from '../../record/codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
 import type { CacheEntry } from './cache-entry.ts';
 import type { Accept, Reply } from './messages.ts';
-import type { Attempt, Operation, OperationResult, Proposer, Step } from './operation.ts';
+import type { Attempt, Operation, OperationResult, Proposer, Transition } from './operation.ts';
 import { outcomeIfStopped, retry, settleNow, startChanges, startIdentity, startRead } from './proposer.ts';
 import {
   A,
@@ -23,7 +23,7 @@ import {
 } from './register.testing.ts';
 import type { Proposal, RegisterValue } from './register.ts';
 
-const PROPOSER: Proposer = { id: P, quorum: { required: 2 }, packing: NO_PACKING };
+const PROPOSER: Proposer = { id: P, quorum: { required: 2 }, compression: NO_COMPRESSION };
 const attempt = (round: number, wallMs = 1000): Attempt => ({ round, wallMs, members: MEMBERS });
 const [a, b, c] = MEMBERS.map(({ name }) => name) as [
   (typeof MEMBERS)[0]['name'],
@@ -49,13 +49,13 @@ const refused = (round: number, by: number): Reply => ({
 });
 
 /** Feeds replies one by one; the last step is what counts. */
-function feed(step: Step, ...replies: readonly (readonly [StoreId, Reply])[]): Step {
+function feed(step: Transition, ...replies: readonly (readonly [StoreId, Reply])[]): Transition {
   return replies.reduce((before, [from, reply]) => onReply(before.operation, from, reply), step);
 }
-function sentOf(step: Step) {
+function sentOf(step: Transition) {
   return step.kind === 'wait' ? step.send?.message : undefined;
 }
-function resultOf(step: Step): OperationResult {
+function resultOf(step: Transition): OperationResult {
   if (step.kind !== 'done') throw new Error(`not done: ${step.kind}`);
   return step.result;
 }
@@ -250,7 +250,7 @@ describe('a change in doubt', () => {
 
   it('is recognised by its id, and not applied again', () => {
     const made = { ...proposal(3, 2), value: value(2, { requests: own().value?.requests ?? [] }) };
-    const done = feed({ operation: retried() } as Step, [A, promised(5, made)], [C, promised(5, made)]);
+    const done = feed({ operation: retried() } as Transition, [A, promised(5, made)], [C, promised(5, made)]);
     expect(resultOf(done)).toMatchObject({
       kind: 'change',
       verdicts: [{ kind: 'changed', version: 1 }],
@@ -271,14 +271,14 @@ describe('a change in doubt', () => {
   });
 
   it('is applied if it was not applied before', () => {
-    const step = feed({ operation: retried() } as Step, [A, promised(5, proposal(3, 1))], [C, promised(5)]);
+    const step = feed({ operation: retried() } as Transition, [A, promised(5, proposal(3, 1))], [C, promised(5)]);
     expect(sentOf(step)).toMatchObject({ kind: 'accept', ballot: ballot(5), value: { version: 2 } });
   });
 
   it('stays unknown if the register may have forgotten its id', () => {
     const far = (version: number) => {
       const found: Proposal = { ballot: ballot(3), value: value(version) };
-      return feed({ operation: retried() } as Step, [A, promised(5, found)], [C, promised(5, found)]);
+      return feed({ operation: retried() } as Transition, [A, promised(5, found)], [C, promised(5, found)]);
     };
     expect(resultOf(far(2_049))).toEqual({ kind: 'unknown' });
     expect(sentOf(far(2_048))?.kind).toBe('accept');
@@ -314,7 +314,7 @@ describe('a change in doubt', () => {
   });
 });
 
-function exists([one, two]: readonly [Proposal | undefined, Proposal | undefined], cached?: CacheEntry): Step {
+function exists([one, two]: readonly [Proposal | undefined, Proposal | undefined], cached?: CacheEntry): Transition {
   const create = startChanges(PROPOSER, [request({ condition: { kind: 'absent' } })], attempt(7), cached);
   return feed(create, [A, promised(7, one)], [B, promised(7, two)]);
 }

@@ -9,8 +9,8 @@ import { type Ballot, sameBallot } from './ballot.ts';
 import { type CacheEntry, isUsable, type Reservation } from './cache-entry.ts';
 import type { ChangeRequest } from './change.ts';
 import type { AcceptReply, Answer, PrepareReply, Reply } from './messages.ts';
-import type { Errand } from './operation.ts';
-import { type Attempt, type Operation, type Phase, type Proposer, type Step, waiting } from './operation.ts';
+import type { IntentOperation } from './operation.ts';
+import { type Attempt, type Operation, type Phase, type Proposer, type Transition, waiting } from './operation.ts';
 import { afterAccept, afterPromise, startAccept, startCached, startPrepare } from './proposal-rounds.ts';
 import { type OpenLease, withLeaseOver } from './readers.ts';
 import { afterQuery, afterSettle, startQuery, startSettle } from './reading.ts';
@@ -20,7 +20,7 @@ import { chosenIn } from './reservation.ts';
 import { addFailure, addReply, isQuorum } from './tally.ts';
 
 /** Starts a linearizable read of a register. */
-export function startRead(proposer: Proposer, attempt: Attempt): Step {
+export function startRead(proposer: Proposer, attempt: Attempt): Transition {
   return begin(proposer, [], attempt, undefined);
 }
 
@@ -28,22 +28,26 @@ export function startRead(proposer: Proposer, attempt: Attempt): Step {
  * Starts an operation that proposes the register's current value again, unchanged, under a ballot of this proposer. That makes this
  * proposer responsible for telling the replicas that the value is chosen. The operation returns the value, as a read does.
  */
-export function startIdentity(proposer: Proposer, attempt: Attempt): Step {
+export function startIdentity(proposer: Proposer, attempt: Attempt): Transition {
   const { operation } = begin(proposer, [], attempt, undefined);
   return startPrepare({ ...operation, rounds: 0, mustPrepare: true, mustPropose: true });
 }
 
 /**
  * Starts an operation for a transaction with the prepare phase. `reserve` ends there. `fence` has the current value accepted again, so that
- * nothing with a lower ballot can still be chosen. `tidy` does that only if the value has traces that can go.
+ * nothing with a lower ballot can still be chosen. `resolve` does that only if the value has traces that can go.
  */
-export function startErrand(proposer: Proposer, attempt: Attempt, errand: Exclude<Errand, 'propose' | 'look'>): Step {
-  return startPrepare(errandOf(proposer, attempt, errand));
+export function startIntentOperation(
+  proposer: Proposer,
+  attempt: Attempt,
+  intentOperation: Exclude<IntentOperation, 'propose' | 'look'>,
+): Transition {
+  return startPrepare(intentOperationOf(proposer, attempt, intentOperation));
 }
 
 /** Starts a read for a transaction. It differs from `startRead` only in that the proposer's store need not be a replica. */
-export function startLook(proposer: Proposer, attempt: Attempt): Step {
-  return startQuery({ ...operationOf(proposer, [], attempt), errand: 'look' });
+export function startLook(proposer: Proposer, attempt: Attempt): Transition {
+  return startQuery({ ...operationOf(proposer, [], attempt), intentOperation: 'look' });
 }
 
 /** Proposes a value under a reserved ballot. The caller must not retry, because an intent counts only under this ballot. */
@@ -52,14 +56,19 @@ export function startReserved(
   attempt: Attempt,
   reservation: Reservation,
   value: RegisterValue,
-): Step {
+): Transition {
   const next: Ballot = { round: attempt.round, proposer: proposer.id };
-  const operation = errandOf(proposer, { ...attempt, members: reservation.members }, 'propose');
+  const operation = intentOperationOf(proposer, { ...attempt, members: reservation.members }, 'propose');
   return startAccept(operation, { ballot: reservation.ballot, value }, next, chosenIn(reservation), []);
 }
 
-function errandOf(proposer: Proposer, attempt: Attempt, errand: Errand): Operation {
-  return { ...operationOf(proposer, [], attempt), mustPrepare: true, mustPropose: errand === 'fence', errand };
+function intentOperationOf(proposer: Proposer, attempt: Attempt, intentOperation: IntentOperation): Operation {
+  return {
+    ...operationOf(proposer, [], attempt),
+    mustPrepare: true,
+    mustPropose: intentOperation === 'fence',
+    intentOperation,
+  };
 }
 
 /**
@@ -71,7 +80,7 @@ export function startChanges(
   changes: readonly ChangeRequest[],
   attempt: Attempt,
   cached: CacheEntry | undefined,
-): Step {
+): Transition {
   return begin(proposer, changes, attempt, cached);
 }
 
@@ -80,7 +89,7 @@ function begin(
   changes: readonly ChangeRequest[],
   attempt: Attempt,
   cached: CacheEntry | undefined,
-): Step {
+): Transition {
   const operation = operationOf(proposer, changes, attempt);
   if (changes.length === 0) return startQuery(operation);
   const isCached = cached && isUsable(cached, proposer.id, attempt.members, attempt.round, attempt.wallMs);
@@ -108,14 +117,14 @@ function operationOf(proposer: Proposer, changes: readonly ChangeRequest[], atte
  * Starts the next attempt after a `retry` step. Changes start again with the prepare phase. A read avoids that phase at first, because a
  * new ballot makes concurrent proposers fail: its first retry only queries again, unless the read has to propose a value.
  */
-export function retry(before: Operation, attempt: Attempt): Step {
+export function retry(before: Operation, attempt: Attempt): Transition {
   const operation: Operation = { ...before, attempt, attempts: before.attempts + 1 };
   if (operation.changes.length > 0 || operation.mustPrepare || operation.attempts > 2) return startPrepare(operation);
   return startQuery(operation);
 }
 
 /** Takes in answers from replicas, and returns the next step. A reply counts only if it comes from a store id that was asked. */
-export function onAnswers(operation: Operation, answers: readonly Answer[]): Step {
+export function onAnswers(operation: Operation, answers: readonly Answer[]): Transition {
   let { phase } = operation;
   for (const { member, reply } of answers)
     phase =
@@ -127,12 +136,12 @@ export function onAnswers(operation: Operation, answers: readonly Answer[]): Ste
  * Continues an operation that was waiting for an unresponsive lease holder (`openLeases`). Call it once the replica that granted the
  * read lease has confirmed that the lease has expired.
  */
-export function onLeaseOver(operation: Operation, lease: OpenLease): Step {
+export function onLeaseOver(operation: Operation, lease: OpenLease): Transition {
   return next({ ...operation, phase: withLeaseOver(operation.phase, lease) });
 }
 
 /** Stops waiting for more replies to a read, if a majority has replied, and asks the replicas to accept the highest proposal seen. */
-export function settleNow(operation: Operation): Step {
+export function settleNow(operation: Operation): Transition {
   const { phase } = operation;
   if (phase.kind !== 'query' || !isQuorum(phase.queries, isHolding)) return waiting(operation);
   return startSettle(operation, phase.queries);
@@ -146,7 +155,7 @@ export function outcomeIfStopped({ sent, hasRevived }: Operation): 'unavailable'
   return sent.length === 0 && !hasRevived ? 'unavailable' : 'unknown';
 }
 
-function next(operation: Operation): Step {
+function next(operation: Operation): Transition {
   const { phase } = operation;
   if (phase.kind === 'query') return afterQuery(operation, phase);
   if (phase.kind === 'settle') return afterSettle(operation, phase);

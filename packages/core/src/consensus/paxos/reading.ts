@@ -4,7 +4,7 @@
 import type { StoreName } from '../../base/ids.ts';
 import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
 import type { AcceptReply, Held, Member, QueryReply } from './messages.ts';
-import { ended, type Operation, type Phase, retrying, type Step, sending, waiting } from './operation.ts';
+import { ended, type Operation, type Phase, retrying, sending, type Transition, waiting } from './operation.ts';
 import { isAcceptance, startPrepare, whileUndecided } from './proposal-rounds.ts';
 import { isFenced } from './readers.ts';
 import type { Proposal, RegisterValue } from './register.ts';
@@ -14,14 +14,14 @@ import { addReply, isImpossible, isQuorum, openCount, repliesOf, replyAt, startT
 /** An empty list of replicas, shared so that reads need not allocate one. */
 const NOBODY: readonly StoreName[] = [];
 
-export function startQuery(operation: Operation): Step {
+export function startQuery(operation: Operation): Transition {
   const { members } = operation.attempt;
   const queries = startTally<QueryReply>(members, operation.proposer.quorum);
   if (isImpossible(queries, isHolding)) return retrying(operation, []);
   return sending(operation, { kind: 'query', queries }, members, { kind: 'query', members }, queries.quorum.required);
 }
 
-export function afterQuery(operation: Operation, phase: Phase & { kind: 'query' }): Step {
+export function afterQuery(operation: Operation, phase: Phase & { kind: 'query' }): Transition {
   const { queries } = phase;
   const chosen = chosenBy(queries);
   if (chosen) return found(operation, queries, chosen.proposal);
@@ -36,7 +36,7 @@ export function afterQuery(operation: Operation, phase: Phase & { kind: 'query' 
  * chosen, it is the read's answer. No higher proposal can have been chosen before the read began, because a majority has replied and none
  * of them reported one.
  */
-export function startSettle(operation: Operation, queries: Tally<QueryReply>): Step {
+export function startSettle(operation: Operation, queries: Tally<QueryReply>): Transition {
   const proposal = highestAccepted(heldOf(queries));
   // Cannot happen: if no replica had accepted anything, the read would be decided.
   if (!proposal) return retrying(operation, repliesOf(queries));
@@ -59,7 +59,7 @@ export function startSettle(operation: Operation, queries: Tally<QueryReply>): S
   return sending(operation, { kind: 'settle', queries, proposal, accepts }, lacking, message, 1);
 }
 
-export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle' }): Step {
+export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle' }): Transition {
   const { queries, proposal, accepts } = phase;
   const counts = (reply: AcceptReply): boolean =>
     isAcceptance(reply) && isFenced(reply, proposal.ballot, accepts, queries);
@@ -73,7 +73,7 @@ export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle
  * Ends a read with the chosen proposal. If the value has expired, the read instead goes on to propose a tombstone, because a key may be
  * reported as absent only once its tombstone is chosen.
  */
-function found(operation: Operation, queries: Tally<QueryReply>, proposal: Proposal | undefined): Step {
+function found(operation: Operation, queries: Tally<QueryReply>, proposal: Proposal | undefined): Transition {
   const held = heldOf(queries);
   const value = proposal?.value ?? null;
   if (value !== null && isGone(held, value)) {

@@ -1,14 +1,14 @@
 import type { StoreId, StoreName } from '../../base/ids.ts';
-import { NO_PACKING } from '../../record/codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
 import { randomSource } from '../../replication/stream-run.testing.ts';
 import { commit } from './acceptor.ts';
 import { ballotText, type ProposerId, proposerIdFor, Rounds } from './ballot.ts';
 import type { CacheEntry } from './cache-entry.ts';
 import { type HistoryEntry, isLinearizable, type PlainAnswer, type PlainCall } from './linearizable.testing.ts';
 import type { Commit, Member } from './messages.ts';
-import { livesOf, ModelAcceptor, type Removal, type Rule } from './model-acceptor.testing.ts';
+import { type GarbageCollector, livesOf, ModelAcceptor, type Rule } from './model-acceptor.testing.ts';
 import { type Envelope, ModelNetwork } from './model-network.testing.ts';
-import type { Attempt, Step } from './operation.ts';
+import type { Attempt, Transition } from './operation.ts';
 import { answerOf, requestOf, valueText } from './plain-calls.testing.ts';
 import { outcomeIfStopped, retry, settleNow, startChanges, startRead } from './proposer.ts';
 import { onFailure, onReply } from './register.testing.ts';
@@ -53,7 +53,7 @@ const SKEW_MS = 600;
 interface Running {
   readonly number: number;
   readonly asked: readonly Asked[];
-  step: Step;
+  step: Transition;
 }
 
 interface Slot {
@@ -109,7 +109,7 @@ class Run {
   #retries = 0;
   #settled = 0;
   #removed = 0;
-  #removal: { readonly wish: Removal; readonly open: Set<StoreName> } | undefined;
+  #removal: { readonly wish: GarbageCollector; readonly open: Set<StoreName> } | undefined;
 
   constructor(seed: number, options: RunOptions) {
     this.#random = randomSource(seed);
@@ -123,10 +123,10 @@ class Run {
     this.#required = Math.floor(names.length / 2) + 1;
     this.#oracle = new RegisterOracle(this.#acceptors, this.#required, onFault);
     for (const one of this.#acceptors) for (const other of this.#acceptors) one.learn(other.name, other.id);
-    this.#slots = [0, 1, 2].map((at) => this.#newSlot(at));
+    this.#slots = [0, 1, 2].map((at) => this.#newCopy(at));
   }
 
-  #newSlot(at: number): Slot {
+  #newCopy(at: number): Slot {
     const store = `p${at}.1` as StoreId;
     const known = new Map(this.#acceptors.map(({ name, id }) => [name, id]));
     const skewMs = this.#random() < 0.3 ? Math.floor((this.#random() - 0.5) * 2 * SKEW_MS) : 0;
@@ -264,7 +264,7 @@ class Run {
 
   #start(slot: Slot, asked: readonly Asked[]): void {
     const number = ++this.#number;
-    const proposer = { id: slot.id, quorum: { required: this.#required }, packing: NO_PACKING };
+    const proposer = { id: slot.id, quorum: { required: this.#required }, compression: NO_COMPRESSION };
     const attempt = this.#attempt(slot, 0);
     const { cache } = slot;
     if (!this.#without.has('cache-dropped-in-doubt')) slot.cache = undefined;
@@ -280,7 +280,7 @@ class Run {
     this.#take(slot, step);
   }
 
-  #take(slot: Slot, step: Step): void {
+  #take(slot: Slot, step: Transition): void {
     const running = slot.running as Running;
     running.step = step;
     if (step.kind === 'wait' && step.send) this.#send(slot, running.number, step);
@@ -297,7 +297,7 @@ class Run {
     }
   }
 
-  #send(slot: Slot, number: number, { send, operation }: Step & { kind: 'wait' }): void {
+  #send(slot: Slot, number: number, { send, operation }: Transition & { kind: 'wait' }): void {
     if (!send) return;
     const { message } = send;
     if (operation.phase.kind === 'settle') this.#settled += 1;

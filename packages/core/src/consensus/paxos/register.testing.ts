@@ -1,11 +1,11 @@
 import { type StoreId, type StoreName, storeNameOf } from '../../base/ids.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
 import type { Edit } from '../../record/edits/edit.ts';
-import { type Change, DELETE, type ValueToStore } from '../../record/mutation.ts';
+import { DELETE, type Mutation, type ValueToStore } from '../../record/mutation.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import type { ChangeRequest } from './change.ts';
 import type { Holding, Members, Reply } from './messages.ts';
-import type { Operation, Step } from './operation.ts';
+import type { Operation, Transition } from './operation.ts';
 import { onAnswers } from './proposer.ts';
 import type { AppliedRequest, Proposal, RegisterState, RegisterValue } from './register.ts';
 
@@ -60,7 +60,7 @@ export function holding(accepted?: Proposal, changes: Partial<Holding> = {}): Ho
   return { accepted, isHearsay: false, committed: null, wallMs: 0, ...changes };
 }
 
-type RequestFields = Partial<Omit<ChangeRequest, 'change'> & Omit<ValueToStore, 'body'>> & {
+type RequestFields = Partial<Omit<ChangeRequest, 'mutation'> & Omit<ValueToStore, 'body'>> & {
   /** `null` deletes. */
   readonly body?: Uint8Array | null;
   readonly edit?: Edit;
@@ -68,17 +68,17 @@ type RequestFields = Partial<Omit<ChangeRequest, 'change'> & Omit<ValueToStore, 
 
 export function request(fields: RequestFields = {}): ChangeRequest {
   const { body = Uint8Array.of(7), contentType = 'text/plain', ttlMs = null, expiresAtMs, edit, ...others } = fields;
-  const put: Change = body ? { kind: 'put', value: { body, contentType, ttlMs, expiresAtMs } } : DELETE;
-  const change: Change = edit ? { kind: 'edit', edit } : put;
-  return { change, idempotencyId: null, session: EMPTY_VECTOR, condition: { kind: 'always' }, ...others };
+  const put: Mutation = body ? { kind: 'put', value: { body, contentType, ttlMs, expiresAtMs } } : DELETE;
+  const mutation: Mutation = edit ? { kind: 'edit', edit } : put;
+  return { mutation, idempotencyId: null, session: EMPTY_VECTOR, condition: { kind: 'always' }, ...others };
 }
 
 /** One reply, of the store with this id. */
-export function onReply(operation: Operation, from: StoreId, reply: Reply): Step {
+export function onReply(operation: Operation, from: StoreId, reply: Reply): Transition {
   return onAnswers(operation, [{ member: { name: storeNameOf(from), id: from }, reply }]);
 }
 
 /** No reply will come from this store. */
-export function onFailure(operation: Operation, name: StoreName): Step {
+export function onFailure(operation: Operation, name: StoreName): Transition {
   return onAnswers(operation, [{ member: { name, id: `${name}.1` as StoreId }, reply: undefined }]);
 }

@@ -25,7 +25,7 @@ export interface AppliedRequest {
   readonly writer: StoreId | null;
   /** The result of an increment. Stored only for requests with an idempotency key. */
   readonly counter?: string | undefined;
-  /** The encoded results of a transaction. Only its receipt has them. */
+  /** The encoded results of a transaction. Only its idempotency record has them. */
   readonly answer?: Uint8Array | undefined;
 }
 
@@ -132,7 +132,7 @@ export interface Intent {
 export interface Traces {
   readonly intent: Intent | undefined;
   /** Committed attempts whose intents other keys may still have. */
-  readonly notes: readonly TransactionAttempt[];
+  readonly commitMarkers: readonly TransactionAttempt[];
 }
 
 /** Whether this is the tombstone that stands for a key without a value (`blank` in transactions/traces.ts). */

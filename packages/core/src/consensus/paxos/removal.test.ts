@@ -46,7 +46,7 @@ function replacedMeanwhile(without: readonly Rule[]): { readonly isRemoved: bool
 }
 
 describe('a store that was replaced after it had agreed', () => {
-  it('is noticed by the one that it was filled from', () => {
+  it('is noticed by the one that it was bootstrapped from', () => {
     const { isRemoved, third } = replacedMeanwhile([]);
     expect(isRemoved).toBe(false);
     expect(third.state?.accepted?.value?.body).toBeNull();

@@ -1,7 +1,7 @@
 // A transaction runs the two phases of Paxos separately. It first *reserves* a ballot for each of its keys, then computes their values
 // together, and proposes each one once.
 
-import { blank, type FateOf, tidied } from '../transactions/traces.ts';
+import { blank, cleanedUp, type StatusOf } from '../transactions/traces.ts';
 import { versionBefore } from './applied-requests.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import type { CacheEntry, Reservation } from './cache-entry.ts';
@@ -32,11 +32,11 @@ export function valueReadBy({ proposal, isSettled, promises }: Reservation): Reg
 /** Returns the value that a transaction starts from. If the value still has an intent, the attempt of that intent must be decided first. */
 export function reservedValue(
   { proposal, floor = NO_FLOOR, promises }: Reservation,
-  fateOf: FateOf | undefined,
+  statusOf: StatusOf | undefined,
   proposer: ProposerId,
   wallMs: number,
 ): RegisterValue {
-  const value = tidied(proposal?.value ?? null, fateOf) ?? blank(versionBefore(null, floor));
+  const value = cleanedUp(proposal?.value ?? null, statusOf) ?? blank(versionBefore(null, floor));
   const isExpired = value.body !== null && !value.traces?.intent && isExpiredBy(promises, value.expiresAtMs);
   return isExpired ? expireValue(value, proposer, wallMs) : value;
 }

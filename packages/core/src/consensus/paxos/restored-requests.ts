@@ -20,7 +20,7 @@ export function pastOf(value: RegisterValue | null, atMs: number): RegisterPast 
   return { version, writer, timeMs, expiresAtMs, requests, body: null, contentType: '', session: EMPTY_VECTOR };
 }
 
-/** The requests of the past that are not among those kept. A receipt stands for one transaction, so it takes no second one. */
+/** The requests of the past that are not among those kept. An idempotency record stands for one transaction, so it takes no second one. */
 function missingRequests(kept: readonly AppliedRequest[], past: RegisterPast): readonly AppliedRequest[] {
   if (kept.some(({ answer }) => answer)) return [];
   const keyOf = ({ id }: AppliedRequest): string => id.slice(0, IDEMPOTENCY_KEY_LENGTH);

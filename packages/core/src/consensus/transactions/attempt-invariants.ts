@@ -27,8 +27,8 @@ export function assertProposable(
     const next = written.get(key);
     if (!next) continue;
     invariant(
-      next.traces?.notes.length === value.traces?.notes.length,
-      'rule 5 of transactions: a write keeps the notes of its key',
+      next.traces?.commitMarkers.length === value.traces?.commitMarkers.length,
+      'rule 5 of transactions: a write keeps the commit markers of its key',
     );
     invariant(
       next.version > value.version,

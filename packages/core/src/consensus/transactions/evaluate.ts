@@ -11,22 +11,22 @@ import { NO_FLOOR } from '../paxos/floor.ts';
 import { isAbsent, type RegisterValue } from '../paxos/register.ts';
 import { unlessBlank, withTraces } from './traces.ts';
 import {
+  type IdempotencyRecordPlace,
   isReadOnly,
   namedKeys,
-  type ReceiptPlace,
   type StepResult,
   TRANSACTION_BYTES_MAX,
   type Transaction,
   type TransactionOutcome,
 } from './transaction.ts';
 
-/** Receipts do not count towards any quota, so a receipt keeps the values that its transaction read only if they fit in this size. */
-export const RECEIPT_VALUE_BYTES_MAX = 64 * 1024;
+/** Idempotency records do not count towards any quota, so an idempotency record keeps the values that its transaction read only if they fit in this size. */
+export const IDEMPOTENCY_RECORD_BYTES_MAX = 64 * 1024;
 
 /** The values by key, none of which has an intent. A key without a row has a blank value, and an expired key has a tombstone. */
 export type Values = ReadonlyMap<string, RegisterValue>;
 
-export interface Setting extends Pick<ChangeSetting, 'proposer' | 'ownId' | 'wallMs' | 'packing'> {
+export interface Setting extends Pick<ChangeSetting, 'proposer' | 'ownId' | 'wallMs' | 'compression'> {
   readonly versionBase: number;
 }
 
@@ -45,14 +45,18 @@ export function evaluate(transactions: readonly Transaction[], before: Values, s
     return value;
   };
   const outcomes = transactions.map((transaction) => {
-    const receipt = isReadOnly(transaction) ? undefined : transaction.receipt;
-    const earlier = receipt && earlierOutcome(valueOfKey(receipt.key), receipt);
+    const idempotencyRecord = isReadOnly(transaction) ? undefined : transaction.idempotencyRecord;
+    const earlier = idempotencyRecord && earlierOutcome(valueOfKey(idempotencyRecord.key), idempotencyRecord);
     if (earlier) return earlier;
     if (transaction.isOnlyRepeat) return { kind: 'no-repeat' } as const;
     const own = new Map<string, RegisterValue>();
     const outcome = applySteps(transaction, (key) => own.get(key) ?? valueOfKey(key), own, setting);
     if (outcome.kind !== 'applied') return outcome;
-    if (receipt) own.set(receipt.key, receiptAfter(valueOfKey(receipt.key), receipt, outcome.results, setting));
+    if (idempotencyRecord)
+      own.set(
+        idempotencyRecord.key,
+        receiptAfter(valueOfKey(idempotencyRecord.key), idempotencyRecord, outcome.results, setting),
+      );
     for (const [key, value] of own) written.set(key, value);
     return outcome;
   });
@@ -79,7 +83,7 @@ function applySteps(
       if (action === 'get') answerBytes += plainBytesOf(current);
       results.push(resultOf(current, existed, undefined, action === 'get'));
     } else {
-      const request = { change: action, condition, session, idempotencyId: null, versionBase: setting.versionBase };
+      const request = { mutation: action, condition, session, idempotencyId: null, versionBase: setting.versionBase };
       const { verdict, value } = applyChange(current, request, changeSetting);
       const result = resultOf(value, existed, verdict.counter);
       if (verdict.kind === 'changed') {
@@ -105,7 +109,7 @@ function withoutBody(value: RegisterValue): RegisterValue {
   return { ...value, body: null, contentType: '' };
 }
 
-function earlierOutcome({ requests }: RegisterValue, { id }: ReceiptPlace): TransactionOutcome | undefined {
+function earlierOutcome({ requests }: RegisterValue, { id }: IdempotencyRecordPlace): TransactionOutcome | undefined {
   const request = requests.find(({ answer }) => answer);
   if (!request?.answer) return undefined;
   return request.id === id ? { kind: 'repeated', results: decodeResults(request.answer) } : { kind: 'key-reused' };
@@ -113,17 +117,17 @@ function earlierOutcome({ requests }: RegisterValue, { id }: ReceiptPlace): Tran
 
 function receiptAfter(
   before: RegisterValue,
-  { id }: ReceiptPlace,
+  { id }: IdempotencyRecordPlace,
   results: readonly StepResult[],
   { proposer, wallMs }: Setting,
 ): RegisterValue {
   invariant(
     !before.requests.some(({ answer }) => answer),
-    'rule 9 of transactions: a transaction whose receipt exists is not applied again',
+    'rule 9 of transactions: a transaction whose idempotency record exists is not applied again',
   );
   const bytes = results.reduce((sum, { value }) => sum + (value?.body?.length ?? 0), 0);
   const kept =
-    bytes <= RECEIPT_VALUE_BYTES_MAX
+    bytes <= IDEMPOTENCY_RECORD_BYTES_MAX
       ? results
       : results.map((result) => ({ ...result, value: result.value && withoutBody(result.value) }));
   const made = {

@@ -8,26 +8,26 @@ import type { Ballot } from '../paxos/ballot.ts';
 import type { RegisterValue } from '../paxos/register.ts';
 import { isBlank, type Traces, type TransactionAttempt } from '../paxos/register.ts';
 
-export const NO_TRACES: Traces = { intent: undefined, notes: [] };
+export const NO_TRACES: Traces = { intent: undefined, commitMarkers: [] };
 
 /**
  * The known outcome of an attempt. `resolved` means that the attempt is committed, and that no key has its intent any more. `dropped` means
  * only that its intents may be discarded. It does not prove an abort, because a committed attempt whose traces are all gone looks the same.
  */
-export const FATES = ['dropped', 'committed', 'resolved'] as const;
-export type Fate = (typeof FATES)[number];
-export type FateOf = (id: string) => Fate | undefined;
+export const STATUSES = ['dropped', 'committed', 'resolved'] as const;
+export type AttemptStatus = (typeof STATUSES)[number];
+export type StatusOf = (id: string) => AttemptStatus | undefined;
 
-export function isCommitted(fate: Fate | undefined): boolean {
-  return fate === 'committed' || fate === 'resolved';
+export function isCommitted(status: AttemptStatus | undefined): boolean {
+  return status === 'committed' || status === 'resolved';
 }
 
 export function ballotOf({ proposer, rounds }: TransactionAttempt, at: number): Ballot {
   return { round: rounds[at] as number, proposer };
 }
 
-export function hasNote(value: RegisterValue | null, id: string): boolean {
-  return value?.traces?.notes.some((note) => note.id === id) ?? false;
+export function hasCommitMarker(value: RegisterValue | null, id: string): boolean {
+  return value?.traces?.commitMarkers.some((commitMarker) => commitMarker.id === id) ?? false;
 }
 
 export function hasIntent(value: RegisterValue | null, id: string): boolean {
@@ -35,12 +35,12 @@ export function hasIntent(value: RegisterValue | null, id: string): boolean {
 }
 
 export function hasTrace(value: RegisterValue | null, id: string): boolean {
-  return hasIntent(value, id) || hasNote(value, id);
+  return hasIntent(value, id) || hasCommitMarker(value, id);
 }
 
 export function hasTraces(value: RegisterValue | null): boolean {
   const traces = value?.traces;
-  return traces !== undefined && (traces.intent !== undefined || traces.notes.length > 0);
+  return traces !== undefined && (traces.intent !== undefined || traces.commitMarkers.length > 0);
 }
 
 /** Copies field by field, because a value that was read from bytes has getters, which a spread would leave out. */
@@ -63,28 +63,32 @@ export function unlessBlank(value: RegisterValue | null): RegisterValue | null {
   return isBlank(value) ? null : value;
 }
 
-/** Applies a committed intent: the intent's next value, if it has one, replaces the value, and the intent becomes a note. */
+/** Applies a committed intent: the intent's next value, if it has one, replaces the value, and the intent becomes a commit marker. */
 export function resolved(value: RegisterValue): RegisterValue {
-  const { intent, notes } = value.traces ?? NO_TRACES;
+  const { intent, commitMarkers } = value.traces ?? NO_TRACES;
   invariant(
     !intent?.next || intent.next.version > value.version,
     'rule 3 of transactions: a key does not change while it has an intent',
   );
-  return intent ? withTraces(intent.next ?? value, { intent: undefined, notes: [...notes, intent.attempt] }) : value;
+  return intent
+    ? withTraces(intent.next ?? value, { intent: undefined, commitMarkers: [...commitMarkers, intent.attempt] })
+    : value;
 }
 
 /**
- * Cleans up a value that is about to be proposed (rule 5): applies a committed intent, discards a dropped one, and removes the notes of
+ * Cleans up a value that is about to be proposed (rule 5): applies a committed intent, discards a dropped one, and removes the commit markers of
  * resolved attempts. Returns the same object if nothing changes.
  */
-export function tidied(stored: RegisterValue | null, fateOf: FateOf | undefined): RegisterValue | null {
-  if (!stored?.traces || !fateOf) return stored;
-  const { intent, notes } = stored.traces;
-  const fate = intent && fateOf(intent.attempt.id);
+export function cleanedUp(stored: RegisterValue | null, statusOf: StatusOf | undefined): RegisterValue | null {
+  if (!stored?.traces || !statusOf) return stored;
+  const { intent, commitMarkers } = stored.traces;
+  const status = intent && statusOf(intent.attempt.id);
   let value = stored;
-  if (isCommitted(fate)) value = resolved(stored);
-  else if (fate === 'dropped') value = withTraces(stored, { intent: undefined, notes });
+  if (isCommitted(status)) value = resolved(stored);
+  else if (status === 'dropped') value = withTraces(stored, { intent: undefined, commitMarkers });
   const traces = value.traces as Traces;
-  const needed = traces.notes.filter(({ id }) => fateOf(id) !== 'resolved');
-  return needed.length === traces.notes.length ? value : withTraces(value, { intent: traces.intent, notes: needed });
+  const needed = traces.commitMarkers.filter(({ id }) => statusOf(id) !== 'resolved');
+  return needed.length === traces.commitMarkers.length
+    ? value
+    : withTraces(value, { intent: traces.intent, commitMarkers: needed });
 }

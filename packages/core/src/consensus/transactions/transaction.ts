@@ -1,6 +1,6 @@
 import type { VersionVector } from '../../record/causality/version-vector.ts';
 import { addedBytesMax } from '../../record/edits/edit-value.ts';
-import { type Change, editsOf, valueIn } from '../../record/mutation.ts';
+import { editsOf, type Mutation, valueIn } from '../../record/mutation.ts';
 import type { Condition, VerdictKind } from '../paxos/change.ts';
 import type { RegisterValue } from '../paxos/register.ts';
 
@@ -14,12 +14,12 @@ export const TRANSACTION_BYTES_MAX = 4 * 1024 * 1024;
 export interface TransactionStep {
   /** The key, without the id of its namespace. */
   readonly key: string;
-  readonly action: 'get' | 'check' | Change;
+  readonly action: 'get' | 'check' | Mutation;
   readonly condition: Condition;
 }
 
-/** `key` is the key under which the transaction's receipt is stored, and `id` is a hash of the request. */
-export interface ReceiptPlace {
+/** `key` is the key under which the transaction's idempotency record is stored, and `id` is a hash of the request. */
+export interface IdempotencyRecordPlace {
   readonly key: string;
   readonly id: string;
 }
@@ -27,11 +27,11 @@ export interface ReceiptPlace {
 export interface Transaction {
   readonly steps: readonly TransactionStep[];
   readonly session: VersionVector;
-  /** Set if the client has sent an idempotency key. A transaction that only reads leaves no receipt. */
-  readonly receipt: ReceiptPlace | undefined;
+  /** Set if the client has sent an idempotency key. A transaction that only reads leaves no idempotency record. */
+  readonly idempotencyRecord: IdempotencyRecordPlace | undefined;
   /** Set for a read that is followed by a commit of the same keys. */
   readonly isForUpdate: boolean;
-  /** Set if the transaction may only be answered from an existing receipt, and must not be applied, for example as the quota is full. */
+  /** Set if the transaction may only be answered from an existing idempotency record, and must not be applied, for example as the quota is full. */
   readonly isOnlyRepeat: boolean;
 }
 
@@ -59,15 +59,15 @@ export function namedKeys({ steps }: { readonly steps: readonly { readonly key: 
   return [...new Set(steps.map(({ key }) => key))];
 }
 
-/** The keys that the steps name, plus the key of the receipt if the transaction writes or reads for update. */
+/** The keys that the steps name, plus the key of the idempotency record if the transaction writes or reads for update. */
 export function keysOf(transaction: Transaction): readonly string[] {
-  const { receipt, isForUpdate } = transaction;
+  const { idempotencyRecord, isForUpdate } = transaction;
   const named = namedKeys(transaction);
-  return receipt && (isForUpdate || !isReadOnly(transaction)) ? [...named, receipt.key] : named;
+  return idempotencyRecord && (isForUpdate || !isReadOnly(transaction)) ? [...named, idempotencyRecord.key] : named;
 }
 
 /** An upper bound on the bytes that a step writes: the size of its value, plus what its edits can add. */
-export function bytesOfStep({ action }: { readonly action: string | Change<{ readonly body: Uint8Array }> }): number {
+export function bytesOfStep({ action }: { readonly action: string | Mutation<{ readonly body: Uint8Array }> }): number {
   if (typeof action === 'string') return 0;
   return editsOf(action, undefined).reduce((sum, edit) => sum + addedBytesMax(edit), valueIn(action)?.body.length ?? 0);
 }

@@ -1,7 +1,7 @@
 import { ByteWriter, compareBytes } from '../../base/bytes.ts';
 import { plainBytesOf } from '../codec/compressed-value.ts';
 import { writeNotes } from '../codec/notes-codec.ts';
-import { isPacked, plainOf } from '../legacy/sibling-kinds.ts';
+import { isCompressed, plainOf } from '../legacy/sibling-kinds.ts';
 import type { Sibling } from './record.ts';
 
 const NO_BYTES = new Uint8Array(0);
@@ -20,7 +20,7 @@ export function compareForms(one: Sibling, other: Sibling): number {
   return (
     (other.notes?.foldedMs ?? -1) - (one.notes?.foldedMs ?? -1) ||
     plainBytesOf(plainOf(one)) - plainBytesOf(plainOf(other)) ||
-    Number(isPacked(other)) - Number(isPacked(one)) ||
+    Number(isCompressed(other)) - Number(isCompressed(one)) ||
     compareBytes(one.body ?? NO_BYTES, other.body ?? NO_BYTES) ||
     other.timeMs - one.timeMs ||
     (other.expiresAtMs ?? Number.MAX_VALUE) - (one.expiresAtMs ?? Number.MAX_VALUE) ||

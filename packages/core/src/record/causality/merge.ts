@@ -1,5 +1,5 @@
 import { type MergedChanges, mergeChanges } from '../crdt/merge-changes.ts';
-import { isPacked } from '../legacy/sibling-kinds.ts';
+import { isCompressed } from '../legacy/sibling-kinds.ts';
 import { sameDot } from './dot.ts';
 import { compareForms } from './forms.ts';
 import { mergeLedgers, sameEntry } from './ledger.ts';
@@ -40,7 +40,7 @@ export function mergeRecords(
 ): MergeOutcome {
   const before = local ?? EMPTY_RECORD;
   const hasChanges = before.changes !== undefined || incoming.changes !== undefined;
-  const compare = hasChanges ? compareForms : comparePacking;
+  const compare = hasChanges ? compareForms : compareCompression;
   const keptLocal: Sibling[] = [];
   let isLocalKept = true;
   for (const sibling of before.siblings) {
@@ -92,12 +92,12 @@ function mergedChangesOf(
 type CompareForms = (one: Sibling, other: Sibling) => number;
 
 /**
- * Without changes, two forms of a value with the same notes can differ only in their packing: after an import, one replica may hold it
+ * Without changes, two forms of a value with the same notes can differ only in their compression: after an import, one replica may hold it
  * uncompressed. The compressed form wins, so that all replicas end up with the same bytes.
  */
-function comparePacking(one: Sibling, other: Sibling): number {
+function compareCompression(one: Sibling, other: Sibling): number {
   if (one.notes?.foldedMs || one.notes?.foldedMs !== other.notes?.foldedMs) return compareForms(one, other);
-  return Number(isPacked(other)) - Number(isPacked(one));
+  return Number(isCompressed(other)) - Number(isCompressed(one));
 }
 
 /**

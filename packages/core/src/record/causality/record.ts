@@ -1,4 +1,4 @@
-import type { ChangeTable } from '../crdt/crdt-table.ts';
+import type { CrdtTable } from '../crdt/crdt-table.ts';
 import { compareDots, type Dot } from './dot.ts';
 import type { Notes } from './notes.ts';
 import { EMPTY_VECTOR, type VersionVector } from './version-vector.ts';
@@ -52,7 +52,7 @@ export interface VersionedRecord {
   readonly siblings: readonly Sibling[];
   readonly ledger: readonly LedgerEntry[];
   /** What edits have changed in place. It is missing if there are no such changes, and never empty. */
-  readonly changes?: ChangeTable | undefined;
+  readonly changes?: CrdtTable | undefined;
 }
 
 export const EMPTY_RECORD: VersionedRecord = { vector: EMPTY_VECTOR, siblings: [], ledger: [] };
@@ -76,7 +76,7 @@ export function lastTimeOf({ siblings, changes }: Pick<VersionedRecord, 'sibling
 /** Sets the changes of a record, and leaves them out if there are none. */
 export function withChanges(
   { vector, siblings, ledger }: VersionedRecord,
-  changes: ChangeTable | undefined,
+  changes: CrdtTable | undefined,
 ): VersionedRecord {
   return changes && !changes.isEmpty ? { vector, siblings, ledger, changes } : { vector, siblings, ledger };
 }

@@ -11,11 +11,11 @@ import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import { OVERWRITE, overwriteBody } from '../legacy/sibling-kinds.ts';
 import { plainBytesIn } from '../view/key-parts.ts';
 import { BACKWARDS } from './compressed-value.testing.ts';
-import { type TypedBytes, unpacked } from './compressed-value.ts';
+import { decompressed, type TypedBytes } from './compressed-value.ts';
 import { decodeRecord, encodeRecord } from './record-codec.ts';
 
 const PLAIN = { body: Uint8Array.from({ length: 41 }, (_none, at) => at), contentType: 't'.repeat(255) };
-const PACKED = BACKWARDS.pack(PLAIN);
+const COMPRESSED = BACKWARDS.compress(PLAIN);
 const DOT = dot('a.1', 1);
 const written = (value: TypedBytes): Sibling => sibling(DOT, 1, value);
 const overwriting = (value: TypedBytes): Sibling =>
@@ -34,18 +34,21 @@ function registerBytes(value: TypedBytes): Uint8Array {
   return writer.take();
 }
 
-/** Each form of the packed value with one bit changed. */
+/** Each form of the compressed value with one bit changed. */
 function* damagedForms(): Generator<TypedBytes> {
-  for (let bit = 0; bit < 8 * PACKED.body.length; bit++)
-    yield { ...PACKED, body: PACKED.body.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte)) };
+  for (let bit = 0; bit < 8 * COMPRESSED.body.length; bit++)
+    yield {
+      ...COMPRESSED,
+      body: COMPRESSED.body.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte)),
+    };
 }
 
 describe.each(Object.entries(PLACES))('a packed value %s', (_name, holding) => {
-  const [plain, packed] = [holding(PLAIN), holding(PACKED)];
+  const [plain, compressed] = [holding(PLAIN), holding(COMPRESSED)];
 
   it('is read as it was written, and counts with its plain size', () => {
-    expect(decodeRecord(encodeRecord(packed))).toEqual(packed);
-    expect(plainBytesIn(packed)).toBe(PLAIN.body.length);
+    expect(decodeRecord(encodeRecord(compressed))).toEqual(compressed);
+    expect(plainBytesIn(compressed)).toBe(PLAIN.body.length);
   });
 
   it('makes its record unreadable if any bit has changed', () => {
@@ -54,17 +57,22 @@ describe.each(Object.entries(PLACES))('a packed value %s', (_name, holding) => {
   });
 
   it('replaces the plain form of the same write, and is not replaced by it', () => {
-    expect(mergeRecords(plain, packed)).toEqual({ record: packed, changed: true, isIncoming: true, hasRivals: false });
-    expect(mergeRecords(packed, plain)).toMatchObject({ record: packed, changed: false });
+    expect(mergeRecords(plain, compressed)).toEqual({
+      record: compressed,
+      changed: true,
+      isIncoming: true,
+      hasRivals: false,
+    });
+    expect(mergeRecords(compressed, plain)).toMatchObject({ record: compressed, changed: false });
     const later = { ...plain, vector: new Map([...plain.vector, ...record([sibling(dot('c.1', 1), 0)]).vector]) };
-    expect(mergeRecords(packed, later)).toMatchObject({ changed: true, isIncoming: false, hasRivals: false });
+    expect(mergeRecords(compressed, later)).toMatchObject({ changed: true, isIncoming: false, hasRivals: false });
   });
 });
 
-describe('a packed value', () => {
+describe('a compressed value', () => {
   it('is read from a register, unless any bit has changed', () => {
     const read = (value: TypedBytes) => readEncodedValue(new ByteReader(registerBytes(value))) as RegisterValue;
-    expect(read(PACKED)).toMatchObject(PACKED);
+    expect(read(COMPRESSED)).toMatchObject(COMPRESSED);
     for (const damaged of damagedForms()) expect(() => read(damaged)).toThrow(MalformedBytes);
   });
 
@@ -72,7 +80,7 @@ describe('a packed value', () => {
     const values = fc.record({ body: fc.uint8Array(), contentType: fc.string({ unit: 'grapheme-ascii' }) });
     fc.assert(
       fc.property(values, (value) => {
-        expect(unpacked(BACKWARDS.pack(value), BACKWARDS.unpack)).toEqual(value);
+        expect(decompressed(BACKWARDS.compress(value), BACKWARDS.decompress)).toEqual(value);
       }),
     );
   });

@@ -1,15 +1,16 @@
-import { type Packing, packedValue } from './compressed-value.ts';
+import { type Compression, compressedValue } from './compressed-value.ts';
 
-/** For values that are all too small to be packed. */
-export const NO_PACKING: Packing = {
-  pack: (value) => value,
-  unpack: () => {
+/** For values that are all too small to be compressed. */
+export const NO_COMPRESSION: Compression = {
+  compress: (value) => value,
+  decompress: () => {
     throw new Error('no value is packed here');
   },
 };
 
 /** Packs every value. Its frame is the value backwards. */
-export const BACKWARDS: Packing = {
-  pack: ({ body, contentType }) => packedValue({ contentType, plainBytes: body.length, frame: body.toReversed() }),
-  unpack: ({ frame }) => frame.toReversed(),
+export const BACKWARDS: Compression = {
+  compress: ({ body, contentType }) =>
+    compressedValue({ contentType, plainBytes: body.length, frame: body.toReversed() }),
+  decompress: ({ frame }) => frame.toReversed(),
 };

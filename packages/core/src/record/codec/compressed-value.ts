@@ -1,14 +1,14 @@
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 
 /**
- * The internal content type of a *packed*, that is compressed, value. No client can send it. A large value is packed once, at the
- * node where its request arrives, and keeps these bytes on disks, between nodes and in backups. No replica may pack it again,
+ * The internal content type of a compressed value. No client can send it. A large value is compressed once, at the
+ * node where its request arrives, and keeps these bytes on disks, between nodes and in backups. No replica may compress it again,
  * because versions of zstd give different bytes, and replicas compare bytes.
  *
  * The body has a checksum of the rest, the value's real content type, its uncompressed size, and one zstd frame. The checksum
- * reveals damage without unpacking, so a record with a damaged value is refused like any other that cannot be decoded.
+ * reveals damage without decompressing, so a record with a damaged value is refused like any other that cannot be decoded.
  */
-export const PACKED = '\x01packed';
+export const COMPRESSED = '\x01packed';
 
 export interface TypedBytes {
   readonly body: Uint8Array;
@@ -21,17 +21,17 @@ export interface Frame {
   readonly plainBytes: number;
 }
 
-export interface Packed extends Frame {
+export interface Compressed extends Frame {
   readonly contentType: string;
 }
 
-export type Unpack = (frame: Frame) => Uint8Array;
+export type Decompress = (frame: Frame) => Uint8Array;
 
 /** Synchronous compression and decompression, for an edit that must read and rewrite a value in one step. */
-export interface Packing {
+export interface Compression {
   /** Compresses a value, or returns it unchanged if that is not worthwhile. */
-  readonly pack: (value: TypedBytes) => TypedBytes;
-  readonly unpack: Unpack;
+  readonly compress: (value: TypedBytes) => TypedBytes;
+  readonly decompress: Decompress;
 }
 
 type MaybeValue = { readonly body: Uint8Array | null; readonly contentType: string };
@@ -39,7 +39,7 @@ type MaybeValue = { readonly body: Uint8Array | null; readonly contentType: stri
 const CHECKSUM_BYTES = 4;
 const writer = new ByteWriter();
 
-export function packedValue({ contentType, plainBytes, frame }: Packed): TypedBytes {
+export function compressedValue({ contentType, plainBytes, frame }: Compressed): TypedBytes {
   writer.raw(new Uint8Array(CHECKSUM_BYTES));
   writer.shortText(contentType);
   writer.varint(plainBytes);
@@ -47,36 +47,36 @@ export function packedValue({ contentType, plainBytes, frame }: Packed): TypedBy
   const body = writer.take();
   const view = viewOf(body);
   view.setUint32(0, checksumOf(view));
-  return { body, contentType: PACKED };
+  return { body, contentType: COMPRESSED };
 }
 
-/** Parses the body of a packed value, without decompressing it. The frame is a view on the body. `undefined` if it is not packed. */
-export function packedIn({ body, contentType }: MaybeValue): Packed | undefined {
-  if (contentType !== PACKED || !body) return undefined;
+/** Parses the body of a compressed value, without decompressing it. The frame is a view on the body. `undefined` if it is not compressed. */
+export function compressedIn({ body, contentType }: MaybeValue): Compressed | undefined {
+  if (contentType !== COMPRESSED || !body) return undefined;
   const reader = new ByteReader(body);
   reader.rewind(CHECKSUM_BYTES);
   return { contentType: reader.shortText(), plainBytes: reader.varint(), frame: body.subarray(reader.at) };
 }
 
-/** The value as its writer sent it: decompressed and with its real content type if it was packed, and otherwise unchanged. */
-export function unpacked<Value extends MaybeValue>(value: Value, unpack: Unpack): Value {
-  const packed = packedIn(value);
-  return packed ? { ...value, body: unpack(packed), contentType: packed.contentType } : value;
+/** The value as its writer sent it: decompressed and with its real content type if it was compressed, and otherwise unchanged. */
+export function decompressed<Value extends MaybeValue>(value: Value, decompress: Decompress): Value {
+  const compressed = compressedIn(value);
+  return compressed ? { ...value, body: decompress(compressed), contentType: compressed.contentType } : value;
 }
 
-/** The content type with which a value was written, also if it is packed. */
+/** The content type with which a value was written, also if it is compressed. */
 export function typeOfValue(value: MaybeValue): string {
-  return packedIn(value)?.contentType ?? value.contentType;
+  return compressedIn(value)?.contentType ?? value.contentType;
 }
 
 /** The uncompressed size of a value. Limits count this size, because it is what readers get. */
 export function plainBytesOf(value: MaybeValue): number {
-  return packedIn(value)?.plainBytes ?? value.body?.length ?? 0;
+  return compressedIn(value)?.plainBytes ?? value.body?.length ?? 0;
 }
 
-/** @throws MalformedBytes if the value is packed, and damaged */
-export function checkPacked({ body, contentType }: MaybeValue): void {
-  if (contentType !== PACKED) return;
+/** @throws MalformedBytes if the value is compressed, and damaged */
+export function checkCompressed({ body, contentType }: MaybeValue): void {
+  if (contentType !== COMPRESSED) return;
   const view = body && body.length > CHECKSUM_BYTES ? viewOf(body) : undefined;
   if (!view || view.getUint32(0) !== checksumOf(view)) throw new MalformedBytes('a packed value is damaged');
 }

@@ -6,11 +6,11 @@ import { compareEntries } from '../causality/ledger.ts';
 import { compareSiblings, type LedgerEntry, type Sibling, type VersionedRecord } from '../causality/record.ts';
 import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
 import { expiryOfEnd } from '../crdt/crdt-entry.ts';
-import { ChangePage } from '../crdt/crdt-page.ts';
-import { ChangeTable, changesIn } from '../crdt/crdt-table.ts';
+import { CrdtPage } from '../crdt/crdt-page.ts';
+import { CrdtTable, changesIn } from '../crdt/crdt-table.ts';
 import { checkKind, LIFETIME, OVERWRITE, SUBTOTAL } from '../legacy/sibling-kinds.ts';
 import { lastEndOf } from '../view/key-parts.ts';
-import { PACKED } from './compressed-value.ts';
+import { COMPRESSED } from './compressed-value.ts';
 import { readNotes, writeNotes } from './notes-codec.ts';
 import { readTime, readVector, writeTime, writeVector } from './vector-codec.ts';
 
@@ -41,7 +41,7 @@ const KNOWN_TYPES = [
   SUBTOTAL,
   OVERWRITE,
   LIFETIME,
-  PACKED,
+  COMPRESSED,
 ];
 const FIRST_KIND = KNOWN_TYPES.indexOf(SUBTOTAL);
 const LAST_COMPOSED = KNOWN_TYPES.indexOf(LIFETIME);
@@ -73,16 +73,16 @@ export function encodeRecord(record: VersionedRecord): Uint8Array {
   return writer.take();
 }
 
-function writeChanges({ pages }: ChangeTable): void {
+function writeChanges({ pages }: CrdtTable): void {
   if (pages.length === 0) writer.refuse('a record has an empty table of changes');
   writer.varint(pages.length);
   for (const { bytes } of pages) writer.blob(bytes);
 }
 
-function readChanges(reader: ByteReader, vector: VersionVector): ChangeTable {
-  const pages: ChangePage[] = [];
-  for (let left = reader.count(); left > 0; left--) pages.push(new ChangePage(reader.blob()));
-  const changes = new ChangeTable(pages);
+function readChanges(reader: ByteReader, vector: VersionVector): CrdtTable {
+  const pages: CrdtPage[] = [];
+  for (let left = reader.count(); left > 0; left--) pages.push(new CrdtPage(reader.blob()));
+  const changes = new CrdtTable(pages);
   if (changes.isEmpty || !changes.ofKey.every(({ dot }) => covers(vector, dot)))
     throw new MalformedBytes("the record's vector does not include its changes");
   return changes;

@@ -39,7 +39,10 @@ const history = fc.array(fc.oneof(fc.record({ at, act }), fc.record({ from: at, 
 
 describe('records with changes', () => {
   it('become equal bytes in whatever order they are merged, and show nothing once they are dead', () => {
-    const play = (steps: typeof history extends fc.Arbitrary<infer Steps> ? Steps : never, isLww: boolean): void => {
+    const play = (
+      steps: typeof history extends fc.Arbitrary<infer Coroutine> ? Coroutine : never,
+      isLww: boolean,
+    ): void => {
       const replicas = new Replicas(isLww, BACKWARDS);
       for (const step of steps) {
         if ('act' in step) replicas.write(step.at, step.act);

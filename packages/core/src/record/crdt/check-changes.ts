@@ -4,18 +4,18 @@ import { textOfUtf8 } from '../../base/texts.ts';
 import { covers, type VersionVector } from '../causality/version-vector.ts';
 import { isObject, isValidJson } from '../edits/json-members.ts';
 import { isFieldPath, KEY_PATH, namesIn, rootOf } from '../objects/paths.ts';
-import { compareChanges, type RecordChange } from './crdt-entry.ts';
-import { ChangeTable, changesIn } from './crdt-table.ts';
+import { type CrdtEntry, compareChanges } from './crdt-entry.ts';
+import { CrdtTable, changesIn } from './crdt-table.ts';
 import { isEarlyPath } from './early-marks.ts';
 
 /**
  * Checks every change of a record that comes from outside the cluster. Decoding checks much less, because nodes trust each other.
  * @throws MalformedBytes unless a node could have written the table
  */
-export function checkChanges(table: ChangeTable, vector: VersionVector): void {
+export function checkChanges(table: CrdtTable, vector: VersionVector): void {
   const changes = changesIn(table.pages);
   const stamps = table.ofKey.filter((change) => 'type' in change);
-  const isSound = (change: RecordChange, at: number): boolean => {
+  const isSound = (change: CrdtEntry, at: number): boolean => {
     const before = changes[at - 1];
     if (!covers(vector, change.dot) || (before && compareChanges(before, change) >= 0)) return false;
     if (change.kind === 'count' && (change.start < 1 || change.start > change.dot.sequence)) return false;
@@ -28,7 +28,7 @@ export function checkChanges(table: ChangeTable, vector: VersionVector): void {
     return isStamped && (change.kind === 'count' || (change.kind === 'field' && isFieldValue(change.value)));
   };
   if (!changes.every(isSound)) throw new MalformedBytes('a change is out of order or invalid');
-  const { pages } = ChangeTable.of([changes]);
+  const { pages } = CrdtTable.of([changes]);
   if (
     pages.length !== table.pages.length ||
     !pages.every(({ bytes }, at) => sameBytes(bytes, table.pages[at]?.bytes ?? bytes))

@@ -2,10 +2,10 @@
 
 import type { StoreId } from '../../base/ids.ts';
 import type { Amount } from '../edits/amount.ts';
-import type { Count, Mark, RecordChange } from './crdt-entry.ts';
+import type { Count, CrdtEntry, Mark } from './crdt-entry.ts';
 
 /** The mark that has seen the most of a store's increments. */
-export function lastMarkOf(store: StoreId, changes: readonly RecordChange[]): Mark | undefined {
+export function lastMarkOf(store: StoreId, changes: readonly CrdtEntry[]): Mark | undefined {
   let last: Mark | undefined;
   for (const change of changes)
     if (change.kind === 'mark' && change.of === store && change.upTo > (last?.upTo ?? 0)) last = change;
@@ -13,7 +13,7 @@ export function lastMarkOf(store: StoreId, changes: readonly RecordChange[]): Ma
 }
 
 /** The counts with increments that no write has replaced, the latest first. */
-export function standingCounts(changes: readonly RecordChange[]): readonly Count[] {
+export function standingCounts(changes: readonly CrdtEntry[]): readonly Count[] {
   return changes.filter(
     (change): change is Count =>
       change.kind === 'count' && (lastMarkOf(change.dot.store, changes)?.upTo ?? 0) < change.dot.sequence,
@@ -21,7 +21,7 @@ export function standingCounts(changes: readonly RecordChange[]): readonly Count
 }
 
 /** The sum of the increments in `counts` that no mark among `changes` has replaced. */
-export function sumOf(counts: readonly Count[], changes: readonly RecordChange[]): Amount {
+export function sumOf(counts: readonly Count[], changes: readonly CrdtEntry[]): Amount {
   let sum = 0n;
   for (const { dot, start, total } of counts) {
     const mark = lastMarkOf(dot.store, changes);
@@ -34,12 +34,12 @@ export function sumOf(counts: readonly Count[], changes: readonly RecordChange[]
  * Whether a mark has nothing left to subtract from. Only the marked store may drop it then, because only that store knows that it has not
  * counted on.
  */
-export function isFinished(mark: Mark, changes: readonly RecordChange[]): boolean {
+export function isFinished(mark: Mark, changes: readonly CrdtEntry[]): boolean {
   return !standingCounts(changes).some(({ dot, start }) => dot.store === mark.of && start <= mark.upTo);
 }
 
 /** What a store no longer needs of one path: its finished marks, and its counts that they hide. */
-export function finishedBy(store: StoreId, changes: readonly RecordChange[]): readonly RecordChange[] {
+export function finishedBy(store: StoreId, changes: readonly CrdtEntry[]): readonly CrdtEntry[] {
   if (!lastMarkOf(store, changes)) return [];
   const standing = standingCounts(changes);
   return changes.filter((change) =>
@@ -50,6 +50,6 @@ export function finishedBy(store: StoreId, changes: readonly RecordChange[]): re
 }
 
 /** Whether the changes of a field give it a value by themselves. */
-export function givesValue(changes: readonly RecordChange[]): boolean {
+export function givesValue(changes: readonly CrdtEntry[]): boolean {
   return changes.some((one) => one.kind === 'field' && one.value !== null) || standingCounts(changes).length > 0;
 }

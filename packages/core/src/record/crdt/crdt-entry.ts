@@ -10,7 +10,7 @@ import type { Amount } from '../edits/amount.ts';
 import type { ObjectType } from '../objects/object-types.ts';
 import type { Path } from '../objects/paths.ts';
 
-export type RecordChange = FieldChange | Count | Mark | Lifetime | Stamp;
+export type CrdtEntry = FieldEntry | Count | Mark | Lifetime | Stamp;
 
 interface Written {
   readonly path: Path;
@@ -21,7 +21,7 @@ interface Written {
 }
 
 /** Sets a field, or removes it. */
-export interface FieldChange extends Written {
+export interface FieldEntry extends Written {
   readonly kind: 'field';
   /** JSON, or `null` for a removal. The only object is `{}`: the members of an object are changes of their own. */
   readonly value: Uint8Array | null;
@@ -94,12 +94,12 @@ export function expiryOfEnd(endMs: number): number | null {
 }
 
 /** Orders changes by path, and those of one path with the latest first. It returns 0 only for copies of one change. */
-export function compareChanges(left: RecordChange, right: RecordChange): number {
+export function compareChanges(left: CrdtEntry, right: CrdtEntry): number {
   if (left.path !== right.path) return left.path < right.path ? -1 : 1;
   return right.timeMs - left.timeMs || compareDots(right.dot, left.dot) || compareTexts(rankOf(left), rankOf(right));
 }
 
-function rankOf(change: RecordChange): string {
+function rankOf(change: CrdtEntry): string {
   return change.kind === 'mark' ? `mark ${change.of}` : change.kind;
 }
 
@@ -108,8 +108,8 @@ function compareTexts(left: string, right: string): number {
 }
 
 /** Divides sorted changes into those of each path. */
-export function* byPath(changes: Iterable<RecordChange>): Generator<readonly RecordChange[]> {
-  let group: RecordChange[] = [];
+export function* byPath(changes: Iterable<CrdtEntry>): Generator<readonly CrdtEntry[]> {
+  let group: CrdtEntry[] = [];
   for (const change of changes) {
     if (group.length > 0 && change.path !== group[0]?.path) {
       yield group;

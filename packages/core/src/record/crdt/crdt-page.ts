@@ -7,7 +7,7 @@ import { EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts
 import { readAmount, readTime, readVector, writeAmount, writeTime, writeVector } from '../codec/vector-codec.ts';
 import { KEY_PATH, OBJECT_TYPES, type Path } from '../objects/paths.ts';
 import { givesValue, isFinished } from './counts.ts';
-import { byPath, NEVER, type RecordChange } from './crdt-entry.ts';
+import { byPath, type CrdtEntry, NEVER } from './crdt-entry.ts';
 
 /** What a page says about its changes at its start, so that most questions about a large object need not decode them. */
 export interface PageSummary {
@@ -30,19 +30,19 @@ export interface PageSummary {
  * The bytes are: the summary, the first path, the ids of the stores that the changes name, the other paths as one text, and the changes.
  * Each getter throws `MalformedBytes` if they are damaged.
  */
-export class ChangePage {
+export class CrdtPage {
   readonly bytes: Uint8Array;
   #summary: PageSummary | undefined;
   #firstPath: Path | undefined;
-  #changes: readonly RecordChange[] | undefined;
+  #changes: readonly CrdtEntry[] | undefined;
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
   }
 
   /** Encodes changes, which must be sorted. There must be at least one. */
-  static of(changes: readonly RecordChange[]): ChangePage {
-    const page = new ChangePage(encodePage(changes));
+  static of(changes: readonly CrdtEntry[]): CrdtPage {
+    const page = new CrdtPage(encodePage(changes));
     page.#changes = changes;
     page.#firstPath = changes[0]?.path;
     return page;
@@ -61,7 +61,7 @@ export class ChangePage {
     return this.#firstPath;
   }
 
-  get changes(): readonly RecordChange[] {
+  get changes(): readonly CrdtEntry[] {
     this.#changes ??= decodePage(this.bytes);
     return this.#changes;
   }
@@ -85,7 +85,7 @@ const NO_STORES: readonly StoreId[] = [];
 const NONE: readonly never[] = [];
 const writer = new ByteWriter();
 
-function encodePage(changes: readonly RecordChange[]): Uint8Array {
+function encodePage(changes: readonly CrdtEntry[]): Uint8Array {
   const stores = storesIn(changes);
   const firstPath = changes[0]?.path ?? KEY_PATH;
   let laterPaths = '';
@@ -111,13 +111,13 @@ function encodePage(changes: readonly RecordChange[]): Uint8Array {
   return writer.take();
 }
 
-function decodePage(bytes: Uint8Array): readonly RecordChange[] {
+function decodePage(bytes: Uint8Array): readonly CrdtEntry[] {
   const reader = new ByteReader(bytes);
   const summary = readSummary(reader);
   let path = readText(reader);
   const stores = readStores(reader);
   const laterPaths = readText(reader);
-  const changes: RecordChange[] = [];
+  const changes: CrdtEntry[] = [];
   let life: Life | undefined;
   for (let pathAt = 0; changes.length < summary.changes; ) {
     const flags = reader.uint8();
@@ -147,7 +147,7 @@ function readLife(reader: ByteReader): Life {
   return { firstMs, lastMs: firstMs + readTime(reader) };
 }
 
-function summaryOf(changes: readonly RecordChange[]): PageSummary {
+function summaryOf(changes: readonly CrdtEntry[]): PageSummary {
   const summary = {
     changes: changes.length,
     names: 0,
@@ -187,7 +187,7 @@ function readSummary(reader: ByteReader): PageSummary {
 }
 
 /** The stores that the changes name, in the order in which they first occur. */
-function storesIn(changes: readonly RecordChange[]): readonly StoreId[] {
+function storesIn(changes: readonly CrdtEntry[]): readonly StoreId[] {
   const stores: StoreId[] = [];
   const add = (store: StoreId): unknown => stores.includes(store) || stores.push(store);
   for (const change of changes) {
@@ -221,7 +221,7 @@ function readText(reader: ByteReader): string {
   return textOfUtf8(reader.blob());
 }
 
-function writeChange(change: RecordChange, isNewPath: boolean, stores: readonly StoreId[]): void {
+function writeChange(change: CrdtEntry, isNewPath: boolean, stores: readonly StoreId[]): void {
   const endMs = 'endMs' in change ? change.endMs : NEVER;
   const session = 'session' in change ? change.session : EMPTY_VECTOR;
   const isWeak =
@@ -281,7 +281,7 @@ function readChange(
   path: Path,
   life: Life | undefined,
   stores: readonly StoreId[],
-): RecordChange {
+): CrdtEntry {
   const kind = KINDS[flags & KIND_MASK];
   const dot = readDot(reader, stores);
   const timeMs = readTime(reader);

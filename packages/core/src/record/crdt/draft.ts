@@ -14,21 +14,21 @@ import {
 import type { Total } from '../causality/totals.ts';
 import type { Writing } from '../causality/update.ts';
 import { EMPTY_VECTOR, join, type VersionVector, withDot } from '../causality/version-vector.ts';
-import { PACKED, type Packing } from '../codec/compressed-value.ts';
+import { COMPRESSED, type Compression } from '../codec/compressed-value.ts';
 import { isPlain, LIFETIME } from '../legacy/sibling-kinds.ts';
 import { KEY_PATH, type Path, rootOf } from '../objects/paths.ts';
 import { isLifted } from '../view/key-parts.ts';
 import type { ShownKey } from '../view/shown-key.ts';
 import { hiddenSiblings, type WholeValue } from '../view/whole-values.ts';
 import { finishedBy, lastMarkOf } from './counts.ts';
-import { byPath, type RecordChange } from './crdt-entry.ts';
-import { type ChangeTable, changesIn } from './crdt-table.ts';
+import { byPath, type CrdtEntry } from './crdt-entry.ts';
+import { type CrdtTable, changesIn } from './crdt-table.ts';
 
 /** What a write needs to know of its namespace and its node. */
 export interface WriteRules {
   /** Set where the last writer wins. */
   readonly ledgerPolicy: LedgerPolicy | undefined;
-  readonly packing: Packing;
+  readonly compression: Compression;
 }
 
 /**
@@ -44,11 +44,11 @@ export class Draft {
   /** The stored siblings that stay: values, tombstones, and the lifetimes of release 0.3.0. */
   siblings: readonly Sibling[];
   /** The changes of the key itself that stay, and the new ones. */
-  #ofKey: readonly RecordChange[];
-  readonly #droppedFields = new Set<RecordChange>();
-  readonly #addedFields: RecordChange[] = [];
+  #ofKey: readonly CrdtEntry[];
+  readonly #droppedFields = new Set<CrdtEntry>();
+  readonly #addedFields: CrdtEntry[] = [];
   /** The marks that this write makes, by store and path. */
-  readonly #marks = new Map<string, RecordChange>();
+  readonly #marks = new Map<string, CrdtEntry>();
   readonly #hidden: LedgerEntry[] = [];
 
   constructor(key: ShownKey, writing: Writing, rules: WriteRules) {
@@ -71,25 +71,25 @@ export class Draft {
     );
   }
 
-  get ofKey(): readonly RecordChange[] {
+  get ofKey(): readonly CrdtEntry[] {
     return this.#ofKey;
   }
 
   /** What every change of this write has. */
-  writtenAt(path: Path): Pick<RecordChange, 'path' | 'dot' | 'timeMs' | 'life'> {
+  writtenAt(path: Path): Pick<CrdtEntry, 'path' | 'dot' | 'timeMs' | 'life'> {
     return { path, dot: this.writing.dot, timeMs: this.timeMs, life: this.writing.life };
   }
 
   /** The changes of a path that stay, without those that this write has added to a field. */
-  at(path: Path): readonly RecordChange[] {
+  at(path: Path): readonly CrdtEntry[] {
     return path === KEY_PATH ? this.#ofKey : this.key.parts.table.at(path).filter((one) => !this.isDropped(one));
   }
 
-  isDropped(ofField: RecordChange): boolean {
+  isDropped(ofField: CrdtEntry): boolean {
     return this.#droppedFields.has(ofField);
   }
 
-  add(change: RecordChange): void {
+  add(change: CrdtEntry): void {
     // A replica that had seen an older dot would take the change for replaced.
     invariant(sameDot(change.dot, this.writing.dot), 'rule 1 of merging: a new change has the dot of its write');
     invariant(
@@ -109,7 +109,7 @@ export class Draft {
   }
 
   /** Drops changes. Marks stay, because the counts that they belong to may go on. */
-  drop(changes: Iterable<RecordChange>): void {
+  drop(changes: Iterable<CrdtEntry>): void {
     for (const change of changes) {
       if (change.kind === 'mark') continue;
       this.#remove(change);
@@ -140,10 +140,10 @@ export class Draft {
 
   /** Moves values that readers never saw to the ledger, if the namespace has one. */
   hide(values: readonly WholeValue[]): void {
-    const { ledgerPolicy, packing } = this.rules;
+    const { ledgerPolicy, compression } = this.rules;
     if (!ledgerPolicy) return;
     for (const { dot, timeMs, body, contentType, expiresAtMs, session } of values) {
-      const sibling = { dot, timeMs, ...storedFormOf({ body, contentType }, packing), expiresAtMs, session };
+      const sibling = { dot, timeMs, ...storedFormOf({ body, contentType }, compression), expiresAtMs, session };
       this.#hidden.push(ledgerEntryOf(sibling, this.timeMs, this.writing.wallMs, ledgerPolicy));
     }
   }
@@ -196,7 +196,7 @@ export class Draft {
     return this.siblings.some((sibling) => sameDot(sibling.dot, dot));
   }
 
-  #remove(change: RecordChange): void {
+  #remove(change: CrdtEntry): void {
     if (change.path === KEY_PATH) this.#ofKey = this.#ofKey.filter((other) => other !== change);
     else this.#droppedFields.add(change);
   }
@@ -237,12 +237,12 @@ export class Draft {
 type Content = Pick<WholeValue, 'body' | 'contentType'>;
 
 /** Packs a shown value if it is large. */
-export function storedFormOf(shown: Content, { pack }: Packing): Content {
-  const { body, contentType } = shown.contentType === PACKED ? shown : pack(shown);
+export function storedFormOf(shown: Content, { compress }: Compression): Content {
+  const { body, contentType } = shown.contentType === COMPRESSED ? shown : compress(shown);
   return { body, contentType };
 }
 
-function withoutFinished(changes: ChangeTable, store: StoreId): ChangeTable {
+function withoutFinished(changes: CrdtTable, store: StoreId): CrdtTable {
   const pages = changes.pagesOfFields().filter(({ summary }) => summary.finished.includes(store));
   if (pages.length === 0) return changes;
   return changes.with(new Set([...byPath(changesIn(pages))].flatMap((group) => finishedBy(store, group))), []);

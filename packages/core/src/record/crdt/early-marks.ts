@@ -5,8 +5,8 @@
 import { digestOfText, NO_DIGEST } from '../objects/digests.ts';
 import type { Path } from '../objects/paths.ts';
 import { lastMarkOf } from './counts.ts';
-import { byPath, type Count, type Mark, type RecordChange } from './crdt-entry.ts';
-import { type ChangeTable, changesIn } from './crdt-table.ts';
+import { byPath, type Count, type CrdtEntry, type Mark } from './crdt-entry.ts';
+import { type CrdtTable, changesIn } from './crdt-table.ts';
 
 /** It sorts before the roots of all objects. */
 const EARLY_ROOT = '#';
@@ -29,7 +29,7 @@ export function digestOfPath(path: Path): number {
 }
 
 /** The marks that the early marks of a table stand for, at the paths of the counts that have arrived since. */
-export function resolvedMarks(table: ChangeTable): readonly Mark[] {
+export function resolvedMarks(table: CrdtTable): readonly Mark[] {
   if (!table.pages[table.ofKey.length > 0 ? 1 : 0]?.firstPath.startsWith(EARLY_ROOT)) return NONE;
   const pages = table.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
   return [...byPath(changesIn(pages))].flatMap((group) =>
@@ -37,7 +37,7 @@ export function resolvedMarks(table: ChangeTable): readonly Mark[] {
   );
 }
 
-function markFor(count: Count, group: readonly RecordChange[], table: ChangeTable): Mark | undefined {
+function markFor(count: Count, group: readonly CrdtEntry[], table: CrdtTable): Mark | undefined {
   const { path, dot, start } = count;
   const [withTotal, without] = [digestOfPath(path), ALL_FIELDS].map((digest) =>
     lastMarkOf(dot.store, table.at(earlyPathOf(digest))),

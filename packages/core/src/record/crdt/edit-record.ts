@@ -16,7 +16,7 @@ import { isLifted, nameOf } from '../view/key-parts.ts';
 import { ShownKey, type ShownValue } from '../view/shown-key.ts';
 import { addCount } from './add-count.ts';
 import { endOfExpiry, type Stamp } from './crdt-entry.ts';
-import { ChangeTable, totalOf } from './crdt-table.ts';
+import { CrdtTable, totalOf } from './crdt-table.ts';
 import { Draft, type WriteRules } from './draft.ts';
 import { writeFields } from './field-writes.ts';
 
@@ -68,7 +68,7 @@ function editFields(draft: Draft, edit: Merge | FieldIncrement): EditedRecord | 
   if (winner && !edit.type && plainBytesOf(winner) > MERGE_BYTES_MAX) return 'too-large';
   const object = winner
     ? key.objectOf(winner)
-    : new ShownObject(edit.type ?? 'json', MembersBase.EMPTY, undefined, ChangeTable.EMPTY);
+    : new ShownObject(edit.type ?? 'json', MembersBase.EMPTY, undefined, CrdtTable.EMPTY);
   if (typeof object !== 'object') return 'no-object';
   const plan = planFields(object, edit);
   if (typeof plan === 'string') return plan;
@@ -123,7 +123,7 @@ function applyLifetime(draft: Draft, edit: Edit, edited: ShownValue | undefined)
 
 /** Whether an object is longer than a merge may make it, or its changes take too much room. Few have to be written out to see that. */
 function hasOutgrown(key: ShownKey, after: VersionedRecord): boolean {
-  const { siblings, changes = ChangeTable.EMPTY } = after;
+  const { siblings, changes = CrdtTable.EMPTY } = after;
   const changeBytes = changes.bytes;
   if (changeBytes > CHANGES_BYTES_MAX) return true;
   const storedBytes = Math.max(0, ...siblings.map(plainBytesOf));

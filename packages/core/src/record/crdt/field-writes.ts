@@ -17,7 +17,7 @@ import { plainBytesIn } from '../view/key-parts.ts';
 import type { StoredValue } from '../view/shown-key.ts';
 import { type WholeValue, wholeValuesOf } from '../view/whole-values.ts';
 import { addCount } from './add-count.ts';
-import { type FieldChange, NEVER, type RecordChange } from './crdt-entry.ts';
+import { type CrdtEntry, type FieldEntry, NEVER } from './crdt-entry.ts';
 import { changesIn, totalOf } from './crdt-table.ts';
 import type { Draft } from './draft.ts';
 
@@ -60,7 +60,7 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
   const earlierMax =
     object.type !== 'json' ? 0 : key.parts.table.bytes < SMALL_TABLE_BYTES ? EARLIER_MAX : EARLIER_MAX_IF_LARGE;
   let lastPlace = pages.reduce((last, { summary }) => Math.max(last, summary.lastPlace), 0);
-  const spare: FieldChange[] = [];
+  const spare: FieldEntry[] = [];
   for (const step of steps) {
     const { path } = step;
     const here = draft.at(path);
@@ -78,7 +78,7 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
     const keeping = step.value === EMPTY_OBJECT ? others.filter((other) => other.object.hasObjectAt(path)) : [];
     // An object created in a missing field may merge with the object of a concurrent put. So earlier removals of its members must stay.
     const isNewObject = step.value === EMPTY_OBJECT && step.before === undefined;
-    const stays = (one: RecordChange): boolean => isNewObject && one.kind === 'field' && !one.value;
+    const stays = (one: CrdtEntry): boolean => isNewObject && one.kind === 'field' && !one.value;
     const below =
       object.type === 'json' && keeping.length === 0
         ? [...key.parts.table.below(path)].filter((one) => !draft.isDropped(one) && !stays(one))
@@ -89,7 +89,7 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
       ? { was: found, earlier: earlierOf(here, below, earlierMax) }
       : releasedPastOf(found, step.value, here, earlierMax);
     const isSpare = !step.value && !stored.some((fields) => fields.has(path));
-    const change: FieldChange = {
+    const change: FieldEntry = {
       kind: 'field',
       path,
       dot,
@@ -115,7 +115,7 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
 }
 
 /** Whether a change has replaced what a stored value has in this field. That may be blanked, so it must never show again. */
-function wasReplaced(value: RecordChange['dot'], here: readonly RecordChange[]): boolean {
+function wasReplaced(value: CrdtEntry['dot'], here: readonly CrdtEntry[]): boolean {
   return here.some((change) => change.kind === 'field' && change.over.some((dot) => sameDot(dot, value)));
 }
 
@@ -127,11 +127,7 @@ function isLarge(before: SetStep['before']): boolean {
  * The changes that a new one follows. It remembers what `countMax` of them have found, and always the first, which has found what the stored
  * value has. Of all others it keeps the last dot of each store, which tells whether a put has missed any.
  */
-function earlierOf(
-  here: readonly RecordChange[],
-  below: readonly RecordChange[],
-  countMax: number,
-): FieldChange['earlier'] {
+function earlierOf(here: readonly CrdtEntry[], below: readonly CrdtEntry[], countMax: number): FieldEntry['earlier'] {
   const last = here.find((change) => change.kind === 'field');
   const others = [...here, ...below].filter((one) => one !== last && one.kind !== 'mark');
   const all = [...(last ? [...last.earlier, { dot: last.dot, was: last.was }] : []), ...forgotten(others)];
@@ -140,13 +136,13 @@ function earlierOf(
   return all.toSpliced(from, count, ...forgotten(all.slice(from, from + count)));
 }
 
-function forgotten(changes: readonly Pick<RecordChange, 'dot'>[]): FieldChange['earlier'] {
+function forgotten(changes: readonly Pick<CrdtEntry, 'dot'>[]): FieldEntry['earlier'] {
   const dots = changes.map(({ dot }) => dot).sort(compareDots);
   return [...new Map(dots.map((dot) => [dot.store, { dot, was: UNKNOWN_DIGEST }])).values()];
 }
 
 /** A field keeps its place when it is written again. */
-function placeAmong(changes: readonly RecordChange[]): number | undefined {
+function placeAmong(changes: readonly CrdtEntry[]): number | undefined {
   const places = changes.flatMap((change) => ('place' in change && change.place > 0 ? change.place : []));
   return places.length > 0 ? Math.min(...places) : undefined;
 }
@@ -186,8 +182,11 @@ function blankStored(draft: Draft, object: ShownObject, fields: ReadonlyMap<Path
   if (!stored || !isPlain(stored) || releasedCollectionOf(typeOfValue(stored))) return;
   const body = blanked(object, fields);
   if (!body || body.length >= plainBytesOf(stored)) return;
-  const { body: packed, contentType } = draft.rules.packing.pack({ body, contentType: typeOfValue(stored) });
+  const { body: compressed, contentType } = draft.rules.compression.compress({
+    body,
+    contentType: typeOfValue(stored),
+  });
   draft.siblings = draft.siblings.map((sibling) =>
-    sibling === stored ? { ...stored, body: packed, contentType } : sibling,
+    sibling === stored ? { ...stored, body: compressed, contentType } : sibling,
   );
 }

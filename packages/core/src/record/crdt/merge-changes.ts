@@ -1,18 +1,18 @@
 import { sameBytes } from '../../base/bytes.ts';
 import { invariant } from '../../base/invariant.ts';
-import { compareChanges, type RecordChange } from './crdt-entry.ts';
-import type { ChangePage } from './crdt-page.ts';
-import { ChangeTable, changesIn, type Piece } from './crdt-table.ts';
+import { type CrdtEntry, compareChanges } from './crdt-entry.ts';
+import type { CrdtPage } from './crdt-page.ts';
+import { CrdtTable, changesIn, type Piece } from './crdt-table.ts';
 
 /** One side of a merge. */
 export interface MergeSide {
-  readonly changes: ChangeTable | undefined;
+  readonly changes: CrdtTable | undefined;
   /** Whether this side has seen the write that made a change. If it lacks the change then, that was replaced. */
-  readonly hasSeen: (change: RecordChange) => boolean;
+  readonly hasSeen: (change: CrdtEntry) => boolean;
 }
 
 export interface MergedChanges {
-  readonly changes: ChangeTable | undefined;
+  readonly changes: CrdtTable | undefined;
   /** Whether the result equals the local changes. */
   readonly isLocal: boolean;
   readonly isIncoming: boolean;
@@ -25,9 +25,9 @@ export function mergeChanges(local: MergeSide, incoming: MergeSide): MergedChang
   const outcome = { isLocal: true, isIncoming: true, hasRivals: false };
   const pieces = alignedPages(local.changes?.pages ?? [], incoming.changes?.pages ?? []).map((stretch): Piece => {
     if (!('own' in stretch)) return stretch;
-    const merged: RecordChange[] = [];
+    const merged: CrdtEntry[] = [];
     for (const [own, theirs] of paired(changesIn(stretch.own), changesIn(stretch.theirs))) {
-      const change = (own ?? theirs) as RecordChange;
+      const change = (own ?? theirs) as CrdtEntry;
       invariant(
         (own ? local : incoming).hasSeen(change),
         'rule 1 of merging: a record has seen every change that it holds',
@@ -42,18 +42,18 @@ export function mergeChanges(local: MergeSide, incoming: MergeSide): MergedChang
     return merged;
   });
   if (outcome.isLocal) return { ...outcome, changes: local.changes };
-  const changes = outcome.isIncoming ? incoming.changes : ChangeTable.of(pieces);
+  const changes = outcome.isIncoming ? incoming.changes : CrdtTable.of(pieces);
   return { ...outcome, changes: changes?.isEmpty ? undefined : changes };
 }
 
 /** The pages in which two tables differ, between two pages that they share. */
 interface Difference {
-  readonly own: ChangePage[];
-  readonly theirs: ChangePage[];
+  readonly own: CrdtPage[];
+  readonly theirs: CrdtPage[];
 }
 
-function alignedPages(own: readonly ChangePage[], theirs: readonly ChangePage[]): readonly (ChangePage | Difference)[] {
-  const stretches: (ChangePage | Difference)[] = [];
+function alignedPages(own: readonly CrdtPage[], theirs: readonly CrdtPage[]): readonly (CrdtPage | Difference)[] {
+  const stretches: (CrdtPage | Difference)[] = [];
   let open: Difference | undefined;
   for (let ownAt = 0, theirsAt = 0; ownAt < own.length || theirsAt < theirs.length; ) {
     const [one, other] = [own[ownAt], theirs[theirsAt]];
@@ -80,9 +80,9 @@ function alignedPages(own: readonly ChangePage[], theirs: readonly ChangePage[])
 
 /** Walks through two sorted lists, and yields each change once: on both sides if both have it. */
 function* paired(
-  own: readonly RecordChange[],
-  theirs: readonly RecordChange[],
-): Generator<readonly [RecordChange | undefined, RecordChange | undefined]> {
+  own: readonly CrdtEntry[],
+  theirs: readonly CrdtEntry[],
+): Generator<readonly [CrdtEntry | undefined, CrdtEntry | undefined]> {
   for (let ownAt = 0, theirsAt = 0; ownAt < own.length || theirsAt < theirs.length; ) {
     const [one, other] = [own[ownAt], theirs[theirsAt]];
     const order = one && other ? compareChanges(one, other) : one ? -1 : 1;
@@ -92,7 +92,7 @@ function* paired(
   }
 }
 
-function areRivals(one: RecordChange | undefined, other: RecordChange): boolean {
+function areRivals(one: CrdtEntry | undefined, other: CrdtEntry): boolean {
   if (one?.kind !== 'field' || other.kind !== 'field' || one.path !== other.path) return false;
   return one.value !== null && other.value !== null && !sameBytes(one.value, other.value);
 }

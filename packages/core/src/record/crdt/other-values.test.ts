@@ -5,7 +5,7 @@ import type { Sequence } from '../../base/ids.ts';
 import type { Context } from '../causality/context.ts';
 import type { Sibling, VersionedRecord } from '../causality/record.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
-import { NO_PACKING } from '../codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../codec/compressed-value.testing.ts';
 import { mediaOf } from '../objects/object-types.ts';
 import { contextAfter, contextOfValue } from '../view/contexts.ts';
 import type { WholeValue } from '../view/whole-values.ts';
@@ -13,7 +13,7 @@ import { type Act, add, hset, jsonOf, merge, put, Replicas, remove } from './rep
 
 function contextOf(replicas: Replicas, at: number, rank: number): Context {
   const value = replicas.shown(at)[rank] as WholeValue;
-  return contextOfValue(replicas.record(at) as VersionedRecord, value, NO_PACKING.unpack);
+  return contextOfValue(replicas.record(at) as VersionedRecord, value, NO_COMPRESSION.decompress);
 }
 
 /** Replica 0 has only `losing`, and replica 1 has both. */

@@ -14,7 +14,7 @@ import { digestOfValue } from '../view/contexts.ts';
 import { ShownKey, type ShownValue } from '../view/shown-key.ts';
 import { ownVersionOf, versionsOf, type WholeValue } from '../view/whole-values.ts';
 import { standingCounts } from './counts.ts';
-import { byPath, type FieldChange, type RecordChange } from './crdt-entry.ts';
+import { byPath, type CrdtEntry, type FieldEntry } from './crdt-entry.ts';
 import { changesIn } from './crdt-table.ts';
 import { seenTotalOf } from './seen-counts.ts';
 
@@ -45,7 +45,7 @@ export function canFold({ record, showing }: ShownKey): boolean {
 /** For a write that replaces all changes, and the value with the digest `shownAs` if there is one. */
 export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFold: boolean): OtherValues {
   const versions = new Map(key.values.map((value) => [value, versionsOf(value)]));
-  const isNamed = (one: WholeValue): boolean => digestOfValue(one, key.showing.unpack) === shownAs;
+  const isNamed = (one: WholeValue): boolean => digestOfValue(one, key.showing.decompress) === shownAs;
   const named = shownAs === undefined || shownAs === BY_DOT ? undefined : [...versions.values()].flat().find(isNamed);
   const owner = named && key.values.find((value) => versions.get(value)?.includes(named));
   const others = key.values.filter((value) => value !== owner);
@@ -148,8 +148,8 @@ function isSettled(present: ShownKey, key: ShownKey, value: ShownValue, read: Ve
   const { vector, siblings } = key.record;
   if (!descends(vector, read) || siblings.some(({ dot }) => !covers(read, dot)) || value.sources[0]?.notes?.foldedMs)
     return false;
-  const isSeen = ({ dot }: RecordChange): boolean => covers(read, dot);
-  const isSeenValue = (one: RecordChange): boolean =>
+  const isSeen = ({ dot }: CrdtEntry): boolean => covers(read, dot);
+  const isSeenValue = (one: CrdtEntry): boolean =>
     one.kind === 'field' && isSeen(one) && !!one.value && !isObject(one.value);
   const seen = [...byPath(changesIn(key.parts.table.pagesOfFields()))].flatMap((group) => [
     ...group.filter(isSeenValue),
@@ -160,10 +160,10 @@ function isSettled(present: ShownKey, key: ShownKey, value: ShownValue, read: Ve
 }
 
 /** Whether one of `inner` is at or below the path of one of `outer`. Both are sorted by path. */
-function hasWithin(inner: readonly RecordChange[], outer: readonly RecordChange[]): boolean {
+function hasWithin(inner: readonly CrdtEntry[], outer: readonly CrdtEntry[]): boolean {
   let at = 0;
   return outer.some(({ path }) => {
-    while (at < inner.length && (inner[at] as RecordChange).path < path) at++;
+    while (at < inner.length && (inner[at] as CrdtEntry).path < path) at++;
     return inner[at]?.path.startsWith(path);
   });
 }
@@ -177,13 +177,13 @@ function versionsIn(key: ShownKey, value: ShownValue): readonly WholeValue[] {
  * stay, because what they have replaced is no longer known. So does a rival that alone hides the field of a stored value, which may be blanked.
  */
 function withoutUnseenRivals({ record, parts, showing }: ShownKey, context: Context): ShownKey {
-  const isSeen = ({ dot }: RecordChange): boolean => covers(context.vector, dot);
+  const isSeen = ({ dot }: CrdtEntry): boolean => covers(context.vector, dot);
   const unseen = [...byPath(changesIn(parts.table.pages))].flatMap((group) => {
-    const seen = group.filter((one): one is FieldChange => one.kind === 'field' && isSeen(one));
+    const seen = group.filter((one): one is FieldEntry => one.kind === 'field' && isSeen(one));
     const isHidden = (value: Dot): boolean =>
       seen.some(({ over }) => over.some((dot) => sameDot(dot, value))) ||
       !record.siblings.some(({ dot }) => sameDot(dot, value));
-    const isRival = (one: RecordChange): boolean => one.kind === 'field' && seen.length > 0 && one.over.every(isHidden);
+    const isRival = (one: CrdtEntry): boolean => one.kind === 'field' && seen.length > 0 && one.over.every(isHidden);
     return group.filter((one) => !isSeen(one) && (one.kind === 'count' || isRival(one)));
   });
   const seenParts = unseen.flatMap((count) => {

@@ -12,7 +12,7 @@ import { LIFETIME, plainOf } from '../legacy/sibling-kinds.ts';
 import { KEY_PATH, type Path } from '../objects/paths.ts';
 import type { ShownKey } from '../view/shown-key.ts';
 import { wholeValuesOf } from '../view/whole-values.ts';
-import { byPath, expiryOfEnd, type RecordChange } from './crdt-entry.ts';
+import { byPath, type CrdtEntry, expiryOfEnd } from './crdt-entry.ts';
 import { changesIn } from './crdt-table.ts';
 import { Draft, storedFormOf, type WriteRules } from './draft.ts';
 import { earlyPathOf } from './early-marks.ts';
@@ -39,7 +39,7 @@ export function overwrite(
 
   replaceAt(draft, KEY_PATH, draft.ofKey, seen);
   for (const group of byPath(changesIn(key.parts.table.pagesOfFields())))
-    replaceAt(draft, (group[0] as RecordChange).path, group, seen);
+    replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
   for (const [digest, store, total] of context && writing.life ? countsBeyond(key.record.vector, context) : [])
     draft.mark(earlyPathOf(digest), store, total);
 
@@ -52,7 +52,7 @@ export function overwrite(
   const expiresAtMs = value.body ? value.expiresAtMs : formerExpiryOf(key);
   const written =
     context && !writing.life && key.values.some(({ object }) => object)
-      ? withUnseenFields(value, seen, key.parts.table, rules.packing)
+      ? withUnseenFields(value, seen, key.parts.table, rules.compression)
       : value;
   draft.siblings = [{ dot: writing.dot, timeMs: draft.timeMs, ...written, expiresAtMs }, ...kept];
   return draft.result(seen.vector);
@@ -78,11 +78,11 @@ function foldedSibling(
     foldedMs = 0,
   } = sibling.notes ?? {};
   const notes = { life, seen: join(seen, replaced), disputed, wins, foldedMs: Math.max(timeMs, foldedMs + 1) };
-  return { ...sibling, ...storedFormOf(shown, rules.packing), expiresAtMs, notes };
+  return { ...sibling, ...storedFormOf(shown, rules.compression), expiresAtMs, notes };
 }
 
-function replaceAt(draft: Draft, path: Path, changes: readonly RecordChange[], seen: Context): void {
-  const isReplaced = (change: RecordChange): boolean =>
+function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen: Context): void {
+  const isReplaced = (change: CrdtEntry): boolean =>
     covers(seen.vector, change.dot) || (change.kind === 'count' && isTakenWhole(change, seen));
   draft.drop(changes.filter(isReplaced));
   if (path !== KEY_PATH && changes.every(({ kind }) => kind === 'field')) return;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Context } from '../causality/context.ts';
 import type { VersionedRecord } from '../causality/record.ts';
-import { BACKWARDS, NO_PACKING } from '../codec/compressed-value.testing.ts';
+import { BACKWARDS, NO_COMPRESSION } from '../codec/compressed-value.testing.ts';
 import { recordDeadFromMs } from '../codec/record-codec.ts';
 import { RELEASED_COLLECTION_MEDIA } from '../objects/object-types.ts';
 import { CONTEXT_TALLIES_MAX, contextOfAll, contextOfValue } from '../view/contexts.ts';
@@ -90,7 +90,7 @@ describe('a write with an old context', () => {
 
 describe('a conflict in a field', () => {
   const contextOf = (replicas: Replicas, at: number) =>
-    contextOfValue(replicas.record() as VersionedRecord, replicas.shown()[at] as WholeValue, NO_PACKING.unpack);
+    contextOfValue(replicas.record() as VersionedRecord, replicas.shown()[at] as WholeValue, NO_COMPRESSION.decompress);
 
   it('is named, and ends when the field is written again', () => {
     const replicas = withConflict();
@@ -215,8 +215,8 @@ describe('the changes of a record', () => {
 });
 
 describe('a stored value', () => {
-  it.each([NO_PACKING, BACKWARDS])('loses the bytes of removed fields on every replica', (packing) => {
-    const replicas = new Replicas(false, packing);
+  it.each([NO_COMPRESSION, BACKWARDS])('loses the bytes of removed fields on every replica', (compression) => {
+    const replicas = new Replicas(false, compression);
     replicas.write(0, put({ card: { number: '4242-4242', kind: 'visa' }, phone: '555-0100' }));
     replicas.heal();
     replicas.write(1, merge({ card: { number: null } }), merge({ phone: null }));

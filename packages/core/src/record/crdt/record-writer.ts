@@ -57,7 +57,7 @@ export class RecordWriter {
     this.#showing = {
       nowMs: setting.wallMs,
       isLww: setting.ledgerPolicy !== undefined,
-      unpack: setting.packing.unpack,
+      decompress: setting.compression.decompress,
     };
   }
 
@@ -151,14 +151,14 @@ export class RecordWriter {
   }
 
   #writeBeside({ context, folded, rewritten }: OtherValues, value: NewValue): void {
-    const { packing, session } = this.#setting;
+    const { compression, session } = this.#setting;
     const notes = this.#notesOf(context, value);
     // The other values lack what the client has read beyond this store, so that must still apply to them when it arrives.
     const ofOthers = notes && { ...notes, seen: meet(notes.seen, this.#shown.record.vector) };
     // The winner is written last, so that it is the latest.
     const values: NewValue[] = rewritten
       .toReversed()
-      .map((one) => ({ ...storedFormOf(one, packing), expiresAtMs: one.expiresAtMs, session }));
+      .map((one) => ({ ...storedFormOf(one, compression), expiresAtMs: one.expiresAtMs, session }));
     const [first = value, ...later] = value.body ? [...values, value] : values;
     this.#replace(context, first, first === value ? notes : ofOthers, folded);
     for (const one of later) this.#replace(NOTHING_SEEN, one, one === value ? notes : ofOthers);

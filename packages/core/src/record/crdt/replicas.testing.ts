@@ -3,8 +3,8 @@ import type { Context } from '../causality/context.ts';
 import { mergeRecords } from '../causality/merge.ts';
 import type { VersionedRecord } from '../causality/record.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
-import { NO_PACKING } from '../codec/compressed-value.testing.ts';
-import { type Packing, unpacked } from '../codec/compressed-value.ts';
+import { NO_COMPRESSION } from '../codec/compressed-value.testing.ts';
+import { type Compression, decompressed } from '../codec/compressed-value.ts';
 import { decodeRecord, encodeRecord } from '../codec/record-codec.ts';
 import type { Edit } from '../edits/edit.ts';
 import { ReleasedWriter } from '../legacy/writer.testing.ts';
@@ -61,11 +61,11 @@ export class Replicas {
   readonly bytes: (Uint8Array | undefined)[] = [undefined, undefined, undefined];
   readonly #sequences = [0, 0, 0];
   readonly #isLww: boolean;
-  readonly #packing: Packing;
+  readonly #compression: Compression;
 
-  constructor(isLww = false, packing = NO_PACKING) {
+  constructor(isLww = false, compression = NO_COMPRESSION) {
     this.#isLww = isLww;
-    this.#packing = packing;
+    this.#compression = compression;
   }
 
   record(at = 0): VersionedRecord | undefined {
@@ -86,7 +86,7 @@ export class Replicas {
         wallMs: ++this.nowMs,
         session: EMPTY_VECTOR,
         ledgerPolicy: this.#isLww ? { keepMs: 1_000_000 } : undefined,
-        packing: this.#packing,
+        compression: this.#compression,
         mayWriteNotes: this.mayWriteNotes,
       });
       outcome = act(writer, this.nowMs);
@@ -114,11 +114,13 @@ export class Replicas {
   }
 
   get #showing() {
-    return { nowMs: this.nowMs, isLww: this.#isLww, unpack: this.#packing.unpack };
+    return { nowMs: this.nowMs, isLww: this.#isLww, decompress: this.#compression.decompress };
   }
 
   shown(at = 0): readonly WholeValue[] {
-    return shownValues(this.record(at), this.#showing).map((value) => unpacked(value, this.#packing.unpack));
+    return shownValues(this.record(at), this.#showing).map((value) =>
+      decompressed(value, this.#compression.decompress),
+    );
   }
 
   values(at = 0): unknown[] {
@@ -132,7 +134,7 @@ export class Replicas {
       ...hiddenValues(new ShownKey(record, this.#showing)),
       ...record.ledger.map(({ sibling }) => sibling),
     ];
-    return values.map((value) => parsed(unpacked(value, this.#packing.unpack)));
+    return values.map((value) => parsed(decompressed(value, this.#compression.decompress)));
   }
 }
 

@@ -8,7 +8,7 @@ import { digestOfText } from '../objects/digests.ts';
 import { KEY_PATH, type Path } from '../objects/paths.ts';
 import { nameOf } from '../view/key-parts.ts';
 import type { Count } from './crdt-entry.ts';
-import { type ChangeTable, changesIn } from './crdt-table.ts';
+import { type CrdtTable, changesIn } from './crdt-table.ts';
 import { ALL_FIELDS } from './early-marks.ts';
 
 export function totalsAt(path: Path, { totals, fieldTotals }: Context): Context['totals'] {
@@ -31,7 +31,7 @@ export function isTakenWhole(count: Count, context: Context): boolean {
 }
 
 /** Whether the client has seen a part of a count in a field, and nothing says how much. */
-export function hasSeenUnknownPart(table: ChangeTable, context: Context): boolean {
+export function hasSeenUnknownPart(table: CrdtTable, context: Context): boolean {
   const pages = table.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
   const isUnknown = (count: Count): boolean =>
     !covers(context.vector, count.dot) && covers(context.vector, nameOf(count)) && !seenTotalOf(count, context);

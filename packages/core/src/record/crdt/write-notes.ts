@@ -12,7 +12,7 @@ import type { Path } from '../objects/paths.ts';
 import { digestOfWin, firstUnseen, PUT_PARTY, type Rival } from '../objects/shown-object.ts';
 import { storedAt } from '../objects/stored-fields.ts';
 import { ShownKey, type ShownValue } from '../view/shown-key.ts';
-import type { FieldChange, RecordChange } from './crdt-entry.ts';
+import type { CrdtEntry, FieldEntry } from './crdt-entry.ts';
 import { changesIn } from './crdt-table.ts';
 
 /** Each put hands its wins on to the next, at seven bytes each. The latest are the likeliest to meet another change. */
@@ -44,14 +44,14 @@ export function disputedBy(key: ShownKey, context: Context): readonly number[] {
   const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
   if (!object || !replaced) return NO_PATHS;
   const unseen = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(
-    (change): change is FieldChange => change.kind === 'field' && !covers(context.vector, change.dot),
+    (change): change is FieldEntry => change.kind === 'field' && !covers(context.vector, change.dot),
   );
   const stored = storedAt(
     object,
     unseen.map(({ path }) => path),
   );
   const { seen = EMPTY_VECTOR, disputed = NO_PATHS } = replaced.notes ?? {};
-  const isDisputed = (change: FieldChange): boolean => {
+  const isDisputed = (change: FieldEntry): boolean => {
     const first = firstUnseen(change, context.vector);
     // The client has read the field again since the replaced value was written.
     if (first !== firstUnseen(change, seen)) return false;
@@ -67,7 +67,7 @@ export function winsBefore(key: ShownKey, context: Context): readonly number[] {
   const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
   const former = replaced?.notes?.wins ?? NO_PATHS;
   if (object?.type !== 'json' || !replaced) return former;
-  const mayHaveLost = (one: RecordChange): boolean =>
+  const mayHaveLost = (one: CrdtEntry): boolean =>
     one.kind === 'field' && covers(context.vector, one.dot) && !one.over.some((dot) => sameDot(dot, replaced.dot));
   const rivals = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(mayHaveLost);
   if (rivals.length === 0) return former;

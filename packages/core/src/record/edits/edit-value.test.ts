@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
-import { NO_PACKING } from '../codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../codec/compressed-value.testing.ts';
 import type { Edit } from './edit.ts';
 import { editValue, type PlainValue } from './edit-value.ts';
 import { MERGE_BYTES_MAX } from './merge-json.ts';
@@ -13,7 +13,7 @@ const value = (text: string, more: Partial<PlainValue> = {}): PlainValue => ({
   ...more,
 });
 const edited = (current: PlainValue | undefined, edit: Edit): unknown => {
-  const made = editValue(current, edit, NOW, NO_PACKING);
+  const made = editValue(current, edit, NOW, NO_COMPRESSION);
   return typeof made === 'string'
     ? made
     : made.value && { ...made.value, body: new TextDecoder().decode(made.value.body) };

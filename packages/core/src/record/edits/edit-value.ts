@@ -4,8 +4,14 @@ import type { Sequence, StoreId } from '../../base/ids.ts';
 import { JSON_MEDIA } from '../../base/media-types.ts';
 import { asciiBytesOf, textOfUtf8 } from '../../base/texts.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
-import { type Packing, plainBytesOf, typeOfValue, type Unpack, unpacked } from '../codec/compressed-value.ts';
-import { ChangeTable } from '../crdt/crdt-table.ts';
+import {
+  type Compression,
+  type Decompress,
+  decompressed,
+  plainBytesOf,
+  typeOfValue,
+} from '../codec/compressed-value.ts';
+import { CrdtTable } from '../crdt/crdt-table.ts';
 import { collectionBaseOf } from '../objects/collection-base.ts';
 import { fieldOfAmount } from '../objects/field-amounts.ts';
 import { JsonBase, MembersBase } from '../objects/object-base.ts';
@@ -28,7 +34,7 @@ import { type FieldPlan, planFields, sumsOf } from './field-plan.ts';
 import { EMPTY_OBJECT, isValidObject } from './json-members.ts';
 import { MERGE_BYTES_MAX, mergeJson } from './merge-json.ts';
 
-/** A value with its content type and expiry time. The body may be packed (compressed). */
+/** A value with its content type and expiry time. The body may be compressed. */
 export interface PlainValue {
   readonly body: Uint8Array;
   readonly contentType: string;
@@ -47,12 +53,12 @@ export function editValue(
   current: PlainValue | undefined,
   edit: Edit,
   wallMs: number,
-  packing: Packing,
+  compression: Compression,
 ): Edited | EditRefusal {
   if (!current && !createsKey(edit)) return 'absent';
   const expiresAtMs = expiryAfter(edit, current, wallMs);
   if (edit.kind === 'increment') return increment(current, edit, expiresAtMs);
-  if (edit.kind !== 'touch') return editFields(current, edit, expiresAtMs, packing);
+  if (edit.kind !== 'touch') return editFields(current, edit, expiresAtMs, compression);
   const { body, contentType } = current as PlainValue;
   return { value: { body, contentType, expiresAtMs } };
 }
@@ -62,10 +68,10 @@ export function editValueInTurn(
   current: PlainValue | undefined,
   edits: readonly Edit[],
   wallMs: number,
-  packing: Packing,
+  compression: Compression,
 ): Edited | EditRefusal {
   let edited: Edited | EditRefusal = { value: current };
-  for (const edit of edits) if (typeof edited !== 'string') edited = editValue(edited.value, edit, wallMs, packing);
+  for (const edit of edits) if (typeof edited !== 'string') edited = editValue(edited.value, edit, wallMs, compression);
   return edited;
 }
 
@@ -90,18 +96,19 @@ function editFields(
   current: PlainValue | undefined,
   edit: Merge | FieldIncrement,
   expiresAtMs: number | null,
-  { pack, unpack }: Packing,
+  { compress, decompress }: Compression,
 ): Edited | EditRefusal {
   if (current && !edit.type && plainBytesOf(current) > MERGE_BYTES_MAX) return 'too-large';
   const type = current ? (collectionOf(typeOfValue(current)) ?? 'json') : (edit.type ?? 'json');
   try {
-    const made = type === 'json' ? editJson(current, edit, unpack) : editCollection(current, type, edit, unpack);
+    const made =
+      type === 'json' ? editJson(current, edit, decompress) : editCollection(current, type, edit, decompress);
     if (typeof made === 'string') return made;
     const { body, counter } = made;
     if (type !== 'json' && body === EMPTY_OBJECT) return { value: undefined };
     if (!edit.type && body.length > MERGE_BYTES_MAX) return 'too-large';
     const contentType = current && type === 'json' ? typeOfValue(current) : mediaOf(type);
-    return { value: { ...pack({ body, contentType }), expiresAtMs }, counter };
+    return { value: { ...compress({ body, contentType }), expiresAtMs }, counter };
   } catch (error) {
     if (error instanceof RangeError) return 'too-large';
     throw error;
@@ -110,15 +117,15 @@ function editFields(
 
 type EditedObject = { readonly body: Uint8Array; readonly counter: string | undefined } | EditRefusal;
 
-function editJson(current: PlainValue | undefined, edit: Merge | FieldIncrement, unpack: Unpack): EditedObject {
+function editJson(current: PlainValue | undefined, edit: Merge | FieldIncrement, decompress: Decompress): EditedObject {
   if (edit.type && edit.type !== 'json') return 'no-object';
-  const json = current ? unpacked(plainCopyOf(current), unpack).body : EMPTY_OBJECT;
+  const json = current ? decompressed(plainCopyOf(current), decompress).body : EMPTY_OBJECT;
   if (edit.kind === 'merge') {
     const body = mergeJson(json, edit.patch);
     return body ? { body, counter: undefined } : 'no-object';
   }
   if (!isValidObject(json)) return 'no-object';
-  const plan = planFields(new ShownObject('json', new JsonBase(json), undefined, ChangeTable.EMPTY), edit);
+  const plan = planFields(new ShownObject('json', new JsonBase(json), undefined, CrdtTable.EMPTY), edit);
   if (typeof plan === 'string') return plan;
   const patch = withLeaves(plan.patch, sumsOf(plan).map(bodyOfAmount).values());
   return { body: mergeJson(json, patch) as Uint8Array, counter: counterOf(plan) };
@@ -131,11 +138,11 @@ function editCollection(
   current: PlainValue | undefined,
   type: ObjectType,
   edit: Merge | FieldIncrement,
-  unpack: Unpack,
+  decompress: Decompress,
 ): EditedObject {
-  const base = current ? collectionBaseOf([{ ...plainCopyOf(current), ...ANY_WRITE }], unpack) : MembersBase.EMPTY;
+  const base = current ? collectionBaseOf([{ ...plainCopyOf(current), ...ANY_WRITE }], decompress) : MembersBase.EMPTY;
   if (typeof base === 'string') return 'no-object';
-  const object = new ShownObject(type, base, undefined, ChangeTable.EMPTY);
+  const object = new ShownObject(type, base, undefined, CrdtTable.EMPTY);
   const plan = planFields(object, edit);
   if (typeof plan === 'string') return plan;
   const changes = plan.steps.map((step) => {

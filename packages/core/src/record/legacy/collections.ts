@@ -3,7 +3,7 @@
 import { completed } from '../../base/coroutine.ts';
 import { binaryOfBytes } from '../../base/texts.ts';
 import type { Dot } from '../causality/dot.ts';
-import { type TypedBytes, type Unpack, unpacked } from '../codec/compressed-value.ts';
+import { type Decompress, decompressed, type TypedBytes } from '../codec/compressed-value.ts';
 import { jsonOfEntry, quotedOfBinary } from '../objects/collection-text.ts';
 import type { Members } from '../objects/object-base.ts';
 import type { Collection } from '../objects/object-types.ts';
@@ -15,10 +15,10 @@ import { FieldMap } from './field-map.ts';
  */
 export function fieldMapOf(
   versions: readonly (TypedBytes & { readonly dot: Dot; readonly timeMs: number })[],
-  unpack: Unpack,
+  decompress: Decompress,
 ): FieldMap {
   const texts = versions.map((version) => ({
-    text: binaryOfBytes(unpacked(version, unpack).body),
+    text: binaryOfBytes(decompressed(version, decompress).body),
     write: { ...version.dot, timeMs: version.timeMs },
   }));
   return completed(FieldMap.merged(texts));

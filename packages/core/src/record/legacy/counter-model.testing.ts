@@ -7,7 +7,7 @@ import { storeOf } from '../causality/history.testing.ts';
 import { mergeRecords } from '../causality/merge.ts';
 import type { VersionedRecord } from '../causality/record.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
-import { NO_PACKING } from '../codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../codec/compressed-value.testing.ts';
 import { decodeRecord, encodeRecord } from '../codec/record-codec.ts';
 import { RecordWriter } from '../crdt/record-writer.ts';
 import { amountOfWhole, bodyOfAmount } from '../edits/amount.ts';
@@ -86,7 +86,7 @@ export function play(history: readonly Step[], isLastWriterWins: boolean, upgrad
       wallMs,
       session: EMPTY_VECTOR,
       ledgerPolicy,
-      packing: NO_PACKING,
+      compression: NO_COMPRESSION,
       mayWriteNotes: true,
     });
   };
@@ -152,7 +152,7 @@ export function play(history: readonly Step[], isLastWriterWins: boolean, upgrad
   history.forEach((next, index) => {
     run(next, 1_000 + index * 10);
     records.forEach((record, replica) => {
-      const shown = shownValues(record, { nowMs: 0, isLww: isLastWriterWins, unpack: NO_PACKING.unpack });
+      const shown = shownValues(record, { nowMs: 0, isLww: isLastWriterWins, decompress: NO_COMPRESSION.decompress });
       const values = shown.map(({ body }) => Buffer.from(body as Uint8Array).toString());
       deepStrictEqual([...values].sort(), [...expected(replica)].sort());
       if (record) deepStrictEqual(encodeRecord(decodeRecord(encodeRecord(record))), encodeRecord(record));

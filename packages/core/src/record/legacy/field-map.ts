@@ -1,4 +1,4 @@
-import { Pace, type Steps } from '../../base/coroutine.ts';
+import { type Coroutine, Pace } from '../../base/coroutine.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { parseLists } from '../../base/json/lists.ts';
 import { compareDots, type Dot, sameDot } from '../causality/dot.ts';
@@ -28,7 +28,7 @@ export class FieldMap {
    * Merges the concurrent versions of a key.
    * @throws SyntaxError, TypeError for a damaged version; RangeError for too many entries
    */
-  static *merged(versions: Iterable<FieldVersion>): Steps<FieldMap> {
+  static *merged(versions: Iterable<FieldVersion>): Coroutine<FieldMap> {
     const found = new FoundEntries();
     for (const version of versions) yield* found.add(version);
     const map = new FieldMap();
@@ -110,7 +110,7 @@ class FoundEntries {
   readonly seen: VersionVector[] = [];
   #count = 0;
 
-  *add({ text, write: own }: FieldVersion): Steps<void> {
+  *add({ text, write: own }: FieldVersion): Coroutine<void> {
     const { values, counts, seen } = (yield* parseLists(text, FIELD_ENTRIES_MAX)) as Stored;
     if (seen.length > SEEN_STORES_MAX) throw tooMany();
     this.seen.push(new Map(seen));

@@ -4,10 +4,10 @@
 import type { Context } from '../causality/context.ts';
 import type { NewValue } from '../causality/update.ts';
 import { covers } from '../causality/version-vector.ts';
-import { type Packing, typeOfValue, unpacked } from '../codec/compressed-value.ts';
+import { type Compression, decompressed, typeOfValue } from '../codec/compressed-value.ts';
 import { standingCounts } from '../crdt/counts.ts';
-import { byPath, type FieldChange, type RecordChange } from '../crdt/crdt-entry.ts';
-import { type ChangeTable, changesIn } from '../crdt/crdt-table.ts';
+import { byPath, type CrdtEntry, type FieldEntry } from '../crdt/crdt-entry.ts';
+import { type CrdtTable, changesIn } from '../crdt/crdt-table.ts';
 import { isObject, isValidObject } from '../edits/json-members.ts';
 import { digestOfJson, NO_DIGEST } from '../objects/digests.ts';
 import { JsonBase } from '../objects/object-base.ts';
@@ -22,17 +22,17 @@ import { storedAt, withStored } from '../objects/stored-fields.ts';
 export function withUnseenFields(
   value: NewValue,
   seen: Context,
-  changes: ChangeTable,
-  { pack, unpack }: Packing,
+  changes: CrdtTable,
+  { compress, decompress }: Compression,
 ): NewValue {
   if (!value.body || collectionOf(typeOfValue(value))) return value;
-  const unseenOf = ({ earlier }: FieldChange) => earlier.filter(({ dot }) => !covers(seen.vector, dot));
+  const unseenOf = ({ earlier }: FieldEntry) => earlier.filter(({ dot }) => !covers(seen.vector, dot));
   const repeated = [...byPath(changesIn(changes.pagesOfFields(rootOf('json'))))].flatMap((group) => {
     const [change, rival] = group.filter((one) => one.kind === 'field');
     return change && !rival && !covers(seen.vector, change.dot) && unseenOf(change).length > 0 ? change : [];
   });
   if (repeated.length === 0) return value;
-  const { body, contentType } = unpacked({ body: value.body, contentType: value.contentType }, unpack);
+  const { body, contentType } = decompressed({ body: value.body, contentType: value.contentType }, decompress);
   if (!isValidObject(body)) return value;
   const object = { root: { path: rootOf('json'), base: new JsonBase(body) } };
   const written = storedAt(
@@ -45,16 +45,16 @@ export function withUnseenFields(
     const digest = digestOfJson(held);
     if (held && unseenOf(change).some(({ was }) => was === digest)) present.set(change.path, change.value ?? undefined);
   }
-  return present.size === 0 ? value : { ...value, ...pack({ body: withStored(object, present), contentType }) };
+  return present.size === 0 ? value : { ...value, ...compress({ body: withStored(object, present), contentType }) };
 }
 
 /** What a change of 0.4.0 notes of the past of its field. `found` is the digest of what the field shows, and `here` are its changes. */
 export function releasedPastOf(
   found: number,
-  value: FieldChange['value'],
-  here: readonly RecordChange[],
+  value: FieldEntry['value'],
+  here: readonly CrdtEntry[],
   countMax: number,
-): Pick<FieldChange, 'was' | 'earlier'> {
+): Pick<FieldEntry, 'was' | 'earlier'> {
   const [last, ...rivals] = here.filter((change) => change.kind === 'field');
   if (!last) return { was: found, earlier: [] };
   const isAlone = found === NO_DIGEST || rivals.length + standingCounts(here).length === 0;
@@ -66,7 +66,7 @@ export function releasedPastOf(
 }
 
 /** What a put of 0.4.0 has in a field if it has left it alone. */
-export function guessedRead({ life, was, value, earlier }: FieldChange): number {
+export function guessedRead({ life, was, value, earlier }: FieldEntry): number {
   if (!life || !isRepeat(was, value)) return was;
   return earlier.findLast((one) => one.was !== was)?.was ?? was;
 }
@@ -76,6 +76,6 @@ export function guessedRead({ life, was, value, earlier }: FieldChange): number 
  * - It writes the same again, as a retry does. Otherwise a concurrent put that has left the field alone would seem to have changed it.
  * - It makes a new object in place of a removed field. Otherwise that would be joined with the old object, if a concurrent put has it.
  */
-function isRepeat(found: number, value: FieldChange['value']): boolean {
+function isRepeat(found: number, value: FieldEntry['value']): boolean {
   return found === NO_DIGEST ? !value || isObject(value) : found === digestOfJson(value ?? undefined);
 }

@@ -6,7 +6,7 @@ import type { Sequence, StoreId } from '../../base/ids.ts';
 import type { Dot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/record.ts';
 import { readTotals, type Totals, writeTotals } from '../causality/totals.ts';
-import { checkPacked, PACKED } from '../codec/compressed-value.ts';
+import { COMPRESSED, checkCompressed } from '../codec/compressed-value.ts';
 import { readAmount, writeAmount } from '../codec/vector-codec.ts';
 import type { Amount } from '../edits/amount.ts';
 
@@ -66,14 +66,14 @@ export function subtotalIn({ body }: Sibling): Subtotal {
   return subtotal;
 }
 
-/** A write over a counter is encoded as the overwritten amounts, then one of these tags: no value, a plain value, or a packed value. */
+/** A write over a counter is encoded as the overwritten amounts, then one of these tags: no value, a plain value, or a compressed value. */
 const NO_VALUE = 0;
 const TYPED_VALUE = 1;
-const PACKED_VALUE = 2;
+const COMPRESSED_VALUE = 2;
 
 export function overwriteBody({ marks, body, contentType }: Overwrite): Uint8Array {
   writeTotals(writer, marks);
-  const form = body === null ? NO_VALUE : contentType === PACKED ? PACKED_VALUE : TYPED_VALUE;
+  const form = body === null ? NO_VALUE : contentType === COMPRESSED ? COMPRESSED_VALUE : TYPED_VALUE;
   writer.uint8(form);
   if (form === TYPED_VALUE) writer.shortText(contentType);
   if (body !== null) writer.raw(body);
@@ -86,8 +86,8 @@ export function overwriteIn({ body }: Sibling): Overwrite {
   const marks = readTotals(reader);
   const form = reader.uint8();
   if (form === NO_VALUE && reader.isAtEnd) return { marks, body: null, contentType: '' };
-  if (form !== TYPED_VALUE && form !== PACKED_VALUE) throw new MalformedBytes('a value with marks is damaged');
-  const contentType = form === PACKED_VALUE ? PACKED : reader.shortText();
+  if (form !== TYPED_VALUE && form !== COMPRESSED_VALUE) throw new MalformedBytes('a value with marks is damaged');
+  const contentType = form === COMPRESSED_VALUE ? COMPRESSED : reader.shortText();
   return { marks, body: (body as Uint8Array).subarray(reader.at), contentType };
 }
 
@@ -121,17 +121,17 @@ export function plainOf(sibling: Sibling): Sibling {
   return { ...sibling, body, contentType };
 }
 
-/** Whether the value of a sibling is packed, that is, stored compressed (`record/codec/compressed-value.ts`). */
-export function isPacked(sibling: Sibling): boolean {
-  return (sibling.contentType === OVERWRITE ? overwriteIn(sibling) : sibling).contentType === PACKED;
+/** Whether the value of a sibling is compressed, that is, stored compressed (`record/codec/compressed-value.ts`). */
+export function isCompressed(sibling: Sibling): boolean {
+  return (sibling.contentType === OVERWRITE ? overwriteIn(sibling) : sibling).contentType === COMPRESSED;
 }
 
-/** Validates the body of an internal or packed sibling. A client's plain value is not checked. @throws MalformedBytes */
+/** Validates the body of an internal or compressed sibling. A client's plain value is not checked. @throws MalformedBytes */
 export function checkKind(sibling: Sibling): void {
   if (sibling.contentType === SUBTOTAL) subtotalIn(sibling);
-  else if (sibling.contentType === OVERWRITE) checkPacked(overwriteIn(sibling));
+  else if (sibling.contentType === OVERWRITE) checkCompressed(overwriteIn(sibling));
   else if (sibling.contentType === LIFETIME) renewedIn(sibling);
-  else checkPacked(sibling);
+  else checkCompressed(sibling);
 }
 
 function readerOf(body: Uint8Array | null): ByteReader {

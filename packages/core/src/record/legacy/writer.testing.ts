@@ -32,11 +32,11 @@ export class ReleasedWriter {
   }
 
   edit(edit: Edit): { readonly record: VersionedRecord; readonly expiresAtMs: number | null } {
-    const { wallMs, ledgerPolicy, packing } = this.#setting;
+    const { wallMs, ledgerPolicy, compression } = this.#setting;
     const [shown] = shownValues(this.record, {
       nowMs: wallMs,
       isLww: ledgerPolicy !== undefined,
-      unpack: packing.unpack,
+      decompress: compression.decompress,
     });
     const expiresAtMs = expiryAfter(edit, shown, wallMs);
     if (edit.kind === 'touch') this.record = touchRecord(this.record ?? EMPTY_RECORD, expiresAtMs, this.#writing);

@@ -2,7 +2,13 @@
 
 import { JsonError, JsonScanner } from '../../base/json/scanner.ts';
 import { type Dot, dotText } from '../causality/dot.ts';
-import { plainBytesOf, type TypedBytes, typeOfValue, type Unpack, unpacked } from '../codec/compressed-value.ts';
+import {
+  type Decompress,
+  decompressed,
+  plainBytesOf,
+  type TypedBytes,
+  typeOfValue,
+} from '../codec/compressed-value.ts';
 import { readObject, readQuotedName, readValue } from '../edits/json-members.ts';
 import { fieldMapOf, membersOfFieldMap } from '../legacy/collections.ts';
 import { FIELD_ENTRIES_MAX } from '../legacy/field-map.ts';
@@ -31,25 +37,28 @@ const remembered = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024, (base) =
 });
 
 /** Parses a collection. Only one in the format of 0.3.0 can have several `versions`, which are then merged field by field. */
-export function collectionBaseOf(versions: readonly StoredCollection[], unpack: Unpack): MembersBase | Unreadable {
+export function collectionBaseOf(
+  versions: readonly StoredCollection[],
+  decompress: Decompress,
+): MembersBase | Unreadable {
   const plainBytes = versions.reduce((sum, version) => sum + plainBytesOf(version), 0);
-  if (plainBytes < REMEMBERED_FROM_BYTES) return parsed(versions, unpack);
+  if (plainBytes < REMEMBERED_FROM_BYTES) return parsed(versions, decompress);
   const label = versions.map(({ dot, timeMs, contentType }) => `${dotText(dot)} ${timeMs} ${contentType}`).join();
   const bodies = versions.map(({ body }) => body);
   return remembered.get(label, bodies, () =>
     parsed(
       versions.map((version) => ({ ...version, body: new Uint8Array(version.body) })),
-      unpack,
+      decompress,
     ),
   );
 }
 
-function parsed(versions: readonly StoredCollection[], unpack: Unpack): MembersBase | Unreadable {
+function parsed(versions: readonly StoredCollection[], decompress: Decompress): MembersBase | Unreadable {
   const first = versions[0] as StoredCollection;
   const released = releasedCollectionOf(typeOfValue(first));
   try {
-    if (released) return new MembersBase(membersOfFieldMap(released, fieldMapOf(versions, unpack)));
-    return new MembersBase(membersOfCollection(unpacked(first, unpack).body));
+    if (released) return new MembersBase(membersOfFieldMap(released, fieldMapOf(versions, decompress)));
+    return new MembersBase(membersOfCollection(decompressed(first, decompress).body));
   } catch (error) {
     if (error instanceof RangeError) return 'too-large';
     if (error instanceof JsonError || error instanceof SyntaxError || error instanceof TypeError) return 'damaged';

@@ -4,8 +4,8 @@ import { compareDots, type Dot, dotText, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/record.ts';
 import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
 import { lastMarkOf, standingCounts, sumOf } from '../crdt/counts.ts';
-import { byPath, type Count, type FieldChange, type RecordChange } from '../crdt/crdt-entry.ts';
-import type { ChangeTable } from '../crdt/crdt-table.ts';
+import { byPath, type Count, type CrdtEntry, type FieldEntry } from '../crdt/crdt-entry.ts';
+import type { CrdtTable } from '../crdt/crdt-table.ts';
 import type { Amount } from '../edits/amount.ts';
 import { isObject } from '../edits/json-members.ts';
 import { guessedRead } from '../legacy/left-alone.ts';
@@ -23,7 +23,7 @@ export interface ObjectNode {
   readonly path: Path;
   readonly base: ObjectBase;
   /** The changes below it, in order. They can be walked more than once. */
-  readonly below: Iterable<RecordChange>;
+  readonly below: Iterable<CrdtEntry>;
 }
 
 /** What a field shows: JSON, an object with changes, or nothing. */
@@ -48,7 +48,7 @@ export const PUT_PARTY = '';
 /** Chooses what the put has written, where it competes. */
 export const AS_PUT: Choose = (path, rivals) => rivals.find(({ party }) => party === PUT_PARTY) ?? WINNER(path, rivals);
 const NO_DOT = { store: '', sequence: 0 } as Dot;
-const NONE: readonly RecordChange[] = [];
+const NONE: readonly CrdtEntry[] = [];
 
 /**
  * An object with the changes of its fields applied, by rule 7 of docs/internals/changes.md. A field depends only on the changes above, at
@@ -57,13 +57,13 @@ const NONE: readonly RecordChange[] = [];
 export class ShownObject {
   readonly type: ObjectType;
   readonly root: ObjectNode;
-  readonly changes: ChangeTable;
+  readonly changes: CrdtTable;
   /** Whether changes may be left that the client of the put had seen. Such a put belongs to all earlier lives (`lifeOfPut`). */
   readonly mayHaveSeenChanges: boolean;
   readonly #put: BaseWrite | undefined;
 
   /** `put` is missing if only changes make the object. Its base is empty then. */
-  constructor(type: ObjectType, base: ObjectBase, put: BaseWrite | undefined, changes: ChangeTable) {
+  constructor(type: ObjectType, base: ObjectBase, put: BaseWrite | undefined, changes: CrdtTable) {
     this.type = type;
     this.changes = changes;
     this.#put = put;
@@ -128,8 +128,8 @@ export class ShownObject {
   #field(
     path: Path,
     held: Uint8Array | undefined,
-    here: readonly RecordChange[],
-    below: Iterable<RecordChange>,
+    here: readonly CrdtEntry[],
+    below: Iterable<CrdtEntry>,
     choose: Choose,
   ): FieldValue {
     const [only] = here;
@@ -171,8 +171,8 @@ export class ShownObject {
   #withoutCounts(
     path: Path,
     held: Uint8Array | undefined,
-    here: readonly RecordChange[],
-    below: Iterable<RecordChange>,
+    here: readonly CrdtEntry[],
+    below: Iterable<CrdtEntry>,
     choose: Choose,
   ): FieldValue {
     const fields = here.filter((change) => change.kind === 'field');
@@ -187,8 +187,8 @@ export class ShownObject {
    */
   #replacedRivals(
     path: Path,
-    fields: readonly FieldChange[],
-    below: Iterable<RecordChange>,
+    fields: readonly FieldEntry[],
+    below: Iterable<CrdtEntry>,
     others: readonly Rival[],
   ): readonly Rival[] {
     const rivals = fields.flatMap((one) =>
@@ -203,8 +203,8 @@ export class ShownObject {
   #rivals(
     path: Path,
     held: Uint8Array | undefined,
-    all: readonly FieldChange[],
-    below: Iterable<RecordChange>,
+    all: readonly FieldEntry[],
+    below: Iterable<CrdtEntry>,
   ): readonly Rival[] {
     const fields = this.mayHaveSeenChanges ? all.filter((one) => !this.#isSeenByPut(one)) : all;
     const heldObject = held && isObject(held) ? { path, base: new JsonBase(held), below } : undefined;
@@ -252,14 +252,14 @@ export class ShownObject {
   }
 
   /** Whether the put has left the field alone, or has written the same as the change. `digest` is that of the put's field. */
-  #agreesWithPut(change: FieldChange, digest: number): boolean {
+  #agreesWithPut(change: FieldEntry, digest: number): boolean {
     const isLeftAlone =
       this.#readByPut(change) === digest && !this.#put?.notes?.disputed.includes(digestOfText(change.path));
     return isLeftAlone || digestOfJson(change.value ?? undefined) === digest;
   }
 
   /** The digest of what the client of the put had read in the field of this change. */
-  #readByPut(change: FieldChange): number | undefined {
+  #readByPut(change: FieldEntry): number | undefined {
     const seen = this.#put?.notes?.seen;
     return seen ? firstUnseen(change, seen)?.was : guessedRead(change);
   }
@@ -270,11 +270,11 @@ export class ShownObject {
     return digestOfJson(after ? this.json(WINNER, { ...heldObject, below: after }) : held);
   }
 
-  #isSeenByPut({ kind, dot }: RecordChange): boolean {
+  #isSeenByPut({ kind, dot }: CrdtEntry): boolean {
     return this.mayHaveSeenChanges && kind === 'field' && covers(this.#put?.notes?.seen ?? EMPTY_VECTOR, dot);
   }
 
-  #hasSeenPut({ over }: FieldChange): boolean {
+  #hasSeenPut({ over }: FieldEntry): boolean {
     return over.some((dot) => this.#put && sameDot(dot, this.#put.dot));
   }
 
@@ -288,22 +288,22 @@ export class ShownObject {
   }
 }
 
-class ChangesBelow implements Iterable<RecordChange> {
-  readonly #changes: ChangeTable;
+class ChangesBelow implements Iterable<CrdtEntry> {
+  readonly #changes: CrdtTable;
   readonly #path: Path;
 
-  constructor(changes: ChangeTable, path: Path) {
+  constructor(changes: CrdtTable, path: Path) {
     this.#changes = changes;
     this.#path = path;
   }
 
-  [Symbol.iterator](): Iterator<RecordChange> {
+  [Symbol.iterator](): Iterator<CrdtEntry> {
     return this.#changes.below(this.#path);
   }
 }
 
 /** The first change of a field that a put has not seen. It has found what the client of that put had read. */
-export function firstUnseen(change: FieldChange, seen: VersionVector): FieldChange['earlier'][number] | undefined {
+export function firstUnseen(change: FieldEntry, seen: VersionVector): FieldEntry['earlier'][number] | undefined {
   return [...change.earlier, change].find(({ dot }) => !covers(seen, dot));
 }
 
@@ -312,7 +312,7 @@ export function digestOfWin(path: Path, digest: number, loser: Dot): number {
   return digestOfText(`${path} ${digest} ${dotText(loser)}`);
 }
 
-function isMarkedInexactly({ dot, start }: Count, here: readonly RecordChange[]): boolean {
+function isMarkedInexactly({ dot, start }: Count, here: readonly CrdtEntry[]): boolean {
   const mark = lastMarkOf(dot.store, here);
   return mark?.isInexact === true && mark.upTo >= start;
 }
@@ -322,13 +322,13 @@ function alone(value: FieldValue): Rival {
   return { value, party: PUT_PARTY, writer: NO_DOT.store, timeMs: 0, dot: NO_DOT };
 }
 
-function rivalOf({ dot, timeMs }: RecordChange, value: FieldValue): Rival {
+function rivalOf({ dot, timeMs }: CrdtEntry, value: FieldValue): Rival {
   return { value, party: dot.store, writer: dot.store, timeMs, dot };
 }
 
 /** The latest of the changes that give a field a value. Unless its time matters (`isExact`), any will do, and fewer pages are read. */
-function latestWithValue(changes: Iterable<RecordChange>, isExact: boolean): RecordChange | undefined {
-  let latest: RecordChange | undefined;
+function latestWithValue(changes: Iterable<CrdtEntry>, isExact: boolean): CrdtEntry | undefined {
+  let latest: CrdtEntry | undefined;
   for (const group of byPath(changes)) {
     for (const change of [...group.filter((one) => one.kind === 'field' && one.value), ...standingCounts(group)])
       if (!latest || (change.timeMs - latest.timeMs || compareDots(change.dot, latest.dot)) > 0) latest = change;
@@ -339,13 +339,13 @@ function latestWithValue(changes: Iterable<RecordChange>, isExact: boolean): Rec
 
 interface MemberGroup {
   readonly name: QuotedName;
-  readonly here: RecordChange[];
-  deeper: RecordChange[] | undefined;
+  readonly here: CrdtEntry[];
+  deeper: CrdtEntry[] | undefined;
   place: number;
 }
 
 /** Divides the changes below an object by the member that they concern. */
-function* byMember(parent: Path, changes: Iterable<RecordChange>): Generator<MemberGroup> {
+function* byMember(parent: Path, changes: Iterable<CrdtEntry>): Generator<MemberGroup> {
   let group: MemberGroup | undefined;
   let path = parent;
   for (const change of changes) {

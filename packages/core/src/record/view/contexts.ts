@@ -6,9 +6,9 @@ import { type Dot, sameDot } from '../causality/dot.ts';
 import { hasNotes, type VersionedRecord } from '../causality/record.ts';
 import type { Total, Totals } from '../causality/totals.ts';
 import { descends, EMPTY_VECTOR, join, meet } from '../causality/version-vector.ts';
-import { type Unpack, unpacked } from '../codec/compressed-value.ts';
-import type { RecordChange } from '../crdt/crdt-entry.ts';
-import { type ChangeTable, changesIn, totalOf } from '../crdt/crdt-table.ts';
+import { type Decompress, decompressed } from '../codec/compressed-value.ts';
+import type { CrdtEntry } from '../crdt/crdt-entry.ts';
+import { type CrdtTable, changesIn, totalOf } from '../crdt/crdt-table.ts';
 import { digestOfPath, isEarlyPath } from '../crdt/early-marks.ts';
 import { amountIn } from '../edits/amount.ts';
 import { isObject } from '../edits/json-members.ts';
@@ -66,7 +66,7 @@ function inheritedIn({ vector, siblings }: VersionedRecord): Context['inherited'
 export function contextOfValue(
   record: VersionedRecord,
   value: WholeValue,
-  unpack: Unpack,
+  decompress: Decompress,
   mayWriteNotes = false,
 ): Context {
   if (isPlainRecord(record)) return contextOfOne(value);
@@ -77,8 +77,8 @@ export function contextOfValue(
     const hasName = own !== undefined || parts.stamps.every(({ type }) => type === stamp.type);
     // Release 0.4.0 knows only digests, and its rules are the only ones for the forms of 0.3.0.
     const isKnownToAll = (mayWriteNotes || hasNotes(record)) && record.siblings.every(isPlain);
-    if (!isKnownToAll) return { vector: EMPTY_VECTOR, shownAs: digestOfValue(value, unpack) };
-    const { body, contentType } = unpacked(value, unpack);
+    if (!isKnownToAll) return { vector: EMPTY_VECTOR, shownAs: digestOfValue(value, decompress) };
+    const { body, contentType } = decompressed(value, decompress);
     const [totals, root] = [totalsIn(record), rootOf(collectionOf(contentType) ?? 'json')];
     const fieldTotals = record.changes && isObject(body) ? fieldTotalsIn(record.changes, true, root) : undefined;
     if (hasName && isObject(body))
@@ -95,15 +95,15 @@ export function contextOfValue(
       vector: EMPTY_VECTOR,
       totals: amountIn(body) === undefined ? undefined : totals,
       fieldTotals: fieldTotals?.size ? fieldTotals : undefined,
-      shownAs: digestOfValue(value, unpack),
+      shownAs: digestOfValue(value, decompress),
     };
   }
   // Counts are shown as part of a number, so only the context of a number covers them.
   return contextOfOne(value, amountIn(value.body) === undefined ? undefined : totalsOf(parts.changes));
 }
 
-export function digestOfValue(value: WholeValue, unpack: Unpack): number {
-  return digestOfBytes(unpacked(value, unpack).body);
+export function digestOfValue(value: WholeValue, decompress: Decompress): number {
+  return digestOfBytes(decompressed(value, decompress).body);
 }
 
 /**
@@ -151,7 +151,7 @@ export function totalsIn(record: VersionedRecord): Totals {
   return totalsOf([...changes, ...former.filter(({ path }) => path === KEY_PATH)]);
 }
 
-function totalsOf(changes: readonly RecordChange[]): Totals {
+function totalsOf(changes: readonly CrdtEntry[]): Totals {
   const totals = new Map<StoreId, Total>();
   for (const change of changes) {
     if (change.kind !== 'count' && change.kind !== 'mark') continue;
@@ -165,7 +165,7 @@ function totalsOf(changes: readonly RecordChange[]): Totals {
  * Without `withAmounts`, counts are left out, and marks say only how far they reach. A store that has the marks needs no more. `root` is
  * given if the client was shown only the object with that root.
  */
-function fieldTotalsIn(changes: ChangeTable, withAmounts: boolean, root?: Path): Context['fieldTotals'] {
+function fieldTotalsIn(changes: CrdtTable, withAmounts: boolean, root?: Path): Context['fieldTotals'] {
   const pages = changes.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
   if (pages.length === 0) return undefined;
   const byDigest = new Map<number, Totals>();

@@ -9,16 +9,16 @@ import { givesValue, standingCounts } from '../crdt/counts.ts';
 import {
   byPath,
   type Count,
+  type CrdtEntry,
   compareChanges,
   endOfExpiry,
   type Lifetime,
   type Mark,
   NEVER,
-  type RecordChange,
   type Stamp,
 } from '../crdt/crdt-entry.ts';
-import type { ChangePage } from '../crdt/crdt-page.ts';
-import { ChangeTable, changesIn } from '../crdt/crdt-table.ts';
+import type { CrdtPage } from '../crdt/crdt-page.ts';
+import { CrdtTable, changesIn } from '../crdt/crdt-table.ts';
 import { resolvedMarks } from '../crdt/early-marks.ts';
 import { heldValues } from '../legacy/held-values.ts';
 import { isPlain, OVERWRITE, overwriteIn, plainOf } from '../legacy/sibling-kinds.ts';
@@ -27,7 +27,7 @@ import { KEY_PATH, rootOf } from '../objects/paths.ts';
 /** A count or a mark that release 0.3.0 has stored as a sibling. It stays a sibling until a write replaces it. */
 export type Lifted = (Count | Mark) & { readonly isReleased: true };
 
-export function isLifted(change: RecordChange): change is Lifted {
+export function isLifted(change: CrdtEntry): change is Lifted {
   return 'isReleased' in change;
 }
 
@@ -47,17 +47,17 @@ interface Span {
 const NONE: readonly never[] = [];
 
 export class KeyParts {
-  readonly table: ChangeTable;
+  readonly table: CrdtTable;
   /** The values and tombstones, the latest first. */
   readonly siblings: readonly Sibling[];
   /** The changes of the key itself, the latest first. */
-  readonly changes: readonly RecordChange[];
+  readonly changes: readonly CrdtEntry[];
   readonly counts: readonly Count[];
   readonly stamps: readonly Stamp[];
   /** The present life of the key. */
   readonly life: Life;
   /** The changes of lives that are over. All other members leave them out. */
-  readonly former: readonly RecordChange[] = NONE;
+  readonly former: readonly CrdtEntry[] = NONE;
   /** The marks that `table` has beyond those of the record (`early-marks.ts`). */
   readonly resolvedMarks: readonly Mark[];
   /** Values and tombstones of lives before this time are no part of the key. */
@@ -72,7 +72,7 @@ export class KeyParts {
 
   /** `span` is for the constructor's own use, to ask when some of the key's lives end. */
   constructor(record: VersionedRecord, span?: Span) {
-    let table = record.changes ?? ChangeTable.EMPTY;
+    let table = record.changes ?? CrdtTable.EMPTY;
     let { siblings, changes } = record.siblings.every(isPlain)
       ? { siblings: record.siblings, changes: table.ofKey }
       : lifted(record, table.ofKey);
@@ -136,7 +136,7 @@ export class KeyParts {
 
   /** The creations that make an object exist. A hash or set needs an entry too. */
   get creations(): readonly Stamp[] {
-    const hasEntry = (page: ChangePage): boolean =>
+    const hasEntry = (page: CrdtPage): boolean =>
       page.summary.names > 0 &&
       (this.#beforeMs === NEVER || [...byPath(this.#presentOf(page.changes))].some(givesValue));
     const hasEntries = ({ type }: Stamp): boolean =>
@@ -156,12 +156,12 @@ export class KeyParts {
     return ends;
   }
 
-  #isPresent(written: Sibling | RecordChange): boolean {
+  #isPresent(written: Sibling | CrdtEntry): boolean {
     const { firstMs, lastMs } = lifeOf(written);
     return lastMs >= this.#sinceMs && firstMs < this.#beforeMs;
   }
 
-  #presentOf(changes: readonly RecordChange[]): readonly RecordChange[] {
+  #presentOf(changes: readonly CrdtEntry[]): readonly CrdtEntry[] {
     return changes.filter((change) => change.kind === 'mark' || this.#isPresent(change));
   }
 
@@ -173,7 +173,7 @@ export class KeyParts {
 }
 
 /** The different lives that writes have noted. Most records have one. */
-function livesOf(siblings: readonly Sibling[], changes: readonly RecordChange[]): readonly Life[] {
+function livesOf(siblings: readonly Sibling[], changes: readonly CrdtEntry[]): readonly Life[] {
   const lives: Life[] = [];
   const add = (life: Life): unknown => sameLife(life, lives.at(-1)) || lives.push(life);
   for (const sibling of siblings) add(lifeOf(sibling));
@@ -200,9 +200,9 @@ function lastEnd(changes: readonly { readonly endMs: number }[]): number {
 }
 
 /** Reads the internal siblings of release 0.3.0 as changes, and gives its values the expiry times that its lifetimes had set. */
-function lifted(record: VersionedRecord, ofKey: readonly RecordChange[]): Pick<KeyParts, 'siblings' | 'changes'> {
+function lifted(record: VersionedRecord, ofKey: readonly CrdtEntry[]): Pick<KeyParts, 'siblings' | 'changes'> {
   const siblings: Sibling[] = [];
-  const changes: (RecordChange | Lifted)[] = [...ofKey];
+  const changes: (CrdtEntry | Lifted)[] = [...ofKey];
   for (const { sibling, subtotal } of heldValues(record)) {
     const { dot, timeMs, session, expiresAtMs } = sibling;
     const endMs = endOfExpiry(expiresAtMs);

@@ -1,6 +1,6 @@
 import { sameDot } from '../causality/dot.ts';
 import type { VersionedRecord } from '../causality/record.ts';
-import type { Unpack } from '../codec/compressed-value.ts';
+import type { Decompress } from '../codec/compressed-value.ts';
 import { shownValues } from './whole-values.ts';
 
 /**
@@ -11,7 +11,7 @@ export function isNewConflict(
   after: VersionedRecord,
   before: readonly VersionedRecord[],
   nowMs: number,
-  unpack: Unpack,
+  decompress: Decompress,
 ): boolean {
   const kinds = new Set<string>();
   for (const one of after.changes?.ofKey ?? [])
@@ -19,7 +19,7 @@ export function isNewConflict(
   if (after.siblings.length + kinds.size < 2) return false;
   // Edits of one object meet all the time, and must not cause it to be written out.
   if (kinds.size < 2 && before.every((record) => hasSiblingsOf(after, record))) return false;
-  const valuesIn = (record: VersionedRecord): number => shownValues(record, { nowMs, isLww: false, unpack }).length;
+  const valuesIn = (record: VersionedRecord): number => shownValues(record, { nowMs, isLww: false, decompress }).length;
   const values = valuesIn(after);
   return values > 1 && before.every((record) => valuesIn(record) < values);
 }

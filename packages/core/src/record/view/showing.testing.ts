@@ -1,8 +1,8 @@
 import type { ConflictRule } from '../../cluster/placement/namespace.ts';
-import { NO_PACKING } from '../codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../codec/compressed-value.testing.ts';
 import type { Showing } from './shown-key.ts';
 
-/** How a namespace shows records whose values are not packed. */
+/** How a namespace shows records whose values are not compressed. */
 export function showingAt(conflict: ConflictRule, nowMs: number): Showing {
-  return { nowMs, isLww: conflict === 'lww', unpack: NO_PACKING.unpack };
+  return { nowMs, isLww: conflict === 'lww', decompress: NO_COMPRESSION.decompress };
 }

@@ -4,7 +4,7 @@ import { compareDots, type Dot } from '../causality/dot.ts';
 import { type Life, lifeOf } from '../causality/notes.ts';
 import type { Sibling, VersionedRecord } from '../causality/record.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
-import { typeOfValue, type Unpack, unpacked } from '../codec/compressed-value.ts';
+import { type Decompress, decompressed, typeOfValue } from '../codec/compressed-value.ts';
 import { sumOf } from '../crdt/counts.ts';
 import { type Count, endOfExpiry, expiryOfEnd } from '../crdt/crdt-entry.ts';
 import { type Amount, amountIn, bodyOfAmount, wholeAmountIn } from '../edits/amount.ts';
@@ -22,7 +22,7 @@ export interface Showing {
   readonly nowMs: number;
   /** Whether the last writer wins in the namespace. */
   readonly isLww: boolean;
-  readonly unpack: Unpack;
+  readonly decompress: Decompress;
 }
 
 export type StoredValue = Sibling & { readonly body: Uint8Array };
@@ -78,7 +78,7 @@ export class ShownKey {
     if (value.object || value.sources.length === 0) return value.object;
     const type = collectionOf(typeOfValue(value));
     if (!type) return this.#jsonObjectOf(value);
-    const base = collectionBaseOf(value.sources, this.showing.unpack);
+    const base = collectionBaseOf(value.sources, this.showing.decompress);
     return typeof base === 'string' ? base : new ShownObject(type, base, value.sources[0], this.parts.table);
   }
 
@@ -102,7 +102,7 @@ export class ShownKey {
   }
 
   #jsonObjectOf(value: ShownValue): ShownObject | undefined {
-    const { body, contentType } = unpacked(value, this.showing.unpack);
+    const { body, contentType } = decompressed(value, this.showing.decompress);
     // JSON was checked when it was written. A value of any other type may hold an object too.
     if (!(contentType === JSON_MEDIA ? isObject(body) : isValidObject(body))) return undefined;
     return new ShownObject('json', new JsonBase(body), value.sources[0], this.parts.table);

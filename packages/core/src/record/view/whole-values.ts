@@ -20,7 +20,7 @@ export interface Version {
   readonly digest: number;
 }
 
-/** A value as clients get it. It may still be packed. Its dot is its id in the ledger. */
+/** A value as clients get it. It may still be compressed. Its dot is its id in the ledger. */
 export interface WholeValue extends StoredValue {
   /** The store that has last changed it, if that is not the store of its dot. */
   readonly writer?: StoreId | undefined;

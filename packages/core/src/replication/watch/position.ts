@@ -48,12 +48,12 @@ export interface View extends Basis {
   readonly standingOf: (id: StoreId) => 'retired' | 'left' | 'present';
 }
 
-export type Step =
+export type CursorAction =
   | { readonly kind: 'reset'; readonly reason: ResetReason }
   | { readonly kind: 'stays' | 'moves'; readonly position: Position };
 
 /** Decides whether a watcher goes on at its places, moves to other stores, or needs the whole state. */
-export function stepFrom(position: Position, view: View): Step {
+export function stepFrom(position: Position, view: View): CursorAction {
   if (position.namespace !== view.namespace || position.isLww !== view.isLww) return reset('namespace');
   if (position.epoch === 0 && position.file !== view.file) return reset('layout');
   // The watcher may hold writes that were lost with that disk, and no event would take them back.
@@ -81,7 +81,7 @@ export function stepFrom(position: Position, view: View): Step {
   };
 }
 
-function reset(reason: ResetReason): Step {
+function reset(reason: ResetReason): CursorAction {
   return { kind: 'reset', reason };
 }
 

@@ -2,7 +2,7 @@
 
 import { invariant } from '../../base/invariant.ts';
 import { type Place, type RowPlace, WRITTEN } from './place.ts';
-import type { Position, Step, View } from './position.ts';
+import type { CursorAction, Position, View } from './position.ts';
 
 /** Checks the rows that a source has found after `from`. A cursor within a page covers all rows before it, so their order matters. */
 export function assertInOrder(rows: readonly RowPlace[], from: Place): void {
@@ -18,7 +18,11 @@ export function assertInOrder(rows: readonly RowPlace[], from: Place): void {
 }
 
 /** Checks a step by which a watcher at `before` goes on without a reset. */
-export function assertGoesOn(before: Position, { kind, position }: Exclude<Step, { kind: 'reset' }>, view: View): void {
+export function assertGoesOn(
+  before: Position,
+  { kind, position }: Exclude<CursorAction, { kind: 'reset' }>,
+  view: View,
+): void {
   invariant(
     before.namespace === view.namespace && view.sources.every((id) => position.places.has(id)),
     'rule 9 of watch: a watcher goes on only in the same namespace, and with a place in every source',

@@ -349,7 +349,7 @@ describe('reads through the cache, whatever happens to the cache and the nodes',
         expect(run.problems, `seed ${seed}`).toEqual([]);
         sum.reads += run.reads;
         for (const { cached } of run.nodes) {
-          const { hits, staleRefusals, writeThroughs, fillsRefused, timeouts } = cached.cacheFigures;
+          const { hits, staleRefusals, writeThroughs, fillsRefused, timeouts } = cached.cacheMetrics;
           sum.hits += hits;
           sum.staleRefusals += staleRefusals;
           sum.writeThroughs += writeThroughs;

@@ -38,7 +38,7 @@ describe('reading through the cache', () => {
       expect(second.ageMs).toBeGreaterThanOrEqual(1_000);
       expect(second.ageMs).toBeLessThan(1_010);
       expect(store.reads).toBe(1);
-      expect(cached.cacheFigures).toMatchObject({ hits: 1, misses: 1, savedReads: 1, fills: 1, errors: 0 });
+      expect(cached.cacheMetrics).toMatchObject({ hits: 1, misses: 1, savedReads: 1, fills: 1, errors: 0 });
     }));
 
   it('caches that there is no record', () =>
@@ -57,7 +57,7 @@ describe('reading through the cache', () => {
       await putText(store, A, 'two');
       expect(server.peek(store.id, A)).toBeDefined();
       expect(textOf(await cached.getRecent(A))).toBe('two');
-      expect(cached.cacheFigures).toMatchObject({ hits: 0, misses: 2 });
+      expect(cached.cacheMetrics).toMatchObject({ hits: 0, misses: 2 });
     }));
 
   it('serves no entry of unknown age, if a clock is wrong', () =>
@@ -83,7 +83,7 @@ describe('reading through the cache', () => {
       expect(store.reads).toBe(1);
       expect(textOf(await cached.getRecent(A, atLeast(store.id, 2)))).toBe('one');
       expect(store.reads).toBe(2);
-      expect(cached.cacheFigures).toMatchObject({ hits: 1, staleRefusals: 1, misses: 1 });
+      expect(cached.cacheMetrics).toMatchObject({ hits: 1, staleRefusals: 1, misses: 1 });
       await time.sleep(1);
       await cached.getRecent(A, atLeast(store.id, 2));
       expect(store.reads).toBe(2);
@@ -122,7 +122,7 @@ describe('many readers of one key', () => {
       expect(answers.at(-1)?.ageMs).toBeGreaterThanOrEqual(10);
       await time.sleep(1);
       expect([store.reads, cache.calls.look, cache.calls.fill]).toEqual([1, 2, 1]);
-      expect(cached.cacheFigures).toMatchObject({ misses: 200, savedReads: 199, fills: 1 });
+      expect(cached.cacheMetrics).toMatchObject({ misses: 200, savedReads: 199, fills: 1 });
     }));
 
   it('do not share a read that is too old for their session', () =>
@@ -162,7 +162,7 @@ describe('writing through', () => {
       const read = await cached.getRecent(A, atLeast(store.id, sequence));
       expect(textOf(read)).toBe('two');
       expect(store.reads).toBe(1);
-      expect(cached.cacheFigures).toMatchObject({ writeThroughs: 1, writesMissed: 0 });
+      expect(cached.cacheMetrics).toMatchObject({ writeThroughs: 1, writesMissed: 0 });
     }));
 
   it('caches nothing that nobody has read', () =>
@@ -295,7 +295,7 @@ describe('a node that freezes between its read and its fill', () => {
       const { reads } = store;
       expect(textOf(await cached.getRecent(A))).toBe(text);
       expect(store.reads).toBe(reads);
-      expect(cached.cacheFigures.fillsRefused).toBe(1);
+      expect(cached.cacheMetrics.fillsRefused).toBe(1);
     }),
   );
 
@@ -313,7 +313,7 @@ describe('a node that freezes between its read and its fill', () => {
       await stalled;
       await time.sleep(5);
       expect(server.peek(store.id, A)).toBeUndefined();
-      expect(cached.cacheFigures.fillsRefused).toBe(1);
+      expect(cached.cacheMetrics.fillsRefused).toBe(1);
     }));
 
   it('fills nothing after its lease has ended', () =>
@@ -424,13 +424,13 @@ describe('a commit that the cache has missed', () => {
       store.shared.caughtUpAsOfMs = time.nowMs;
       await time.sleep(BEHIND_MS_MAX - 1);
       await cached.getRecent(A);
-      expect([store.reads, cached.cacheFigures.hits]).toEqual([1, 1]);
+      expect([store.reads, cached.cacheMetrics.hits]).toEqual([1, 1]);
       await time.sleep(2);
       await cached.getRecent(A);
-      expect([store.reads, cached.cacheFigures.hits]).toEqual([2, 1]);
+      expect([store.reads, cached.cacheMetrics.hits]).toEqual([2, 1]);
       store.shared.caughtUpAsOfMs = time.nowMs;
       await cached.getRecent(A);
-      expect([store.reads, cached.cacheFigures.hits]).toEqual([2, 2]);
+      expect([store.reads, cached.cacheMetrics.hits]).toEqual([2, 2]);
     }));
 
   it('delays an update no longer than the limit', () =>
@@ -439,7 +439,7 @@ describe('a commit that the cache has missed', () => {
       const startedAtMs = time.nowMs;
       await putText(cached, A, 'one');
       expect(time.nowMs - startedAtMs).toBeLessThan(60);
-      expect(cached.cacheFigures).toMatchObject({ writesMissed: 1, timeouts: 1 });
+      expect(cached.cacheMetrics).toMatchObject({ writesMissed: 1, timeouts: 1 });
     }));
 
   it('is not replaced by an older write that arrives late', () =>
@@ -471,12 +471,12 @@ describe('a cache that does not answer', () => {
       }
       expect(tookMs.slice(0, FAILURES_TO_OPEN).every((ms) => ms === TIMEOUT_MS)).toBe(true);
       expect(tookMs.slice(FAILURES_TO_OPEN).every((ms) => ms === 0)).toBe(true);
-      expect(cached.cacheFigures).toMatchObject({ breaker: 'open', breakerOpened: 1, bypasses: 20, timeouts: 5 });
+      expect(cached.cacheMetrics).toMatchObject({ breaker: 'open', breakerOpened: 1, bypasses: 20, timeouts: 5 });
       await time.sleep(PROBE_AFTER_MS + 200);
-      expect([cache.calls.probe, cached.cacheFigures.breaker]).toEqual([1, 'open']);
+      expect([cache.calls.probe, cached.cacheMetrics.breaker]).toEqual([1, 'open']);
       server.goOn();
       await time.sleep(PROBE_AFTER_MS * 2);
-      expect([cache.calls.probe, cached.cacheFigures.breaker]).toEqual([2, 'closed']);
+      expect([cache.calls.probe, cached.cacheMetrics.breaker]).toEqual([2, 'closed']);
       const { reads } = store;
       await cached.getRecent(A);
       expect(store.reads).toBe(reads);
@@ -489,7 +489,7 @@ describe('a cache that does not answer', () => {
       server.isAway = true;
       for (let count = 0; count < 50; count++) expect(textOf(await cached.getRecent(A))).toBe('one');
       expect(time.nowMs).toBeLessThan(10);
-      expect(cached.cacheFigures).toMatchObject({ breaker: 'open', errors: FAILURES_TO_OPEN });
+      expect(cached.cacheMetrics).toMatchObject({ breaker: 'open', errors: FAILURES_TO_OPEN });
     }));
 
   it('stays in use if it is slow now and then', () =>
@@ -499,7 +499,7 @@ describe('a cache that does not answer', () => {
         await cached.getRecent(A);
         await time.sleep(1);
       }
-      expect(cached.cacheFigures).toMatchObject({ breaker: 'closed', breakerOpened: 0, timeouts: 10 });
+      expect(cached.cacheMetrics).toMatchObject({ breaker: 'closed', breakerOpened: 0, timeouts: 10 });
     }));
 });
 
@@ -529,7 +529,7 @@ describe('the id of the store', () => {
       await removeKey(store, A);
       expect(textOf(await cached.getRecent(A))).toBeUndefined();
       await before;
-      expect(cached.cacheFigures.hits).toBe(0);
+      expect(cached.cacheMetrics.hits).toBe(0);
     }));
 
   it('serves nothing from the cache after the database has lost commits, until the store has a new id', () =>
@@ -540,12 +540,12 @@ describe('the id of the store', () => {
       store.regress();
       await cached.getRecent(A);
       await cached.getRecent(A);
-      expect([store.reads, cached.cacheFigures.bypasses]).toEqual([3, 2]);
+      expect([store.reads, cached.cacheMetrics.bypasses]).toEqual([3, 2]);
       await cached.renewId();
       await cached.getRecent(A);
       await time.sleep(1);
       await cached.getRecent(A);
-      expect([store.reads, cached.cacheFigures.hits]).toEqual([4, 1]);
+      expect([store.reads, cached.cacheMetrics.hits]).toEqual([4, 1]);
     }));
 });
 
@@ -562,6 +562,6 @@ describe('closing', () => {
       expect(server.peek(store.id, A)?.sequence).toBe(2);
       await expect(cached.getRecent(A)).rejects.toBeInstanceOf(StoreFailedError);
       await expect(putText(cached, A, 'three')).rejects.toBeInstanceOf(StoreFailedError);
-      expect(cached.cacheFigures.writesMissed).toBe(0);
+      expect(cached.cacheMetrics.writesMissed).toBe(0);
     }));
 });

@@ -1,7 +1,7 @@
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import type { CacheEntry, CacheFigures, CacheLook } from '../../ports/cache.ts';
+import type { CacheEntry, CacheLook, CacheMetrics } from '../../ports/cache.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
   type ChangesPage,
@@ -17,7 +17,7 @@ import {
   type Store,
   type StoredRow,
   StoreFailedError,
-  type StoreFigures,
+  type StoreMetrics,
 } from '../../ports/store.ts';
 import { ChangedKeys } from './changed-keys.ts';
 import { GuardedCache, type GuardedCacheOptions } from './guarded-cache.ts';
@@ -120,7 +120,7 @@ export class CachedStore implements Store {
     if (isComplete) this.#changed.knownFrom(from);
   }
 
-  get cacheFigures(): CacheFigures {
+  get cacheMetrics(): CacheMetrics {
     const { joinedReads, ...counted } = this.#counters;
     const { state, opened } = this.#cache.breaker;
     return { ...counted, savedReads: counted.hits + joinedReads, breaker: state, breakerOpened: opened };
@@ -366,8 +366,8 @@ export class CachedStore implements Store {
     return this.#store.requireVersion(version);
   }
 
-  figures(): Promise<StoreFigures> {
-    return this.#store.figures();
+  metrics(): Promise<StoreMetrics> {
+    return this.#store.metrics();
   }
 
   onCommit(listener: (commit: Commit) => void): void {

@@ -1,7 +1,7 @@
-import type { AdapterFigure } from '../../ports/adapter-figure.ts';
-import type { CacheFigures } from '../../ports/cache.ts';
+import type { AdapterMetric } from '../../ports/adapter-metric.ts';
+import type { CacheMetrics } from '../../ports/cache.ts';
 
-/** What a `CachedStore` counts; `CacheFigures` explains each. */
+/** What a `CachedStore` counts; `CacheMetrics` explains each. */
 export class CacheCounters {
   hits = 0;
   misses = 0;
@@ -16,8 +16,8 @@ export class CacheCounters {
   timeouts = 0;
 }
 
-type Counted = Exclude<keyof CacheFigures, 'breaker'>;
-type Names = Omit<AdapterFigure, 'read'>;
+type Counted = Exclude<keyof CacheMetrics, 'breaker'>;
+type Names = Omit<AdapterMetric, 'read'>;
 
 const reads = (gauge: string, result: string): Names => ({
   gauge,
@@ -69,15 +69,15 @@ const COUNTERS: Readonly<Record<Counted, Names>> = {
   },
 };
 
-export function cacheMetrics(figures: () => CacheFigures): readonly AdapterFigure[] {
+export function cacheMetrics(metrics: () => CacheMetrics): readonly AdapterMetric[] {
   const counted = Object.entries(COUNTERS).map(([figure, names]) => ({
     ...names,
-    read: () => figures()[figure as Counted],
+    read: () => metrics()[figure as Counted],
   }));
-  const isClosed: AdapterFigure = {
+  const isClosed: AdapterMetric = {
     gauge: 'cache_breaker_closed',
     help: '0 while the node does not ask the cache because of failures',
-    read: () => (figures().breaker === 'closed' ? 1 : 0),
+    read: () => (metrics().breaker === 'closed' ? 1 : 0),
   };
   return [...counted, isClosed];
 }

@@ -58,7 +58,7 @@ function readFrame(input: Uint8Array, maxOutputLength: number): WithInfo {
 }
 
 /** Only for frames that a node has made, and whose checksum was checked. */
-export function unpack({ frame, plainBytes }: Frame): Uint8Array {
+export function decompress({ frame, plainBytes }: Frame): Uint8Array {
   if (!hasZstd) return unpackInJavaScript(frame, new Uint8Array(plainBytes));
   // With a byte to spare, Node sees the end without another buffer.
   return zlib.zstdDecompressSync(frame, { chunkSize: CHUNK_BYTES_MIN + plainBytes });

@@ -15,10 +15,10 @@ describe('the compressor', () => {
   it('does little work at once, and much in a thread, and leaves its input whole', async () => {
     const small = textOf(4_000);
     expect(zstdDecompressSync(compressor.compress(small, 'zstd') as Uint8Array)).toEqual(small);
-    expect(compressor.unpack([frameOf(small)])).toEqual([small]);
+    expect(compressor.decompress([frameOf(small)])).toEqual([small]);
     const large = textOf(MIB);
     const frames = [frameOf(large), frameOf(small)];
-    const jobs = [compressor.unpack(frames), compressor.expand(gzipSync(large), 'gzip', MIB)] as const;
+    const jobs = [compressor.decompress(frames), compressor.expand(gzipSync(large), 'gzip', MIB)] as const;
     expect(jobs.every((job) => job instanceof Promise)).toBe(true);
     const [[one, two], expanded] = [await jobs[0], await jobs[1]];
     expect([one, expanded].every((bytes) => large.equals(bytes as Uint8Array))).toBe(true);
@@ -39,7 +39,7 @@ describe('the compressor', () => {
     const frame = frameOf(LARGE);
     let done = 0;
     const jobs = Array.from({ length: 12 }, async () => {
-      await compressor.unpack([frame]);
+      await compressor.decompress([frame]);
       done += 1;
     });
     // Behind twelve jobs in Node's four threads, this would wait for nine of them.
@@ -49,8 +49,8 @@ describe('the compressor', () => {
   });
 
   it('goes on after a job has ended its thread', async () => {
-    await expect(compressor.unpack([{ frame: textOf(64), plainBytes: MIB }])).rejects.toThrow();
-    expect((await compressor.unpack([frameOf(LARGE)]))[0]).toHaveLength(LARGE.length);
+    await expect(compressor.decompress([{ frame: textOf(64), plainBytes: MIB }])).rejects.toThrow();
+    expect((await compressor.decompress([frameOf(LARGE)]))[0]).toHaveLength(LARGE.length);
   });
 });
 
@@ -60,14 +60,14 @@ describe('on a Node without zstd, the compressor', () => {
     vi.resetModules();
   });
 
-  it('offers only gzip, and unpacks what other nodes have packed', async () => {
+  it('offers only gzip, and decompresses what other nodes have compressed', async () => {
     vi.resetModules();
     vi.doMock('node:zlib', () => ({ gzipSync, gunzipSync }));
     const older = new (await import('./threaded-compressor.ts')).ThreadedCompressor();
     expect(older.codings).toEqual(['gzip']);
     for (const plain of [textOf(1_024), textOf(MIB)]) {
       const frame = new ThreadedCompressor().atOnce.zstd(plain);
-      expect(plain.equals(older.atOnce.unpack({ frame, plainBytes: plain.length }))).toBe(true);
+      expect(plain.equals(older.atOnce.decompress({ frame, plainBytes: plain.length }))).toBe(true);
     }
   });
 });

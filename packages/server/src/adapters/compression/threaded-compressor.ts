@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import type { Frame } from '@meridian/core/record/codec/compressed-value';
 import type { Coding, Compressor, Expanded } from '../../ports/compressor.ts';
-import { compress, expand, hasZstd, unpack } from './codings.ts';
+import { compress, decompress, expand, hasZstd } from './codings.ts';
 import type { Job, Results } from './compression-thread.ts';
 
 /** Up to this many plain bytes, the work takes less time than to pass it to a thread. gzip compresses ten times slower. */
@@ -15,7 +15,7 @@ const PROGRAM = new URL(`./compression-thread.${import.meta.url.endsWith('.ts') 
 /** Gives large work to threads of its own, at most one for every four cores. They start when they are first needed. */
 export class ThreadedCompressor implements Compressor {
   readonly codings: readonly Coding[] = hasZstd ? ['zstd', 'gzip'] : ['gzip'];
-  readonly atOnce = { zstd: (bytes: Uint8Array): Uint8Array => compress(bytes, 'zstd'), unpack };
+  readonly atOnce = { zstd: (bytes: Uint8Array): Uint8Array => compress(bytes, 'zstd'), decompress };
   readonly #threads = Array.from({ length: Math.max(1, availableParallelism() >> 2) }, () => new Thread());
 
   compress(bytes: Uint8Array, coding: Coding): Uint8Array | undefined | Promise<Uint8Array | undefined> {
@@ -41,11 +41,11 @@ export class ThreadedCompressor implements Compressor {
       .then(([expanded]) => expanded as Expanded);
   }
 
-  unpack(frames: readonly Frame[]): readonly Uint8Array[] | Promise<readonly Uint8Array[]> {
+  decompress(frames: readonly Frame[]): readonly Uint8Array[] | Promise<readonly Uint8Array[]> {
     const bytes = frames.reduce((sum, { plainBytes }) => sum + plainBytes, 0);
-    if (bytes <= 4 * AT_ONCE_BYTES_MAX) return frames.map(unpack);
+    if (bytes <= 4 * AT_ONCE_BYTES_MAX) return frames.map(decompress);
     const copies = frames.map(({ frame, plainBytes }) => ({ frame: new Uint8Array(frame), plainBytes }));
-    return this.#leastBusy().run({ kind: 'unpack', frames: copies }, bytes / 2) as Promise<readonly Uint8Array[]>;
+    return this.#leastBusy().run({ kind: 'decompress', frames: copies }, bytes / 2) as Promise<readonly Uint8Array[]>;
   }
 
   #leastBusy(): Thread {
@@ -68,7 +68,7 @@ class Thread {
   /** The thread takes over the memory of the job's bytes. */
   run(job: Job, weight: number): Promise<Results> {
     this.#worker ??= this.#start();
-    const sent = job.kind === 'unpack' ? job.frames.map(({ frame }) => frame) : [job.bytes];
+    const sent = job.kind === 'decompress' ? job.frames.map(({ frame }) => frame) : [job.bytes];
     this.#worker.postMessage(
       job,
       sent.map(({ buffer }) => buffer as ArrayBuffer),

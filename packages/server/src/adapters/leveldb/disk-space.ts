@@ -50,20 +50,20 @@ export class DiskSpace {
   }
 
   get bytesInAll(): number {
-    const figures = this.#figures();
+    const figures = this.#metrics();
     return figures.blocks * blockBytesOf(figures);
   }
 
   /** Asks the system how many bytes this process may still write, and caches the answer. */
   bytesFree(): number {
-    const figures = this.#figures();
+    const figures = this.#metrics();
     this.#figure = figures.bavail * blockBytesOf(figures);
     this.#figureAtMs = performance.now();
     return this.#figure;
   }
 
   /** @throws StoreFailedError */
-  #figures(): StatsFs {
+  #metrics(): StatsFs {
     try {
       return statfsSync(this.#path);
     } catch (error) {

@@ -130,7 +130,7 @@ describe('an embedded store', () => {
   it('tells the preallocated part of its log from its data', async () => {
     const store = await open({ limits: { rowsMax: 1_000, segmentBytes: MEBIBYTE } });
     await put(store, 'a', 100_000);
-    const { bytesUsed, bytesPreallocated = 0 } = await store.figures();
+    const { bytesUsed, bytesPreallocated = 0 } = await store.metrics();
     await store.close();
     expect(bytesUsed).toBeGreaterThan(2 * MEBIBYTE);
     expect(bytesUsed - bytesPreallocated).toBeGreaterThanOrEqual(100_000);
@@ -231,7 +231,7 @@ describe('an embedded store', () => {
     expect(commit).not.toHaveBeenCalled();
     disk.free = 2 * MEBIBYTE;
     const again = await open();
-    expect((await again.figures()).records).toBe(10);
+    expect((await again.metrics()).records).toBe(10);
     await again.close();
   });
 
@@ -289,7 +289,7 @@ describe('an embedded store', () => {
     expect(reopened).toHaveBeenCalledTimes(1);
     const { rows } = await store.changes(0 as Sequence, { rowsMax: 100, bytesMax: MEBIBYTE });
     expect(rows.map(({ key }) => key).join('')).toBe('abcdef');
-    expect((await store.figures()).records).toBe(6);
+    expect((await store.metrics()).records).toBe(6);
     await store.close();
   });
 
@@ -381,7 +381,7 @@ describe('an embedded store', () => {
     disk.free = undefined;
     opened.mockRestore();
     await put(store, 'e');
-    expect((await store.figures()).records).toBe(4);
+    expect((await store.metrics()).records).toBe(4);
     await store.close();
   });
 

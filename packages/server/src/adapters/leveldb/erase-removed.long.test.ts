@@ -74,7 +74,7 @@ async function isOnDisk(text: string): Promise<boolean> {
 
 async function expectKept(store: Store): Promise<void> {
   for (const key of keysOf(KEPT)) expect(Buffer.from((await store.get(key as RecordKey)) ?? [])).toEqual(bytesOf(key));
-  expect((await store.figures()).records).toBe(1_000);
+  expect((await store.metrics()).records).toBe(1_000);
   expect((await store.changes(0 as never, { rowsMax: 5_000, bytesMax: 1e9 })).rows).toHaveLength(1_000);
   expect([store.note('name'), store.positions.get(ORIGIN)]).toEqual(['text', POSITION]);
 }
@@ -139,7 +139,7 @@ async function expectRows(store: Store, expected: ReadonlyMap<string, Uint8Array
     expect(new Map(rows.map(({ key, record }) => [key, Buffer.from(record).toString()]))).toEqual(
       new Map([...expected].map(([key, record]) => [key, Buffer.from(record).toString()])),
     );
-  expect((await store.figures()).records).toBe(expected.size);
+  expect((await store.metrics()).records).toBe(expected.size);
 }
 
 it('opens with every acknowledged write after a crash that follows this beside writes', async () => {
@@ -158,7 +158,7 @@ it('opens with every acknowledged write after a crash that follows this beside w
     cpSync(path, crashed, { recursive: true });
     await store.close();
     const again = await open(crashed);
-    expect((await again.figures()).records).toBe(count);
+    expect((await again.metrics()).records).toBe(count);
     await again.close();
   }
 });

@@ -1,4 +1,4 @@
-import type { AdapterFigure } from '../../ports/adapter-figure.ts';
+import type { AdapterMetric } from '../../ports/adapter-metric.ts';
 
 /** Counted since the database was opened. `COUNTERS` says what each counts. */
 export type PostgresCounters = ReturnType<typeof newCounters>;
@@ -36,7 +36,7 @@ const COUNTERS: Readonly<Record<keyof PostgresCounters, readonly [gauge: string,
   poolWaits: ['postgres_pool_waits', 'postgres_delayed_reads_total', 'Reads that had to wait for a connection'],
 };
 
-export function postgresMetrics(figures: PostgresCounters): readonly AdapterFigure[] {
+export function postgresMetrics(figures: PostgresCounters): readonly AdapterMetric[] {
   return Object.entries(COUNTERS).map(([figure, [gauge, counter, help]]) => ({
     gauge,
     counter,

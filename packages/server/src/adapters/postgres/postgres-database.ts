@@ -80,7 +80,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     deadRows: (atMs, after, limits) => whileOpen(() => deadRows.page(atMs, after, limits)),
     readState: (seen) => whileOpen(() => reads.readState(seen)),
     requireVersion: (version) => whileOpen(() => migrateTo(version)),
-    figures: () => whileOpen(() => measureStore(reads, settings.schema)),
+    metrics: () => whileOpen(() => measureStore(reads, settings.schema)),
     close: () => {
       closing ??= closeAll();
       return closing;

@@ -1,4 +1,4 @@
-import type { StoreFigures } from '../../ports/store.ts';
+import type { StoreMetrics } from '../../ports/store.ts';
 import type { Reads } from './reads.ts';
 
 /** Up to this number, records are counted. Above it, the server's estimate is used. */
@@ -7,7 +7,7 @@ const COUNTED_MAX = 10_000;
 /**
  * `bytesUsed` is 0 on an engine that cannot tell. `bytesFree` is unknown: a server does not tell how much room its disks have.
  */
-export async function measureStore(reads: Reads, schema: string): Promise<StoreFigures> {
+export async function measureStore(reads: Reads, schema: string): Promise<StoreMetrics> {
   const [records, bytesUsed] = await Promise.all([countRecords(reads, schema), bytesOf(reads, schema)]);
   return { engine: 'postgres', records, bytesUsed, bytesFree: undefined };
 }

@@ -46,7 +46,7 @@ export type LatestTransaction = (isReconnected: boolean) => TransactionRef | Pro
  * holds the store's lock from before it reads until it is durable. So sequences follow the order of commits, and
  * whoever sees one also sees all below it.
  */
-export interface SharedDatabase extends Pick<Store, 'scan' | 'changes' | 'deadRows' | 'requireVersion' | 'figures'> {
+export interface SharedDatabase extends Pick<Store, 'scan' | 'changes' | 'deadRows' | 'requireVersion' | 'metrics'> {
   /** Whether opening it has created the store. */
   readonly isNew: boolean;
   /** The state when it was opened. */

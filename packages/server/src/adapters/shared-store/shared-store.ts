@@ -21,7 +21,7 @@ import type {
   ScanLimits,
   Store,
   StoredRow,
-  StoreFigures,
+  StoreMetrics,
   TransactionRef,
 } from '../../ports/store.ts';
 import { noted, noteReplaced, renewed, withoutPositions } from '../amendments.ts';
@@ -153,8 +153,8 @@ export class SharedStore implements Store {
     return this.shared.ask(() => this.#database.requireVersion(version));
   }
 
-  figures(): Promise<StoreFigures> {
-    return this.shared.ask(() => this.#database.figures());
+  metrics(): Promise<StoreMetrics> {
+    return this.shared.ask(() => this.#database.metrics());
   }
 
   onCommit(listener: (commit: Commit) => void): void {

@@ -4,7 +4,7 @@ import { Packr } from 'msgpackr';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { carrying, idOf } from '../../../../../test/conformance/transport.ts';
 import { BLOCK_FLAG, COMPRESSED_FLAG } from './blocks.ts';
-import type { LinkFigures } from './metrics.ts';
+import type { LinkMetrics } from './metrics.ts';
 import { A, B, framed, type Stranger, TestTransports, until, VERSIONS } from './transports.testing.ts';
 
 let transports: TestTransports;
@@ -26,11 +26,11 @@ it('compresses what it sends to another region, also messages larger than a bloc
   expect(b.listener.messages.map(({ message }) => idOf(message))).toEqual(Array.from({ length: 20 }, (_, id) => id));
   // A `slice` of a Buffer is no copy.
   for (const { message } of b.listener.messages) expect(message[3]).not.toBeInstanceOf(Buffer);
-  const { links, bytesOut } = a.transport.figures();
-  const { bytesWritten, bytesSaved } = links.get(B) as LinkFigures;
+  const { links, bytesOut } = a.transport.metrics();
+  const { bytesWritten, bytesSaved } = links.get(B) as LinkMetrics;
   expect(bytesSaved).toBeGreaterThan(0);
   expect(bytesWritten).toBeLessThanOrEqual(bytesOut);
-  expect(b.transport.figures().bytesIn).toBeLessThan(bytesWritten - bytesSaved + 1_000);
+  expect(b.transport.metrics().bytesIn).toBeLessThan(bytesWritten - bytesSaved + 1_000);
 });
 
 it('compresses for nodes of other regions only, also for those that have joined', async () => {
@@ -47,7 +47,7 @@ it('compresses for nodes of other regions only, also for those that have joined'
     for (const { transport } of [a, b]) transport.follow([inRegion(A, 'us'), inRegion(B, region)]);
     await until(() => a.transport.isUp(B) && b.transport.isUp(A));
   };
-  const savedBytes = (): number => (a.transport.figures().links.get(B) as LinkFigures).bytesSaved;
+  const savedBytes = (): number => (a.transport.metrics().links.get(B) as LinkMetrics).bytesSaved;
   const send = (): boolean => a.transport.send(B, carrying(1, new Uint8Array(100_000)));
   await moveTo('us');
   for (let count = 1; count <= 3; count++) {
@@ -82,10 +82,10 @@ it('closes the connection if a compressed message is damaged, or expands to more
   });
   const others = [whole.subarray(0, -6), Buffer.concat([whole, Buffer.of(0)]), zstdCompressSync(Buffer.alloc(2 ** 28))];
   for (const block of [...damaged, ...others]) {
-    const { garbage } = b.transport.figures().rejected;
+    const { garbage } = b.transport.metrics().rejected;
     const stranger = await send(block);
     await until(() => stranger.isClosed);
-    expect(b.transport.figures().rejected.garbage).toBe(garbage + 1);
+    expect(b.transport.metrics().rejected.garbage).toBe(garbage + 1);
   }
   expect(b.listener.messages).toHaveLength(1);
 });
@@ -96,5 +96,5 @@ it('sends no blocks to a node that has not said that it can read them', async ()
   await until(() => a.transport.isUp(B) && b.transport.isUp(A));
   expect(a.transport.send(B, carrying(1, new Uint8Array(100_000)))).toBe(true);
   await until(() => b.listener.messages.length === 1);
-  expect(a.transport.figures().links.get(B)).toMatchObject({ bytesSaved: 0 });
+  expect(a.transport.metrics().links.get(B)).toMatchObject({ bytesSaved: 0 });
 });

@@ -1,6 +1,6 @@
 import type { Clock } from '../../ports/clock.ts';
 import { compress, expand } from '../compression/codings.ts';
-import type { LinkFigures } from './metrics.ts';
+import type { LinkMetrics } from './metrics.ts';
 
 /**
  * Between regions, where traffic costs money, what is sent is divided into blocks, and compressed where that makes them smaller. A block has a
@@ -37,11 +37,11 @@ function headerOf(length: number, isCompressed: boolean): Buffer {
 /** Divides what is sent to one peer into blocks. */
 export class BlockWriter {
   readonly #clock: Clock;
-  readonly #link: LinkFigures;
+  readonly #link: LinkMetrics;
   #savedMs = TIME_SAVED_MS_MAX;
   #atMs: number;
 
-  constructor(clock: Clock, link: LinkFigures) {
+  constructor(clock: Clock, link: LinkMetrics) {
     this.#clock = clock;
     this.#link = link;
     this.#atMs = clock.monotonicMs();

@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import type { AdapterFigure, FigureOfEach } from '../../ports/adapter-figure.ts';
+import type { AdapterMetric, MetricOfEach } from '../../ports/adapter-metric.ts';
 
 /** Why a connection was refused or closed, if the peer is at fault. */
 const REJECTIONS = [
@@ -22,14 +22,14 @@ const REJECTIONS = [
 export type Rejection = (typeof REJECTIONS)[number];
 
 /** What has gone to one node, without handshakes. */
-export interface LinkFigures {
+export interface LinkMetrics {
   /** Before compression. */
   bytesWritten: number;
   bytesSaved: number;
 }
 
 /** Counted since the start of the transport. Bytes include handshakes. */
-export type TcpFigures = ReturnType<typeof noFigures>;
+export type TcpMetrics = ReturnType<typeof noFigures>;
 
 export function noFigures() {
   return {
@@ -37,7 +37,7 @@ export function noFigures() {
     framesOut: 0,
     bytesIn: 0,
     bytesOut: 0,
-    links: new Map<NodeName, LinkFigures>(),
+    links: new Map<NodeName, LinkMetrics>(),
     // Successful connections. All but the first of each peer are also counted as reconnects.
     connects: 0,
     reconnects: 0,
@@ -47,11 +47,11 @@ export function noFigures() {
   };
 }
 
-export function noLink(): LinkFigures {
+export function noLink(): LinkMetrics {
   return { bytesWritten: 0, bytesSaved: 0 };
 }
 
-type Counted = Exclude<keyof TcpFigures, 'rejected' | 'links'>;
+type Counted = Exclude<keyof TcpMetrics, 'rejected' | 'links'>;
 
 const COUNTERS: Readonly<Record<Counted, readonly [gauge: string, counter: string, help: string]>> = {
   framesIn: ['peer_frames_in', 'peer_received_frames_total', 'Messages received from other nodes'],
@@ -71,40 +71,40 @@ const COUNTERS: Readonly<Record<Counted, readonly [gauge: string, counter: strin
   ],
 };
 
-export function peerMetrics(figures: () => TcpFigures): readonly AdapterFigure[] {
+export function peerMetrics(metrics: () => TcpMetrics): readonly AdapterMetric[] {
   const counted = Object.entries(COUNTERS).map(([figure, [gauge, counter, help]]) => ({
     gauge,
     counter,
     help,
-    read: () => figures()[figure as Counted],
+    read: () => metrics()[figure as Counted],
   }));
   const rejections = REJECTIONS.map((reason) => ({
     gauge: `peer_rejected_${reason.replaceAll('-', '_')}`,
     counter: 'peer_rejections_total',
     labels: { reason },
     help: 'Connections refused or closed because of an error of the other side',
-    read: () => figures().rejected[reason],
+    read: () => metrics().rejected[reason],
   }));
   const saved = {
     gauge: 'peer_bytes_saved',
     counter: 'peer_saved_bytes_total',
     help: 'Of the bytes sent to other nodes, those that compression has saved',
-    read: () => [...figures().links.values()].reduce((sum, { bytesSaved }) => sum + bytesSaved, 0),
+    read: () => [...metrics().links.values()].reduce((sum, { bytesSaved }) => sum + bytesSaved, 0),
   };
   return [...counted, saved, ...rejections];
 }
 
 /** What compression does on the link to each of these nodes. */
 export function compressionMetric(
-  figures: () => TcpFigures,
+  metrics: () => TcpMetrics,
   peers: () => readonly { readonly node: NodeName; readonly region: string }[],
-): FigureOfEach {
+): MetricOfEach {
   return {
     name: 'compression_bytes_total',
     help: 'Bytes sent to each other node, before and after compression',
     labels: ['peer', 'peer_region', 'form'],
     read: () => {
-      const { links } = figures();
+      const { links } = metrics();
       return peers().flatMap(({ node: peer, region: peer_region }) => {
         const { bytesWritten, bytesSaved } = links.get(peer) ?? noLink();
         return [

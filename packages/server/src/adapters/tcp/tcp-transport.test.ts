@@ -66,7 +66,7 @@ describe('the tcp transport', () => {
         expect(b.log.warnings()).toHaveLength(1);
         expect(b.log.warnings()[0]).toMatch(text);
         expect(b.log.warnings()[0]).toContain(`"rejection":"${rejection}"`);
-        expect(b.transport.figures().rejected).toMatchObject({ [rejection]: 1 });
+        expect(b.transport.metrics().rejected).toMatchObject({ [rejection]: 1 });
         a.transport.send(B, carrying(1));
         await until(() => b.listener.messages.length === 1);
         expect(b.listener.events).toEqual(['up a']);
@@ -82,18 +82,18 @@ describe('the tcp transport', () => {
       const dribble = setInterval(() => dribbling.socket.write(bytes.subarray(at, ++at)), 10);
       await until(() => silent.isClosed && dribbling.isClosed);
       clearInterval(dribble);
-      expect(b.transport.figures().rejected.timeout).toBe(2);
+      expect(b.transport.metrics().rejected.timeout).toBe(2);
       expect(b.log.warnings()[0]).toMatch(/no proof within 300 ms/);
     });
 
     it('closes the oldest of too many connections, so that a peer can still connect', async () => {
       const b = await start(B, { limits: { unprovedMax: 8 } });
       const squatters = Array.from({ length: 20 }, () => stranger(B));
-      await until(() => b.transport.figures().rejected.crowded === 12);
+      await until(() => b.transport.metrics().rejected.crowded === 12);
       await until(() => squatters.filter((squatter) => squatter.isClosed).length === 12);
       const a = await start(A);
       await until(() => a.transport.isUp(B) && b.transport.isUp(A));
-      expect(b.transport.figures().rejected.crowded).toBe(13);
+      expect(b.transport.metrics().rejected.crowded).toBe(13);
     });
 
     it('survives thousands of random and almost valid frames, delivers none, and keeps its peer', async () => {
@@ -155,11 +155,11 @@ describe('the tcp transport', () => {
       await until(() => transport.isUp(A));
       transport.requireVersion(PROTOCOL_VERSION);
       await until(() => old.isClosed);
-      expect(transport.figures().rejected.version).toBe(1);
+      expect(transport.metrics().rejected.version).toBe(1);
       const again = stranger(B);
       again.socket.write(hello({ versions: { oldest: PROTOCOL_VERSION_MIN, newest: PROTOCOL_VERSION_MIN } }));
       await until(() => again.isClosed);
-      expect(transport.figures().rejected.version).toBe(2);
+      expect(transport.metrics().rejected.version).toBe(2);
       await provedStranger();
       await until(() => transport.isUp(A));
       transport.requireVersion(PROTOCOL_VERSION);
@@ -212,7 +212,7 @@ describe('the tcp transport', () => {
       peer.socket.write(hello());
       await peer.frame();
       for (let count = 0; count < 40; count++) knock('127.0.0.2');
-      await until(() => b.transport.figures().rejected.crowded >= 33);
+      await until(() => b.transport.metrics().rejected.crowded >= 33);
       expect(peer.isClosed).toBe(false);
       // Connections of one address only replace each other.
       for (let count = 0; count < 20; count++) knock('127.0.0.1');
@@ -288,7 +288,7 @@ describe('the tcp transport', () => {
       last.socket.write(framed(msgpack.pack(carrying(77))));
       await until(() => b.listener.messages.some(({ message }) => message[1] === 77));
       expect(b.listener.messages.every(({ message }) => Array.isArray(message))).toBe(true);
-      expect(b.transport.figures().rejected.garbage).toBeGreaterThan(0);
+      expect(b.transport.metrics().rejected.garbage).toBeGreaterThan(0);
     });
 
     it('replaces the connection of a peer that has connected again, if the old one is quiet', async () => {
@@ -300,7 +300,7 @@ describe('the tcp transport', () => {
       b.transport.send(A, carrying(4));
       await second.frame();
       expect(second.isClosed).toBe(false);
-      expect(b.transport.figures()).toMatchObject({ connects: 2, reconnects: 1 });
+      expect(b.transport.metrics()).toMatchObject({ connects: 2, reconnects: 1 });
     });
 
     it('lets a peer in at once after its old connection has ended', async () => {
@@ -328,7 +328,7 @@ describe('the tcp transport', () => {
       await until(() => !b.transport.isUp(A));
       expect(b.log.warnings()[0]).toMatch(/it read nothing for 600 ms/);
       expect(b.transport.bufferedBytes(A)).toBe(0);
-      expect(b.transport.figures().rejected.stalled).toBe(1);
+      expect(b.transport.metrics().rejected.stalled).toBe(1);
     });
 
     it('keeps a slow reader connected', async () => {
@@ -397,7 +397,7 @@ describe('the tcp transport', () => {
       'info peer cannot be reached: no proof within 50 ms',
     ]);
     // No incoming connection was refused.
-    expect(a.transport.figures().rejected.timeout).toBe(0);
+    expect(a.transport.metrics().rejected.timeout).toBe(0);
   });
 
   describe('on a link that silently drops everything', () => {
@@ -482,7 +482,7 @@ describe('the tcp transport', () => {
       const { b, first, second } = await namesakes();
       expect([b.listener.events, first.listener.events, second.listener.events]).toEqual([['up a'], ['up b'], []]);
       expect(b.log.warnings()[0]).toMatch(/another node \\?"a\\?" is connected from 127.0.0.1:\d+/);
-      expect(b.transport.figures().rejected['second-node']).toBeGreaterThan(0);
+      expect(b.transport.metrics().rejected['second-node']).toBeGreaterThan(0);
       await first.transport.stop();
       await until(() => second.transport.isUp(B));
     });
@@ -520,9 +520,9 @@ describe('the tcp transport', () => {
       await until(() => b.log.warnings().some((line) => line.includes('this cluster has no node "a"')));
       a.transport.follow([at(A)]);
       await pause(50);
-      const rejected = b.transport.figures().rejected['unknown-node'];
+      const rejected = b.transport.metrics().rejected['unknown-node'];
       await pause(1_000);
-      expect(b.transport.figures().rejected['unknown-node']).toBe(rejected);
+      expect(b.transport.metrics().rejected['unknown-node']).toBe(rejected);
       expect([a.listener.events, b.listener.events]).toEqual([
         ['up b', 'down b'],
         ['up a', 'down a'],
@@ -571,7 +571,7 @@ describe('the tcp transport', () => {
       const nowhere = { node: B, host: '127.0.0.1', port: await freeBasePort(1) };
       const a = await start(A, { peers: [nowhere] });
       const b = await startRefused(B);
-      await until(() => a.transport.figures().rejected['wrong-direction'] >= 3);
+      await until(() => a.transport.metrics().rejected['wrong-direction'] >= 3);
       expect([b.refusals, a.log.warnings(), b.log.warnings()]).toEqual([[], [], []]);
     });
 
@@ -622,7 +622,7 @@ describe('the tcp transport', () => {
     for (let id = 0; id < 100; id++) a.transport.send(B, carrying(id, new Uint8Array(id * 500)));
     await until(() => b.listener.messages.length === 100);
     expect(a.transport.send('c' as NodeName, carrying(1))).toBe(false);
-    const [sent, got] = [a.transport.figures(), b.transport.figures()];
+    const [sent, got] = [a.transport.metrics(), b.transport.metrics()];
     expect(sent.framesOut).toBe(100);
     expect(got.bytesIn).toBe(sent.bytesOut);
     expect(got.framesIn).toBe(sent.framesOut + 2);

@@ -22,7 +22,7 @@ import {
 } from './handshake.ts';
 import { checkName, NONCE_CHARS } from './handshake-frames.ts';
 import { TCP_LIMITS, type TcpLimits } from './limits.ts';
-import { noFigures, type Rejection, type TcpFigures } from './metrics.ts';
+import { noFigures, type Rejection, type TcpMetrics } from './metrics.ts';
 import { addressIn, oldestOfMost } from './oldest-of-most.ts';
 import { type ConnectionParts, PeerConnection } from './peer-connection.ts';
 import { RateLimitedLog } from './rate-limited-log.ts';
@@ -49,7 +49,7 @@ export interface TcpOptions {
 
 export interface TcpTransport extends Transport {
   /** A copy of the counters since the start. */
-  figures(): TcpFigures;
+  metrics(): TcpMetrics;
 }
 
 /**
@@ -241,7 +241,7 @@ class TcpNode implements TcpTransport {
     return this.#live.get(node)?.bufferedBytes ?? 0;
   }
 
-  figures(): TcpFigures {
+  metrics(): TcpMetrics {
     return { ...this.#figures, rejected: { ...this.#figures.rejected } };
   }
 

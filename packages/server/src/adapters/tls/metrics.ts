@@ -1,19 +1,19 @@
-import type { AdapterFigure, FigureOfEach } from '../../ports/adapter-figure.ts';
+import type { AdapterMetric, MetricOfEach } from '../../ports/adapter-metric.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 import type { TlsPort } from './tls-port.ts';
 
 export function certificateMetrics(files: CertificateFiles): {
-  metrics: readonly AdapterFigure[];
-  metricsOfEach: readonly FigureOfEach[];
+  metrics: readonly AdapterMetric[];
+  metricsOfEach: readonly MetricOfEach[];
 } {
-  const expiry: FigureOfEach = {
+  const expiry: MetricOfEach = {
     name: 'tls_certificate_expiry_seconds',
     help: 'When each certificate in use expires, in seconds since 1970',
     labels: ['file', 'subject', 'serial'],
     read: () =>
       files.current.expiries.map(({ expiresAtMs, ...labels }) => ({ labels, value: Math.floor(expiresAtMs / 1_000) })),
   };
-  const used: AdapterFigure = {
+  const used: AdapterMetric = {
     gauge: 'tls_files_used',
     help: '0 while the certificate files have changed but cannot be used, so that the old ones stay in use',
     read: () => (files.isUpToDate ? 1 : 0),
@@ -21,7 +21,7 @@ export function certificateMetrics(files: CertificateFiles): {
   return { metrics: [used], metricsOfEach: [expiry] };
 }
 
-export function tlsPortMetrics(name: 'http' | 'peer', port: TlsPort): AdapterFigure {
+export function tlsPortMetrics(name: 'http' | 'peer', port: TlsPort): AdapterMetric {
   return {
     gauge: `${name}_tls_failures`,
     counter: `${name}_failed_tls_handshakes_total`,

@@ -119,7 +119,7 @@ describe('the certificate of a node', () => {
   ])('is refused if it %s, and they do not go on without TLS', async (_how, shown, reason) => {
     const { a, b, logs } = await startBoth(accept({}), accept(shown()));
     await expect.poll(() => logs.a.warnings().join()).toMatch(reason);
-    await expect.poll(() => a.figures().rejected.tls).toBeGreaterThan(2);
+    await expect.poll(() => a.metrics().rejected.tls).toBeGreaterThan(2);
     expect([a.isUp(B), b.isUp(A)]).toEqual([false, false]);
   });
 

@@ -2,7 +2,7 @@ import type { MeridianClient } from '@meridian/client/client';
 import { problemOf } from '@meridian/client/errors';
 import { pause } from '@meridian/client/patience';
 import type { BatchResult } from '@meridian/client/types';
-import { isTemporary, Patience } from '../bulk/retry-policy.ts';
+import { isTemporary, RetryPolicy } from '../bulk/retry-policy.ts';
 import { keyOf, type Records } from './records.ts';
 
 const BATCH_RECORDS_MAX = 250;
@@ -46,7 +46,7 @@ export async function loadRecords(
 }
 
 async function writeBatch(client: MeridianClient, puts: readonly string[], signal: AbortSignal): Promise<void> {
-  const patience = new Patience();
+  const retryPolicy = new RetryPolicy();
   let left = puts;
   for (;;) {
     try {
@@ -54,7 +54,7 @@ async function writeBatch(client: MeridianClient, puts: readonly string[], signa
       left = left.filter((_, at) => (results[at] as BatchResult).status >= 300);
       return throwFirstFailure(results);
     } catch (error) {
-      const pauseMs = isTemporary(error) ? patience.after(error, left.length) : undefined;
+      const pauseMs = isTemporary(error) ? retryPolicy.after(error, left.length) : undefined;
       if (pauseMs === undefined) throw error;
       await pause(pauseMs, signal);
     }

@@ -17,7 +17,7 @@ export type Pause = (ms: number) => Promise<void>;
  * Decides when one request is retried. The pauses double up to a maximum, and progress starts them afresh. A refusal by
  * a rate limit does not count as an attempt: then the node says how long to wait.
  */
-export class Patience {
+export class RetryPolicy {
   #attempts = 0;
   #left = Number.POSITIVE_INFINITY;
   #limitedMs = 0;
@@ -59,12 +59,12 @@ export async function patiently<Answer>(
   pause: Pause,
   attemptsMax?: number,
 ): Promise<Answer> {
-  const patience = new Patience(attemptsMax);
+  const retryPolicy = new RetryPolicy(attemptsMax);
   for (;;) {
     try {
       return await request();
     } catch (error) {
-      const pauseMs = isTemporary(error) ? patience.after(error) : undefined;
+      const pauseMs = isTemporary(error) ? retryPolicy.after(error) : undefined;
       if (pauseMs === undefined) throw error;
       await pause(pauseMs);
     }

@@ -70,15 +70,15 @@ function regionLines(file: ClusterFile, { urlOf }: Protection, hasWan: boolean, 
 }
 
 /** What a command does, and the command. Without a text, it belongs to the step before. */
-type Step = readonly [what: string, command: string];
+type Suggestion = readonly [what: string, command: string];
 
-function openSteps(file: ClusterFile, hasWan: boolean, command: string): readonly Step[] {
+function openSteps(file: ClusterFile, hasWan: boolean, command: string): readonly Suggestion[] {
   const [first, second] = file.regions;
   const firstUrl = `http://${first?.nodes[0]?.http}`;
   const last = file.regions.at(-1);
   const lastUrl = `http://${last?.nodes[0]?.http}`;
   const endpoint = firstUrl === 'http://127.0.0.1:8001' ? '' : ` --endpoint ${firstUrl}`;
-  const steps: Step[] = [
+  const steps: Suggestion[] = [
     [
       `write in ${first?.name}, read in ${last?.name}`,
       // Without `--json`, which curl 7.81 of Ubuntu 22.04 does not have.
@@ -103,7 +103,7 @@ function secureSteps(
   credentials: Credentials,
   command: string,
   folder: string,
-): readonly Step[] {
+): readonly Suggestion[] {
   const { caFile, admin, reader } = credentials;
   const [ca, adminFile, readerFile] = [caFile, admin.file, reader.file].map((path) =>
     shellWord(relative(folder, path)),

@@ -34,13 +34,13 @@ import { hasTrace, resolved } from '@meridian/core/consensus/transactions/traces
 import { mergeRecords } from '@meridian/core/record/causality/merge';
 import type { Sibling } from '@meridian/core/record/causality/record';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import { unpacked } from '@meridian/core/record/codec/compressed-value';
+import { decompressed } from '@meridian/core/record/codec/compressed-value';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import { ClassicLevel, type Iterator } from 'classic-level';
-import { unpack } from '../../adapters/compression/codings.ts';
+import { decompress } from '../../adapters/compression/codings.ts';
 import { type BackupRow, isTransacted } from '../../node/backup/segment.ts';
 import type { Backup } from '../../ports/backup-target.ts';
 import { readSegments } from './read-segments.ts';
@@ -234,10 +234,10 @@ export class MergedRows {
     for await (const key of this.records(namespace)) if (key.values.length > 0) yield key;
   }
 
-  /** Like `keys`, with the keys that had no value but remembered idempotency keys. The receipts of transactions are such keys. */
+  /** Like `keys`, with the keys that had no value but remembered idempotency keys. The idempotency records of transactions are such keys. */
   async *records(namespace: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<BackupKey> {
     for await (const page of this.#pages(namespace))
-      for (const key of page) yield { ...key, values: key.values.map((value) => unpacked(value, unpack)) };
+      for (const key of page) yield { ...key, values: key.values.map((value) => decompressed(value, decompress)) };
   }
 
   /** Counts the keys of a namespace that had a value, and the bytes that they and their values take in a store. */
@@ -277,13 +277,13 @@ export class MergedRows {
   }
 
   #strongKey(key: string, proposal: Proposal | undefined): BackupKey {
-    const values = shownValues(registerRecord(proposal), { nowMs: this.atMs, isLww: false, unpack });
+    const values = shownValues(registerRecord(proposal), { nowMs: this.atMs, isLww: false, decompress });
     return { key, values, past: pastOf(proposal?.value ?? null, this.atMs) };
   }
 
   #eventualKey(key: string, bytes: Uint8Array, isLww: boolean): BackupKey {
     const record = decodeRecord(bytes);
-    const values = shownValues(record, { nowMs: this.atMs, isLww, unpack });
+    const values = shownValues(record, { nowMs: this.atMs, isLww, decompress });
     return { key, values, includes: isPlainRecord(record) ? undefined : record.vector };
   }
 
@@ -303,7 +303,7 @@ export class MergedRows {
   /** The values that a read of this row would have returned at that moment. */
   #valuesOf(bytes: Uint8Array): readonly Sibling[] {
     const record = isRegisterBytes(bytes) ? registerRecord(decodeRegister(bytes).accepted) : decodeRecord(bytes);
-    return shownValues(record, { nowMs: this.atMs, isLww: false, unpack });
+    return shownValues(record, { nowMs: this.atMs, isLww: false, decompress });
   }
 
   async close(): Promise<void> {

@@ -1,6 +1,6 @@
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
-import { RECEIPT_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
+import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 import { consequencesOf } from './consequences.ts';
 import type { BackupNamespace, MergedRows } from './merged-rows.ts';
 import { type BackupSource, type ReadBackup, readBackup } from './read-backup.ts';
@@ -137,7 +137,7 @@ function isWanted(wanted: Wanted, namespace: string, key: string): boolean {
   if (namespace !== wanted.namespace) return false;
   if (wanted.kind === 'namespace' || key.startsWith(wanted.prefix)) return true;
   // A receipt does not say which keys its transaction had, so a new namespace gets all. The live one has kept its own.
-  return wanted.kind === 'copy' && key.startsWith(RECEIPT_PREFIX);
+  return wanted.kind === 'copy' && key.startsWith(IDEMPOTENCY_RECORD_PREFIX);
 }
 
 function ensureFits(placement: Placement, regions: Regions): void {

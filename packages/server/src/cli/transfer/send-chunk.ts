@@ -1,6 +1,6 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
-import { isLimit, isTemporary, isWorthRetrying, Patience, type Pause } from '../bulk/retry-policy.ts';
+import { isLimit, isTemporary, isWorthRetrying, type Pause, RetryPolicy } from '../bulk/retry-policy.ts';
 import { errorLine } from '../failure-text.ts';
 import type { PlacedRow } from './chunks.ts';
 
@@ -49,7 +49,7 @@ export async function sendChunk(
   rows: readonly PlacedRow[],
   sending: Sending,
 ): Promise<readonly FailedRow[]> {
-  const patience = new Patience();
+  const retryPolicy = new RetryPolicy();
   const failed: FailedRow[] = [];
   let isRepeated = false;
   for (let left = rows; ; ) {
@@ -62,7 +62,7 @@ export async function sendChunk(
     sending.expired += outcome.failed.length - refused.length;
     failed.push(...refused);
     if (again.length === 0) return failed;
-    const pauseMs = patience.after(error, again.length, sending.written);
+    const pauseMs = retryPolicy.after(error, again.length, sending.written);
     if (pauseMs === undefined && error !== undefined) throw error;
     if (pauseMs === undefined) return [...failed, ...again];
     if (isLimit(error)) {

@@ -92,7 +92,7 @@ describe('large answers that clients do not receive', () => {
     const { keyValues } = opened.service;
     const get = keyValues.get.bind(keyValues);
     keyValues.get = (namespace, key, options) => {
-      options.onUnpacking?.(VALUE_BYTES);
+      options.onDecompress?.(VALUE_BYTES);
       unpacked += 1;
       return get(namespace, key, options);
     };

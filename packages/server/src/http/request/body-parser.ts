@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
 import { essenceOf, isInUtf8, JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { FastifyContextConfig, FastifyReply, FastifyRequest } from 'fastify';
-import { inTurns } from '../../admission/time-slices.ts';
+import { inTimeSlices } from '../../admission/time-slices.ts';
 import { codingOf } from '../codings.ts';
 import { PlainRequest } from '../connection/plain/plain-request.ts';
 import { readBody } from '../connection/read-body.ts';
@@ -147,7 +147,7 @@ function decode(
   try {
     if (bytes.length > SHORT_BYTES) arriving.admit(request.raw, bytes.length);
     if (shape) body = (shape === ENVELOPE ? readLoneValue(bytes) : undefined) ?? jsonIn(bytes, shape);
-    else body = inTurns(refuseBareEnvelope(bytes, request.headers['content-type']));
+    else body = inTimeSlices(refuseBareEnvelope(bytes, request.headers['content-type']));
   } catch (error) {
     fail(error);
     return;
@@ -165,7 +165,7 @@ function decode(
 function jsonIn(bytes: Buffer, shape: Shape): unknown {
   const json = withoutByteOrderMark(bytes);
   if (json.length === 0) throw new JsonError('is empty, and this call needs JSON');
-  return inTurns(readJson(json, shape));
+  return inTimeSlices(readJson(json, shape));
 }
 
 function invalidBody(error: JsonError, shape: Shape | undefined): MeridianError {

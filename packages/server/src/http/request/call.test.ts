@@ -69,7 +69,7 @@ describe('options of an operation', () => {
       level: 'session',
       isDefaultLevel: false,
       timeoutMs: 250,
-      onUnpacking: expect.any(Function),
+      onDecompress: expect.any(Function),
       session: 'as it was sent',
     });
     expect(second).toMatchObject({ level: 'quorum', timeoutMs: 5000, session: undefined });

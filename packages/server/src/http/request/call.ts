@@ -43,7 +43,7 @@ export function keyOf(request: FastifyRequest): string {
   );
 }
 
-/** The options that all operations have. With its `response`, a read is refused before it unpacks values for which that has no room. */
+/** The options that all operations have. With its `response`, a read is refused before it decompresses values for which that has no room. */
 export function optionsOf(http: HttpContext, request: FastifyRequest, response?: ServerResponse): RequestOptions {
   const headers = request.headers as SentHeaders;
   const { consistency } = request.query as { consistency?: Level };
@@ -54,7 +54,7 @@ export function optionsOf(http: HttpContext, request: FastifyRequest, response?:
     isDefaultLevel: consistency === undefined,
     timeoutMs: headers['meridian-timeout'] ?? http.limits.operationTimeoutMs,
     session: headers['meridian-session'],
-    onUnpacking: response && ((bytes) => http.unsent.admit(response, bytes)),
+    onDecompress: response && ((bytes) => http.unsent.admit(response, bytes)),
   };
 }
 

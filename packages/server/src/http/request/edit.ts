@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { Edit } from '@meridian/core/record/edits/edit';
-import { inTurns } from '../../admission/time-slices.ts';
+import { inTimeSlices } from '../../admission/time-slices.ts';
 import { checkSteps, stepOf } from './steps.ts';
 
 const BRACE_OPEN = 0x7b;
@@ -25,7 +25,7 @@ export function editOf(sent: SentEdit, valueBytesMax: number): Edit | Promise<Ed
     if (merge !== undefined)
       throw invalid('"increment" and "merge" are two changes. Send each in a request of its own.');
     if (create === false) throw invalid('An "increment" always creates a key that has no value. Leave out "create".');
-    if (increment[0] === BRACE_OPEN) return inTurns(fieldIncrementOf(increment, sent, valueBytesMax));
+    if (increment[0] === BRACE_OPEN) return inTimeSlices(fieldIncrementOf(increment, sent, valueBytesMax));
     if (min !== undefined && max !== undefined && min > max) throw invalid('"min" must not be above "max".');
     return { kind: 'increment', by: stepOf(increment), min, max, ttlMs: ttlMsOf(sent) };
   }

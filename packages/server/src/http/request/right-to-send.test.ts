@@ -63,7 +63,7 @@ describe('the body of a request', () => {
     expect(await invited('owner')).toEqual(calls.filter((call) => call.includes(' /namespaces/shop')));
   });
 
-  it('is not unpacked for a client without the right', async () => {
+  it('is not decompressed for a client without the right', async () => {
     const headers = { authorization: 'Bearer reader', 'content-type': 'text/plain', 'content-encoding': 'gzip' };
     const answer = await fetch(`http://127.0.0.1:${port}/namespaces/shop/kv/a`, {
       method: 'PUT',

@@ -4,7 +4,7 @@ import type { HttpContext } from '../http-context.ts';
 import { keyOf, namespaceOf, serviceOf } from './call.ts';
 
 /**
- * Refuses a request before its body is read or unpacked, if the client lacks the right for any body that it could send. The service
+ * Refuses a request before its body is read or decompressed, if the client lacks the right for any body that it could send. The service
  * checks the exact rights later. @throws FORBIDDEN, UNAUTHENTICATED, INVALID_KEY
  */
 export function checkRightToSend(http: HttpContext, request: FastifyRequest): void {

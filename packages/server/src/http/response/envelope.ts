@@ -108,8 +108,13 @@ export function renderEnvelope(key: string, answer: ReadAnswer): JsonWriter {
   return json;
 }
 
-/** The envelope of a key whose only value is packed JSON, as a frame of zstd. */
-export function packedEnvelope(key: string, { head }: ReadAnswer, value: SeenValue, plainBytes: number): JsonWriter {
+/** The envelope of a key whose only value is compressed JSON, as a frame of zstd. */
+export function compressedEnvelope(
+  key: string,
+  { head }: ReadAnswer,
+  value: SeenValue,
+  plainBytes: number,
+): JsonWriter {
   const [empty] = renderEnvelope(key, { head, values: [{ ...value, body: NO_BYTES }] }).take() as readonly [string];
   const valueAt = `{"key":${jsonString(key)},"value":`.length;
   return frameAround(empty.slice(0, valueAt), { frame: value.body, plainBytes }, empty.slice(valueAt));

@@ -11,7 +11,7 @@ const LAST_BLOCK = 1;
 const REPEATED_BYTE = 1;
 
 /**
- * One frame of zstd that contains `before`, the content of a stored frame, and `after`, made without unpacking anything. The texts
+ * One frame of zstd that contains `before`, the content of a stored frame, and `after`, made without decompressing anything. The texts
  * are binary, and at most 128 KiB long. It must be one frame, because some clients read only the first.
  *
  * The stored blocks expect the state in which a frame begins. Raw blocks keep that state, but other stored blocks would not. So this

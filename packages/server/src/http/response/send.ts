@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { ERRORS, type ErrorCode, type MeridianError } from '@meridian/core/base/errors';
-import { inTurns, TURN_WRITTEN_BYTES } from '../../admission/time-slices.ts';
+import { inTimeSlices, TURN_WRITTEN_BYTES } from '../../admission/time-slices.ts';
 import type { Coding } from '../../ports/compressor.ts';
 import { codingFor, wantedCodings } from '../codings.ts';
 import { isFollowed } from '../connection/pipelining.ts';
@@ -139,7 +139,7 @@ export function sendRead(
 ): void | Promise<void> {
   const { byteLength } = body;
   http.unsent.admit(raw, byteLength);
-  const finished = finishInTurns(body);
+  const finished = finishInTimeSlices(body);
   if (!(finished instanceof Promise)) return sendCoded(http, raw, headers, finished, deliver);
   return finished.then((later) => {
     http.unsent.count(raw, later.byteLength);
@@ -183,8 +183,8 @@ function bytesOf(body: JsonWriter): Buffer {
   return Buffer.concat(body.take().map((part) => (typeof part === 'string' ? Buffer.from(part, 'latin1') : part)));
 }
 
-export function finishInTurns(body: JsonWriter): JsonWriter | Promise<JsonWriter> {
-  return body.isFinished ? body : inTurns(body.finish());
+export function finishInTimeSlices(body: JsonWriter): JsonWriter | Promise<JsonWriter> {
+  return body.isFinished ? body : inTimeSlices(body.finish());
 }
 
 /** Sends a body that may have large parts, with the status 200. */

@@ -4,12 +4,12 @@ import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
 import { FORMER_IDS_MAX } from '@meridian/core/cluster/placement/namespace';
 import { decodePast, VERSION_BASE_MAX } from '@meridian/core/consensus/codec/past-codec';
 import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
-import { RECEIPT_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
+import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 import { vectorOf } from '@meridian/core/protocol/vector-entries';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { type Static, Type } from 'typebox';
 import { checkKey } from '../../admission/check-key.ts';
-import { inTurns } from '../../admission/time-slices.ts';
+import { inTimeSlices } from '../../admission/time-slices.ts';
 import type { RestoredRecord, RestoredValue } from '../../node/service/backups.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { CONTENT_TYPE_LENGTH_MAX, RECORDS_MAX } from '../limits.ts';
@@ -26,7 +26,7 @@ import { model, NamespaceParams, NoQuery, OptionsHeaders, OptionsQuery, strictMo
 /** More than any namespace was dropped, and far from where numbers are inexact. */
 const GENERATION_MAX = 1_000_000_000;
 /** An idempotency key has at most 256 bytes. */
-const RECEIPT_KEY_LENGTH_MAX = RECEIPT_PREFIX.length + 256;
+const IDEMPOTENCY_RECORD_KEY_LENGTH_MAX = IDEMPOTENCY_RECORD_PREFIX.length + 256;
 
 const Value = strictModel('BackedUpValue', {
   body: Type.String({ description: 'Base64.' }),
@@ -158,7 +158,7 @@ export function restoreRoutes(app: App, http: HttpContext): void {
     },
     handler: jsonHandler(http, async (service, options, request) => {
       const { into, records, replace = false, repeated } = request.body as Static<typeof RestoreBody>;
-      const decoded = await inTurns(decode(records, http.limits.valueBytesMax));
+      const decoded = await inTimeSlices(decode(records, http.limits.valueBytesMax));
       return { body: await service.backupRestore.write(into, decoded, { replace, repeated }, options) };
     }),
   });
@@ -171,7 +171,7 @@ function* decode(
   const decoded: RestoredRecord[] = [];
   for (const [at, { key, values, past, includes }] of records.entries()) {
     yield;
-    if (past === undefined || values.length > 0 || !isReceipt(key)) checkKey(key);
+    if (past === undefined || values.length > 0 || !isIdempotencyRecord(key)) checkKey(key);
     const checked: RestoredValue[] = [];
     for (const { body, ...value } of values)
       checked.push({ ...value, body: yield* decodeValue(body, value.contentType, `"records.${at}"`, valueBytesMax) });
@@ -185,8 +185,10 @@ function* decode(
   return decoded;
 }
 
-function isReceipt(key: string): boolean {
-  return key.startsWith(RECEIPT_PREFIX) && key.length <= RECEIPT_KEY_LENGTH_MAX && key.isWellFormed();
+function isIdempotencyRecord(key: string): boolean {
+  return (
+    key.startsWith(IDEMPOTENCY_RECORD_PREFIX) && key.length <= IDEMPOTENCY_RECORD_KEY_LENGTH_MAX && key.isWellFormed()
+  );
 }
 
 /** @throws INVALID_BODY */

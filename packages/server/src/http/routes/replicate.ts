@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { inTurns } from '../../admission/time-slices.ts';
+import { inTimeSlices } from '../../admission/time-slices.ts';
 import type { PortableRecord } from '../../node/service/replication.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { allowNoBody } from '../request/body-parser.ts';
@@ -59,7 +59,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
     },
     handler: jsonHandler(http, async (service, options, request) => {
       const { records } = request.body as { records: readonly PortableRecord[] };
-      await inTurns(checkRecords(records, http.limits.valueBytesMax));
+      await inTimeSlices(checkRecords(records, http.limits.valueBytesMax));
       return { body: await service.recordImport.importRecords(records, options) };
     }),
   });

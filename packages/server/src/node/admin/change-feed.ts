@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, NO_SEQUENCE, namespaceIdOf, plainKeyOf, type Sequence } from '@meridian/core/base/ids';
-import { isReceiptKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
 import { plainBytesIn } from '@meridian/core/record/view/key-parts';
 import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
@@ -11,7 +11,7 @@ import type { NodeContext } from '../store/context.ts';
 import { asMeridianError, damagedRecord } from '../store/store-errors.ts';
 import { toPortable } from './portable-record.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'localStore' | 'packer' | 'store'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'localStore' | 'valueCompressor' | 'store'>;
 
 const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
 /** Applying changes to their object takes as long as listing about so many times their bytes. */
@@ -90,18 +90,19 @@ export class ChangeFeed implements ChangeService {
     }
   }
 
-  /** Converts rows until their unpacked values fill a page. `read` is the number of rows that were used. */
+  /** Converts rows until their decompressed values fill a page. `read` is the number of rows that were used. */
   #changesOf(
     rows: readonly StoredRow[],
     namespaceName: string | undefined,
   ): { readonly changes: Change[]; readonly read: number } {
-    const { packer, localStore } = this.#context;
+    const { valueCompressor, localStore } = this.#context;
     const changes: Change[] = [];
     let bytes = 0;
     for (const [read, { key, sequence, record }] of rows.entries()) {
       if (bytes >= CHANGES_BYTES_MAX) return { changes, read };
       const name = this.#nameOf(namespaceIdOf(key));
-      if (name === undefined || isReceiptKey(key) || (namespaceName !== undefined && name !== namespaceName)) continue;
+      if (name === undefined || isIdempotencyRecordKey(key) || (namespaceName !== undefined && name !== namespaceName))
+        continue;
       if (!isReadable(record)) {
         localStore.onDamaged(key);
         throw damagedRecord(key);
@@ -110,7 +111,7 @@ export class ChangeFeed implements ChangeService {
       if (!shown) continue;
       // A record with changes is listed twice: as it is stored, and with the changes applied.
       bytes += shown.changes ? 2 * plainBytesIn(shown) + CHANGES_COST * shown.changes.bytes : plainBytesIn(shown);
-      changes.push({ sequence, record: toPortable(name, plainKeyOf(key), shown, packer.atOnce.unpack) });
+      changes.push({ sequence, record: toPortable(name, plainKeyOf(key), shown, valueCompressor.atOnce.decompress) });
     }
     return { changes, read: rows.length };
   }

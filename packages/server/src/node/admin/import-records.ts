@@ -29,7 +29,10 @@ import { type SentRows, sendRows } from '../store/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import { fromPortable } from './portable-record.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'coverage' | 'localStore' | 'peers' | 'self' | 'store' | 'upgrade'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'coverage' | 'localStore' | 'peers' | 'self' | 'store' | 'upgrade'
+>;
 
 /** Rows that go to the same replicas. */
 interface RowGroup {

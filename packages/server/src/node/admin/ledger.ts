@@ -18,7 +18,7 @@ import type { LedgerAnswer, LedgerService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'packer' | 'placement' | 'upgrade'>;
+type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'valueCompressor' | 'placement' | 'upgrade'>;
 
 interface FoundLedger {
   readonly entries: readonly LedgerEntry[];
@@ -48,7 +48,7 @@ export class Ledger implements LedgerService {
   async list(namespaceName: string, key: string, options: RequestOptions): Promise<LedgerAnswer> {
     const { entries, token } = await this.#find(namespaceName, key, options);
     const seen = entries.map(({ sibling }) => seenValue(this.#context, sibling, sibling.dot.store));
-    const values = await this.#context.packer.unpack(seen, options.onUnpacking);
+    const values = await this.#context.valueCompressor.decompress(seen, options.onDecompress);
     const items = entries.map(({ sibling, hiddenAtMs }, at) => ({
       id: dotText(sibling.dot),
       key,
@@ -67,7 +67,7 @@ export class Ledger implements LedgerService {
         'The ledger of this key has no value with this id. List the ledger to see the ids.',
         { key },
       );
-    const [plain] = await this.#context.packer.unpack([
+    const [plain] = await this.#context.valueCompressor.decompress([
       seenValue(this.#context, entry.sibling, entry.sibling.dot.store),
     ]);
     const { body, contentType, expiresAtMs } = plain as SeenValue;

@@ -1,4 +1,4 @@
-import { NO_PACKING } from '@meridian/core/record/codec/compressed-value.testing';
+import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -35,7 +35,7 @@ describe('a portable record', () => {
       fc.property(portable, (given) => {
         const record = fromPortable(given);
         const again = fromPortable(
-          JSON.parse(JSON.stringify(toPortable('default', 'key', record, NO_PACKING.unpack))) as PortableRecord,
+          JSON.parse(JSON.stringify(toPortable('default', 'key', record, NO_COMPRESSION.decompress))) as PortableRecord,
         );
         expect(encodeRecord(again)).toEqual(encodeRecord(record));
         expect(encodeRecord(decodeRecord(encodeRecord(record)))).toEqual(encodeRecord(record));

@@ -13,7 +13,7 @@ import {
   type VersionedRecord,
 } from '@meridian/core/record/causality/record';
 import { covers, sameVector, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import { type Unpack, unpacked } from '@meridian/core/record/codec/compressed-value';
+import { type Decompress, decompressed } from '@meridian/core/record/codec/compressed-value';
 import { readNotes, writeNotes } from '@meridian/core/record/codec/notes-codec';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { checkChanges } from '@meridian/core/record/crdt/check-changes';
@@ -21,7 +21,7 @@ import { changesIn } from '@meridian/core/record/crdt/crdt-table';
 import { isValidJson } from '@meridian/core/record/edits/json-members';
 import {
   checkKind,
-  isPacked,
+  isCompressed,
   isPlain,
   LIFETIME,
   OVERWRITE,
@@ -48,35 +48,40 @@ function typeOfKind(kind: PortableSibling['kind']): string {
 }
 
 /** Converts a record to its JSON form. Values that are stored compressed are decompressed. */
-export function toPortable(namespace: string, key: string, record: VersionedRecord, unpack: Unpack): PortableRecord {
-  const portable = (sibling: Sibling): PortableSibling => portableSibling(unpackedSibling(sibling, unpack));
+export function toPortable(
+  namespace: string,
+  key: string,
+  record: VersionedRecord,
+  decompress: Decompress,
+): PortableRecord {
+  const portable = (sibling: Sibling): PortableSibling => portableSibling(decompressedSibling(sibling, decompress));
   const ledger = record.ledger.map(({ sibling, ...times }) => ({ ...portable(sibling), ...times }));
   return {
     namespace,
     key,
     vector: Object.fromEntries(record.vector),
-    siblings: (record.changes ? siblingsForReaders(record, unpack) : record.siblings).map(portable),
+    siblings: (record.changes ? siblingsForReaders(record, decompress) : record.siblings).map(portable),
     ...(ledger.length === 0 ? {} : { ledger }),
-    ...(record.changes && { stored: encodeRecord(unpackedRecord(record, unpack)).toBase64() }),
+    ...(record.changes && { stored: encodeRecord(decompressedRecord(record, decompress)).toBase64() }),
   };
 }
 
 /** The values with the changes applied, expired or not, and the tombstones. */
-function siblingsForReaders(record: VersionedRecord, unpack: Unpack): readonly Sibling[] {
+function siblingsForReaders(record: VersionedRecord, decompress: Decompress): readonly Sibling[] {
   const tombstones = record.siblings.map(plainOf).filter(({ body }) => body === null);
-  const values = shownValues(record, { nowMs: 0, isLww: false, unpack });
+  const values = shownValues(record, { nowMs: 0, isLww: false, decompress });
   return [...values, ...tombstones.map((tombstone) => ({ ...tombstone, expiresAtMs: null }))];
 }
 
-function unpackedRecord(record: VersionedRecord, unpack: Unpack): VersionedRecord {
-  const siblings = record.siblings.map((sibling) => unpackedSibling(sibling, unpack));
-  const ledger = record.ledger.map((entry) => ({ ...entry, sibling: unpackedSibling(entry.sibling, unpack) }));
+function decompressedRecord(record: VersionedRecord, decompress: Decompress): VersionedRecord {
+  const siblings = record.siblings.map((sibling) => decompressedSibling(sibling, decompress));
+  const ledger = record.ledger.map((entry) => ({ ...entry, sibling: decompressedSibling(entry.sibling, decompress) }));
   return { ...record, siblings, ledger };
 }
 
-function unpackedSibling(sibling: Sibling, unpack: Unpack): Sibling {
-  if (sibling.contentType !== OVERWRITE) return unpacked(sibling, unpack);
-  return { ...sibling, body: overwriteBody(unpacked(overwriteIn(sibling), unpack)) };
+function decompressedSibling(sibling: Sibling, decompress: Decompress): Sibling {
+  if (sibling.contentType !== OVERWRITE) return decompressed(sibling, decompress);
+  return { ...sibling, body: overwriteBody(decompressed(overwriteIn(sibling), decompress)) };
 }
 
 function portableSibling({ dot, timeMs, body, contentType, expiresAtMs, session, notes }: Sibling): PortableSibling {
@@ -201,7 +206,7 @@ function isOfKind(sibling: Sibling): boolean {
   try {
     checkKind(sibling);
     // Clients may not import compressed values, because stored values are decompressed without a limit on their size.
-    return !isPacked(sibling);
+    return !isCompressed(sibling);
   } catch (error) {
     if (error instanceof MalformedBytes) return false;
     throw error;

@@ -25,7 +25,7 @@ import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { KeyWrite } from '../store/next-record.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'packer' | 'placement' | 'seal'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'valueCompressor' | 'placement' | 'seal'>;
 
 /** A namespace that a restore has prepared is removed if the restore is not completed within this time. */
 const FILL_MS_MAX = 7 * 24 * 3_600_000;
@@ -127,8 +127,8 @@ export class Restore implements RestoreService {
     const { clock } = this.#context;
     const firsts: KeyWrite[] = [];
     for (const { key, first } of records) {
-      const packing = this.#context.packer.pack(first);
-      const stored = packing instanceof Promise ? await packing : packing;
+      const compression = this.#context.valueCompressor.compress(first);
+      const stored = compression instanceof Promise ? await compression : compression;
       firsts.push(this.#writeOf(recordKey(namespace.id, key), first, stored, undefined, replace ? 'put' : 'create'));
     }
     const outcomes = await this.#writeFirsts(namespace, records, firsts, options);
@@ -137,7 +137,7 @@ export class Restore implements RestoreService {
       const isWritten = outcomes[at] === 'written';
       if (!isWritten && !(mayBeCutOff && outcomes[at] === 'kept')) return;
       for (const value of isWritten ? record.others : await this.#leftOver(namespace, record, options)) {
-        const stored = await this.#context.packer.pack(value);
+        const stored = await this.#context.valueCompressor.compress(value);
         const write = this.#writeOf(recordKey(namespace.id, record.key), value, stored, NOTHING_SEEN, 'put');
         await this.#write([write], begin(clock, options));
         outcomes[at] = 'written';
@@ -231,7 +231,7 @@ export class Restore implements RestoreService {
   ): KeyWrite {
     // A value that had no lifetime gets none, whatever the default of the namespace is.
     const value = withLifetime(stored, { expiresAtMs }, { defaultTtlSeconds: null }, this.#context.clusterClock);
-    return { key, change: { kind, value }, context, session: EMPTY_VECTOR };
+    return { key, mutation: { kind, value }, context, session: EMPTY_VECTOR };
   }
 
   /** Returns what became of the live records. Of the others, the idempotency keys are brought back. */
@@ -254,7 +254,7 @@ export class Restore implements RestoreService {
 
   /** A restore of keys deletes nothing, so a key that has a value now stays as it is. */
   async #writePast(namespace: Namespace, key: string, past: RegisterPast, options: RequestOptions): Promise<void> {
-    const write = { key: recordKey(namespace.id, key), change: DELETE, context: undefined, session: EMPTY_VECTOR };
+    const write = { key: recordKey(namespace.id, key), mutation: DELETE, context: undefined, session: EMPTY_VECTOR };
     const asAsked = { asked: DELETE, sawNoValue: true, refusal: undefined, past };
     try {
       await this.#parts.strong.write(namespace, write, asAsked, begin(this.#context.clock, options));
@@ -270,7 +270,7 @@ export class Restore implements RestoreService {
     options: RequestOptions,
   ): Promise<Outcome> {
     const kind = replaces ? 'put' : 'create';
-    const stored = await this.#context.packer.pack(value);
+    const stored = await this.#context.valueCompressor.compress(value);
     const write = this.#writeOf(recordKey(namespace.id, key), value, stored, undefined, kind);
     const asAsked = { asked: { kind, value }, sawNoValue: false, refusal: undefined, past } as const;
     try {

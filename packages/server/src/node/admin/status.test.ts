@@ -2,7 +2,7 @@ import { type NodeName, recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { STATUS } from '@meridian/core/protocol/calls';
-import { CHANGES, FOLLOW, REQUEST } from '@meridian/core/protocol/messages';
+import { FOLLOW, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -13,7 +13,7 @@ async function regionsBy(cluster: TestCluster, node: string): Promise<Record<str
 }
 
 describe('health', () => {
-  it('is ok while the store is filled and writable and all peers can be reached', () =>
+  it('is ok while the store is bootstrapped and writable and all peers can be reached', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('us-1', 'key', 'value');
       await cluster.settle();
@@ -95,9 +95,9 @@ describe('health', () => {
       });
     }));
 
-  it('is degraded while the store is being filled', () =>
+  it('is degraded while the store is being bootstrapped', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (_from, _to, message) => message[0] !== CHANGES;
+      cluster.passes = (_from, _to, message) => message[0] !== REPLICATION_BATCH;
       cluster.wipe('us-1');
       await cluster.start('us-1');
       await cluster.settle();
@@ -142,7 +142,7 @@ describe('regions', () => {
       ]);
       expect((await cluster.node('us-1').service.status.health()).problems).toHaveLength(1);
       cluster.disk('us-1').isFull = false;
-      cluster.passes = (_from, _to, message) => message[0] !== CHANGES;
+      cluster.passes = (_from, _to, message) => message[0] !== REPLICATION_BATCH;
       cluster.wipe('eu-1');
       cluster.member('eu-1').clockOffsetMs = 0;
       await cluster.start('eu-1');
@@ -211,7 +211,7 @@ describe('the ring', () => {
       const answer = await cluster.node('ap-1').service.status.ring('default', 'cart');
       const [usMs, euMs] = cluster
         .node('ap-1')
-        .figures()
+        .metrics()
         .peers.map(({ rttMs }) => rttMs);
       expect(usMs).toBeLessThan(euMs ?? 0);
       expect(answer).toEqual({

@@ -4,7 +4,7 @@ import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/par
 import type { Size } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { STATUS, statusResult } from '@meridian/core/protocol/calls';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
-import type { StoreFigures } from '../../ports/store.ts';
+import type { StoreMetrics } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { LayoutAgreement } from '../layout/layout-agreement.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
@@ -14,6 +14,7 @@ import type { LayoutChangeStatus } from '../service/layout.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type {
   BackupHealth,
+  GcHealth,
   Health,
   HeldPartitions,
   LayoutHealth,
@@ -21,7 +22,6 @@ import type {
   PeerHealth,
   QuotaUsage,
   RegionStatus,
-  RemovalHealth,
   RingAnswer,
   StatusService,
   StoreUsage,
@@ -34,12 +34,35 @@ import type { WriteGate } from '../store/write-gate.ts';
 import type { WriteProbe } from '../store/write-probe.ts';
 import { ringOf } from './ring.ts';
 
-type Dependencies = Pick<NodeContext, 'adapterProblems' | 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'hashes' | 'lifecycle' | 'localStore' | 'lostKeys' | 'metrics' | 'packer' | 'peers' | 'placement' | 'quotas' | 'refusals' | 'self' | 'store' | 'storeChunks' | 'upgrade' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'adapterProblems'
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'bootstrap'
+  | 'hashes'
+  | 'lifecycle'
+  | 'localStore'
+  | 'lostKeys'
+  | 'metrics'
+  | 'valueCompressor'
+  | 'peers'
+  | 'placement'
+  | 'quotas'
+  | 'refusals'
+  | 'self'
+  | 'store'
+  | 'storeChunks'
+  | 'upgrade'
+  | 'writesBlocked'
+>;
 
 /** How long a `/ring` request waits to look up a namespace that this node does not know yet. */
 const RING_TIMEOUT_MS = 5_000;
 /** If the store's bootstrap is still running this long after the start, the node reports that it is ready all the same. */
-const FILL_PATIENCE_MS = 5_000;
+const BOOTSTRAP_WAIT_MS_MAX = 5_000;
 const STATUS_TIMEOUT_MS = 1_500;
 /** How long a health check waits for the store's statistics. It is less than the one or two seconds that orchestrators allow a probe. */
 const FIGURES_TIMEOUT_MS = 800;
@@ -57,7 +80,7 @@ export interface StatusParts {
   readonly sender: StreamSender;
   readonly namespaces: Namespaces;
   readonly layoutAgreement: LayoutAgreement;
-  readonly removal: () => RemovalHealth;
+  readonly removal: () => GcHealth;
   readonly localReads: () => Health['localReads'];
   readonly backups: () => readonly BackupHealth[];
   readonly layoutChange: () => LayoutChangeStatus;
@@ -111,7 +134,9 @@ export class Status implements StatusService {
     const { gate, identity } = this.#parts;
     const isServing = lifecycle.isStarted && !lifecycle.isLeaving && gate.isReady && !store.damagedFiles;
     const isAccepted = this.isMember() && !refusals.isRefused;
-    return isServing && isAccepted && identity.hasMetOthers && this.#isFilledOrLate() && !this.#isCutOffFromDatabase();
+    return (
+      isServing && isAccepted && identity.hasMetOthers && this.#isBootstrappedOrLate() && !this.#isCutOffFromDatabase()
+    );
   }
 
   isClusterWell(): boolean {
@@ -130,9 +155,9 @@ export class Status implements StatusService {
    * Whether the store's bootstrap is done, or has taken too long to wait for. A node delays reporting ready until then, so that the first
    * clients of a new cluster can use every consistency level. There the bootstrap ends moments after the stores have met.
    */
-  #isFilledOrLate(): boolean {
-    const { clock, filling } = this.#context;
-    return filling.isFilled() || clock.monotonicMs() - this.#startedAtMs >= FILL_PATIENCE_MS;
+  #isBootstrappedOrLate(): boolean {
+    const { clock, bootstrap } = this.#context;
+    return bootstrap.isBootstrapped() || clock.monotonicMs() - this.#startedAtMs >= BOOTSTRAP_WAIT_MS_MAX;
   }
 
   /** Whether this node has lost its database while other nodes of the same store still reach it. Clients should then use those nodes. */
@@ -145,17 +170,17 @@ export class Status implements StatusService {
   async health(): Promise<Health> {
     const { isLeaving } = this.#context.lifecycle;
     const { isWritable } = this.#parts.writeProbe;
-    const { self, store, filling, clock, upgrade } = this.#context;
+    const { self, store, bootstrap, clock, upgrade } = this.#context;
     const { isFinished, waitingFor } = upgrade.status();
-    const figures = await this.storeFigures();
+    const figures = await this.storeMetrics();
     const peers = this.peersHealth();
-    const isWell = figures && isWritable && filling.isFilled() && peers.every(({ reachable }) => reachable);
+    const isWell = figures && isWritable && bootstrap.isBootstrapped() && peers.every(({ reachable }) => reachable);
     return {
       status: isLeaving ? 'stopping' : isWell && !isDamaged(this.#context) ? 'ok' : 'degraded',
       node: self.node,
       region: self.region,
       version: this.#version,
-      canPack: this.#context.packer.canPack,
+      canPack: this.#context.valueCompressor.canPack,
       uptimeSeconds: Math.floor((clock.monotonicMs() - this.#startedAtMs) / 1000),
       store: {
         id: store.id,
@@ -165,7 +190,7 @@ export class Status implements StatusService {
         keys: figures ? this.#keysIn(figures) : null,
         bytesUsed: figures?.bytesUsed ?? null,
         bytesFree: figures?.bytesFree ?? null,
-        isFilled: filling.isFilled(),
+        isFilled: bootstrap.isBootstrapped(),
         isWritable: isWritable && figures !== undefined,
       },
       namespaces: this.namespaces().slice(0, NAMESPACES_SHOWN),
@@ -208,11 +233,11 @@ export class Status implements StatusService {
   }
 
   /** The number of keys to report. It leaves out the catalog's row for the layout, which would appear as a key in an empty cluster. */
-  #keysIn({ records }: StoreFigures): number {
+  #keysIn({ records }: StoreMetrics): number {
     return records - this.#context.catalog.layout.rows;
   }
 
-  #removalHealth(): RemovalHealth {
+  #removalHealth(): GcHealth {
     const { waitingKeys, waitingBytes, waitingFor } = this.#parts.removal();
     return { waitingKeys, waitingBytes, waitingFor };
   }
@@ -227,9 +252,9 @@ export class Status implements StatusService {
   }
 
   /** The store's statistics. `undefined` if it does not answer in time, as when its database is down. */
-  async storeFigures(): Promise<StoreFigures | undefined> {
+  async storeMetrics(): Promise<StoreMetrics | undefined> {
     const { store, clock } = this.#context;
-    const figures = await within(clock, FIGURES_TIMEOUT_MS, store.figures(), tooSlow).catch(() => undefined);
+    const figures = await within(clock, FIGURES_TIMEOUT_MS, store.metrics(), tooSlow).catch(() => undefined);
     this.#engine = figures?.engine ?? this.#engine;
     return figures;
   }
@@ -290,13 +315,13 @@ export class Status implements StatusService {
       const [keys, bytes] = await calls.call(node.name, 'status', STATUS_TIMEOUT_MS, [STATUS], statusResult);
       return { keys, bytes };
     }
-    const figures = await this.storeFigures();
+    const figures = await this.storeMetrics();
     return figures && { keys: this.#keysIn(figures), bytes: bytesOfData(figures) };
   }
 
   async onStatus(): Promise<readonly number[]> {
     const { store } = this.#context;
-    const figures = await store.figures();
+    const figures = await store.metrics();
     return [this.#keysIn(figures), bytesOfData(figures), store.sequence];
   }
 
@@ -314,7 +339,7 @@ export class Status implements StatusService {
   }
 }
 
-function bytesOfData({ bytesUsed, bytesPreallocated = 0 }: StoreFigures): number {
+function bytesOfData({ bytesUsed, bytesPreallocated = 0 }: StoreMetrics): number {
   return Math.max(0, Math.floor(bytesUsed - bytesPreallocated));
 }
 

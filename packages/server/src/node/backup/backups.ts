@@ -20,9 +20,26 @@ import type { NodeContext } from '../store/context.ts';
 import { isCovered } from './copy-notes.ts';
 import { type CopyProgress, copyStore, isUpToDate, type SegmentLimits } from './copy-store.ts';
 import { Cuts, type Readiness } from './cuts.ts';
-import { Tidying } from './maintenance.ts';
+import { BackupMaintenance } from './maintenance.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'hashes' | 'lifecycle' | 'localStore' | 'log' | 'lostKeys' | 'metrics' | 'peers' | 'self' | 'store' | 'upgrade'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'bootstrap'
+  | 'hashes'
+  | 'lifecycle'
+  | 'localStore'
+  | 'log'
+  | 'lostKeys'
+  | 'metrics'
+  | 'peers'
+  | 'self'
+  | 'store'
+  | 'upgrade'
+>;
 
 /**
  * Of the nodes that share a store, `LinkOwner` picks one for each task name. Backups use the name of tombstone removal, so that the same
@@ -100,7 +117,7 @@ export class Backups implements BackupService {
   readonly #limits: SegmentLimits | undefined;
   readonly #copies = new Map<string, Copy>();
   readonly #timers = new Map<string, CancelTimer>();
-  readonly #tidying: Tidying;
+  readonly #maintenance: BackupMaintenance;
   #startedAtMs = 0;
   #isStopping = false;
   #isStopped = false;
@@ -111,7 +128,7 @@ export class Backups implements BackupService {
     this.#open = options.openBackupTarget;
     this.#schedules = options.backupSchedules ?? [];
     this.#limits = options.segmentLimits;
-    this.#tidying = new Tidying(context, () => this.#ensureGoingOn(), this.#limits?.periods);
+    this.#maintenance = new BackupMaintenance(context, () => this.#ensureGoingOn(), this.#limits?.periods);
     this.cuts = new Cuts(context, {
       everyMs: (target) => this.#schedules.find(({ name }) => name === target)?.everyMs ?? 0,
       readiness: (target) => this.#readinessFor(target),
@@ -196,7 +213,7 @@ export class Backups implements BackupService {
       const isLate = nowMs - (completeAtMs ?? this.#startedAtMs) > everyMs + LATE_MS;
       return isLate
         ? `its copy in the backup ${name} is more than ${LATE_MS / 60_000} minutes late`
-        : this.#tidying.problemsOf(name);
+        : this.#maintenance.problemsOf(name);
     });
     const uncovered = this.uncovered();
     if (uncovered.length === 0) return ofTargets;
@@ -292,9 +309,9 @@ export class Backups implements BackupService {
   #copyAfter(schedule: BackupSchedule, delayMs: number): void {
     if (this.#isStopping) return;
     this.#timers.get(schedule.name)?.();
-    const { clock, filling } = this.#context;
+    const { clock, bootstrap } = this.#context;
     const cancel = clock.timer(delayMs, () => {
-      if (!this.#linkOwner.isDoneHere(TASK) || !filling.isFilled())
+      if (!this.#linkOwner.isDoneHere(TASK) || !bootstrap.isBootstrapped())
         this.#copyAfter(schedule, Math.min(schedule.everyMs, BEGIN_MS_MAX));
       else if (this.#staysCovered(schedule)) {
         this.#copyAfter(schedule, schedule.everyMs);
@@ -310,7 +327,7 @@ export class Backups implements BackupService {
     const copy = this.#copies.get(name);
     const nowMs = this.#context.clusterClock.wallMs();
     if (copy?.state !== 'done' || !copy.last || nowMs - copy.startedAtMs >= IDLE_CHECK_MS) return false;
-    if (!isUpToDate(copy.last, this.#context) || this.#tidying.isDue(name)) return false;
+    if (!isUpToDate(copy.last, this.#context) || this.#maintenance.isDue(name)) return false;
     copy.completeAtMs = nowMs;
     return true;
   }
@@ -349,9 +366,10 @@ export class Backups implements BackupService {
 
   async #run(copy: Copy): Promise<void> {
     const { place, schedule, isForCut } = copy;
-    // Whenever the target is tidied, it is also opened and listed again. That writes a missing marker, and finds gaps in the copy.
-    const isTidied = schedule !== undefined && !isForCut && !this.#isStopping && this.#tidying.isDue(schedule.name);
-    const goesOn = isForCut || (schedule !== undefined && !isTidied);
+    // Whenever the target is maintained, it is also opened and listed again. That writes a missing marker, and finds gaps in the copy.
+    const isResolvedEverywhere =
+      schedule !== undefined && !isForCut && !this.#isStopping && this.#maintenance.isDue(schedule.name);
+    const goesOn = isForCut || (schedule !== undefined && !isResolvedEverywhere);
     const backup = (goesOn && copy.backup) || (await this.#open(place, this.#writer(schedule !== undefined)));
     if (schedule) copy.backup = backup;
     try {
@@ -359,7 +377,7 @@ export class Backups implements BackupService {
       if (this.cuts.areNeeded) copy.backup = backup;
     } finally {
       // Also after a failure, because a full target takes nothing until old objects are removed.
-      if (isTidied) this.#tidying.begin(schedule, backup.target);
+      if (isResolvedEverywhere) this.#maintenance.begin(schedule, backup.target);
     }
   }
 

@@ -19,7 +19,10 @@ import type { PackPeriods } from './pack-segments.ts';
 import { type PageToCopy, pagesToCopy } from './pages-to-copy.ts';
 import { isTransacted, SegmentWriter } from './segment.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'lostKeys' | 'metrics' | 'store' | 'upgrade'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'lostKeys' | 'metrics' | 'store' | 'upgrade'
+>;
 
 /** The sizes of segments (the files of a backup) and of the pages read for them. The simulator sets small ones to get many segments. */
 export interface SegmentLimits {

@@ -9,7 +9,7 @@ import { removeAll } from './side-by-side.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'peers' | 'self' | 'store'>;
 
-export interface TidyOptions {
+export interface MaintenanceOptions {
   readonly keepMs: number;
   readonly periods: PackPeriods;
   /** Is called between the steps. @throws to end the work */
@@ -21,7 +21,11 @@ export interface TidyOptions {
  * does not grow with the age of the backup. Copying goes on meanwhile. If the target refuses to remove objects, packs are still made.
  * @throws BackupTargetError, and what `ensureGoingOn` throws
  */
-export async function tidyBackup(context: Dependencies, target: BackupTarget, options: TidyOptions): Promise<void> {
+export async function maintainBackup(
+  context: Dependencies,
+  target: BackupTarget,
+  options: MaintenanceOptions,
+): Promise<void> {
   const { keepMs, periods, ensureGoingOn } = options;
   const nowMs = context.clusterClock.wallMs();
   const listing = await listBackup(target, `stores/${context.self.store}.`);

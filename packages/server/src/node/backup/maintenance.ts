@@ -1,7 +1,7 @@
 import type { StoreName } from '@meridian/core/base/ids';
 import type { BackupSchedule, BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
-import { storesNotIn, tidyBackup } from './maintain-backup.ts';
+import { maintainBackup, storesNotIn } from './maintain-backup.ts';
 import type { PackPeriods } from './pack-segments.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'lifecycle' | 'log' | 'peers' | 'self' | 'store'>;
@@ -18,8 +18,8 @@ interface Round {
   missing: readonly StoreName[];
 }
 
-/** Tidies each scheduled target once an hour, beside the copying, and notices if other stores do not write to it. */
-export class Tidying {
+/** Maintains each scheduled target once an hour, beside the copying, and notices if other stores do not write to it. */
+export class BackupMaintenance {
   readonly #context: Dependencies;
   readonly #ensureGoingOn: () => void;
   readonly #periods: PackPeriods;
@@ -66,6 +66,6 @@ export class Tidying {
     const unseen = await storesNotIn(target, this.#context);
     round.missing = unseen.filter((store) => round.unseen.includes(store));
     round.unseen = unseen;
-    await tidyBackup(this.#context, target, { keepMs, periods: this.#periods, ensureGoingOn: this.#ensureGoingOn });
+    await maintainBackup(this.#context, target, { keepMs, periods: this.#periods, ensureGoingOn: this.#ensureGoingOn });
   }
 }

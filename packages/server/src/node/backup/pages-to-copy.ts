@@ -59,7 +59,7 @@ async function* pagesByKey(
   upTo: Sequence,
   pace: Pace,
 ): AsyncGenerator<PageToCopy> {
-  const { records } = await store.figures();
+  const { records } = await store.metrics();
   const scan = (from: RecordKey): Promise<RowPage> => {
     const scanning = store.scan(from, BEYOND_ALL_KEYS, pace.begin());
     // Avoid an unhandled rejection if the copy ends before it awaits this prefetched page.

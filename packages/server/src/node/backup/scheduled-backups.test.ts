@@ -23,7 +23,7 @@ const schedule =
 const namesIn = (cluster: TestCluster) => [...cluster.simulated.backups.objects.keys()].sort();
 const copiesIn = (cluster: TestCluster) =>
   new Set(namesIn(cluster).flatMap((name) => parseSegmentName(name)?.copy ?? []));
-const healthOf = (cluster: TestCluster) => cluster.node('us-1').figures().backups[0];
+const healthOf = (cluster: TestCluster) => cluster.node('us-1').metrics().backups[0];
 const sleep = (cluster: TestCluster, ms: number) => cluster.simulated.time.sleep(ms);
 
 async function allOf<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
@@ -81,7 +81,7 @@ describe('a scheduled backup', () => {
         expect(await problems()).toEqual([]);
         await cluster.node('us-1').service.namespaces.put('private', { placement: { eu: 1 } }, optionsOf());
         expect(await problems()).toEqual([expect.stringContaining('no backup gets private')]);
-        expect(cluster.node('us-1').figures().namespacesWithoutBackup).toEqual(['private']);
+        expect(cluster.node('us-1').metrics().namespacesWithoutBackup).toEqual(['private']);
         cluster.simulated.backups.onWrite = () => new Promise(() => {});
         await writeFor(cluster, 2);
         for (const member of cluster.simulated.members) cluster.simulated.jumpClock(member, 3_600_000);

@@ -65,6 +65,6 @@ describe('a node that has restarted, and gets the confirmation of an update of i
       await time.sleep(PING_MS);
       cluster.passes = () => true;
       await cluster.settle();
-      expect(cluster.node('eu-1').figures().stalenessMs).toBeLessThan(4 * PING_MS);
+      expect(cluster.node('eu-1').metrics().stalenessMs).toBeLessThan(4 * PING_MS);
     }));
 });

@@ -35,9 +35,9 @@ export class Peer {
   storeId: StoreId | undefined;
   sequence: Sequence = NO_SEQUENCE;
   isFilled = false;
-  /** The id of the peer's store, if the peer reports that the store was retired and is back with a disk that has never been filled. */
+  /** The id of the peer's store, if the peer reports that the store was retired and is back with a disk that has never been bootstrapped. */
   neverFilledAs: StoreId | undefined;
-  /** How often the peer has reported that its store is being filled. */
+  /** How often the peer has reported that its store is being bootstrapped. */
   unfilledReports = 0;
   /** Whether the peer can reach its own store. A node of a shared store may be up but cut off from the database. */
   isServing = true;

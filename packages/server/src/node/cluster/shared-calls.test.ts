@@ -1,5 +1,5 @@
 import { MERGE, READ, READ_MANY, WRITE, WRITE_MANY } from '@meridian/core/protocol/calls';
-import { APPLIED, CHANGES, REQUEST } from '@meridian/core/protocol/messages';
+import { APPLIED, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -86,7 +86,7 @@ describe('quorum writes', () => {
       expect(calls).toContain('merge to eu-1');
     }));
 
-  it.each([CHANGES, APPLIED])('are sent by calls if messages of kind %i are lost', (lost) =>
+  it.each([REPLICATION_BATCH, APPLIED])('are sent by calls if messages of kind %i are lost', (lost) =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.settle();
       watchCalls(cluster, (_from, _to, [kind]) => kind !== lost);
@@ -120,7 +120,7 @@ it('a busy store sends a follower few batches', () =>
     await cluster.settle();
     const sentAtMs: number[] = [];
     cluster.passes = (from, to, message) => {
-      if (from === 'us-1' && to === 'ap-1' && message[0] === CHANGES && message[6].length > 0)
+      if (from === 'us-1' && to === 'ap-1' && message[0] === REPLICATION_BATCH && message[6].length > 0)
         sentAtMs.push(cluster.time.nowMs);
       return true;
     };

@@ -13,7 +13,23 @@ import type { NodeContext } from '../store/context.ts';
 import { isCounted } from '../store/readiness.ts';
 import { removedOf, untracedRemoval } from '../store/removed-notes.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clusterClock' | 'coverage' | 'filling' | 'localStore' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'storeChunks' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clusterClock'
+  | 'coverage'
+  | 'bootstrap'
+  | 'localStore'
+  | 'lostKeys'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'self'
+  | 'store'
+  | 'storeChunks'
+  | 'writesBlocked'
+>;
 
 /** The maximum number of keys in one call that asks a peer which of them it lacks. */
 const KEYS_MAX = 1_000;
@@ -34,7 +50,7 @@ export class AbsentRecords {
   /**
    * Tells a peer which of the given keys this store should hold but has no record of. Such a key was either removed or has not arrived yet.
    * So that the peer can tell which, the answer includes this store's claims from before the lookup. They are left empty if this store is
-   * being filled or may have lost writes.
+   * being bootstrapped or may have lost writes.
    */
   async onCall([, keys]: AbsentCall): Promise<readonly unknown[]> {
     const { store, catalog, localStore, coverage } = this.#context;

@@ -5,7 +5,10 @@ import type { Peer } from '../cluster/peer.ts';
 import { liveReplicas, patienceFor } from '../routing/peer-reads.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'filling' | 'layoutFingerprint' | 'peers' | 'self' | 'sharedCalls' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'bootstrap' | 'layoutFingerprint' | 'peers' | 'self' | 'sharedCalls' | 'store'
+>;
 
 /** What a write needs of the streams that carry this store's changes. */
 export interface OwnStreams {
@@ -55,8 +58,8 @@ export class AwaitedClaims {
 
   /** Resolves with enough peers that have the write on disk. With `undefined`, at once or later, the record must be sent by calls. */
   wait(write: ClaimedWrite): Promise<readonly Peer[] | undefined> | undefined {
-    const { catalog, store, filling, clock } = this.#context;
-    if (catalog.change || store.shared || write.store !== store.id || !filling.isFilled()) return undefined;
+    const { catalog, store, bootstrap, clock } = this.#context;
+    if (catalog.change || store.shared || write.store !== store.id || !bootstrap.isBootstrapped()) return undefined;
     const peers = liveReplicas(this.#context, write.key).filter((peer) => this.#canConfirm(peer, write));
     const farthest = peers[write.needed - 1];
     if (!farthest || write.leftMs < (1 + TRIES_LEFT_MIN) * patienceFor(farthest)) return undefined;

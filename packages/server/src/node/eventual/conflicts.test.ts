@@ -131,7 +131,7 @@ it.each<readonly [string, number, Act, Act]>([
     await cluster.settle();
     await counting(cluster, 'eu-1');
     await cluster.settle();
-    expect(cluster.node('us-1').figures().conflicts).toBe(conflicts);
+    expect(cluster.node('us-1').metrics().conflicts).toBe(conflicts);
   }),
 );
 

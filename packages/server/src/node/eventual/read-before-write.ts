@@ -13,7 +13,25 @@ import type { AbsentRecords } from './absent-records.ts';
 import { readQuorum } from './quorum-reads.ts';
 import type { RecordReads } from './record-reads.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'coverage' | 'filling' | 'localStore' | 'log' | 'lostKeys' | 'metrics' | 'peers' | 'placement' | 'refusals' | 'self' | 'sharedCalls' | 'store' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'coverage'
+  | 'bootstrap'
+  | 'localStore'
+  | 'log'
+  | 'lostKeys'
+  | 'metrics'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'self'
+  | 'sharedCalls'
+  | 'store'
+  | 'writesBlocked'
+>;
 
 export interface ReadBefore extends Pick<ReadOutcome, 'rounds' | 'hops'> {
   /**
@@ -34,7 +52,7 @@ const CONTEXT_WAIT_MS = 1_000;
 /**
  * Reads a key from other replicas before it is written, and merges what they have into this store:
  * - A write at level session must follow everything that its session has seen.
- * - While this store is being filled, it may lack values that the write replaces or deletes.
+ * - While this store is being bootstrapped, it may lack values that the write replaces or deletes.
  * - A context may include an earlier write of the same client that this store lacks, and that the new one must replace.
  * - In a last-writer-wins namespace, a context may include values that are hidden under the winner. This store must have them
  *   to keep them in the ledger.
@@ -55,10 +73,10 @@ export class ReadBeforeWrite {
   }
 
   isNeeded(write: KeyAccess, request: RunningRequest): boolean {
-    if (!this.#context.filling.isFilled()) return true;
+    if (!this.#context.bootstrap.isBootstrapped()) return true;
     if (mustReadMajority(write, request) || this.#lacksSession(write, request)) return true;
-    const { key, change, context } = write;
-    if (!context || !change || change.kind === 'edit') return false;
+    const { key, mutation, context } = write;
+    if (!context || !mutation || mutation.kind === 'edit') return false;
     return context.own !== undefined || needsAllChanges(context) || this.#isLastWriterWins(key);
   }
 
@@ -66,7 +84,7 @@ export class ReadBeforeWrite {
     const { key } = write;
     const current = await this.#readCurrent(write, request);
     if (current) await this.#merge(key, current, request);
-    if (current?.mergedBefore && !this.#context.filling.isFilled())
+    if (current?.mergedBefore && !this.#context.bootstrap.isBootstrapped())
       await storeWithin(
         this.#context,
         request.deadline.leftMs,
@@ -89,13 +107,15 @@ export class ReadBeforeWrite {
       return readQuorum(this.#context, key, { ...request, level });
     }
     if (this.#lacksSession(write, request)) return this.#reads.read(key, session, request);
-    return this.#context.filling.isFilled() ? undefined : readFilled(this.#context, { key, token: null, request });
+    return this.#context.bootstrap.isBootstrapped()
+      ? undefined
+      : readFilled(this.#context, { key, token: null, request });
   }
 
   /** Fetches and merges the versions that the client's context names and this store lacks, if the write needs them. */
-  async #readContext({ key, change, context }: KeyAccess, request: RunningRequest): Promise<ReadOutcome | undefined> {
+  async #readContext({ key, mutation, context }: KeyAccess, request: RunningRequest): Promise<ReadOutcome | undefined> {
     const isLastWriterWins = this.#isLastWriterWins(key);
-    if (!context || change?.kind === 'edit' || !(context.own || needsAllChanges(context) || isLastWriterWins))
+    if (!context || mutation?.kind === 'edit' || !(context.own || needsAllChanges(context) || isLastWriterWins))
       return undefined;
     const held = await storeWithin(this.#context, request.deadline.leftMs, this.#context.localStore.read(key));
     const known = held?.vector ?? EMPTY_VECTOR;
@@ -103,7 +123,7 @@ export class ReadBeforeWrite {
     const lacksValues = isLastWriterWins ? !descends(known, needed) : !!context.own && !covers(known, context.own);
     if (!lacksValues && (!needsAllChanges(context) || descends(known, needed))) return undefined;
     // Without the missing versions a delete must fail, because it cannot remove them. A put goes ahead, and becomes their sibling.
-    return change?.kind === 'delete' && lacksValues
+    return mutation?.kind === 'delete' && lacksValues
       ? this.#fetch(key, context, request)
       : this.catchUp(key, context, request);
   }
@@ -140,10 +160,10 @@ function needsAllChanges({ fieldTotals, shownAs }: Context): boolean {
   return fieldTotals !== undefined || shownAs === BY_DOT;
 }
 
-function mustReadMajority({ change }: KeyAccess, { level }: RunningRequest): boolean {
-  return level === 'strong' || (level === 'quorum' && change?.kind !== 'put');
+function mustReadMajority({ mutation }: KeyAccess, { level }: RunningRequest): boolean {
+  return level === 'strong' || (level === 'quorum' && mutation?.kind !== 'put');
 }
 
-function isDecidedByMajority({ change }: KeyAccess, { level }: RunningRequest): boolean {
-  return level === 'strong' && change !== undefined && dependsOnPresence(change);
+function isDecidedByMajority({ mutation }: KeyAccess, { level }: RunningRequest): boolean {
+  return level === 'strong' && mutation !== undefined && dependsOnPresence(mutation);
 }

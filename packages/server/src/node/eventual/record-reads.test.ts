@@ -1,5 +1,5 @@
 import { MERGE, READ } from '@meridian/core/protocol/calls';
-import { ANSWER, CHANGES, REQUEST } from '@meridian/core/protocol/messages';
+import { ANSWER, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import type { Member } from '../../../../../test/simulation/cluster/member.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -9,10 +9,10 @@ type Process = Member['process'];
 const noChangesTo =
   (node: string): TestCluster['passes'] =>
   (_from, to, message) =>
-    !(to === node && message[0] === CHANGES);
+    !(to === node && message[0] === REPLICATION_BATCH);
 
 describe('a quorum read', () => {
-  it('does not count a replica that was still being filled when it read the key', () =>
+  it('does not count a replica that was still being bootstrapped when it read the key', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.passes = noChangesTo('eu-1');
       cluster.split('us-1', 'eu-1');
@@ -22,7 +22,7 @@ describe('a quorum read', () => {
       let mayFill = false;
       // By us-1 itself eu-1 would be told of the value.
       cluster.passes = (from, to, message) =>
-        message[0] === CHANGES
+        message[0] === REPLICATION_BATCH
           ? to === 'ap-1' && mayFill
           : !(from === 'us-1' && to === 'eu-1' && message[0] === ANSWER);
       cluster.heal();
@@ -34,7 +34,7 @@ describe('a quorum read', () => {
         const bytes = await get(key);
         hasLooked = true;
         mayFill = true;
-        while (!node.figures().isFilled) await cluster.time.sleep(10);
+        while (!node.metrics().isFilled) await cluster.time.sleep(10);
         return bytes;
       };
       await cluster.time.sleep(1_000);
@@ -42,7 +42,7 @@ describe('a quorum read', () => {
         .get('eu-1', 'key', { level: 'quorum', timeoutMs: 20_000 })
         .catch((error: { code?: string }) => error.code);
       expect(hasLooked).toBe(true);
-      expect(node.figures().isFilled).toBe(true);
+      expect(node.metrics().isFilled).toBe(true);
       expect(told).toBe('QUORUM_UNAVAILABLE');
     }));
 
@@ -123,7 +123,7 @@ describe('a quorum read', () => {
       await cluster.settle();
       expect(await cluster.get('us-1', 'key', { level: 'quorum' })).toEqual([]);
       await cluster.settle();
-      expect(cluster.node('us-1').figures().callsPending).toBe(0);
+      expect(cluster.node('us-1').metrics().callsPending).toBe(0);
     }));
 });
 
@@ -172,7 +172,7 @@ describe('a session', () => {
   it('sees everything that the writer of a value had seen', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       // ap hears from eu, and not from us.
-      cluster.passes = (from, to, message) => !(from === 'us-1' && to === 'ap-1' && message[0] === CHANGES);
+      cluster.passes = (from, to, message) => !(from === 'us-1' && to === 'ap-1' && message[0] === REPLICATION_BATCH);
       const first = await cluster.put('us-1', 'cause', '1', { level: 'session' });
       const second = await cluster.put('eu-1', 'effect', '2', { level: 'session', session: first.head.session });
       await cluster.time.sleep(300);

@@ -24,7 +24,10 @@ import type { LocalWriteResult } from '../store/next-record.ts';
 import { isReachable, storeWithin } from '../store/readiness.ts';
 import type { AwaitedClaims } from './awaited-claims.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'filling' | 'localStore' | 'peers' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'bootstrap' | 'localStore' | 'peers' | 'self' | 'store'
+>;
 
 export interface WriteToReplicate {
   readonly key: RecordKey;
@@ -61,7 +64,7 @@ export function ensureReachable(
   isEverywhere: boolean,
 ): void {
   if (quorum.required <= 1) return;
-  // For a write that needs only a majority within this region, this store counts even while it is being filled.
+  // For a write that needs only a majority within this region, this store counts even while it is being bootstrapped.
   const missing = replicas.filter(
     ({ store }) => !(store === context.self.store && !isEverywhere) && !isReachable(context, store, quorum.required),
   );
@@ -136,13 +139,13 @@ async function replicateOnce(
   replicas: readonly Replica[],
   quorum: Quorum,
 ): Promise<Served> {
-  const { self, filling } = context;
+  const { self, bootstrap } = context;
   const round = served.rounds + 1;
   const { write, hops } = await replicateWrite(context, {
     key,
     bytes: stored.bytes as Uint8Array,
     replicas,
-    durable: isEverywhere && !filling.isFilled() ? [] : [self.store],
+    durable: isEverywhere && !bootstrap.isBootstrapped() ? [] : [self.store],
     quorum,
     round,
     request,
@@ -194,8 +197,8 @@ export function replicateWrite(context: Dependencies, input: WriteToReplicate): 
     onOutcome(write);
     for (const { store } of replicas) {
       if (write.durable.has(store)) continue;
-      // A store that is being filled counts in no majority.
-      if (store === self.store && !context.filling.isFilled()) onOutcome(addWriteFailure(write, store));
+      // A store that is being bootstrapped counts in no majority.
+      if (store === self.store && !context.bootstrap.isBootstrapped()) onOutcome(addWriteFailure(write, store));
       else if (store === self.store)
         follow(store, storeWithin(context, deadline.leftMs, localStore.merge([{ key, bytes }])), () => undefined);
       else

@@ -47,7 +47,7 @@ export class ClaimReports {
 
   #after(peer: Peer, ownClaims: VersionVector, isUncompared: boolean): Reports {
     const report = claimsOf(peer);
-    // Discard the progress reports of a store that is being filled (bootstrapped), because it may still receive records that the other
+    // Discard the progress reports of a store that is being bootstrapped, because it may still receive records that the other
     // stores have removed.
     if (!report || !peer.isFilled) return NO_REPORTS;
     const merged = join(ownClaims, this.#comparisons.comparedAt(peer.storeName) ?? EMPTY_VECTOR);

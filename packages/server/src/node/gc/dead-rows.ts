@@ -31,7 +31,7 @@ export interface WaitingRow extends StoredRow {
 
 /**
  * Divides deleted and expired rows into those that may be removed and those that must wait. It skips Paxos registers, which
- * `RegisterRemoval` handles, and rows of dropped namespaces, which are purged separately.
+ * `RegisterGc` handles, and rows of dropped namespaces, which are purged separately.
  */
 export function sortDeadRows(
   { catalog, store, coverage, self, peers }: Dependencies,

@@ -65,7 +65,7 @@ describe('a value that a cut-off region prolongs while it expires elsewhere', ()
       expect(await touch(cluster, 'ap-1', 'session', HOUR_MS)).toBe(true);
       await cluster.time.sleep(MINUTE_MS);
       expect(await shown(cluster, 'session')).toEqual([[], [], ['1']]);
-      expect(cluster.node('us-1').figures().removal.waitingFor).toMatchObject([{ store: 'ap-1', keys: 1 }]);
+      expect(cluster.node('us-1').metrics().removal.waitingFor).toMatchObject([{ store: 'ap-1', keys: 1 }]);
       cluster.heal();
       await cluster.settle();
       expect(await shown(cluster, 'session')).toEqual([['1'], ['1'], ['1']]);
@@ -107,7 +107,7 @@ describe('the promise not to prolong expired values', () => {
       await cluster.time.sleep(MINUTE_MS);
       cluster.wipe('ap-1');
       await cluster.start('ap-1');
-      while (!cluster.node('ap-1').figures().isFilled) await cluster.time.sleep(1);
+      while (!cluster.node('ap-1').metrics().isFilled) await cluster.time.sleep(1);
       await restartAloneWithSlowClock(cluster, 'ap-1');
       expect(holding(cluster, 'session')).toContain('ap-1');
       expect(await touch(cluster, 'ap-1', 'session', 2 * HOUR_MS)).toBe(false);

@@ -5,7 +5,7 @@ import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { notedPromise, promiseNote } from '../store/promise-note.ts';
 
-type Dependencies = Pick<NodeContext, 'clusterClock' | 'filling' | 'log' | 'peers' | 'store'>;
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'bootstrap' | 'log' | 'peers' | 'store'>;
 
 /**
  * Maintains this store's expiry promise: a time T such that the store will never prolong a value that had expired by T
@@ -48,8 +48,8 @@ export class ExpiryPromises {
    * that time instead. Called every `PING_MS`.
    */
   onTick(): void {
-    const { clusterClock, filling, log } = this.#context;
-    if (this.#isWriting || !clusterClock.isAgreed || !filling.isFilled() || !this.#isUpToDate()) return;
+    const { clusterClock, bootstrap, log } = this.#context;
+    if (this.#isWriting || !clusterClock.isAgreed || !bootstrap.isBootstrapped() || !this.#isUpToDate()) return;
     const { pastMs, dueMs } = this;
     const wantedMs = Math.min(this.#highestOfPeers(), dueMs);
     const isAhead = pastMs > clusterClock.wallMs();

@@ -37,7 +37,7 @@ describe('deleted and expired records', () => {
       expect(held(cluster)).toEqual([['short'], ['short'], ['short']]);
       await cluster.time.sleep(MINUTE_MS);
       expect(held(cluster)).toEqual([[], [], []]);
-      expect(cluster.node('ap-1').figures().removal).toMatchObject({ removed: 701, waitingKeys: 0, waitingFor: [] });
+      expect(cluster.node('ap-1').metrics().removal).toMatchObject({ removed: 701, waitingKeys: 0, waitingFor: [] });
     }));
 
   it('can be written again, while some replicas still have them, although a clock was an hour fast', () =>
@@ -68,7 +68,7 @@ describe('deleted and expired records', () => {
       await removeAll(cluster, 'us-1', keys);
       await removeAll(cluster, 'us-1', ['elsewhere'], 'near');
       await cluster.time.sleep(MINUTE_MS);
-      const { removal } = cluster.node('us-1').figures();
+      const { removal } = cluster.node('us-1').metrics();
       expect(removal).toMatchObject({ removed: 1, waitingKeys: 700, waitingFor: [{ store: 'ap-1', keys: 700 }] });
       expect(removal.waitingFor[0]?.sinceMs).toBeGreaterThan(0);
       const { store } = cluster.member('us-1').process ?? {};
@@ -114,7 +114,7 @@ describe('deleted and expired records', () => {
       for (const key of keys.slice(0, 10)) await cluster.put('us-1', key, 'x');
       await removeAll(cluster, 'eu-2', keys.slice(0, 10));
       await cluster.time.sleep(MINUTE_MS);
-      const removed = ['eu-1', 'eu-2'].map((node) => cluster.node(node).figures().removal.removed);
+      const removed = ['eu-1', 'eu-2'].map((node) => cluster.node(node).metrics().removal.removed);
       expect(removed.toSorted((left, right) => left - right)).toEqual([0, 10]);
     }));
 });

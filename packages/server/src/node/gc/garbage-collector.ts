@@ -7,7 +7,7 @@ import type { CancelTimer } from '../../ports/clock.ts';
 import type { DeadPage, DeadPlace, RecordWrite, StoredRow, UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { LinkOwner } from '../replication/link-owner.ts';
 import { inBackground, restAfter } from '../runtime/timing.ts';
-import type { RemovalHealth } from '../service/status.ts';
+import type { GcHealth } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
 import { removedOf } from '../store/removed-notes.ts';
 import type { ClaimReports } from './claim-reports.ts';
@@ -15,11 +15,25 @@ import { type RemovableRow, sortDeadRows, type WaitingRow } from './dead-rows.ts
 import type { ExpiryPromises } from './expiry-promises.ts';
 import type { KeptRows } from './kept-rows.ts';
 import { confirmOverdue } from './overdue-rows.ts';
-import type { RegisterRemoval } from './register-gc.ts';
+import type { RegisterGc } from './register-gc.ts';
 import type { RemovedKeys } from './removed-keys.ts';
 import { WaitingRows } from './waiting-rows.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'filling' | 'localStore' | 'log' | 'peers' | 'self' | 'store' | 'storeChunks'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'coverage'
+  | 'bootstrap'
+  | 'localStore'
+  | 'log'
+  | 'peers'
+  | 'self'
+  | 'store'
+  | 'storeChunks'
+>;
 
 /**
  * The longest pause between two passes of garbage collection. After a slow pass that removed little, the pause is made longer, up to this
@@ -47,12 +61,12 @@ interface Section {
   skipped: WaitingRows;
 }
 
-interface RemovalParts {
+interface GcParts {
   readonly reports: ClaimReports;
   readonly promises: ExpiryPromises;
   readonly removedKeys: RemovedKeys;
   readonly keptRows: KeptRows;
-  readonly registerRemoval: RegisterRemoval;
+  readonly registerGc: RegisterGc;
   readonly linkOwner: LinkOwner;
   /** Whether it is certain that this store has lost none of the writes that it sent to peers, as a restore from an old copy would. */
   readonly isUpToDate: () => boolean;
@@ -69,13 +83,13 @@ interface RemovalParts {
  * - A record is removed only when every replica has merged all its writes (`core/replication/removal.ts`), never by age alone.
  * - An expired record also needs every replica's promise not to prolong it (`core/replication/expiry-promise.ts`).
  * - A row stays for its namespace's `keepDeletedSeconds` (`KeptRows`).
- * - Nothing is removed while this store is being filled or the layout is changing.
+ * - Nothing is removed while this store is being bootstrapped or the layout is changing.
  *
  * Rows that wait for an absent store are skipped by later passes, until that store is back or `LOOK_AGAIN_MS` has passed.
  */
-export class Removal {
+export class GarbageCollector {
   readonly #context: Dependencies;
-  readonly #parts: RemovalParts;
+  readonly #parts: GcParts;
   #deleted = newSection();
   #expired = newSection();
   /** The stores that are down and keep skipped rows from being removed. When one of them is back, the scan starts from the beginning. */
@@ -86,7 +100,7 @@ export class Removal {
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
 
-  constructor(context: Dependencies, parts: RemovalParts) {
+  constructor(context: Dependencies, parts: GcParts) {
     this.#context = context;
     this.#parts = parts;
   }
@@ -101,7 +115,7 @@ export class Removal {
   }
 
   /** Figures for the status and the metrics. `removed` counts the records that this process has removed since it started. */
-  figures(): RemovalHealth & { readonly removed: number } {
+  metrics(): GcHealth & { readonly removed: number } {
     const { keys, bytes } = this.#waiting;
     return {
       removed: this.#removed,
@@ -128,10 +142,10 @@ export class Removal {
   }
 
   #mayRemove(): boolean {
-    const { filling, catalog } = this.#context;
+    const { bootstrap, catalog } = this.#context;
     // Remove nothing while the layout changes: a store that is copying its new keys may not have read their tombstones yet.
     if (this.#isStopped || catalog.layout.isChanging) return false;
-    return filling.isFilled() && this.#parts.isUpToDate();
+    return bootstrap.isBootstrapped() && this.#parts.isUpToDate();
   }
 
   async #pass(): Promise<void> {
@@ -239,7 +253,7 @@ export class Removal {
     atMs: number,
   ): Promise<{ readonly left: readonly WaitingRow[]; readonly isDone: boolean }> {
     const registers = rows.filter(({ record }) => isRegisterBytes(record));
-    const ofRegisters = await this.#parts.registerRemoval.removeFrom(registers, () => this.#mayRemove());
+    const ofRegisters = await this.#parts.registerGc.removeFrom(registers, () => this.#mayRemove());
     this.#removed += ofRegisters.removed;
     const sorted = sortDeadRows(this.#context, this.#parts.reports, rows);
     const confirmed = await confirmOverdue(this.#context, this.#parts.reports, sorted.waiting, atMs);

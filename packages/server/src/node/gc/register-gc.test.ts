@@ -88,7 +88,7 @@ describe('deleted and expired registers', () => {
       await clients.delete('us-1', 'key');
       await cluster.time.sleep(REMOVED_MS);
       expect(held(cluster)).toEqual([['key'], ['key'], ['key']]);
-      expect(cluster.node('us-1').figures().removal.waitingFor).toMatchObject([{ store: 'ap-1', keys: 1 }]);
+      expect(cluster.node('us-1').metrics().removal.waitingFor).toMatchObject([{ store: 'ap-1', keys: 1 }]);
       await cluster.start('ap-1');
       await cluster.time.sleep(REMOVED_MS);
       expect(held(cluster)).toEqual([[], [], []]);

@@ -31,7 +31,10 @@ import type { WaitingRow } from './dead-rows.ts';
 import type { RemovedKeys } from './removed-keys.ts';
 import type { TombstoneQuestions } from './tombstone-questions.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'peers' | 'self' | 'store' | 'storeChunks'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'peers' | 'self' | 'store' | 'storeChunks'
+>;
 
 const READ_TIMEOUT_MS = 5_000;
 /** How many registers are read or removed in one batch. It is small enough that client requests do not wait long behind a batch. */
@@ -57,7 +60,7 @@ interface Outcome {
   readonly removed: number;
 }
 
-interface RegisterRemovalParts {
+interface RegisterGcParts {
   readonly registers: Registers;
   readonly chosenFlags: ChosenFlags;
   readonly questions: TombstoneQuestions;
@@ -67,17 +70,17 @@ interface RegisterRemovalParts {
 
 /**
  * Garbage-collects this store's registers (the Paxos state of keys in strong namespaces) that no longer hold a live value. A tombstone is
- * removed only after all replicas of its key have agreed; `core/coordination/paxos/removal.ts` has the rules. An expired value is first
+ * removed only after all replicas of its key have agreed; `core/consensus/paxos/removal.ts` has the rules. An expired value is first
  * replaced by a tombstone, through consensus.
  */
-export class RegisterRemoval {
+export class RegisterGc {
   readonly #context: Dependencies;
-  readonly #parts: RegisterRemovalParts;
+  readonly #parts: RegisterGcParts;
   /** Rows up to this sequence were written at least `keptMs` ago, and so are old enough to be removed. */
   #oldUpTo = NO_SEQUENCE;
   #next: { readonly atMs: number; readonly sequence: Sequence } | undefined;
 
-  constructor(context: Dependencies, parts: RegisterRemovalParts) {
+  constructor(context: Dependencies, parts: RegisterGcParts) {
     this.#context = context;
     this.#parts = parts;
   }

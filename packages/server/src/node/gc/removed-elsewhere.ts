@@ -21,20 +21,23 @@ import { pagesOf } from '../store/pages.ts';
 import { floorOfNamespace, raisedFloor } from '../store/register-floors.ts';
 import { type Removed, untracedRemoval } from '../store/removed-notes.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clusterClock' | 'localStore' | 'lostKeys' | 'peers' | 'self' | 'store' | 'storeChunks'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clusterClock' | 'localStore' | 'lostKeys' | 'peers' | 'self' | 'store' | 'storeChunks'
+>;
 
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const TIMEOUT_MS = 10_000;
 
 /**
- * The last step of a fill (bootstrap), before this store counts in quorums: it learns what its peers have garbage-collected.
+ * The last step of a bootstrap, before this store counts in quorums: it learns what its peers have garbage-collected.
  *
  * Every store keeps two summaries of its removed keys, per namespace. The *floor* is an upper bound on the ballots and versions of the
  * removed Paxos registers. The other summary is one version vector that covers all removed records. This store takes over both from its
  * peers.
  *
- * It then removes the registers that it holds although its peers have removed them. Such a register may be left from before the fill, or
- * come from a peer that was being filled at the same time.
+ * It then removes the registers that it holds although its peers have removed them. Such a register may be left from before the bootstrap, or
+ * come from a peer that was being bootstrapped at the same time.
  */
 
 /**

@@ -16,7 +16,20 @@ import { countedRemoval, raisedFloor } from '../store/register-floors.ts';
 import { sendRows } from '../store/send-rows.ts';
 import type { KnownStores } from '../strong/registers/known-stores.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'filling' | 'localStore' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'bootstrap'
+  | 'localStore'
+  | 'lostKeys'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'self'
+  | 'store'
+  | 'writesBlocked'
+>;
 
 const TIMEOUT_MS = 5_000;
 const OPTIONS = { requestId: 'removal', level: 'eventual', timeoutMs: TIMEOUT_MS } as const;

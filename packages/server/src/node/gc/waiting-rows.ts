@@ -1,10 +1,10 @@
 import type { StoreName } from '@meridian/core/base/ids';
 import { plainOf } from '@meridian/core/record/legacy/sibling-kinds';
 import { decodeStored, unseenFromMs } from '@meridian/core/replication/stored-record';
-import type { RemovalHealth } from '../service/status.ts';
+import type { GcHealth } from '../service/status.ts';
 import type { WaitingRow } from './dead-rows.ts';
 
-type WaitingForStore = RemovalHealth['waitingFor'][number];
+type WaitingForStore = GcHealth['waitingFor'][number];
 
 /** A row has no time if its key never had a value, as after a transaction that failed. It then counts as having just begun to wait. */
 const UNKNOWN = Number.POSITIVE_INFINITY;

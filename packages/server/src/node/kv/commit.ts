@@ -1,6 +1,6 @@
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { Edit } from '@meridian/core/record/edits/edit';
-import type { Change } from '@meridian/core/record/mutation';
+import type { Mutation } from '@meridian/core/record/mutation';
 import type { KeyOperation, OperationAnswer, ReadAnswer } from '../service/key-values.ts';
 import type { Outcome } from '../service/outcome.ts';
 import type { KeyWrite } from '../store/next-record.ts';
@@ -26,8 +26,8 @@ export interface CommitOperation extends KeyOperation {
 }
 
 /** An operation as the replicas get it. Without a change, it only reads or checks its key. */
-export interface PreparedOperation extends KeyWrite<Change | undefined> {
-  /** The operation before its value was packed, by which a retried request is recognized. */
+export interface PreparedOperation extends KeyWrite<Mutation | undefined> {
+  /** The operation before its value was compressed, by which a retried request is recognized. */
   readonly asked: KeyOperation;
   /**
    * Set if the value's time of expiry has passed, or the quota is full. A request with an idempotency key may be a retry, which must still

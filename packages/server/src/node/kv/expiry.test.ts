@@ -82,10 +82,10 @@ describe('a delete of an expired value', () => {
       await put(cluster, 'us-1', 'secret', 1);
       await cluster.time.sleep(1_500);
       await isDeleted(cluster, 'us-1', 'secret');
-      const { sequence } = cluster.node('us-1').figures();
+      const { sequence } = cluster.node('us-1').metrics();
       expect(await isDeleted(cluster, 'us-1', 'secret')).toBe(false);
       expect(await isDeleted(cluster, 'us-1', 'never written')).toBe(false);
-      expect(cluster.node('us-1').figures().sequence).toBe(sequence);
+      expect(cluster.node('us-1').metrics().sequence).toBe(sequence);
     }));
 
   it('removes its bytes at level quorum, and through a node without a replica', () =>
@@ -222,7 +222,7 @@ describe.each([HOUR_MS, -HOUR_MS])('with one clock of three %d ms off', (offsetM
 
   it('the node reports it, and when the clock is right again', () =>
     play(THREE_REGIONS, async (cluster) => {
-      const aheadMs = () => NODES.map((node) => Math.round(cluster.node(node).figures().clockAheadMs / 1000) * 1000);
+      const aheadMs = () => NODES.map((node) => Math.round(cluster.node(node).metrics().clockAheadMs / 1000) * 1000);
       const said = () =>
         cluster.simulated.log
           .filter((line) => line.includes('the clock of this node'))

@@ -1,10 +1,10 @@
 import { createsKey, type Edit } from '@meridian/core/record/edits/edit';
 import { refusedEdit } from '@meridian/core/record/edits/edit-refusals';
 import { countedJsonOf } from '@meridian/core/record/edits/edit-value';
-import { type Change, DELETE } from '@meridian/core/record/mutation';
+import { DELETE, type Mutation } from '@meridian/core/record/mutation';
 import {
+  type KeyMutation,
   type KeyValueService,
-  type Mutation,
   type PutValue,
   type ReadAnswer,
   RefusedError,
@@ -69,7 +69,7 @@ export class KeyValues implements KeyValueService {
 
   async writeEach(
     namespace: string,
-    mutations: readonly Mutation[],
+    mutations: readonly KeyMutation[],
     options: RequestOptions,
   ): Promise<readonly Outcome<WriteAnswer>[]> {
     const { outcomes } = await this.#commit(namespace, mutations, options);
@@ -80,19 +80,19 @@ export class KeyValues implements KeyValueService {
 
   update<Result>(namespace: string, key: string, updater: Updater<Result>, options: RequestOptions): Promise<Result> {
     const decide: KeysUpdater<Result>['decide'] = async ([found], settings) => {
-      const { result, change, edits } = await updater.decide(found as ReadAnswer, settings);
-      return { result, writes: [{ key, change, edits }] };
+      const { result, mutation, edits } = await updater.decide(found as ReadAnswer, settings);
+      return { result, writes: [{ key, mutation, edits }] };
     };
     return this.#parts.updates.run(namespace, { read: [key] }, { decide, schedule: updater.schedule }, options);
   }
 
-  #writeOne(namespace: string, mutation: Mutation, options: RequestOptions): Promise<WriteAnswer> {
+  #writeOne(namespace: string, mutation: KeyMutation, options: RequestOptions): Promise<WriteAnswer> {
     return this.#commit(namespace, [mutation], options).then(({ outcomes }) =>
       resultOf(forClient(mutation.key, mutation.action, outcomes[0] as Outcome<WriteAnswer>, options)),
     );
   }
 
-  #commit(namespace: string, operations: readonly Mutation[], options: RequestOptions): Promise<Committed> {
+  #commit(namespace: string, operations: readonly KeyMutation[], options: RequestOptions): Promise<Committed> {
     const { writes, locks } = this.#parts;
     const commit = { kind: 'each', operations } as const;
     if (!options.isOrderedWithUpdates) return writes.commit(namespace, commit, options);
@@ -105,17 +105,17 @@ export class KeyValues implements KeyValueService {
 /** A create that has found a value, and an edit that has found none, have written nothing. To the client, both are errors. */
 function forClient(
   key: string,
-  change: Change<PutValue>,
+  mutation: Mutation<PutValue>,
   answer: Outcome<WriteAnswer>,
   { level }: RequestOptions,
 ): Outcome<WriteAnswer> {
   if (answer instanceof Error) return answer;
-  if (change.kind === 'create' && answer.existed) {
+  if (mutation.kind === 'create' && answer.existed) {
     const detail = `The key has a value already, as read at level ${level}, perhaps from an earlier try of this request. Nothing was written.`;
     return new RefusedError('KEY_EXISTS', detail, { key, level }, answer.head);
   }
-  if (change.kind !== 'edit') return answer;
-  const { edit } = change;
+  if (mutation.kind !== 'edit') return answer;
+  const { edit } = mutation;
   if (!answer.existed && !createsKey(edit)) return refusedEdit('absent', key);
   return edit.kind === 'increment-fields' ? { ...answer, counter: countedJsonOf(edit, answer.counter) } : answer;
 }

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import { type Change, valueIn } from '@meridian/core/record/mutation';
+import { type Mutation, valueIn } from '@meridian/core/record/mutation';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { Conflict, type PutValue, type ReadAnswer } from '../service/key-values.ts';
 import { asFailure, mapAll, type Outcome, resultOf } from '../service/outcome.ts';
@@ -12,9 +12,9 @@ import type { Commit, CommitOperation, PreparedOperation } from './commit.ts';
 import { refusalIfExpired, withDefaultLifetime, withLifetime } from './lifetime.ts';
 import type { QuotaCheck } from './quota-check.ts';
 import type { Tokens } from './tokens.ts';
-import { wholeChangeOf } from './whole-change.ts';
+import { wholeMutationOf } from './whole-mutation.ts';
 
-type Dependencies = Pick<NodeContext, 'clusterClock' | 'packer'>;
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'valueCompressor'>;
 
 type Prepared = readonly Outcome<PreparedOperation>[];
 
@@ -41,7 +41,7 @@ export class Preparer {
 
   /**
    * Returns the operations in their order, followed by a check for each key that was read and is not written. It returns a promise only if a
-   * large value is packed, or the namespace has a quota.
+   * large value is compressed, or the namespace has a quota.
    * @throws the first refusal of an atomic commit
    */
   prepareAll(
@@ -83,17 +83,17 @@ export class Preparer {
     // A value that keeps the lifetime that was read has run out since. The next attempt finds the key without it.
     if (refusal && checks) throw new Conflict();
     if (refusal && request.conditions?.idempotencyKey === undefined) throw refusal;
-    const change = this.#toStore(namespace, action);
-    return change instanceof Promise
-      ? change.then((later) => this.#prepared(run, asked, found, later, refusal))
-      : this.#prepared(run, asked, found, change, refusal);
+    const mutation = this.#toStore(namespace, action);
+    return mutation instanceof Promise
+      ? mutation.then((later) => this.#prepared(run, asked, found, later, refusal))
+      : this.#prepared(run, asked, found, mutation, refusal);
   }
 
   #prepared(
     { namespace, session, request }: Run,
     asked: CommitOperation,
     found: ReadAnswer | undefined,
-    change: Change | undefined,
+    mutation: Mutation | undefined,
     refusal: MeridianError | undefined,
   ): PreparedOperation {
     const key = recordKey(namespace.id, asked.key);
@@ -102,26 +102,26 @@ export class Preparer {
       hadValue: found.values.length > 0,
       edits: asked.edits?.map((edit) => withDefaultLifetime(edit, namespace)) ?? [],
     };
-    return { key, change, context, session, update, refusesOverlap: request.refusesOverlap, asked, refusal };
+    return { key, mutation, context, session, update, refusesOverlap: request.refusesOverlap, asked, refusal };
   }
 
   /** A strong key cannot change between its read and its write, so all that an update does to it is one put or delete. */
   #asWholeChange(namespace: Namespace, operation: CommitOperation, { values }: ReadAnswer): CommitOperation {
     const { key, action, edits = [] } = operation;
     if (typeof action === 'string' || action.kind === 'create') return operation;
-    const updated = action.kind === 'edit' ? { edits: [action.edit, ...edits] } : { change: action, edits };
-    return { key, action: wholeChangeOf(this.#context, { namespace, key, found: values[0] }, updated) };
+    const updated = action.kind === 'edit' ? { edits: [action.edit, ...edits] } : { mutation: action, edits };
+    return { key, action: wholeMutationOf(this.#context, { namespace, key, found: values[0] }, updated) };
   }
 
-  #toStore(namespace: Namespace, asked: Change<PutValue>): Change | Promise<Change> {
+  #toStore(namespace: Namespace, asked: Mutation<PutValue>): Mutation | Promise<Mutation> {
     if (asked.kind === 'delete') return asked;
     if (asked.kind === 'edit') return { kind: 'edit', edit: withDefaultLifetime(asked.edit, namespace) };
-    const { packer, clusterClock } = this.#context;
+    const { valueCompressor, clusterClock } = this.#context;
     const { kind, value } = asked;
-    const packed = packer.pack(value);
-    return packed instanceof Promise
-      ? packed.then((later) => ({ kind, value: withLifetime(later, value, namespace, clusterClock) }))
-      : { kind, value: withLifetime(packed, value, namespace, clusterClock) };
+    const compressed = valueCompressor.compress(value);
+    return compressed instanceof Promise
+      ? compressed.then((later) => ({ kind, value: withLifetime(later, value, namespace, clusterClock) }))
+      : { kind, value: withLifetime(compressed, value, namespace, clusterClock) };
   }
 
   /** The operations of an atomic commit need room together, and can use that of its deletes. */
@@ -169,7 +169,7 @@ function isUnrefused(operation: Outcome<PreparedOperation>): boolean {
  * replica would check them. A delete whose context saw no value is refused because it has nothing to delete.
  */
 function refuseInEventual(
-  change: Change<PutValue>,
+  mutation: Mutation<PutValue>,
   contextText: string | undefined,
   conditions: WriteConditions | undefined,
 ): void {
@@ -182,12 +182,16 @@ function refuseInEventual(
       `In an eventual namespace ${what} would be checked against one replica only. ${instead} a namespace of mode strong.`,
     );
   }
-  if (change.kind === 'edit' && change.edit.kind === 'increment' && (change.edit.min ?? change.edit.max) !== undefined)
+  if (
+    mutation.kind === 'edit' &&
+    mutation.edit.kind === 'increment' &&
+    (mutation.edit.min ?? mutation.edit.max) !== undefined
+  )
     throw new MeridianError(
       'CONDITION_NEEDS_STRONG_NAMESPACE',
       'In an eventual namespace each region counts by itself, so "min" and "max" cannot be kept. Nothing was written. Use a namespace of mode strong.',
     );
-  if (change.kind === 'delete' && contextText === '')
+  if (mutation.kind === 'delete' && contextText === '')
     throw new MeridianError(
       'INVALID_CONTEXT',
       'A delete needs the context of a read that found a value, but this one found none. Nothing was deleted. Read the key again, and decide by what it has now.',

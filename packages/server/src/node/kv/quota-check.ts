@@ -17,7 +17,10 @@ import type { RelaxedReads } from '../strong/registers/relaxed-reads.ts';
 import type { PreparedOperation } from './commit.ts';
 import { showingOf } from './seen-values.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'packer' | 'placement' | 'quotas' | 'upgrade'>;
+type Dependencies = Pick<
+  NodeContext,
+  'clock' | 'clusterClock' | 'valueCompressor' | 'placement' | 'quotas' | 'upgrade'
+>;
 
 /** A value that a client wants to write. */
 export interface PlannedWrite {
@@ -96,8 +99,8 @@ export class QuotaCheck {
     const replacedBytes = live.reduce((sum, value) => sum + plainBytesOf(value), 0);
     if (write.isDelete) return -bytesOf({ ...write, valueBytes: replacedBytes });
     if (!write.edits) return Math.max(0, write.valueBytes - replacedBytes);
-    const unpacking = { ...this.#context.packer.atOnce, pack: (value: TypedBytes) => value };
-    const edited = editValueInTurn(live[0] as PlainValue, write.edits, wallMs, unpacking);
+    const decompressing = { ...this.#context.valueCompressor.atOnce, compress: (value: TypedBytes) => value };
+    const edited = editValueInTurn(live[0] as PlainValue, write.edits, wallMs, decompressing);
     // An edit that is going to be refused anyway needs no room.
     return typeof edited === 'string' || !edited.value ? 0 : Math.max(0, plainBytesOf(edited.value) - replacedBytes);
   }

@@ -95,7 +95,7 @@ describe('the quota of a namespace', () => {
       for (let at = 0; at < 8; at++) await cluster.put('us-1', `key-${at}`, text(10 * KIB), { in: 'small' });
       await cluster.settle();
       for (const node of ['us-1', 'us-2', 'us-3', 'eu-1']) {
-        const [usage] = cluster.node(node).figures().quotas;
+        const [usage] = cluster.node(node).metrics().quotas;
         expect(usage?.bytes).toBeGreaterThan(80 * KIB);
         expect(usage?.bytes).toBeLessThan(85 * KIB);
         expect((await cluster.node(node).service.status.health()).nearQuota).toEqual([usage]);

@@ -22,7 +22,23 @@ import { seenValues, seenWithFields, showingOf } from './seen-values.ts';
 import { levelIn, type StrongKeyValues } from './strong-key-values.ts';
 import type { Tokens } from './tokens.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'localStore' | 'lostKeys' | 'packer' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'upgrade' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'bootstrap'
+  | 'localStore'
+  | 'lostKeys'
+  | 'valueCompressor'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'self'
+  | 'store'
+  | 'upgrade'
+  | 'writesBlocked'
+>;
 
 /** A record of up to this size is decoded in a few microseconds. */
 const QUICK_BYTES_MAX = 1024;
@@ -68,7 +84,7 @@ export class Reads {
 
   /**
    * Reads keys of an eventual namespace from this store, as they were at one moment. In the metrics, it counts as `reads` reads.
-   * @throws NotOneStep if they are too large together
+   * @throws NotAtomic if they are too large together
    */
   readTogether(
     namespace: Namespace,
@@ -79,16 +95,16 @@ export class Reads {
     refuseOutside(this.#context);
     const keys = plainKeys.map((key) => recordKey(namespace.id, key));
     const count = countingReads(options);
-    let unpackedBytes = 0;
-    const onUnpacking = (bytes: number): void => {
-      unpackedBytes += bytes;
-      count(unpackedBytes);
+    let decompressedBytes = 0;
+    const onDecompress = (bytes: number): void => {
+      decompressedBytes += bytes;
+      count(decompressedBytes);
     };
-    const request = begin(this.#context.clock, { ...options, level: 'eventual', onUnpacking });
+    const request = begin(this.#context.clock, { ...options, level: 'eventual', onDecompress });
     return this.#measured(namespace.name, reads, request, () => {
       const token = this.#parts.tokens.openSession(request.session);
       const show = (outcome: ReadOutcome, at: number): ReadAnswer | Promise<ReadAnswer> =>
-        this.#unpack(this.#show(namespace, keys[at] as RecordKey, token, outcome, request), request);
+        this.#decompress(this.#show(namespace, keys[at] as RecordKey, token, outcome, request), request);
       const showInTurn = (outcome: ReadOutcome, at: number) =>
         request.inTurn?.(() => show(outcome, at)) ?? show(outcome, at);
       const answerOf = (outcome: ReadOutcome, at: number): ReadAnswer | Promise<ReadAnswer> =>
@@ -108,7 +124,7 @@ export class Reads {
     if (!record) return NO_VALUES;
     const show = (): readonly SeenValue[] | Promise<readonly SeenValue[]> => {
       const values = this.#valuesOf(namespace, key, record, { takesFields });
-      return values.some(isPacked) ? this.#context.packer.unpack(values) : values;
+      return values.some(isCompressed) ? this.#context.valueCompressor.decompress(values) : values;
     };
     return inTurn && mayTakeLong(record) ? inTurn(show) : show();
   }
@@ -148,8 +164,8 @@ export class Reads {
         ? this.#parts.strong.read(namespace, key, token, request)
         : this.#fetchAndShow(namespace, key, token, request);
     return answer instanceof Promise
-      ? answer.then((later) => this.#unpack(later, request))
-      : this.#unpack(answer, request);
+      ? answer.then((later) => this.#decompress(later, request))
+      : this.#decompress(answer, request);
   }
 
   #fetchAndShow(
@@ -197,12 +213,12 @@ export class Reads {
     namespace: Namespace,
     key: RecordKey,
     record: VersionedRecord,
-    request: Pick<RequestOptions, 'takesFields' | 'onUnpacking'>,
+    request: Pick<RequestOptions, 'takesFields' | 'onDecompress'>,
   ): readonly SeenValue[] {
     const showing = showingOf(this.#context, namespace, record);
     try {
       return request.takesFields
-        ? seenWithFields(this.#context, record, showing, request.onUnpacking)
+        ? seenWithFields(this.#context, record, showing, request.onDecompress)
         : seenValues(this.#context, this.#parts.tokens, key, record, showing);
     } catch (error) {
       // The changes of fields are decoded only now.
@@ -212,20 +228,20 @@ export class Reads {
     }
   }
 
-  #unpack(answer: ReadAnswer, { takesPacked, onUnpacking }: RunningRequest): ReadAnswer | Promise<ReadAnswer> {
+  #decompress(answer: ReadAnswer, { takesCompressed, onDecompress }: RunningRequest): ReadAnswer | Promise<ReadAnswer> {
     const { head, values } = answer;
-    const packed = values.find(isPacked);
-    if (!packed || (values.length === 1 && takesPacked?.(packed.contentType))) return answer;
-    const plain = this.#context.packer.unpack(values, onUnpacking);
+    const compressed = values.find(isCompressed);
+    if (!compressed || (values.length === 1 && takesCompressed?.(compressed.contentType))) return answer;
+    const plain = this.#context.valueCompressor.decompress(values, onDecompress);
     return plain instanceof Promise ? plain.then((later) => ({ head, values: later })) : { head, values: plain };
   }
 }
 
-function isPacked({ plainBytes }: SeenValue): boolean {
+function isCompressed({ plainBytes }: SeenValue): boolean {
   return plainBytes !== undefined;
 }
 
-/** Whether a record has changes to apply, or so many bytes to unpack or parse that other clients should not wait for it. */
+/** Whether a record has changes to apply, or so many bytes to decompress or parse that other clients should not wait for it. */
 function mayTakeLong(record: VersionedRecord | undefined): boolean {
   return record !== undefined && (!isPlainRecord(record) || plainBytesIn(record) > QUICK_BYTES_MAX);
 }

@@ -2,7 +2,7 @@ import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/i
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { LIVES_SINCE } from '@meridian/core/protocol/protocol';
 import type { Sibling, VersionedRecord } from '@meridian/core/record/causality/record';
-import { packedIn, plainBytesOf, typeOfValue } from '@meridian/core/record/codec/compressed-value';
+import { compressedIn, plainBytesOf, typeOfValue } from '@meridian/core/record/codec/compressed-value';
 import { CollectionFields } from '@meridian/core/record/objects/collection-fields';
 import { collectionOf, mediaOf } from '@meridian/core/record/objects/object-types';
 import { contextOfValue } from '@meridian/core/record/view/contexts';
@@ -15,13 +15,21 @@ import type { Tokens } from './tokens.ts';
 
 const EMPTY_BODY = new Uint8Array(0);
 
-type Reader = Pick<NodeContext, 'clusterClock' | 'placement' | 'packer' | 'upgrade'>;
+type Reader = Pick<NodeContext, 'clusterClock' | 'placement' | 'valueCompressor' | 'upgrade'>;
 
 /** How a node shows the records of a namespace right now. */
-export function showingOf({ clusterClock, packer }: Reader, { conflict }: Namespace, record: VersionedRecord): Showing {
+export function showingOf(
+  { clusterClock, valueCompressor }: Reader,
+  { conflict }: Namespace,
+  record: VersionedRecord,
+): Showing {
   // Reading the clock costs time, and is needed only if a value can expire.
   const canExpire = record.changes !== undefined || record.siblings.some(({ expiresAtMs }) => expiresAtMs !== null);
-  return { nowMs: canExpire ? clusterClock.wallMs() : 0, isLww: conflict === 'lww', unpack: packer.atOnce.unpack };
+  return {
+    nowMs: canExpire ? clusterClock.wallMs() : 0,
+    isLww: conflict === 'lww',
+    decompress: valueCompressor.atOnce.decompress,
+  };
 }
 
 /** The live values of a record as clients see them, winner first. In a conflict, each has a context of its own. */
@@ -36,27 +44,27 @@ export function seenValues(
   if (live.length < 2) return live.map((value) => seenValue(reader, value, value.writer ?? value.dot.store));
   return live.map((value) => ({
     ...seenValue(reader, value, value.writer ?? value.dot.store),
-    context: tokens.context(key, contextOfValue(record, value, showing.unpack, reader.upgrade.isOn(LIVES_SINCE))),
+    context: tokens.context(key, contextOfValue(record, value, showing.decompress, reader.upgrade.isOn(LIVES_SINCE))),
     conflicts: value.conflicts,
   }));
 }
 
 /**
- * The winning value of a record, for a reader that takes a hash or set entry by entry. `onUnpacking` is told the size of its stored values
+ * The winning value of a record, for a reader that takes a hash or set entry by entry. `onDecompress` is told the size of its stored values
  * before they are parsed.
  */
 export function seenWithFields(
   reader: Reader,
   record: VersionedRecord,
   showing: Showing,
-  onUnpacking: ((bytes: number) => void) | undefined,
+  onDecompress: ((bytes: number) => void) | undefined,
 ): readonly SeenValue[] {
   if (isPlainRecord(record) && !record.siblings.some(isCollection)) {
     const winner = liveSiblings(record, showing)[0];
     return winner ? [seenValue(reader, winner, winner.dot.store)] : [];
   }
   const collections = record.siblings.filter(isCollection);
-  if (collections.length > 0) onUnpacking?.(collections.reduce((sum, sibling) => sum + plainBytesOf(sibling), 0));
+  if (collections.length > 0) onDecompress?.(collections.reduce((sum, sibling) => sum + plainBytesOf(sibling), 0));
   const key = new ShownKey(record, showing);
   const [winner] = key.values;
   if (!winner) return [];
@@ -86,19 +94,19 @@ export function winnerWithoutBody(reader: Reader, record: VersionedRecord, showi
   ];
 }
 
-/** Converts a stored value to the form that clients see. A compressed value must still go through `Packer.unpack`. */
+/** Converts a stored value to the form that clients see. A compressed value must still go through `ValueCompressor.decompress`. */
 export function seenValue(
   { placement }: Pick<NodeContext, 'placement'>,
   { body, contentType, timeMs, expiresAtMs }: Pick<Sibling, 'body' | 'contentType' | 'timeMs' | 'expiresAtMs'>,
   writer: StoreId,
 ): SeenValue {
   const region = placement.regionOfWriter(storeNameOf(writer)) ?? null;
-  const packed = packedIn({ body, contentType });
-  if (packed)
+  const compressed = compressedIn({ body, contentType });
+  if (compressed)
     return {
-      body: packed.frame,
-      plainBytes: packed.plainBytes,
-      contentType: packed.contentType,
+      body: compressed.frame,
+      plainBytes: compressed.plainBytes,
+      contentType: compressed.contentType,
       timeMs,
       region,
       expiresAtMs,

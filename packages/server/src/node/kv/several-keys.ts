@@ -6,13 +6,16 @@ import type { RequestOptions } from '../service/request.ts';
 import type { KeysUpdater, SeveralKeysService, StepOperation, UpdatedKeys } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
 import { refuseOutside } from '../store/readiness.ts';
-import { ensureOneStep } from './atomic-batch-limits.ts';
+import { ensureAtomic } from './atomic-batch-limits.ts';
 import type { KeyLocks } from './key-locks.ts';
 import type { Reads } from './read.ts';
 import type { Updates } from './update.ts';
 import type { Writes } from './write.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'filling' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'bootstrap' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'
+>;
 
 interface Parts {
   readonly namespaces: Namespaces;
@@ -37,7 +40,7 @@ export class SeveralKeys implements SeveralKeysService {
   get(name: string, keys: readonly string[], options: RequestOptions): Answers | Promise<Answers> {
     const { reads, writes } = this.#parts;
     if (keys.length <= 1) return mapAll(keys, (key) => reads.read(name, key, options));
-    return this.#inOneStep(name, keys, options, (namespace) => {
+    return this.#inAtomicBatch(name, keys, options, (namespace) => {
       if (namespace.mode !== 'strong') return reads.readTogether(namespace, keys, options);
       const operations = keys.map((key) => ({ key, action: 'get' as const }));
       return writes.commit(name, { kind: 'step', operations }, options).then(({ outcomes }) => outcomes.map(resultOf));
@@ -57,7 +60,7 @@ export class SeveralKeys implements SeveralKeysService {
     if (operations.length === written.length && written.length <= 1)
       return (await commitAs('each')).outcomes.map(resultOf);
     const keys = operations.map(({ key }) => key);
-    return (await this.#inOneStep(name, keys, options, () => commitAs('step'))).outcomes;
+    return (await this.#inAtomicBatch(name, keys, options, () => commitAs('step'))).outcomes;
   }
 
   update<Result>(
@@ -70,7 +73,7 @@ export class SeveralKeys implements SeveralKeysService {
   }
 
   /** It begins at once if the namespace is known, so that the work is charged to the caller's time slice. */
-  #inOneStep<Result>(
+  #inAtomicBatch<Result>(
     name: string,
     keys: readonly string[],
     options: RequestOptions,
@@ -79,7 +82,7 @@ export class SeveralKeys implements SeveralKeysService {
     refuseOutside(this.#context);
     const { catalog } = this.#context;
     const begin = (namespace: Namespace): Result | Promise<Result> => {
-      ensureOneStep(catalog, namespace, keys, options);
+      ensureAtomic(catalog, namespace, keys, options);
       return work(namespace);
     };
     const known = catalog.get(name);

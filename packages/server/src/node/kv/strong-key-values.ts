@@ -14,7 +14,7 @@ import { EMPTY_RECORD, isLive } from '@meridian/core/record/causality/record';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { typeOfValue } from '@meridian/core/record/codec/compressed-value';
 import { isEditRefusal, refusedEdit } from '@meridian/core/record/edits/edit-refusals';
-import type { Change } from '@meridian/core/record/mutation';
+import type { Mutation } from '@meridian/core/record/mutation';
 import { collectionOf } from '@meridian/core/record/objects/object-types';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import type { RunningRequest } from '../runtime/deadline.ts';
@@ -45,12 +45,15 @@ import { headOf } from './answer-heads.ts';
 import { seenValue, seenValues, seenWithFields } from './seen-values.ts';
 import type { Tokens } from './tokens.ts';
 
-type Dependencies = Pick<NodeContext, 'clusterClock' | 'hashes' | 'packer' | 'placement' | 'seal' | 'self' | 'upgrade'>;
+type Dependencies = Pick<
+  NodeContext,
+  'clusterClock' | 'hashes' | 'valueCompressor' | 'placement' | 'seal' | 'self' | 'upgrade'
+>;
 
 /** What the client originally asked for. A strong write carries this along with the prepared change, to recognize a retried request. */
 export interface AsAsked {
-  /** The change as the client has sent it, before its value was packed. */
-  readonly asked: Change<PutValue>;
+  /** The change as the client has sent it, before its value was compressed. */
+  readonly asked: Mutation<PutValue>;
   /** The client has sent the empty context, which says that it has seen the key without a value. */
   readonly sawNoValue: boolean;
   /**
@@ -139,9 +142,9 @@ export class StrongKeyValues {
     const dot = { store, sequence: version as Sequence };
     const record = { ...EMPTY_RECORD, siblings: [{ dot, timeMs, body, contentType, expiresAtMs, session }] };
     // The value is known to be live, so the clock must not be asked again.
-    const showing = { nowMs: 0, isLww: false, unpack: this.#context.packer.atOnce.unpack };
+    const showing = { nowMs: 0, isLww: false, decompress: this.#context.valueCompressor.atOnce.decompress };
     return request.takesFields
-      ? seenWithFields(this.#context, record, showing, request.onUnpacking)
+      ? seenWithFields(this.#context, record, showing, request.onDecompress)
       : seenValues(this.#context, this.#tokens, key, record, showing);
   }
 
@@ -157,12 +160,12 @@ export class StrongKeyValues {
    */
   async write(
     namespace: Namespace,
-    { key, change, context, session }: KeyWrite,
+    { key, mutation, context, session }: KeyWrite,
     { asked, sawNoValue, refusal, past }: AsAsked,
     request: RunningRequest,
   ): Promise<OperationAnswer> {
     const { conditions, deadline } = request;
-    const isCreate = change.kind === 'create';
+    const isCreate = mutation.kind === 'create';
     const condition = conditionOf(namespace, conditions, sawNoValue ? NO_VALUE : context?.vector, isCreate);
     const ids =
       conditions?.idempotencyKey === undefined
@@ -172,11 +175,11 @@ export class StrongKeyValues {
             namespace,
             plainKeyOf(key),
             conditions.idempotencyKey,
-            { change: asked, condition: conditionAsAsked(condition, conditions) },
+            { mutation: asked, condition: conditionAsAsked(condition, conditions) },
             this.#context.upgrade.isOn(LASTING_IDS_SINCE),
           );
     const proposed: ChangeRequest = {
-      change: toKeep(change),
+      mutation: toKeep(mutation),
       condition: refusal ? ONLY_AS_REPEAT : condition,
       session,
       idempotencyId: ids?.idempotencyId ?? null,
@@ -199,7 +202,7 @@ export class StrongKeyValues {
     if (refusal && verdict.kind !== 'repeated') throw refusal;
     const { writer } = verdict;
     const isDone = verdict.kind === 'changed' || verdict.kind === 'repeated';
-    const vector = seenVersion(writer, verdict.version, isDone ? change.kind === 'delete' : !verdict.existed);
+    const vector = seenVersion(writer, verdict.version, isDone ? mutation.kind === 'delete' : !verdict.existed);
     const { version } = verdict;
     const etag = registerTag(namespace, version);
     const known = { key, context: { vector }, token: join(session, verdict.seen), stalenessMs: 0, etag, version };
@@ -227,11 +230,11 @@ export class StrongKeyValues {
  * Copies a value that is a view into a larger buffer. The proposer caches its last value of each key, and would otherwise keep the whole
  * request, or Node's pool of small buffers, in memory.
  */
-export function toKeep(change: Change): Change {
-  if (change.kind !== 'put' && change.kind !== 'create') return change;
-  const { kind, value } = change;
+export function toKeep(mutation: Mutation): Mutation {
+  if (mutation.kind !== 'put' && mutation.kind !== 'create') return mutation;
+  const { kind, value } = mutation;
   const isInLarger = value.body.buffer.byteLength > value.body.length + KEPT_BESIDE_BYTES_MAX;
-  return isInLarger ? { kind, value: { ...value, body: new Uint8Array(value.body) } } : change;
+  return isInLarger ? { kind, value: { ...value, body: new Uint8Array(value.body) } } : mutation;
 }
 
 /**

@@ -19,15 +19,15 @@ import { countedJsonOf } from '@meridian/core/record/edits/edit-value';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import type { KeyOperation, OperationAnswer, SeenValue } from '../service/key-values.ts';
-import { NotOneStep } from '../service/several-keys.ts';
+import { NotAtomic } from '../service/several-keys.ts';
 import { TransactionFailed } from '../service/transactions.ts';
 import type { NodeContext } from '../store/context.ts';
-import { conditionAsAsked, conditionOf, NO_VALUE, receiptPlaceOf } from '../strong/registers/conditions.ts';
+import { conditionAsAsked, conditionOf, idempotencyRecordPlaceOf, NO_VALUE } from '../strong/registers/conditions.ts';
 import type { TransactionRouting } from '../strong/transactions/transaction-routing.ts';
 import type { Commit, Committed, PreparedOperation } from './commit.ts';
 import { type StrongKeyValues, toKeep } from './strong-key-values.ts';
 
-type Dependencies = Pick<NodeContext, 'hashes' | 'packer'>;
+type Dependencies = Pick<NodeContext, 'hashes' | 'valueCompressor'>;
 
 /** Applies an atomic commit in a strong namespace: turns it into a transaction, has `transactions/` commit that, and answers. */
 export class StrongTransactions {
@@ -41,7 +41,7 @@ export class StrongTransactions {
     this.#routing = routing;
   }
 
-  /** @throws TransactionFailed, IDEMPOTENCY_KEY_REUSED, OUTCOME_UNKNOWN; for too many bytes, VALUE_TOO_LARGE, or NotOneStep in a step */
+  /** @throws TransactionFailed, IDEMPOTENCY_KEY_REUSED, OUTCOME_UNKNOWN; for too many bytes, VALUE_TOO_LARGE, or NotAtomic in a step */
   async commit(
     namespace: Namespace,
     commit: Commit,
@@ -54,8 +54,8 @@ export class StrongTransactions {
       return await this.#commit(namespace, commit, prepared, session, request);
     } catch (error) {
       if (!(error instanceof MeridianError)) throw error;
-      if (error.code === 'VALUE_TOO_LARGE' && commit.kind === 'step') throw new NotOneStep('size', error.message);
-      throw error.code === 'OUTCOME_UNKNOWN' && prepared.every(({ change }) => !change) ? failedRead() : error;
+      if (error.code === 'VALUE_TOO_LARGE' && commit.kind === 'step') throw new NotAtomic('size', error.message);
+      throw error.code === 'OUTCOME_UNKNOWN' && prepared.every(({ mutation }) => !mutation) ? failedRead() : error;
     }
   }
 
@@ -69,10 +69,10 @@ export class StrongTransactions {
     const { requestId, deadline, conditions } = request;
     checkBytes(prepared.map(({ asked }) => asked));
     const steps = prepared.map((operation) => stepOf(namespace, operation));
-    const receipt =
+    const idempotencyRecord =
       conditions?.idempotencyKey === undefined
         ? undefined
-        : receiptPlaceOf(
+        : idempotencyRecordPlaceOf(
             this.#context.hashes,
             conditions.idempotencyKey,
             prepared.map(({ asked: { key, action, conditions: own } }, at) => ({
@@ -83,37 +83,37 @@ export class StrongTransactions {
           );
     const refusal = prepared.find((operation) => operation.refusal)?.refusal;
     const isForUpdate = commit.forUpdate === true && isReadOnly({ steps });
-    const transaction = { steps, session, receipt, isForUpdate, isOnlyRepeat: refusal !== undefined };
+    const transaction = { steps, session, idempotencyRecord, isForUpdate, isOnlyRepeat: refusal !== undefined };
     const { outcome, hasTurn } = await this.#routing.run(transaction, { namespace: namespace.id, requestId, deadline });
     if (outcome.kind === 'no-repeat') throw refusal;
     if (!('results' in outcome)) throw errorOf(outcome, transaction);
     const answers = outcome.results.slice(0, commit.operations.length).map((result, at) => {
-      const { key, change } = prepared[at] as PreparedOperation;
-      const isDeleted = change ? change.kind === 'delete' : !result.existed;
-      const edit = change?.kind === 'edit' ? change.edit : undefined;
+      const { key, mutation } = prepared[at] as PreparedOperation;
+      const isDeleted = mutation ? mutation.kind === 'delete' : !result.existed;
+      const edit = mutation?.kind === 'edit' ? mutation.edit : undefined;
       const counter = edit?.kind === 'increment-fields' ? countedJsonOf(edit, result.counter) : result.counter;
       return this.#strong.answerOf(namespace, key, { ...result, counter }, isDeleted, session, request);
     });
-    return { outcomes: await this.#unpacked(answers), isRepeat: outcome.kind === 'repeated', hasTurn };
+    return { outcomes: await this.#decompressed(answers), isRepeat: outcome.kind === 'repeated', hasTurn };
   }
 
-  /** It takes no `onUnpacking`, because a transaction that is committed must not be refused. Its values have a limit of their own. */
-  async #unpacked(results: readonly OperationAnswer[]): Promise<readonly OperationAnswer[]> {
+  /** It takes no `onDecompress`, because a transaction that is committed must not be refused. Its values have a limit of their own. */
+  async #decompressed(results: readonly OperationAnswer[]): Promise<readonly OperationAnswer[]> {
     const all = results.flatMap(({ values }) => values);
     if (all.every(({ plainBytes }) => plainBytes === undefined)) return results;
-    const plain = (await this.#context.packer.unpack(all))[Symbol.iterator]();
+    const plain = (await this.#context.valueCompressor.decompress(all))[Symbol.iterator]();
     return results.map((result) => ({ ...result, values: result.values.map(() => plain.next().value as SeenValue) }));
   }
 }
 
-function stepOf(namespace: Namespace, { asked, change, context, update }: PreparedOperation): TransactionStep {
+function stepOf(namespace: Namespace, { asked, mutation, context, update }: PreparedOperation): TransactionStep {
   // A value keeps its version when it expires, so the context of a read alone would not detect an expiry.
   const conditions = update ? (update.hadValue ? { ifMatch: '*' } : { ifNoneMatch: '*' }) : asked.conditions;
   const seen = asked.context === '' ? NO_VALUE : context?.vector;
   return {
     key: asked.key,
-    condition: conditionOf(namespace, conditions, seen, change?.kind === 'create'),
-    action: change ? toKeep(change) : (asked.action as 'get' | 'check'),
+    condition: conditionOf(namespace, conditions, seen, mutation?.kind === 'create'),
+    action: mutation ? toKeep(mutation) : (asked.action as 'get' | 'check'),
   };
 }
 

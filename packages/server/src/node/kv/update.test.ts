@@ -8,7 +8,7 @@ const textValue = (text: string) => ({ body: new TextEncoder().encode(text), con
 const appending = (letter: string): Updater<number> => ({
   decide: (found) => {
     const text = (valuesOf(found)[0] ?? '') + letter;
-    return { result: text.length, change: { kind: 'put', value: textValue(text) } };
+    return { result: text.length, mutation: { kind: 'put', value: textValue(text) } };
   },
 });
 

@@ -1,6 +1,6 @@
 import { invariant } from '@meridian/core/base/invariant';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import type { Change } from '@meridian/core/record/mutation';
+import type { Mutation } from '@meridian/core/record/mutation';
 import type { Random } from '../../ports/random.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { Deadline } from '../runtime/deadline.ts';
@@ -9,7 +9,7 @@ import { Conflict, type PutValue, type ReadAnswer, type Updater } from '../servi
 import type { RequestOptions } from '../service/request.ts';
 import type { KeysUpdater, KeyUpdated, UpdatedKeys } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
-import { ensureOneStep } from './atomic-batch-limits.ts';
+import { ensureAtomic } from './atomic-batch-limits.ts';
 import type { Commit, CommitOperation } from './commit.ts';
 import type { KeyLocks } from './key-locks.ts';
 import type { Reads } from './read.ts';
@@ -64,7 +64,7 @@ export class Updates {
     this.#parts = parts;
   }
 
-  /** @throws Conflict if other writes came first until the deadline, NotOneStep, and what `updater` throws */
+  /** @throws Conflict if other writes came first until the deadline, NotAtomic, and what `updater` throws */
   async run<Result>(
     name: string,
     { read, replaced = [], unlocked = [] }: UpdatedKeys,
@@ -75,7 +75,7 @@ export class Updates {
     const namespace = catalog.get(name) ?? (await this.#parts.namespaces.find(name, options));
     const keys = [...read, ...replaced];
     const kind = keys.length === 1 && read.length === 1 ? 'each' : 'step';
-    if (kind === 'step') ensureOneStep(catalog, namespace, keys, options);
+    if (kind === 'step') ensureAtomic(catalog, namespace, keys, options);
     const { timeoutMs } = options;
     const update = { namespace, kind, read, replaced, updater, deadline: new Deadline(clock, timeoutMs) } as const;
     const free = kind === 'step' && unlocked.length > 0 ? new Set(unlocked) : undefined;
@@ -91,7 +91,7 @@ export class Updates {
     let options = first;
     for (let attempt = 1; ; attempt++) {
       // Only a transaction with an idempotency key can get a turn on contended keys, and without turns a distant region would lose every
-      // conflict. The first attempt has none, which saves storing a receipt.
+      // conflict. The first attempt has none, which saves storing an idempotency record.
       if (attempt === 2 && isStrong && kind === 'step')
         options = { ...first, conditions: { idempotencyKey: this.#parts.random.id(IDEMPOTENCY_KEY_LENGTH) } };
       if (attempt > 2 && !isStrong && kind === 'each') await sleep(this.#context.clock, RETRY_MS);
@@ -135,15 +135,15 @@ export class Updates {
 }
 
 function operationsOf(
-  { key, change, edits = [] }: KeyUpdated,
+  { key, mutation, edits = [] }: KeyUpdated,
   { replaced }: UpdatedKeys,
   checks: ReadonlyMap<string, ReadAnswer>,
 ): readonly CommitOperation[] {
   const [edit, ...further] = edits;
-  const action: Change<PutValue> | undefined = change ?? (edit && { kind: 'edit', edit });
+  const action: Mutation<PutValue> | undefined = mutation ?? (edit && { kind: 'edit', edit });
   invariant(
     checks.has(key) || (replaced?.includes(key) === true && edits.length === 0),
     'an update writes only the keys that it has named, and edits only those that it has read',
   );
-  return action ? [{ key, action, edits: change ? edits : further }] : [];
+  return action ? [{ key, action, edits: mutation ? edits : further }] : [];
 }

@@ -2,16 +2,21 @@ import type { MeridianError } from '@meridian/core/base/errors';
 import { DELETE } from '@meridian/core/record/mutation';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
-import type { Mutation } from '../service/key-values.ts';
+import type { KeyMutation } from '../service/key-values.ts';
 import type { StepOperation } from '../service/several-keys.ts';
 
-const putting = (key: string, text: string | Uint8Array, context?: string): Mutation => ({
+const putting = (key: string, text: string | Uint8Array, context?: string): KeyMutation => ({
   key,
   action: { kind: 'put', value: { body: Buffer.from(text), contentType: 'image/png' } },
   context,
 });
 
-async function writeEach(cluster: TestCluster, namespace: string, mutations: readonly Mutation[], timeoutMs = 5_000) {
+async function writeEach(
+  cluster: TestCluster,
+  namespace: string,
+  mutations: readonly KeyMutation[],
+  timeoutMs = 5_000,
+) {
   const outcomes = await cluster
     .node('us-1')
     .service.keyValues.writeEach(namespace, mutations, optionsOf({ timeoutMs }));

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { EMPTY_VECTOR, join, withDot } from '@meridian/core/record/causality/version-vector';
-import type { Change } from '@meridian/core/record/mutation';
+import type { Mutation } from '@meridian/core/record/mutation';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import { countsAllRegions, type RecordWrites } from '../eventual/record-writes.ts';
 import type { CatalogWatch } from '../namespaces/catalog-watch.ts';
@@ -26,7 +26,19 @@ import type { StrongKeyValues } from './strong-key-values.ts';
 import type { StrongTransactions } from './strong-transactions.ts';
 import type { Tokens } from './tokens.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'filling' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'catalog'
+  | 'clock'
+  | 'bootstrap'
+  | 'lostKeys'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'self'
+  | 'store'
+  | 'writesBlocked'
+>;
 
 export interface WriteParts {
   readonly catalogWatch: CatalogWatch;
@@ -118,7 +130,7 @@ export class Writes {
     return mapAll<Outcome<PreparedWrite>, Outcome<OperationAnswer>>(prepared, (write) => {
       if (write instanceof Error) return write;
       const { asked, refusal } = write;
-      const asAsked = { asked: asked.action as Change<PutValue>, sawNoValue: asked.context === '', refusal };
+      const asAsked = { asked: asked.action as Mutation<PutValue>, sawNoValue: asked.context === '', refusal };
       return this.#parts.strong.write(namespace, write, asAsked, request).catch(asFailure);
     });
   }

@@ -1,4 +1,4 @@
-import type { Steps } from '@meridian/core/base/coroutine';
+import type { Coroutine } from '@meridian/core/base/coroutine';
 import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
@@ -52,7 +52,7 @@ export class CurrentPlacement extends PlacementTable {
     return this.#named.layout;
   }
 
-  override continuedBy(layout: Layout, hash: Hash64): Steps<PlacementTable> {
+  override continuedBy(layout: Layout, hash: Hash64): Coroutine<PlacementTable> {
     return (this.#stable ?? this.#named).continuedBy(layout, hash);
   }
 

@@ -15,7 +15,10 @@ import { isDoneWithin } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'log' | 'peers' | 'placement' | 'self'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'log' | 'peers' | 'placement' | 'self'
+>;
 
 const AGREE_TIMEOUT_MS = 5_000;
 const AGREE_AGAIN_MS = 5_000;

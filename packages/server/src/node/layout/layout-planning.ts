@@ -14,7 +14,7 @@ import {
 } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { problemOfRegions } from '@meridian/core/cluster/placement/plan/ring-history-check';
 import { PLANNED_STORES_MAX } from '../runtime/limits.ts';
-import { inSteps } from '../runtime/timing.ts';
+import { inTimeSlices } from '../runtime/timing.ts';
 import type { LayoutPlanAnswer } from '../service/layout.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -54,10 +54,10 @@ export async function planChange(
   const wanted = regions && continuedRegions(context, regions);
   const namespaces = await measured(context);
   const next = { ...before.layout, regions: wanted ?? (await evened(context, before, namespaces)) };
-  const after = await inSteps(clock, before.continuedBy(next, hashes.text));
+  const after = await inTimeSlices(clock, before.continuedBy(next, hashes.text));
   const isLost = (store: StoreName) => catalog.layout.isWithout(store);
   const change = { before, after, namespaces, measuredAt: self.store, isLost };
-  const outcome = await inSteps(clock, planLayout(change));
+  const outcome = await inTimeSlices(clock, planLayout(change));
   if ('problem' in outcome) throw new MeridianError('LAYOUT_CONFLICT', outcome.problem, { version });
   refuseStranded(
     catalog,
@@ -78,8 +78,8 @@ async function evened(
   before: PlacementTable,
   namespaces: readonly MeasuredNamespace[],
 ): Promise<readonly LayoutRegion[]> {
-  const { groups } = await inSteps(clock, placementGroups(namespaces, before, self.store));
-  return inSteps(clock, evenedRegions(before, groups, hashes.text));
+  const { groups } = await inTimeSlices(clock, placementGroups(namespaces, before, self.store));
+  return inTimeSlices(clock, evenedRegions(before, groups, hashes.text));
 }
 
 async function measured(context: Dependencies): Promise<readonly MeasuredNamespace[]> {

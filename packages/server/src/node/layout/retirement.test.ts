@@ -70,7 +70,7 @@ describe('a store', () => {
       });
       for (const node of ['us-1', 'eu-1', 'ap-1']) {
         expect(await cluster.get(node, 'young', { level: 'quorum' })).toEqual(['only here']);
-        expect(cluster.node(node).figures().isFilled).toBe(true);
+        expect(cluster.node(node).metrics().isFilled).toBe(true);
       }
       await cluster.put('ap-1', 'old', 'new', { level: 'strong' });
       expect(await cluster.get('us-1', 'old')).toEqual(['new']);
@@ -117,7 +117,7 @@ describe('a cluster of three that loses a disk while another store is retired', 
         cluster.heal();
         await cluster.time.sleep(MINUTE_MS);
         for (const node of NODES) {
-          expect(cluster.node(node).figures().isFilled).toBe(true);
+          expect(cluster.node(node).metrics().isFilled).toBe(true);
           expect(await cluster.get(node, 'key', { level: 'quorum' })).toEqual(['value']);
           expect(await cluster.get(node, 'young', { level: 'quorum' })).toEqual(['only here']);
           expect(await cluster.get(node, 'lock', { in: 'exact', level: 'strong' })).toEqual(['taken']);
@@ -131,7 +131,7 @@ describe('a cluster of three that loses a disk while another store is retired', 
       await retireAndLose(cluster, losses['is replaced']);
       await cluster.start('ap-1');
       await cluster.time.sleep(MINUTE_MS);
-      expect(cluster.node('eu-1').figures().isFilled).toBe(false);
+      expect(cluster.node('eu-1').metrics().isFilled).toBe(false);
     });
   });
 });
@@ -152,7 +152,7 @@ describe('a store with several nodes', () => {
       expect(retired).toMatchObject([{ store: 'eu-1', ids: [former], returnedAs: id }]);
       expect(cluster.simulated.log.filter((line) => line.includes('it takes a new id'))).toHaveLength(1);
       for (const node of ['eu-1', 'eu-2']) {
-        expect(cluster.node(node).figures().isFilled).toBe(true);
+        expect(cluster.node(node).metrics().isFilled).toBe(true);
         expect(await cluster.get(node, 'key', { level: 'quorum' })).toEqual(['value']);
       }
     });
@@ -215,7 +215,7 @@ describe('deletions', () => {
     });
   });
 
-  it('are not shown by a store that came back, and reaches too few others to be filled', async () => {
+  it('are not shown by a store that came back, and reaches too few others to be bootstrapped', async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
       await removeWithoutAp(cluster);
       cluster.heal();

@@ -27,7 +27,7 @@ interface ReturnParts {
 
 /**
  * Brings this store back into the cluster if it was retired (declared lost) while it was away. The store may hold values whose tombstones
- * the other stores have removed, so they treat it as down until it has taken a new id. It is then filled (bootstrapped) again. Writes that
+ * the other stores have removed, so they treat it as down until it has taken a new id. It is then bootstrapped again. Writes that
  * only this store has are replicated as writes of its former id.
  */
 export class ReturnedStore {

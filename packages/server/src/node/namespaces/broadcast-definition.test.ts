@@ -76,7 +76,7 @@ describe('an acknowledged change of a namespace', () => {
       const hears = () =>
         cluster
           .node('ap-1')
-          .figures()
+          .metrics()
           .peers.some(({ reachable }) => reachable);
       while (!hears()) await cluster.time.sleep(1);
       expect(await expires(cluster, 'ap-1', 'eventual')).toBe(true);

@@ -1,4 +1,4 @@
-import { ANSWER, CHANGES, PING, PONG, REQUEST } from '@meridian/core/protocol/messages';
+import { ANSWER, PING, PONG, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { asks } from '../strong/registers/register-messages.testing.ts';
@@ -36,7 +36,7 @@ describe('a namespace that was dropped and created again', () => {
       await cluster.settle();
       await makeAnew(cluster);
       await cluster.put('us-1', 'door', 'ours', { in: 'locks' });
-      cluster.passes = (_from, _to, message) => message[0] !== CHANGES;
+      cluster.passes = (_from, _to, message) => message[0] !== REPLICATION_BATCH;
       await cluster.start('ap-1');
       const body = { body: new Uint8Array(1), contentType: 'text/plain' };
       expect(

@@ -66,7 +66,7 @@ export class DefinitionRegisters<Stored extends object = Definition> {
       if (changed === undefined) return changed;
       const value = { body: definitionBody(changed), contentType: 'application/json', ttlMs: null };
       const proposed: ChangeRequest = {
-        change: { kind: 'put', value },
+        mutation: { kind: 'put', value },
         condition: { kind: 'seen', version },
         session: EMPTY_VECTOR,
         idempotencyId: null,

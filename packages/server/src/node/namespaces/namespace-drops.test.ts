@@ -1,4 +1,4 @@
-import { CHANGES, CHOSEN, PING } from '@meridian/core/protocol/messages';
+import { CHOSEN, PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -79,7 +79,7 @@ describe('a dropped namespace', () => {
   it('keeps every write that was acknowledged before the drop, even if only one region had it', () =>
     onDroppingCluster(async (cluster) => {
       await createFilled(cluster);
-      cluster.passes = (_from, _to, message) => message[0] !== CHANGES && message[0] !== CHOSEN;
+      cluster.passes = (_from, _to, message) => message[0] !== REPLICATION_BATCH && message[0] !== CHOSEN;
       for (const mode of MODES) await cluster.put('ap-1', 'late', 'late', { in: mode });
       for (const mode of MODES) await cluster.node('us-1').service.drops.drop(mode, optionsOf());
       cluster.passes = () => true;

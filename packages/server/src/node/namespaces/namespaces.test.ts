@@ -1,5 +1,5 @@
 import type { Call } from '@meridian/core/protocol/calls';
-import { ANSWER, CHANGES, REQUEST } from '@meridian/core/protocol/messages';
+import { ANSWER, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { asks } from '../strong/registers/register-messages.testing.ts';
@@ -58,7 +58,7 @@ describe('namespaces', () => {
   it('can be used through every node immediately, even before the definition has reached it', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       // Nothing streams: whoever is asked must ask itself.
-      cluster.passes = (_from, _to, message) => message[0] !== CHANGES;
+      cluster.passes = (_from, _to, message) => message[0] !== REPLICATION_BATCH;
       for (const mode of ['eventual', 'strong'] as const) {
         const placement = { us: 1, eu: 1 };
         await cluster.node('ap-1').service.namespaces.put(mode, { mode, placement }, optionsOf());
@@ -82,7 +82,7 @@ describe('namespaces', () => {
       await cluster.node('us-1').service.namespaces.put('shop', { mode: 'strong' }, optionsOf());
       await cluster.put('us-1', 'key', 'old', { in: 'shop' });
       await cluster.settle();
-      cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === CHANGES);
+      cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === REPLICATION_BATCH);
       await cluster.node('us-1').service.drops.drop('shop', optionsOf());
       await cluster.node('us-1').service.namespaces.put('shop', { mode: 'strong' }, optionsOf());
       await cluster.put('us-1', 'key', 'new', { in: 'shop' });
@@ -273,7 +273,7 @@ describe('namespaces', () => {
         );
       await cluster.settle();
       // ap-1 hears of no write.
-      cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === CHANGES);
+      cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === REPLICATION_BATCH);
       cluster.split('us-1', 'eu-1');
       await cluster.put('us-1', 'key', 'one', { in: 'last' });
       await cluster.time.sleep(5);

@@ -28,7 +28,21 @@ import { bytesOfMessage } from './run.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { checkCounted } from './topics.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'coverage' | 'filling' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'coverage'
+  | 'bootstrap'
+  | 'lostKeys'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'self'
+  | 'store'
+  | 'writesBlocked'
+>;
 
 /**
  * Publish and subscribe. Subscriptions are known only to their own node, and each message is broadcast to all nodes in the regions of its
@@ -50,7 +64,7 @@ export class Channels implements ChannelService {
     this.#subscriptions = new Subscriptions(context.clock);
   }
 
-  figures() {
+  metrics() {
     const { subscriptions, delivered, dropped } = this.#subscriptions.figures;
     return { subscriptions, published: this.#published, delivered, dropped: dropped + this.#relay.dropped };
   }

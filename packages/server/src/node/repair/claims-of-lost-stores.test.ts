@@ -1,4 +1,4 @@
-import { CHANGES, REQUEST } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { changeTo } from '../layout/rebalance/changing-cluster.testing.ts';
@@ -7,7 +7,7 @@ const MINUTE_MS = 60_000;
 
 /** From then on, only these nodes get the changes of us-1. */
 function streamOnlyTo(cluster: TestCluster, ...nodes: readonly string[]): void {
-  cluster.passes = (from, to, message) => from !== 'us-1' || nodes.includes(to) || message[0] !== CHANGES;
+  cluster.passes = (from, to, message) => from !== 'us-1' || nodes.includes(to) || message[0] !== REPLICATION_BATCH;
 }
 
 async function replaceDisk(cluster: TestCluster, node: string): Promise<void> {
@@ -64,7 +64,7 @@ describe('a store that has left the layout', () => {
       await changeTo(cluster, THREE_REGIONS);
       cluster.crash('af-1');
       cluster.wipe('us-1');
-      // It is restarted during the fill, so it does not know what eu-1 had claimed before.
+      // It is restarted during the bootstrap, so it does not know what eu-1 had claimed before.
       cluster.split('us-1', 'ap-1');
       await cluster.start('us-1');
       await cluster.time.sleep(5_000);
@@ -140,7 +140,7 @@ describe('a store that was retired', () => {
       await cluster.settle();
       await cluster.node('eu-1').service.layout.retire('us-1', options);
       await cluster.time.sleep(MINUTE_MS);
-      expect(cluster.node('eu-1').figures().layout.phase).toBe('announced');
+      expect(cluster.node('eu-1').metrics().layout.phase).toBe('announced');
       await cluster.start('us-1');
       await cluster.time.sleep(MINUTE_MS);
       expect(await cluster.get('eu-1', 'key', { in: 'pair' })).toEqual(['only here']);

@@ -7,7 +7,7 @@ import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 import { changePositions } from '../store/positions.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'coverage' | 'filling' | 'peers' | 'placement' | 'self' | 'store'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'coverage' | 'bootstrap' | 'peers' | 'placement' | 'self' | 'store'>;
 
 /** What this store knows of another store at the start of an anti-entropy comparison with it. */
 interface BeforeComparison extends Report {
@@ -24,7 +24,7 @@ interface Compared extends BeforeComparison {
    * How many bootstraps this store had begun at the time of the comparison. A later bootstrap voids the comparison, because this store may
    * have lost the records that the comparison brought.
    */
-  readonly fill: number;
+  readonly bootstrapCount: number;
 }
 
 /**
@@ -48,9 +48,9 @@ export class ClaimsOfLostStores {
    * be used to raise claims.
    */
   reportOf(store: StoreName): BeforeComparison | undefined {
-    const { peers, filling } = this.#context;
+    const { peers, bootstrap } = this.#context;
     const peer = peers.ofStore(store);
-    const report = peer && filling.isFilled() ? claimsOf(peer) : undefined;
+    const report = peer && bootstrap.isBootstrapped() ? claimsOf(peer) : undefined;
     return report && { ...report, lostDisks: this.#lostDisks() };
   }
 
@@ -59,9 +59,9 @@ export class ClaimsOfLostStores {
    * claims about lost stores, as far as that is safe. `before` comes from `reportOf`.
    */
   async onCompared(store: StoreName, before: BeforeComparison | undefined): Promise<void> {
-    const { filling } = this.#context;
-    if (!before || !filling.isFilled()) return;
-    this.#compared.set(store, { ...before, store, fill: filling.count });
+    const { bootstrap } = this.#context;
+    if (!before || !bootstrap.isBootstrapped()) return;
+    this.#compared.set(store, { ...before, store, bootstrapCount: bootstrap.count });
     await this.#takeOver();
   }
 
@@ -70,7 +70,7 @@ export class ClaimsOfLostStores {
 
   #lastCompared(store: StoreName): Compared | undefined {
     const compared = this.#compared.get(store);
-    return compared?.fill === this.#context.filling.count ? compared : undefined;
+    return compared?.bootstrapCount === this.#context.bootstrap.count ? compared : undefined;
   }
 
   #others(): readonly StoreName[] {
@@ -110,8 +110,8 @@ export class ClaimsOfLostStores {
    * Empty if no peer has more of those writes than this store.
    */
   due(): readonly StoreName[] {
-    const { peers, filling, coverage } = this.#context;
-    if (!filling.isFilled()) return [];
+    const { peers, bootstrap, coverage } = this.#context;
+    if (!bootstrap.isBootstrapped()) return [];
     const live = this.#others().flatMap((name) => {
       const peer = peers.ofStore(name);
       return peer && peers.isLive(peer) && peer.isFilled ? [peer] : [];
@@ -135,15 +135,15 @@ export class ClaimsOfLostStores {
   }
 
   async #takeOver(): Promise<void> {
-    const { store, filling } = this.#context;
+    const { store, bootstrap } = this.#context;
     const others = this.#others();
     const compared = others.flatMap((name) => this.#lastCompared(name) ?? []);
     if (compared.length < others.length) return;
     const more = [...this.#claimsAfter(compared)].filter(([id]) => this.#isLost(id));
-    const fill = filling.count;
+    const bootstrapCount = bootstrap.count;
     await changePositions(store, (view) =>
       more
-        .filter(([id, sequence]) => (view.position(id)?.applied ?? 0) < sequence && fill === filling.count)
+        .filter(([id, sequence]) => (view.position(id)?.applied ?? 0) < sequence && bootstrapCount === bootstrap.count)
         .map(([id, sequence]) => [id, { cursor: sequence, applied: sequence, isFilled: true }]),
     );
   }

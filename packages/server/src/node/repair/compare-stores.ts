@@ -28,7 +28,20 @@ import { sendRows } from '../store/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import { countAgain, differingForLonger, differingIn } from './digest-comparison.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'hashes' | 'localStore' | 'metrics' | 'peers' | 'placement' | 'self' | 'store' | 'storeChunks'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'hashes'
+  | 'localStore'
+  | 'metrics'
+  | 'peers'
+  | 'placement'
+  | 'self'
+  | 'store'
+  | 'storeChunks'
+>;
 
 /** Limits of one page of a comparison. */
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
@@ -240,17 +253,17 @@ export class StoreComparison implements ComparisonService {
   }
 }
 
-/** The timeout of each call that `compareBeforeFilled` makes. */
-const BEFORE_FILLED_MS = 10_000;
+/** The timeout of each call that `compareInBootstrap` makes. */
+const BEFORE_BOOTSTRAP_END_MS = 10_000;
 
 /**
  * Keeps deleted keys from coming back when a store that already had data is bootstrapped again. Its old data may include records that the
  * peers have garbage-collected since. An anti-entropy comparison with each live, fully bootstrapped peer removes them here too. It covers
  * only the eventual namespaces.
  */
-export async function compareBeforeFilled(context: Dependencies, comparison: StoreComparison): Promise<void> {
+export async function compareInBootstrap(context: Dependencies, comparison: StoreComparison): Promise<void> {
   const { peers } = context;
-  const options = { requestId: 'fill', level: 'eventual', timeoutMs: BEFORE_FILLED_MS } as const;
+  const options = { requestId: 'fill', level: 'eventual', timeoutMs: BEFORE_BOOTSTRAP_END_MS } as const;
   for (const [store] of peers.otherStores()) {
     const peer = peers.ofStore(store);
     if (peer?.isFilled && peers.isLive(peer)) await comparison.compareEventualWith(store, options);

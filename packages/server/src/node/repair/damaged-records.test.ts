@@ -17,7 +17,7 @@ async function damage(
 }
 
 const figuresOf = (cluster: TestCluster) => {
-  const { recordsDamaged, recordsReplaced } = cluster.node('eu-1').figures();
+  const { recordsDamaged, recordsReplaced } = cluster.node('eu-1').metrics();
   return [recordsDamaged, recordsReplaced];
 };
 

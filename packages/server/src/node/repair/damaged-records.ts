@@ -7,7 +7,10 @@ import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
 import { type MergeRules, mergeRows, type RowToMerge } from '../store/merge-rows.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'log' | 'metrics' | 'peers' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'clusterClock' | 'log' | 'metrics' | 'peers' | 'self' | 'store'
+>;
 
 /** The most damaged keys that are remembered for repair. Any further ones are found again when the background scan next reads them. */
 const KEYS_MAX = 10_000;
@@ -114,7 +117,7 @@ function decide(
   };
   const rules: MergeRules = {
     wallMs,
-    isFill: true,
+    isBootstrap: true,
     takesAll: true,
     addChosen: (_key, state) => state,
     isArriving: () => false,

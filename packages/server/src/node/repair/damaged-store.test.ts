@@ -97,7 +97,7 @@ describe('a salvaged store', () => {
         const inNear = { in: 'near', level: mode } as const;
         for (const key of ['lost', 'whole', 'removed']) await cluster.put('us-1', key, 'value', inNear);
         await cluster.put('us-1', 'lost', 'replicated');
-        // A fill looks through the registers only if the store has removed some.
+        // A bootstrap looks through the registers only if the store has removed some.
         await cluster.node('us-1').service.keyValues.delete('near', 'removed', undefined, optionsOf(inNear));
         await cluster.settle();
         await startSalvaged(cluster, lost);
@@ -116,9 +116,9 @@ describe('a salvaged store', () => {
           store: { isFilled: true, isWritable: true },
           problems: [expect.stringContaining(`(${DAMAGED_FILE}) held keys that no other store has`), REPLACE_IT],
         });
-        expect(cluster.node('us-1').figures()).toMatchObject({ isDamaged: true, filesDamaged: 1 });
+        expect(cluster.node('us-1').metrics()).toMatchObject({ isDamaged: true, filesDamaged: 1 });
         await cluster.node('us-1').service.drops.drop('near', optionsOf());
-        expect(cluster.node('us-1').figures().isDamaged).toBe(false);
+        expect(cluster.node('us-1').metrics().isDamaged).toBe(false);
       },
       ({ simulated }) => {
         simulated.tombstonesKeptMs = 0;

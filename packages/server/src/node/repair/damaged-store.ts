@@ -2,7 +2,7 @@ import { SALVAGE_NOTE, type Salvage } from '../../ports/store.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'filling' | 'log' | 'lostKeys' | 'metrics' | 'peers' | 'store'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'bootstrap' | 'log' | 'lostKeys' | 'metrics' | 'peers' | 'store'>;
 
 /**
  * Recovers a store whose files are damaged. The store stops answering, and the node restarts with whatever data could be salvaged.
@@ -27,19 +27,19 @@ export class DamagedStore {
    * metadata may still say that the store has all its data.
    * @throws StoreFailedError, StoreFullError
    */
-  async beginFill(): Promise<void> {
-    const { lostKeys, filling, metrics } = this.#context;
+  async beginBootstrap(): Promise<void> {
+    const { lostKeys, bootstrap, metrics } = this.#context;
     const { salvage } = lostKeys;
     if (salvage && (salvage.stage !== 'filled' || lostKeys.hasAny)) metrics.filesDamaged = countOf(salvage.files);
     if (salvage?.stage !== 'salvaged') return;
-    await filling.begin('files of it were damaged');
+    await bootstrap.begin('files of it were damaged');
     await this.#note({ ...salvage, stage: 'filling' });
   }
 
   onTick(): void {
-    const { store, lostKeys, filling, log } = this.#context;
+    const { store, lostKeys, bootstrap, log } = this.#context;
     if (store.damagedFiles) this.#onDamage(store.damagedFiles);
-    else if (lostKeys.salvage?.stage === 'filling' && filling.isFilled() && !this.#isEnding)
+    else if (lostKeys.salvage?.stage === 'filling' && bootstrap.isBootstrapped() && !this.#isEnding)
       inBackground(log, 'noting that the store is mended', this.#end(lostKeys.salvage));
   }
 

@@ -15,7 +15,10 @@ import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'hashes' | 'placement' | 'self' | 'store' | 'storeChunks'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'hashes' | 'placement' | 'self' | 'store' | 'storeChunks'
+>;
 
 /**
  * How many chunks (ranges of adjacent keys) each digest covers in the first step of an anti-entropy comparison. Stores with equal data then

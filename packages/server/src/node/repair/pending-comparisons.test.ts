@@ -1,4 +1,4 @@
-import { CHANGES, REQUEST } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
@@ -45,7 +45,7 @@ describe('what only one region has of a region that stays down', () => {
 
   it('reaches the others: a write at level quorum that was never streamed', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (from, to, message) => !(from === 'us-1' && (message[0] === CHANGES || to === 'ap-1'));
+      cluster.passes = (from, to, message) => !(from === 'us-1' && (message[0] === REPLICATION_BATCH || to === 'ap-1'));
       await cluster.put('us-1', 'key', 'value', { level: 'quorum' });
       cluster.crash('us-1');
       await cluster.time.sleep(2 * MINUTES_MS);

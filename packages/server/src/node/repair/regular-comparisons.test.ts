@@ -62,7 +62,7 @@ describe('a store', () => {
         if (message[4][0] === DIGESTS && message[4][3] === CHUNK_KEYS) differences += 1;
         return true;
       };
-      const compared = () => cluster.node('us-1').figures().comparisons;
+      const compared = () => cluster.node('us-1').metrics().comparisons;
       const before = compared();
       for (let at = 0; compared() === before && at < 2_000; at++) {
         await cluster.put('us-1', `key-${at}`, `value ${at}`);

@@ -2,7 +2,7 @@ import type { StoreName } from '@meridian/core/base/ids';
 import type { LinkOwner } from '../replication/link-owner.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'filling' | 'peers'>;
+type Dependencies = Pick<NodeContext, 'clock' | 'bootstrap' | 'peers'>;
 
 /**
  * A store that was unreachable for this long gets an anti-entropy comparison ahead of the regular interval. After a shorter absence, the
@@ -36,7 +36,7 @@ export class RegularComparisons {
 
   /** The stores to compare with now. Call it every few seconds. */
   due(): readonly StoreName[] {
-    const { peers, clock, filling } = this.#context;
+    const { peers, clock, bootstrap } = this.#context;
     const nowMs = clock.monotonicMs();
     const due: StoreName[] = [];
     for (const [name] of peers.otherStores()) {
@@ -48,7 +48,7 @@ export class RegularComparisons {
       const awayMs = nowMs - (seen.awaySinceMs ?? nowMs);
       seen.awaySinceMs = undefined;
       if (awayMs >= AWAY_MS) seen.dueAtMs = Math.min(seen.dueAtMs, nowMs + COMPARE_AFTER_RETURN_MS);
-      const isCounted = filling.isFilled() && peers.ofStore(name)?.isFilled;
+      const isCounted = bootstrap.isBootstrapped() && peers.ofStore(name)?.isFilled;
       if (nowMs >= seen.dueAtMs && isCounted && this.#linkOwner.isDoneHere('comparisons')) due.push(name);
     }
     return due;

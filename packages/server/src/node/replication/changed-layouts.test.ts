@@ -4,14 +4,14 @@ import { EXACT, onStrongCluster, type StrongClients } from '../strong/registers/
 
 const KEYS = Array.from({ length: 20 }, (_none, at) => `key-${at}`);
 const filled = (cluster: TestCluster, ...nodes: readonly string[]): readonly boolean[] =>
-  nodes.map((node) => cluster.node(node).figures().isFilled);
+  nodes.map((node) => cluster.node(node).metrics().isFilled);
 
 async function putAll(clients: StrongClients, node: string, value: string): Promise<void> {
   for (const key of KEYS) await clients.put(node, key, value);
 }
 
 describe('a store that is new in the cluster file', () => {
-  it('does not count as filled while the others are being filled again', () =>
+  it('does not count as bootstrapped while the others are being bootstrapped again', () =>
     onStrongCluster({ us: 3 }, {}, async (clients, cluster) => {
       const grown = cluster.simulated.layout;
       for (const node of ['us-1', 'us-2', 'us-3']) cluster.wipe(node);

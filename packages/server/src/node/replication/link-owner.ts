@@ -3,7 +3,7 @@ import { START_POSITION } from '@meridian/core/replication/change-stream';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'filling' | 'hashes' | 'peers' | 'self' | 'store'>;
+type Dependencies = Pick<NodeContext, 'clock' | 'bootstrap' | 'hashes' | 'peers' | 'self' | 'store'>;
 
 /**
  * How long replication from a peer may stall before all nodes that share this store step in. Normally only one of them replicates from that
@@ -19,7 +19,7 @@ const STANDSTILL_MS = 5_000;
  * as soon as the owner counts as dead. If two nodes disagree about who is alive, both may replicate from the same origin. That wastes
  * messages but is safe, because stream positions are committed with the data, and batches after a gap are dropped.
  *
- * There are two exceptions: every node steps in when a stream stands still, and during a fill (bootstrap) one node reads all origins.
+ * There are two exceptions: every node steps in when a stream stands still, and during a bootstrap one node reads all origins.
  */
 export class LinkOwner {
   readonly #context: Dependencies;
@@ -45,11 +45,11 @@ export class LinkOwner {
   }
 
   #isMine(origin: StoreName): boolean {
-    const { self, filling } = this.#context;
+    const { self, bootstrap } = this.#context;
     const nodes = this.#liveNodes();
     // During a bootstrap, one node replicates from all peers. Finishing the bootstrap needs the claims that each peer had when it was first
     // read, and only the node that read the peer knows them.
-    if (!filling.isFilled()) return nodes[0] === self.node;
+    if (!bootstrap.isBootstrapped()) return nodes[0] === self.node;
     return this.#hasHighest(origin, nodes);
   }
 

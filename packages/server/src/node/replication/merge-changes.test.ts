@@ -1,5 +1,5 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
-import { CHANGES, type Changes } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH, type ReplicationBatch } from '@meridian/core/protocol/messages';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import { describe, expect, it } from 'vitest';
 import { mergeChanges } from './merge-changes.ts';
@@ -14,9 +14,18 @@ interface Stored {
   readonly isFilled: boolean;
 }
 
-/** The positions that are stored once a batch without rows, which ends a complete view, has arrived in a fill. */
+/** The positions that are stored once a batch without rows, which ends a complete view, has arrived in a bootstrap. */
 function positionsAfter(stored: Stored, mergedTo: number, [from, upTo]: readonly [number, number], isFilled: boolean) {
-  const batch: Changes = [CHANGES, ORIGIN, FOLLOWER, from as Sequence, upTo as Sequence, true, [], 1];
+  const batch: ReplicationBatch = [
+    REPLICATION_BATCH,
+    ORIGIN,
+    FOLLOWER,
+    from as Sequence,
+    upTo as Sequence,
+    true,
+    [],
+    1,
+  ];
   const view = {
     store: FOLLOWER,
     nextSequence: 1 as Sequence,
@@ -27,9 +36,9 @@ function positionsAfter(stored: Stored, mergedTo: number, [from, upTo]: readonly
   };
   const { positions } = mergeChanges(view, [batch], {
     origin: ORIGIN,
-    stream: { mergedTo: mergedTo as Sequence, isFill: true },
+    stream: { mergedTo: mergedTo as Sequence, isBootstrap: true },
     isFilled,
-    isFillEnding: false,
+    isBootstrapEnding: false,
     isHeldHere: () => true,
     isArriving: () => false,
     missingOfFormerIds: () => [[FORMER, 40 as Sequence]],
@@ -39,7 +48,7 @@ function positionsAfter(stored: Stored, mergedTo: number, [from, upTo]: readonly
   return positions && Object.fromEntries(positions);
 }
 
-describe('a batch of a fill', () => {
+describe('a batch of a bootstrap', () => {
   const filled = { cursor: 60, applied: 60, isFilled: true };
 
   it('moves the position and the claims of former ids if it continues the stream', () => {
@@ -56,7 +65,7 @@ describe('a batch of a fill', () => {
     expect(positionsAfter(stored, 10, [30, 60], true)).toBeUndefined();
   });
 
-  // The origin was being filled itself when it was read, so `readAgain` moved the cursor to 0. This batch was on its way.
+  // The origin was being bootstrapped itself when it was read, so `readAgain` moved the cursor to 0. This batch was on its way.
   it('claims nothing if the origin must be read again from the start', () => {
     const stored = { cursor: 0, applied: 50, isFilled: false };
     expect(positionsAfter(stored, 50, [50, 60], false)).toBeUndefined();

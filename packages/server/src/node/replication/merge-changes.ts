@@ -1,8 +1,8 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import type { AddChosen } from '@meridian/core/consensus/paxos/merge-register';
-import type { Changes } from '@meridian/core/protocol/messages';
-import type { Unpack } from '@meridian/core/record/codec/compressed-value';
+import type { ReplicationBatch } from '@meridian/core/protocol/messages';
+import type { Decompress } from '@meridian/core/record/codec/compressed-value';
 import { joinsOn, positionAfter, START_POSITION, type StreamPosition } from '@meridian/core/replication/change-stream';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
 import { mergeRows, type RowToMerge } from '../store/merge-rows.ts';
@@ -12,16 +12,16 @@ interface Stream {
   /** The sequence of the origin up to which this node has merged this stream. */
   readonly mergedTo: Sequence;
   /** Whether the stream carries all records that the origin holds, and not only the origin's own writes. */
-  readonly isFill: boolean;
+  readonly isBootstrap: boolean;
 }
 
 interface Receiver {
   readonly origin: StoreId;
   readonly stream: Stream;
-  /** Whether this store has completed its fill (bootstrap). */
+  /** Whether this store has completed its bootstrap. */
   readonly isFilled: boolean;
-  /** Whether this store's fill (bootstrap) is in its last step, which removes the records that the peers have garbage-collected. */
-  readonly isFillEnding: boolean;
+  /** Whether this store's bootstrap is in its last step, which removes the records that the peers have garbage-collected. */
+  readonly isBootstrapEnding: boolean;
   readonly isHeldHere: (key: RecordKey) => boolean;
   /** Whether a change of the layout is still copying this key to this store. If so, this store's claims say nothing about the key. */
   readonly isArriving: (key: RecordKey) => boolean;
@@ -32,7 +32,7 @@ interface Receiver {
   readonly missingOfFormerIds: () => readonly (readonly [StoreId, Sequence])[];
   readonly wallMs: number;
   readonly addChosen: AddChosen;
-  readonly unpack?: Unpack;
+  readonly decompress?: Decompress;
 }
 
 export interface MergedChanges {
@@ -51,14 +51,14 @@ export interface MergedChanges {
  */
 export function mergeChanges(
   view: UpdateView,
-  batches: readonly Changes[],
+  batches: readonly ReplicationBatch[],
   receiver: Receiver,
 ): UpdateDecision<MergedChanges> {
-  const { origin, stream, wallMs, addChosen, isFillEnding } = receiver;
+  const { origin, stream, wallMs, addChosen, isBootstrapEnding } = receiver;
   let { mergedTo } = stream;
   let position: StreamPosition = view.position(origin) ?? START_POSITION;
   const before = position;
-  const isFill = !before.isFilled && !receiver.isFilled;
+  const isBootstrap = !before.isFilled && !receiver.isFilled;
   const joined: RowToMerge[] = [];
   const at: number[] = [];
   let offset = 0;
@@ -66,7 +66,7 @@ export function mergeChanges(
     const batch = { from, upTo, isWhole };
     // A bootstrapping store needs all of the origin's records. Stop if this stream carries only the origin's own writes, because it was
     // requested before the bootstrap began.
-    if (isFill && !stream.isFill) break;
+    if (isBootstrap && !stream.isBootstrap) break;
     // Never merge across a gap. A batch must connect both to this stream's last batch and to the cursor on disk, because either check alone
     // can miss a gap. The cursor may be ahead of this stream, moved by an earlier stream or by another node that shares the store. It may
     // also be behind, if it was reset or a shared database lost its last commits.
@@ -88,8 +88,15 @@ export function mergeChanges(
     };
   invariant(position.cursor >= before.cursor && position.applied >= before.applied, 'a stream never moves backwards');
   const shifted: UpdateView = { ...viewOf(view), record: (index) => view.record(at[index] as number) };
-  const takesAll = isFill && !isFillEnding;
-  const rules = { wallMs, isFill, takesAll, addChosen, isArriving: receiver.isArriving, unpack: receiver.unpack };
+  const takesAll = isBootstrap && !isBootstrapEnding;
+  const rules = {
+    wallMs,
+    isBootstrap,
+    takesAll,
+    addChosen,
+    isArriving: receiver.isArriving,
+    decompress: receiver.decompress,
+  };
   const { writes, result } = mergeRows(shifted, joined, rules);
   return {
     writes,
@@ -110,7 +117,7 @@ function positionsAfter(
   after: StreamPosition,
 ): Map<StoreId, StreamPosition> {
   const positions = new Map([[origin, after]]);
-  if (before.isFilled || !after.isFilled || !stream.isFill) return positions;
+  if (before.isFilled || !after.isFilled || !stream.isBootstrap) return positions;
   for (const [id, sequence] of missingOfFormerIds()) {
     positions.set(id, { cursor: sequence, applied: sequence, isFilled: true });
   }

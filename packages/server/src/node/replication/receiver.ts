@@ -9,7 +9,14 @@ import {
 import { placementsOf } from '@meridian/core/cluster/placement/namespace';
 import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
 import { bytesOfRows } from '@meridian/core/protocol/message-fields';
-import { APPLIED, type Changes, FOLLOW, type Follow, rowsOf, UNFOLLOW } from '@meridian/core/protocol/messages';
+import {
+  APPLIED,
+  FOLLOW,
+  type Follow,
+  type ReplicationBatch,
+  rowsOf,
+  UNFOLLOW,
+} from '@meridian/core/protocol/messages';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { START_POSITION } from '@meridian/core/replication/change-stream';
 import { inheritedClaims } from '@meridian/core/replication/inherited-claims';
@@ -24,13 +31,26 @@ import { learnNamespaces } from './learn-namespaces.ts';
 import type { LinkOwner } from './link-owner.ts';
 import { type MergedChanges, mergeChanges } from './merge-changes.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'filling' | 'localStore' | 'log' | 'metrics' | 'packer' | 'peers' | 'placement' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'bootstrap'
+  | 'localStore'
+  | 'log'
+  | 'metrics'
+  | 'valueCompressor'
+  | 'peers'
+  | 'placement'
+  | 'store'
+>;
 
 /** Another store from which this node replicates, and the state of the stream from one of its nodes. */
 interface Origin {
   readonly node: NodeName;
   readonly storeId: StoreId;
-  inbox: Changes[];
+  inbox: ReplicationBatch[];
   inboxBytes: number;
   isMerging: boolean;
   /**
@@ -47,7 +67,7 @@ interface Origin {
    */
   mergedTo: Sequence;
   /** Whether the current stream carries all records that the origin holds, and not only the origin's own writes. */
-  isFill: boolean;
+  isBootstrap: boolean;
   /** The monotonic time at which the stream was last requested or last made progress. Used to detect a stalled stream. */
   movedAtMs: number;
 }
@@ -82,7 +102,7 @@ export class StreamReceiver {
   readonly #origins = new Map<NodeName, Origin>();
   /** Origins whose cursor is being reset on disk, so that they are read again from the beginning. */
   readonly #beingReset = new Set<StoreId>();
-  #wasFilled = false;
+  #wasBootstrapped = false;
   #lastStream: number;
   #isStopped = false;
   #rowsMerged = 0;
@@ -103,7 +123,7 @@ export class StreamReceiver {
     this.#origins.clear();
   }
 
-  figures() {
+  metrics() {
     let inboxBytes = 0;
     for (const origin of this.#origins.values()) inboxBytes += origin.inboxBytes;
     return { rowsMerged: this.#rowsMerged, gaps: this.#gaps, inboxBytes };
@@ -128,7 +148,7 @@ export class StreamReceiver {
         node: peer.node,
         stream: 0,
         mergedTo: NO_SEQUENCE,
-        isFill: false,
+        isBootstrap: false,
         storeId: peer.storeId,
         inbox: [],
         inboxBytes: 0,
@@ -136,7 +156,7 @@ export class StreamReceiver {
         // A bootstrap adopts the claims that a peer had before its records were read. If this node read the peer and then restarted in
         // mid-bootstrap, those claims are forgotten. Adopt none then, because the peer's present claims may cover unread writes.
         claims:
-          this.#context.store.positions.get(peer.storeId)?.isFilled && !this.#context.filling.isFilled()
+          this.#context.store.positions.get(peer.storeId)?.isFilled && !this.#context.bootstrap.isBootstrapped()
             ? EMPTY_VECTOR
             : peer.applied,
         movedAtMs: this.#context.clock.monotonicMs(),
@@ -161,11 +181,11 @@ export class StreamReceiver {
    * because responsibility changes when nodes that share this store start or stop, and because a peer's handshake may have been lost.
    */
   #updateOrigins(): void {
-    // If the store's fill (bootstrap) was complete at the last tick and no longer is, another node that shares the store has begun a new
-    // fill.
-    const isFilledAgain = this.#wasFilled && !this.#context.filling.isFilled();
-    this.#wasFilled = this.#context.filling.isFilled();
-    if (isFilledAgain) this.followAllAgain();
+    // If the store's bootstrap was complete at the last tick and no longer is, another node that shares the store has begun a new
+    // bootstrap.
+    const isBootstrappedAgain = this.#wasBootstrapped && !this.#context.bootstrap.isBootstrapped();
+    this.#wasBootstrapped = this.#context.bootstrap.isBootstrapped();
+    if (isBootstrappedAgain) this.followAllAgain();
     for (const [store, nodes] of this.#context.peers.otherStores()) {
       if (this.#parts.linkOwner.isFollowedHere(store)) {
         const peer = this.#context.peers.ofStore(store);
@@ -178,7 +198,7 @@ export class StreamReceiver {
   followAllAgain(): void {
     // Keep the next tick from noticing the same new bootstrap and restarting the streams a second time. That would lose the claims of the
     // peers that have been read by then, which this store adopts at the end of the bootstrap.
-    this.#wasFilled = this.#context.filling.isFilled();
+    this.#wasBootstrapped = this.#context.bootstrap.isBootstrapped();
     this.#origins.clear();
     for (const peer of this.#context.peers.all()) if (peer.isUp) this.follow(peer);
   }
@@ -193,7 +213,7 @@ export class StreamReceiver {
   }
 
   #ask(origin: Origin): void {
-    const { clock, store, filling, catalog, peers, log } = this.#context;
+    const { clock, store, bootstrap, catalog, peers, log } = this.#context;
     // Each request gets a new number, so that late batches of the previous stream can be recognized and dropped.
     const stream = ++this.#lastStream;
     origin.stream = stream;
@@ -202,17 +222,18 @@ export class StreamReceiver {
     origin.movedAtMs = clock.monotonicMs();
     const { node, storeId } = origin;
     const { cursor, applied, isFilled } = store.positions.get(storeId) ?? START_POSITION;
-    const isFill = !isFilled && (!filling.isFilled() || this.#missingOfFormerIds(origin).length > 0);
-    const from = isFill && filling.isFilled() ? allReadTo(origin) : cursor;
+    const isBootstrap = !isFilled && (!bootstrap.isBootstrapped() || this.#missingOfFormerIds(origin).length > 0);
+    const from = isBootstrap && bootstrap.isBootstrapped() ? allReadTo(origin) : cursor;
     origin.mergedTo = from;
-    origin.isFill = isFill;
+    origin.isBootstrap = isBootstrap;
     const send = () => {
-      const follow: Follow = [FOLLOW, storeId, store.id, from, applied, isFill, stream];
+      const follow: Follow = [FOLLOW, storeId, store.id, from, applied, isBootstrap, stream];
       const { epoch } = catalog.layout;
       this.#parts.transport.send(node, epoch === 0 ? follow : withExtras(follow, [[EXTRA.epoch, epoch]]));
     };
-    const isSourceFilled = peers.get(node)?.isFilled ?? false;
-    const noted = isFill && !filling.isFilled() ? noteSource(store, storeId, isSourceFilled) : undefined;
+    const isSourceBootstrapped = peers.get(node)?.isFilled ?? false;
+    const noted =
+      isBootstrap && !bootstrap.isBootstrapped() ? noteSource(store, storeId, isSourceBootstrapped) : undefined;
     if (!noted) {
       send();
       return;
@@ -227,8 +248,8 @@ export class StreamReceiver {
    * Reads a peer a second time if this store bootstrapped from it too early, while the peer itself was still bootstrapping. The peer may
    * have gained records since. The second reading starts when the peer has finished, provided that this store is still bootstrapping.
    */
-  #readAgainOnceFilled(origin: Origin, peer: Peer): void {
-    if (this.#context.filling.isFilled() || this.#beingReset.has(origin.storeId)) return;
+  #readAgainAfterBootstrap(origin: Origin, peer: Peer): void {
+    if (this.#context.bootstrap.isBootstrapped() || this.#beingReset.has(origin.storeId)) return;
     if (!peer.isFilled) {
       // Mark the peer as still bootstrapping, so that it is read again later. The check made when the stream was requested is not enough,
       // because the peer may have begun a new bootstrap since.
@@ -274,14 +295,15 @@ export class StreamReceiver {
     for (const origin of this.#origins.values()) {
       const peer = this.#context.peers.get(origin.node);
       if (!peer?.isUp || peer.storeId !== origin.storeId || origin.isMerging) continue;
-      this.#readAgainOnceFilled(origin, peer);
+      this.#readAgainAfterBootstrap(origin, peer);
       const position = this.#context.store.positions.get(origin.storeId) ?? START_POSITION;
-      const isBehind = position.applied < peer.sequence || (!position.isFilled && !this.#context.filling.isFilled());
+      const isBehind =
+        position.applied < peer.sequence || (!position.isFilled && !this.#context.bootstrap.isBootstrapped());
       if (isBehind && peer.answeredAtMs - origin.movedAtMs > STREAM_STALL_MS) this.#ask(origin);
     }
   }
 
-  onChanges(node: NodeName, changes: Changes): void {
+  onChanges(node: NodeName, changes: ReplicationBatch): void {
     const [, originId, followerId, , , , , stream] = changes;
     const origin = this.#origins.get(node);
     // This node no longer replicates from the sender, so the sender must have missed the `UNFOLLOW` message. Send it again.
@@ -326,7 +348,7 @@ export class StreamReceiver {
   async #mergeInbox(origin: Origin): Promise<void> {
     while (origin.inbox.length > 0 && this.#isFollowed(origin)) {
       // Read the stream's state before the first await. If the stream is requested again meanwhile, these fields describe the new one.
-      const { stream, mergedTo, isFill } = origin;
+      const { stream, mergedTo, isBootstrap } = origin;
       const batches = takeBatches(origin.inbox, this.#parts.limits.batchRowsMax);
       for (const batch of batches) origin.inboxBytes -= bytesOfRows(rowsOf(batch));
       const rows = batches.flatMap((batch) => rowsOf(batch).map(([key, bytes]): RowToMerge => ({ key, bytes })));
@@ -335,11 +357,11 @@ export class StreamReceiver {
         rows.map((row) => row.key),
         (view) =>
           mergeChanges(view, batches, {
-            unpack: this.#context.packer.atOnce.unpack,
+            decompress: this.#context.valueCompressor.atOnce.decompress,
             origin: origin.storeId,
-            stream: { mergedTo, isFill },
-            isFilled: this.#context.filling.isFilled(),
-            isFillEnding: this.#context.filling.isEnding,
+            stream: { mergedTo, isBootstrap },
+            isFilled: this.#context.bootstrap.isBootstrapped(),
+            isBootstrapEnding: this.#context.bootstrap.isEnding,
             isHeldHere: (key) => this.#context.catalog.isHeldHere(key) && !this.#comesLater(origin, key),
             isArriving: (key) => this.#context.catalog.isArriving(key),
             missingOfFormerIds: () => this.#missingOfFormerIds(origin),
@@ -362,8 +384,8 @@ export class StreamReceiver {
    * record might never arrive.
    */
   #comesLater({ node }: Origin, key: RecordKey): boolean {
-    const { catalog, peers, filling } = this.#context;
-    return filling.isFilled() && catalog.isArriving(key) && peers.get(node)?.isFilled === false;
+    const { catalog, peers, bootstrap } = this.#context;
+    return bootstrap.isBootstrapped() && catalog.isArriving(key) && peers.get(node)?.isFilled === false;
   }
 
   #afterMerge(origin: Origin, stream: number, { position, mergedTo, rows, missingOwnSequence }: MergedChanges): void {
@@ -394,16 +416,16 @@ export class StreamReceiver {
  * earlier store ids. The cursor on disk is of no use here, because it tracks only the writes of the sender's current id. So the progress is
  * kept in memory, and the stream starts over after a restart.
  */
-function allReadTo({ isFill, mergedTo }: Origin): Sequence {
-  return isFill ? mergedTo : NO_SEQUENCE;
+function allReadTo({ isBootstrap, mergedTo }: Origin): Sequence {
+  return isBootstrap ? mergedTo : NO_SEQUENCE;
 }
 
 /** Removes from the front of the inbox as many batches as fit into one commit, and at least one. */
-function takeBatches(inbox: Changes[], rowsMax: number): Changes[] {
+function takeBatches(inbox: ReplicationBatch[], rowsMax: number): ReplicationBatch[] {
   let rows = 0;
   let count = 0;
-  while (count < inbox.length && (count === 0 || rows + rowsOf(inbox[count] as Changes).length <= rowsMax)) {
-    rows += rowsOf(inbox[count] as Changes).length;
+  while (count < inbox.length && (count === 0 || rows + rowsOf(inbox[count] as ReplicationBatch).length <= rowsMax)) {
+    rows += rowsOf(inbox[count] as ReplicationBatch).length;
     count += 1;
   }
   return inbox.splice(0, count);

@@ -1,5 +1,5 @@
 import type { NodeName, RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
-import { CHANGES, type Changes, FOLLOW, type Message } from '@meridian/core/protocol/messages';
+import { FOLLOW, type Message, REPLICATION_BATCH, type ReplicationBatch } from '@meridian/core/protocol/messages';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
@@ -37,11 +37,11 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
       return { rows: page, isComplete, upTo };
     },
   };
-  const batches: Changes[] = [];
+  const batches: ReplicationBatch[] = [];
   const transport = {
     isUp: () => true,
     send: (_to: NodeName, message: Message): boolean => {
-      if (message[0] === CHANGES) batches.push(message);
+      if (message[0] === REPLICATION_BATCH) batches.push(message);
       return true;
     },
   };
@@ -103,7 +103,7 @@ describe('sending from a store that other nodes write to', () => {
     await run(5);
     store.sequence = 6 as Sequence;
     sender.onCommit({ from: 5 as Sequence, upTo: 6 as Sequence, rows: [row(6)], isWhole: true });
-    const [, , , from, upTo, isWhole, rows] = batches.at(-1) as Changes;
+    const [, , , from, upTo, isWhole, rows] = batches.at(-1) as ReplicationBatch;
     expect([from, upTo, isWhole, rows.length]).toEqual([5, 6, true, 1]);
   });
 

@@ -9,7 +9,7 @@ import {
 import { decodeBallots, isRegisterBytes, isSettledRegister } from '@meridian/core/consensus/codec/register-codec';
 import { proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
 import { bytesOfRows, type RowEntries } from '@meridian/core/protocol/message-fields';
-import { APPLIED, type Applied, CHANGES, type Follow, type Unfollow } from '@meridian/core/protocol/messages';
+import { APPLIED, type Applied, type Follow, REPLICATION_BATCH, type Unfollow } from '@meridian/core/protocol/messages';
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
 import { isWanted, type StreamBatch } from '@meridian/core/replication/change-stream';
 import type { Commit, StoredRow } from '../../ports/store.ts';
@@ -49,7 +49,7 @@ interface Follower {
   /** The follower's cursor once everything that was sent has arrived. The next batch begins at this sequence. */
   sentTo: Sequence;
   claim: Sequence;
-  isFill: boolean;
+  isBootstrap: boolean;
   /** The last sequence of the latest batch that reached the end of the index. Only such a batch advances the follower's claim. */
   wholeTo: Sequence;
   /**
@@ -81,7 +81,7 @@ interface SenderParts {
   /** Whether this store may send changes now. It is checked before each batch; if not, the next tick tries again. */
   readonly maySend: () => boolean;
   readonly onOwnWriteMissing: (seen: Sequence, isSurelyBehind: boolean) => void;
-  /** Records on this store's disk the id of a peer that is about to be filled (bootstrapped) from this store. */
+  /** Records on this store's disk the id of a peer that is about to be bootstrapped from this store. */
   readonly learn: (id: StoreId) => Promise<void>;
   /** Called with each claim that a follower reports about the writes of the store `origin`. */
   readonly onClaim: (peer: Peer, origin: StoreId, claim: Sequence) => void;
@@ -135,7 +135,7 @@ export class StreamSender {
     return (
       follower !== undefined &&
       follower.storeId === storeId &&
-      !follower.isFill &&
+      !follower.isBootstrap &&
       follower.isWhole &&
       follower.readTo >= sequence
     );
@@ -153,7 +153,7 @@ export class StreamSender {
     this.#followers.clear();
   }
 
-  figures() {
+  metrics() {
     let inFlightBytes = 0;
     for (const follower of this.#followers.values()) inFlightBytes += follower.inFlightBytes;
     return { rowsSent: this.#rowsSent, batchesSent: this.#batchesSent, inFlightBytes };
@@ -181,7 +181,7 @@ export class StreamSender {
   onFollow(
     node: NodeName,
     storeName: StoreName,
-    [, origin, followerId, cursor, applied, isFill, stream]: Follow,
+    [, origin, followerId, cursor, applied, isBootstrap, stream]: Follow,
   ): void {
     if (origin !== this.#context.store.id || this.#isStopped) return;
     // Ignore the request if the follower's store id does not match the store that the layout lists for its node, because it is then unknown
@@ -210,8 +210,8 @@ export class StreamSender {
       isWhole: false,
       sentTo: cursor,
       claim: applied,
-      isFill,
-      wholeTo: isFill ? NO_SEQUENCE : applied,
+      isBootstrap,
+      wholeTo: isBootstrap ? NO_SEQUENCE : applied,
       wantedTo: former?.storeId === followerId ? former.wantedTo : NO_SEQUENCE,
       wantedFrom: former?.storeId === followerId ? former.wantedFrom : NO_SEQUENCE,
       inFlight: [],
@@ -225,11 +225,11 @@ export class StreamSender {
     this.#followers.set(node, follower);
     if (cursor < this.#context.store.sequence) {
       this.#context.log.debug(
-        { peer: node, cursor, sequence: this.#context.store.sequence, isFill },
+        { peer: node, cursor, sequence: this.#context.store.sequence, isBootstrap },
         'catch-up starts',
       );
     }
-    if (isFill) {
+    if (isBootstrap) {
       this.#storeIdThenPump(follower);
       return;
     }
@@ -318,7 +318,7 @@ export class StreamSender {
 
   #finishView(follower: Follower): void {
     const isAtEnd = follower.readTo === this.#context.store.sequence && this.#knowsEnd(follower);
-    const owesClaim = isAtEnd && (follower.wholeTo < follower.readTo || follower.isFill);
+    const owesClaim = isAtEnd && (follower.wholeTo < follower.readTo || follower.isBootstrap);
     if (follower.isReading || !this.#hasRoom(follower) || !(owesClaim || follower.sentTo < follower.readTo)) return;
     this.#send(follower, isAtEnd);
   }
@@ -422,8 +422,8 @@ export class StreamSender {
   #isWantedBy(follower: Follower, row: StoredRow): boolean {
     const { claim } = follower;
     const isNew = isRegisterBytes(row.record)
-      ? follower.isFill || (row.sequence > claim && this.#isOwnChoice(row.record))
-      : isWanted(this.#context.store.id, decodeVector(row.record), claim, follower.isFill);
+      ? follower.isBootstrap || (row.sequence > claim && this.#isOwnChoice(row.record))
+      : isWanted(this.#context.store.id, decodeVector(row.record), claim, follower.isBootstrap);
     return isNew && this.#context.catalog.isHeldBy(follower.storeName, row.key);
   }
 
@@ -445,7 +445,7 @@ export class StreamSender {
     follower.heldBytes = 0;
     const batch: StreamBatch = { from: follower.sentTo, upTo, isWhole };
     const isSent = this.#parts.transport.send(follower.node, [
-      CHANGES,
+      REPLICATION_BATCH,
       this.#context.store.id,
       follower.storeId,
       batch.from,
@@ -466,7 +466,7 @@ export class StreamSender {
     follower.inFlight.push({ upTo, bytes });
     follower.inFlightBytes += bytes;
     if (isWhole) {
-      follower.isFill = false;
+      follower.isBootstrap = false;
       follower.wholeTo = upTo;
     }
     this.#rowsSent += rows.length;

@@ -1,5 +1,5 @@
 import type { StoreId } from '@meridian/core/base/ids';
-import { APPLIED, CHANGES, FOLLOW, type Message, REQUEST } from '@meridian/core/protocol/messages';
+import { APPLIED, FOLLOW, type Message, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import type { Store } from '../../ports/store.ts';
 import {
@@ -16,7 +16,7 @@ const keys = Array.from({ length: 60 }, (_none, at) => `key-${at}`);
 const lagOf = (cluster: Parameters<Parameters<typeof onCluster>[1]>[0], from: string, to: string) =>
   cluster
     .node(from)
-    .figures()
+    .metrics()
     .peers.find(({ node }) => node === to)?.lagMs;
 
 /** Each batch with rows keeps the link this way busy for so long, and all that is sent after it waits. Gives how many there were. */
@@ -27,7 +27,7 @@ function slowDown(cluster: TestCluster, from: string, to: string, batchMs: numbe
   let batches = 0;
   network.send = (sender, receiver, message) => {
     if (sender !== from || receiver !== to) return send(sender, receiver, message);
-    const isBatch = message[0] === CHANGES && message[6].length > 0;
+    const isBatch = message[0] === REPLICATION_BATCH && message[6].length > 0;
     if (isBatch) batches += 1;
     isFreeAtMs = Math.max(isFreeAtMs, cluster.time.nowMs) + (isBatch ? batchMs : 0);
     cluster.time.at(isFreeAtMs - cluster.time.nowMs, () => send(sender, receiver, message));
@@ -51,7 +51,8 @@ describe('replication', () => {
   it('survives the loss of any batch and duplicates of all', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       let count = 0;
-      cluster.passes = (_from, to, message) => !(to === 'eu-1' && message[0] === CHANGES && ++count % 3 !== 1);
+      cluster.passes = (_from, to, message) =>
+        !(to === 'eu-1' && message[0] === REPLICATION_BATCH && ++count % 3 !== 1);
       for (const key of keys.slice(0, 10)) await cluster.put('us-1', key, 'value');
       cluster.passes = () => true;
       cluster.simulated.network.weather = { loss: 0, duplication: 1, reordering: 0, jitterMs: 1 };
@@ -152,7 +153,7 @@ describe('replication', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.passes = (from, _to, message) => !(from === 'eu-1' && (message[0] === APPLIED || message[0] > 3));
       for (const key of keys) await cluster.put('us-1', key, 'x'.repeat(500));
-      expect(cluster.node('us-1').figures().sender.inFlightBytes).toBeLessThan(3 * 3_000);
+      expect(cluster.node('us-1').metrics().sender.inFlightBytes).toBeLessThan(3 * 3_000);
       cluster.passes = () => true;
       await cluster.settle();
       for (const key of keys) expect(await cluster.get('eu-1', key)).toHaveLength(1);
@@ -186,7 +187,7 @@ describe('replication', () => {
       const origin = cluster.storeId('us-1') as StoreId;
       const before = store?.positions.get(origin);
       expect(before?.applied).toBeGreaterThan(0);
-      const late = [CHANGES, origin, store?.id, 0, 1_000, true, [], 7];
+      const late = [REPLICATION_BATCH, origin, store?.id, 0, 1_000, true, [], 7];
       transport?.handler?.onMessage(cluster.member('us-1').name, late as never);
       await cluster.time.sleep(100);
       expect(store?.positions.get(origin)).toEqual(before);
@@ -199,7 +200,7 @@ describe('replication', () => {
       const { transport } = cluster.member('us-1').process ?? {};
       let sent = 0;
       cluster.passes = (_from, _to, message) => {
-        if (message[0] === CHANGES && message[7] === 9) sent += 1;
+        if (message[0] === REPLICATION_BATCH && message[7] === 9) sent += 1;
         return true;
       };
       const follow = [FOLLOW, cluster.storeId('us-1'), cluster.storeId('eu-1'), 0, 0, true, 9];
@@ -216,7 +217,7 @@ describe('replication', () => {
       const { transport } = cluster.member('us-1').process ?? {};
       let sent = 0;
       cluster.passes = (_from, _to, message) => {
-        if (message[0] === CHANGES && message[2].startsWith('other')) sent += 1;
+        if (message[0] === REPLICATION_BATCH && message[2].startsWith('other')) sent += 1;
         return true;
       };
       const follow = [FOLLOW, cluster.storeId('us-1'), 'other-1.stranger', 0, 0, true, 1];
@@ -236,12 +237,12 @@ describe('filling', () => {
       cluster.crash('us-1');
       await cluster.start('eu-1');
       await cluster.settle();
-      expect(cluster.node('eu-1').figures().isFilled).toBe(false);
+      expect(cluster.node('eu-1').metrics().isFilled).toBe(false);
       expect(await codeOf(cluster.get('eu-1', 'lost', { level: 'quorum' }))).toBe('QUORUM_UNAVAILABLE');
       await cluster.put('eu-1', 'new', 'taken at once');
       await cluster.start('us-1');
       await cluster.settle();
-      expect(cluster.node('eu-1').figures().isFilled).toBe(true);
+      expect(cluster.node('eu-1').metrics().isFilled).toBe(true);
       for (const key of [...keys, 'lost', 'new']) expect(await cluster.get('eu-1', key)).toHaveLength(1);
     }));
 
@@ -265,7 +266,7 @@ describe('filling', () => {
       cluster.crash('eu-1');
       await cluster.start('eu-1');
       await cluster.settle();
-      expect(cluster.node('eu-1').figures().isFilled).toBe(true);
+      expect(cluster.node('eu-1').metrics().isFilled).toBe(true);
       for (const key of keys) expect(await cluster.get('eu-1', key)).toEqual(['value']);
     }));
 
@@ -273,7 +274,7 @@ describe('filling', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       await crashOntoOlderDisk(cluster);
       // No view of us-1's index comes to its end at ap-1, and nobody compares with ap-1.
-      const isEnd = ([kind, , , , , isWhole]: Message): boolean => kind === CHANGES && isWhole === true;
+      const isEnd = ([kind, , , , , isWhole]: Message): boolean => kind === REPLICATION_BATCH && isWhole === true;
       const isComparing = (from: string, to: string, [kind]: Message): boolean =>
         kind === REQUEST && (from === 'ap-1' || to === 'ap-1');
       cluster.passes = (from, to, message) =>

@@ -22,9 +22,9 @@ export interface Served {
 export interface ReadOutcome extends Served {
   readonly record: VersionedRecord | undefined;
   /**
-   * Lets a store that is being filled find out which of its own values are deleted. It names the writes that the answering replica had
+   * Lets a store that is being bootstrapped find out which of its own values are deleted. It names the writes that the answering replica had
    * merged before the read. If that replica has no record of the key, it must have deleted the values of those writes. Set only in that
-   * case, and only if the replica is itself filled.
+   * case, and only if the replica is itself bootstrapped.
    */
   readonly mergedBefore?: VersionVector | undefined;
   readonly stalenessMs: number | null;

@@ -12,7 +12,7 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'self' | 'sharedCalls'>;
 
-/** One node for each other live replica, nearest first. Stores that are being filled come last, as they may lack the key. */
+/** One node for each other live replica, nearest first. Stores that are being bootstrapped come last, as they may lack the key. */
 export function liveReplicas(context: Dependencies, key: RecordKey): Peer[] {
   const { catalog, peers, self } = context;
   return preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region))

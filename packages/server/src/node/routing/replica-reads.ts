@@ -12,7 +12,10 @@ import { damagedRecord, lostWithDamage } from '../store/store-errors.ts';
 import type { ReadOutcome } from './outcomes.ts';
 import { hopTo, liveReplicas, patienceFor, readFromPeer } from './peer-reads.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'filling' | 'localStore' | 'lostKeys' | 'peers' | 'self' | 'sharedCalls' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'bootstrap' | 'localStore' | 'lostKeys' | 'peers' | 'self' | 'sharedCalls' | 'store'
+>;
 
 /**
  * Reads of a key from one other replica, in namespaces of both modes. They are hedged: the nearest replica is asked first, and the next one
@@ -115,7 +118,7 @@ export function attemptAt(context: Dependencies, peer: Peer, read: ReplicaRead):
 
 async function readAt(context: Dependencies, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {
   const startedAtMs = context.clock.monotonicMs();
-  const before = context.filling.isFilled() ? undefined : claimsOf(peer);
+  const before = context.bootstrap.isBootstrapped() ? undefined : claimsOf(peer);
   const [bytes, store, isFilled, stalenessMs] = await readFromPeer(context, peer, key, token, request);
   const hop = hopTo(context, peer, startedAtMs);
   return {

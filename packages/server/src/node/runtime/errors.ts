@@ -27,10 +27,10 @@ export function quorumUnavailable(
  * node's own store is unavailable, a sentence that says so comes first, so that operators do not look for a network fault.
  */
 export function whyMissing(
-  { filling, store }: { readonly filling: { isFilled(): boolean }; readonly store: Store },
+  { bootstrap, store }: { readonly bootstrap: { isBootstrapped(): boolean }; readonly store: Store },
   outcome: string,
 ): string {
-  if (!filling.isFilled())
+  if (!bootstrap.isBootstrapped())
     return `The store of this node does not count until it has received what the others hold. ${outcome}`;
   return store.shared?.isAnswering === false ? `The database of this node does not answer. ${outcome}` : outcome;
 }

@@ -1,8 +1,8 @@
-import type { Steps } from '@meridian/core/base/coroutine';
+import type { Coroutine } from '@meridian/core/base/coroutine';
 import { describe, expect, it } from 'vitest';
 import { KeptLog } from '../../../../../test/conformance/transport-networks.ts';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
-import { firstSuccess, inBackground, inSteps, within } from './timing.ts';
+import { firstSuccess, inBackground, inTimeSlices, within } from './timing.ts';
 
 async function inTime<Result>(play: (clock: ProcessClock, time: VirtualTime) => Promise<Result>): Promise<Result> {
   const time = new VirtualTime();
@@ -89,7 +89,7 @@ it('long work in steps lets others have a turn every few milliseconds', async ()
       fire();
     },
   };
-  function* work(): Steps<string> {
+  function* work(): Coroutine<string> {
     for (const step of ['one', 'two', 'three', 'four']) {
       nowMs += 6;
       events.push(step);
@@ -97,6 +97,6 @@ it('long work in steps lets others have a turn every few milliseconds', async ()
     }
     return 'done';
   }
-  expect(await inSteps(clock, work())).toBe('done');
+  expect(await inTimeSlices(clock, work())).toBe('done');
   expect(events).toEqual(['one', 'two', 'others', 'three', 'four', 'others']);
 });

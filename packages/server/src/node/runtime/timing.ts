@@ -1,4 +1,4 @@
-import type { Steps } from '@meridian/core/base/coroutine';
+import type { Coroutine } from '@meridian/core/base/coroutine';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 
@@ -92,17 +92,17 @@ export function restAfter(clock: Clock, startedAtMs: number): Promise<void> {
 }
 
 /**
- * How long `inSteps` runs before it yields to the event loop. It is short because a node begins to refuse requests once they have waited a
+ * How long `inTimeSlices` runs before it yields to the event loop. It is short because a node begins to refuse requests once they have waited a
  * few times this long.
  */
-const STEPS_MS = 10;
+const TIME_SLICE_MS = 10;
 
-/** Runs a long computation step by step, and yields to the event loop every `STEPS_MS` so that requests are served meanwhile. */
-export async function inSteps<Result>(clock: Clock, steps: Steps<Result>): Promise<Result> {
+/** Runs a long computation step by step, and yields to the event loop every `TIME_SLICE_MS` so that requests are served meanwhile. */
+export async function inTimeSlices<Result>(clock: Clock, steps: Coroutine<Result>): Promise<Result> {
   for (let startedAtMs = clock.monotonicMs(); ; ) {
     const step = steps.next();
     if (step.done) return step.value;
-    if (clock.monotonicMs() - startedAtMs < STEPS_MS) continue;
+    if (clock.monotonicMs() - startedAtMs < TIME_SLICE_MS) continue;
     await yieldToOthers(clock);
     startedAtMs = clock.monotonicMs();
   }

@@ -33,12 +33,12 @@ export interface RequestOptions extends Caller {
    * Says for a content type whether the caller takes values as they are stored, compressed. If a key has concurrent values, they are always
    * decompressed.
    */
-  readonly takesPacked?: ((contentType: string) => boolean) | undefined;
+  readonly takesCompressed?: ((contentType: string) => boolean) | undefined;
   /**
    * Called with the total uncompressed size before a read decompresses values. If it throws, nothing is decompressed, and the read fails
    * with that error.
    */
-  readonly onUnpacking?: ((bytes: number) => void) | undefined;
+  readonly onDecompress?: ((bytes: number) => void) | undefined;
   /** Lets the caller of a step on several keys choose when each value is decoded, so that it can share the processor among its clients. */
   readonly inTurn?: (<Result>(work: () => Result | Promise<Result>) => Result | Promise<Result>) | undefined;
   /**

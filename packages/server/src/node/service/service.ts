@@ -17,7 +17,7 @@ import type { WatchService } from './watch.ts';
 
 /**
  * Everything that a front end (HTTP or Redis) can ask of a node, grouped by the part of the node that answers. Calls fail with a
- * `MeridianError` from the table in core/wire/errors.
+ * `MeridianError` from the table in core/base/errors.
  */
 export interface Service {
   /** Reads and writes of single keys. They throw REPLICA_UNAVAILABLE while this node's store is not part of the cluster's layout. */

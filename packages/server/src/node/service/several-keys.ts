@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { type OperationAnswer, type ReadAnswer, type UpdateChange, type Updated, verbsFor } from './key-values.ts';
+import { type OperationAnswer, type ReadAnswer, type Updated, type UpdateMutation, verbsFor } from './key-values.ts';
 import type { Outcome } from './outcome.ts';
 import type { RequestOptions } from './request.ts';
 import type { Rights } from './rights.ts';
@@ -12,7 +12,7 @@ import type { Rights } from './rights.ts';
  * must hold all of the keys. Other stores receive the writes key by key, and merge them as usual. A step with a single key works no matter
  * which store holds that key.
  *
- * If a call cannot give these guarantees, it throws `NotOneStep` and changes nothing.
+ * If a call cannot give these guarantees, it throws `NotAtomic` and changes nothing.
  */
 export interface SeveralKeysService {
   /** Reads the keys as they were at one moment, and may name one twice. Like `KeyValueService.get`, it returns or throws synchronously if it need not wait. */
@@ -52,7 +52,7 @@ export const STEP_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface StepOperation {
   readonly key: string;
-  readonly action: 'get' | UpdateChange;
+  readonly action: 'get' | UpdateMutation;
 }
 
 export interface UpdatedKeys {
@@ -84,7 +84,7 @@ export type Obstacle = 'size' | 'placement';
 
 const CODES = { size: 'VALUE_TOO_LARGE', placement: 'INVALID_PARAMETER' } as const;
 
-export class NotOneStep extends MeridianError {
+export class NotAtomic extends MeridianError {
   readonly obstacle: Obstacle;
 
   constructor(obstacle: Obstacle, why: string) {
@@ -117,9 +117,9 @@ export const SEVERAL_KEYS_RIGHTS: Rights<SeveralKeysService> = {
     guardArguments: (guard, caller, namespace: string, keys: UpdatedKeys, updater: KeysUpdater<unknown>) => {
       const decide: KeysUpdater<unknown>['decide'] = async (...found) => {
         const updated = await updater.decide(...found);
-        for (const { key, change, edits = [] } of updated.writes) {
-          if (change?.kind === 'delete') guard.check({ verb: 'delete', namespace, key }, caller);
-          if (change?.kind === 'put' || edits.length > 0) guard.check({ verb: 'write', namespace, key }, caller);
+        for (const { key, mutation, edits = [] } of updated.writes) {
+          if (mutation?.kind === 'delete') guard.check({ verb: 'delete', namespace, key }, caller);
+          if (mutation?.kind === 'put' || edits.length > 0) guard.check({ verb: 'write', namespace, key }, caller);
         }
         return updated;
       };

@@ -137,7 +137,7 @@ export interface Health extends HealthSummary {
   readonly peers: readonly PeerHealth[];
   readonly upgrade: Omit<UpgradeStatus, 'version'>;
   readonly layout: LayoutHealth;
-  readonly removal: RemovalHealth;
+  readonly removal: GcHealth;
   readonly backups: readonly BackupHealth[];
   /** This node's problems, one phrase each, for operators. */
   readonly problems: readonly string[];
@@ -173,7 +173,7 @@ export interface BackupHealth {
 }
 
 /** Deleted and expired keys that this node's store cannot remove yet, because other stores may not have seen that they are gone. */
-export interface RemovalHealth {
+export interface GcHealth {
   readonly waitingKeys: number;
   readonly waitingBytes: number;
   /** The stores that removal is waiting for. One key can be counted under several of them. */

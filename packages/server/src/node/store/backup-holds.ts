@@ -12,9 +12,9 @@ import type { Store, UpdateDecision, UpdateView } from '../../ports/store.ts';
 
 /*
  * Holds keep a backup consistent across stores. While the stores are copied for a cut (`node/backup/cuts.ts`), each store is held: it
- * accepts no value that has the note of a transaction, and removes no register. So no transaction can be resolved and lose its traces
- * between the copies of two stores. Holds are saved in the store's own metadata (`Store.note`, which is unrelated to the notes of
- * transactions), so that they apply to all nodes that share the store.
+ * accepts no value that has the commit marker of a transaction, and removes no register. So no transaction can be resolved and lose its traces
+ * between the copies of two stores. Holds are saved in the store's own metadata (`Store.note`),
+ * so that they apply to all nodes that share the store.
  */
 
 /** A hold that nobody has released expires after this time. The next write that it would have blocked then removes it. */
@@ -73,6 +73,6 @@ function mustWait(record: Uint8Array | null, stored: () => Uint8Array | undefine
   const before = stored();
   if (!record) return before !== undefined && isRegisterBytes(before);
   const { accepted } = decodeRegister(record);
-  if (!accepted?.value?.traces?.notes.length) return false;
+  if (!accepted?.value?.traces?.commitMarkers.length) return false;
   return !before || !isReadable(before) || !sameBallot(decodeBallots(before).accepted, accepted.ballot);
 }

@@ -14,14 +14,14 @@ import type { Refusals } from '../cluster/refusals.ts';
 import type { sharedCallsOf } from '../cluster/shared-calls.ts';
 import type { Upgrade } from '../cluster/upgrade.ts';
 import type { RequestLimits } from '../rate-limits/request-limits.ts';
-import type { Filling } from './bootstrap/bootstrap.ts';
+import type { Bootstrap } from './bootstrap/bootstrap.ts';
 import type { Catalog } from './catalog.ts';
 import type { NamespaceQuotas } from './chunks/namespace-quotas.ts';
 import type { StoreChunks } from './chunks/store-chunks.ts';
 import type { Coverage } from './coverage.ts';
 import type { LocalStore } from './local-store.ts';
 import type { LostKeys } from './lost-keys.ts';
-import type { Packer } from './value-compressor.ts';
+import type { ValueCompressor } from './value-compressor.ts';
 
 /** This node's name, region and store. */
 export interface Self {
@@ -78,12 +78,12 @@ export interface NodeContext {
   readonly store: Store;
   readonly localStore: LocalStore;
   readonly lostKeys: LostKeys;
-  readonly packer: Packer;
+  readonly valueCompressor: ValueCompressor;
   readonly catalog: Catalog;
   /** Digests, key counts and sizes of the store's key ranges, for anti-entropy repair and for quotas. */
   readonly storeChunks: StoreChunks;
   readonly coverage: Coverage;
-  readonly filling: Filling;
+  readonly bootstrap: Bootstrap;
   readonly peers: Peers;
   readonly refusals: Refusals;
   readonly calls: Calls;

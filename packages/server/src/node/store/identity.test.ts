@@ -1,4 +1,4 @@
-import { CHANGES } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, crashOntoOlderDisk, onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -37,7 +37,7 @@ describe('a store that was restored from an older disk', () => {
         expect(await cluster.get(node, 'young')).toEqual(['two']);
         expect(await cluster.get(node, 'new')).toEqual(['value']);
       }
-      expect(cluster.node('us-1').figures().isFilled).toBe(true);
+      expect(cluster.node('us-1').metrics().isFilled).toBe(true);
     }));
 
   it('gets back a write that only one peer has, although it merged changes of others first', () =>
@@ -54,10 +54,10 @@ describe('a store that was restored from an older disk', () => {
   it('gets back a write that only one peer has, although it stored quorum writes of others first', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await restoreDiskThatOnlyEuIsAheadOf(cluster);
-      cluster.passes = (_from, _to, message) => message[0] !== CHANGES;
+      cluster.passes = (_from, _to, message) => message[0] !== REPLICATION_BATCH;
       await cluster.start('us-1');
       const us = cluster.node('us-1');
-      for (let at = 0; us.figures().sequence <= 2; at++)
+      for (let at = 0; us.metrics().sequence <= 2; at++)
         await cluster.put('ap-1', `asked-${at}`, 'x', { level: 'quorum' });
       cluster.passes = () => true;
       cluster.heal();
@@ -71,7 +71,7 @@ describe('a store that was restored from an older disk', () => {
       await cluster.start('us-1');
       const former = cluster.storeId('us-1');
       // By now it has as many rows of others as it has lost writes.
-      while (cluster.node('us-1').figures().sequence <= 3) await cluster.time.sleep(10);
+      while (cluster.node('us-1').metrics().sequence <= 3) await cluster.time.sleep(10);
       expect(cluster.storeId('us-1')).toBe(former);
       cluster.crash('us-1');
       await cluster.start('us-1');
@@ -104,7 +104,7 @@ describe('a store that was restored from an older disk', () => {
             expect(await cluster.get(node, 'young')).toEqual(['one']);
             expect(await cluster.get(node, 'new')).toEqual(['value']);
           }
-          expect(cluster.node('us-1').figures().isFilled).toBe(true);
+          expect(cluster.node('us-1').metrics().isFilled).toBe(true);
         },
         (cluster) => {
           cluster.disk('us-1').birth = undefined;
@@ -152,7 +152,7 @@ describe('a store that was restored from an older disk', () => {
       const answer = await cluster.put('us-1', 'new', 'value', { timeoutMs: 10_000 });
       expect(answer.head.receipt.store).not.toBe(former);
       await cluster.settle();
-      expect(cluster.node('us-1').figures().isFilled).toBe(false);
+      expect(cluster.node('us-1').metrics().isFilled).toBe(false);
       cluster.heal();
       await cluster.settle();
       await cluster.settle();
@@ -183,7 +183,7 @@ describe('a store that was restored from an older disk', () => {
       cluster.heal();
       await cluster.settle();
       await cluster.put('us-1', 'key', 'another');
-      expect([cluster.storeId('us-1'), cluster.node('us-1').figures().isFilled]).toEqual([former, true]);
+      expect([cluster.storeId('us-1'), cluster.node('us-1').metrics().isFilled]).toEqual([former, true]);
     }));
 
   it('takes a new id with its first write if it reaches no peer', () =>
@@ -261,7 +261,7 @@ describe('a store that was restored from an older disk', () => {
       expect(await cluster.get('us-1', 'key')).toEqual([]);
     }));
 
-  it('never counts as filled under its new id before it has the lost writes', () =>
+  it('never counts as bootstrapped under its new id before it has the lost writes', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const former = cluster.storeId('us-1');
       await restoreOlderDisk(cluster, 'us-1');

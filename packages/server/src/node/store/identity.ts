@@ -9,7 +9,7 @@ import { forgetHeldAtStart, heldAtStart, mayBeCopy, noteFile, noteHeldAtStart } 
 import { changePositions } from './positions.ts';
 import type { WriteGate } from './write-gate.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'coverage' | 'filling' | 'log' | 'peers' | 'self' | 'store'>;
+type Dependencies = Pick<NodeContext, 'clock' | 'coverage' | 'bootstrap' | 'log' | 'peers' | 'self' | 'store'>;
 
 /** The delay before a retry, after the disk failed to store a new id or the database did not answer. */
 const RENEW_AGAIN_MS = 500;
@@ -22,7 +22,7 @@ const TICKS_PER_FILE_NOTE = 120;
 export interface IdentityEvents {
   /** Sends a peer the handshake with this store's id and replication progress. */
   greet(peer: Peer): void;
-  /** Subscribes to every peer's replication stream again, because this store has a new id or is being filled. */
+  /** Subscribes to every peer's replication stream again, because this store has a new id or is being bootstrapped. */
   followAllAgain(): void;
 }
 
@@ -31,7 +31,7 @@ export interface IdentityEvents {
  *
  * A write is named by (store id, sequence), and no such name may be used twice. A store whose disk is older than what its peers have seen
  * would reuse the sequences of lost writes, and the peers would drop the new writes as duplicates. So such a store takes a new id before
- * its next write, and is filled (bootstrapped from its peers) again. `WriteGate` holds all writes back until this is decided.
+ * its next write, and is bootstrapped from its peers again. `WriteGate` holds all writes back until this is decided.
  */
 export class StoreIdentity {
   readonly #context: Dependencies;
@@ -233,14 +233,14 @@ export class StoreIdentity {
 
   /** Checks whether the peer has seen writes that this store has lost, under its current id or an earlier one. */
   #compareClaims(peer: Peer): void {
-    const { store, filling } = this.#context;
+    const { store, bootstrap } = this.#context;
     const seen = sequenceIn(peer.applied, store.id);
     // Compare with the store's sequence at startup too, because records merged from other stores may have advanced the current sequence
     // past the lost writes.
     const isSurelyBehind = !this.#isVerified && this.#surelyHeldTo !== undefined && seen > this.#surelyHeldTo;
     this.takeNewIdIfBehind(seen, isSurelyBehind);
-    if (!filling.isFilled() || this.#isRenewing) return;
-    if (this.#lacksWritesSeenBy(peer)) this.#afterRefresh(() => this.#refillIfLacking(peer));
+    if (!bootstrap.isBootstrapped() || this.#isRenewing) return;
+    if (this.#lacksWritesSeenBy(peer)) this.#afterRefresh(() => this.#bootstrapAgainIfLacking(peer));
   }
 
   /** Calls `then` with current state. A shared store is first reread from its database, which another node may have changed. */
@@ -259,10 +259,10 @@ export class StoreIdentity {
     );
   }
 
-  #refillIfLacking(peer: Peer): void {
-    const { filling, log } = this.#context;
-    if (!filling.isFilled() || this.#isRenewing || !this.#lacksWritesSeenBy(peer)) return;
-    const refilled = filling.begin('peers have seen more writes of an earlier id of this store than it holds');
+  #bootstrapAgainIfLacking(peer: Peer): void {
+    const { bootstrap, log } = this.#context;
+    if (!bootstrap.isBootstrapped() || this.#isRenewing || !this.#lacksWritesSeenBy(peer)) return;
+    const refilled = bootstrap.begin('peers have seen more writes of an earlier id of this store than it holds');
     refilled
       .then(() => this.#events.followAllAgain())
       .catch((error: unknown) =>
@@ -339,12 +339,12 @@ export class StoreIdentity {
   }
 
   /**
-   * Blocks writes, stores a new id, and unblocks them. With a `refillReason`, the store is also filled again. `again` is the retry, which
+   * Blocks writes, stores a new id, and unblocks them. With a `bootstrapReason`, the store is also filled again. `again` is the retry, which
    * is called later if the id cannot be stored.
    */
   #renew(
     warning: string,
-    refillReason: string | undefined,
+    bootstrapReason: string | undefined,
     again: () => void,
     { seen, note }: { readonly seen?: Sequence; readonly note?: () => Promise<void> } = {},
   ): void {
@@ -353,7 +353,7 @@ export class StoreIdentity {
     this.#mustRenew = true;
     this.#gate.hold();
     log.warn({ store: store.id, sequence: store.sequence, seen }, `${warning}: it takes a new id`);
-    const renewed = refillReason === undefined ? this.#takeNewId() : this.#refillUnderNewId(refillReason);
+    const renewed = bootstrapReason === undefined ? this.#takeNewId() : this.#bootstrapUnderNewId(bootstrapReason);
     // If the new id cannot be stored, writes stay blocked and a timer retries. The retry is not left to the next client write, because
     // replication is blocked too.
     renewed.then(note).then(
@@ -376,11 +376,11 @@ export class StoreIdentity {
    * Records that a bootstrap has begun, and only then takes the new id. In the other order, a crash between the two steps would leave a
    * store that believes it has all its data.
    */
-  async #refillUnderNewId(why: string): Promise<void> {
-    const { peers, filling } = this.#context;
+  async #bootstrapUnderNewId(why: string): Promise<void> {
+    const { peers, bootstrap } = this.#context;
     // Forget when this store was last up to date with each peer, because a shared database can be rolled back while this process runs.
     for (const peer of peers.all()) peers.forgetFresh(peer);
-    await filling.begin(why);
+    await bootstrap.begin(why);
     await this.#takeNewId();
   }
 

@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { NO_PACKING } from '@meridian/core/record/codec/compressed-value.testing';
+import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
 import { describe, expect, it } from 'vitest';
 import type { Decide, Store, UpdateView } from '../../ports/store.ts';
 import { codeOf } from '../cluster.testing.ts';
@@ -28,7 +28,7 @@ describe('a write that waits for a shared store', () => {
       {
         wallMs: () => 0,
       },
-      NO_PACKING,
+      NO_COMPRESSION,
       HOOKS_OF_LONE_STORE,
     );
     const write = () => localStore.update([KEY], () => ({ writes: [], result: undefined }));

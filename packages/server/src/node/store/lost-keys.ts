@@ -10,14 +10,14 @@ interface Parts {
   readonly catalog: Catalog;
   readonly placement: PlacementTable;
   readonly region: RegionName;
-  readonly isFilled: () => boolean;
+  readonly isBootstrapped: () => boolean;
 }
 
 /**
  * Tracks the key ranges that a store may have lost when it was salvaged from damaged files.
  *
  * Invariant: the store never reports such a key as absent, and never shows what may be an older value of it. Most keys come back when the
- * store is filled from other replicas. Keys without another replica stay unavailable until the operator accepts their loss.
+ * store is bootstrapped from other replicas. Keys without another replica stay unavailable until the operator accepts their loss.
  */
 export class LostKeys {
   readonly #parts: Parts;
@@ -43,7 +43,7 @@ export class LostKeys {
     if (lost.length === 0) return [];
     const isOnlyHere = (namespace: Namespace): boolean =>
       placement.layout.regions.every(({ name }) => replicasPerRegion(namespace, name) === (name === region ? 1 : 0));
-    // After the store is filled again, the list has only the keys that could not be recovered. They stay lost even if their namespace has
+    // After the store is bootstrapped again, the list has only the keys that could not be recovered. They stay lost even if their namespace has
     // gained replicas since.
     return (namespaces ?? catalog.all())
       .filter((namespace) => stage === 'filled' || isOnlyHere(namespace))
@@ -55,7 +55,7 @@ export class LostKeys {
   /** The keys that this store cannot answer for at the moment. */
   #lost(): readonly KeySpan[] {
     const { lost = [], stage } = this.salvage ?? {};
-    const isFilled = stage === 'filled' || (stage === 'filling' && this.#parts.isFilled());
+    const isFilled = stage === 'filled' || (stage === 'filling' && this.#parts.isBootstrapped());
     return isFilled ? this.withoutReplica() : lost;
   }
 

@@ -5,7 +5,7 @@ import { type AddChosen, mergeRegister } from '@meridian/core/consensus/paxos/me
 import { mergeRecords } from '@meridian/core/record/causality/merge';
 import type { VersionedRecord } from '@meridian/core/record/causality/record';
 import { descends, EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
-import type { Unpack } from '@meridian/core/record/codec/compressed-value';
+import type { Decompress } from '@meridian/core/record/codec/compressed-value';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { KeyParts } from '@meridian/core/record/view/key-parts';
 import { isNewConflict } from '@meridian/core/record/view/new-conflict';
@@ -37,7 +37,7 @@ export interface MergeRules {
    * Whether this store is being bootstrapped. If so, it accepts incoming registers regardless of its own Paxos promises. Otherwise it
    * refuses proposals below the ballot that it has promised.
    */
-  readonly isFill: boolean;
+  readonly isBootstrap: boolean;
   /**
    * Turns off a check that keeps deleted registers from coming back. Normally an incoming register is skipped if it may be older than a
    * tombstone that this store has removed. Set this only if the rows are known to be newer, for example because they were read after this
@@ -48,7 +48,7 @@ export interface MergeRules {
   /** Whether a layout change may have left this store without writes of the key. If so, no incoming version is dropped as already seen. */
   readonly isArriving: (key: RecordKey) => boolean;
   /** Only a caller that counts `newConflicts` needs it. */
-  readonly unpack?: Unpack | undefined;
+  readonly decompress?: Decompress | undefined;
 }
 
 /**
@@ -58,7 +58,7 @@ export interface MergeRules {
 export function mergeRows(
   view: UpdateView,
   rows: readonly RowToMerge[],
-  { wallMs, isFill, takesAll, addChosen, isArriving, unpack }: MergeRules,
+  { wallMs, isBootstrap, takesAll, addChosen, isArriving, decompress }: MergeRules,
 ): { readonly writes: readonly RecordWrite[]; readonly result: MergeResult } {
   const written = new Map<RecordKey, { record?: VersionedRecord; bytes: Uint8Array; isConflict: boolean }>();
   let missingOwnSequence: Sequence | undefined;
@@ -67,7 +67,7 @@ export function mergeRows(
     if (isRegisterBytes(row.bytes)) {
       const before = written.get(row.key)?.bytes ?? view.record(at);
       const floor = floorOf(view, row.key);
-      const bytes = mergeRegister(row.key, before, row.bytes, isFill, addChosen, floor, takesAll);
+      const bytes = mergeRegister(row.key, before, row.bytes, isBootstrap, addChosen, floor, takesAll);
       if (bytes) written.set(row.key, { bytes, isConflict: false });
       return;
     }
@@ -83,9 +83,9 @@ export function mergeRows(
     invariant(!local || descends(record.vector, local.vector), 'a merge never forgets what a record has seen');
     if (
       local &&
-      unpack &&
+      decompress &&
       !outcome.isIncoming &&
-      (outcome.hasRivals || isNewConflict(record, [local, incoming], wallMs, unpack))
+      (outcome.hasRivals || isNewConflict(record, [local, incoming], wallMs, decompress))
     )
       newConflicts += 1;
     const bytes = outcome.isIncoming ? row.bytes : encodeRecord(record);

@@ -1,14 +1,28 @@
 import type { NodeContext } from './context.ts';
 import { whyOutside } from './readiness.ts';
 
-type Dependencies = Pick<NodeContext, 'adapterProblems' | 'clusterClock' | 'filling' | 'localStore' | 'lostKeys' | 'metrics' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'adapterProblems'
+  | 'clusterClock'
+  | 'bootstrap'
+  | 'localStore'
+  | 'lostKeys'
+  | 'metrics'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'self'
+  | 'store'
+  | 'writesBlocked'
+>;
 
 /**
  * Lists this node's problems for operators, one phrase for each. Peers receive the list and show it in their status too. So it contains
  * no paths and no values: anyone who may read the status of any node can read it.
  */
 export function problemsOf(context: Dependencies): readonly string[] {
-  const { filling, peers, clusterClock, metrics, adapterProblems } = context;
+  const { bootstrap, peers, clusterClock, metrics, adapterProblems } = context;
   const outside = whyOutside(context);
   const aheadMs = clusterClock.ownAheadMs();
   const refusals = [...peers.all()].flatMap(({ node, refusal }) => (refusal ? [[node, refusal.reason] as const] : []));
@@ -16,7 +30,7 @@ export function problemsOf(context: Dependencies): readonly string[] {
     ...(outside === undefined ? [] : [`it ${outside}`]),
     ...storeProblem(context),
     ...lostKeysProblem(context),
-    ...(filling.isFilled() || outside !== undefined
+    ...(bootstrap.isBootstrapped() || outside !== undefined
       ? []
       : ['its store is being filled, and counts in no quorum until then']),
     ...refusals.map(([node, reason]) => `it cannot connect to ${node}: ${reason}`),

@@ -4,14 +4,17 @@ import { notInLayout, storeTooSlow } from '../runtime/errors.ts';
 import { within } from '../runtime/timing.ts';
 import type { NodeContext } from './context.ts';
 
-type Dependencies = Pick<NodeContext, 'filling' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  'bootstrap' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'
+>;
 
 /**
  * Whether this store counts toward a quorum: it has finished its bootstrap, and is known to have lost no writes. Keep `writesBlocked` last:
  * a call of it counts as a waiting write, which can make the store take a new id if no peer has answered yet.
  */
-export function isCounted({ filling, peers, writesBlocked }: Dependencies): boolean {
-  return filling.isFilled() && peers.isAnyGreeted && writesBlocked() === undefined;
+export function isCounted({ bootstrap, peers, writesBlocked }: Dependencies): boolean {
+  return bootstrap.isBootstrapped() && peers.isAnyGreeted && writesBlocked() === undefined;
 }
 
 /**
@@ -23,11 +26,11 @@ export function isDamaged({ store, lostKeys }: Dependencies): boolean {
 }
 
 /** Says why this node is outside the cluster and so lacks its data, as a phrase to follow "it". `undefined` if it belongs to the cluster. */
-export function whyOutside({ placement, self, peers, refusals, filling }: Dependencies): string | undefined {
+export function whyOutside({ placement, self, peers, refusals, bootstrap }: Dependencies): string | undefined {
   if (placement.node(self.node) === undefined) return 'has left the cluster';
-  if (filling.isFilled()) return undefined;
-  const refusal = filling.isNeverFilled ? refusals.ofEmptyStore : undefined;
-  if (filling.isAlone || peers.isStranger || refusal?.isStranger) return 'is not in the layout of the cluster yet';
+  if (bootstrap.isBootstrapped()) return undefined;
+  const refusal = bootstrap.isNeverBootstrapped ? refusals.ofEmptyStore : undefined;
+  if (bootstrap.isAlone || peers.isStranger || refusal?.isStranger) return 'is not in the layout of the cluster yet';
   return refusal && 'has no data yet, and another node refuses it';
 }
 
@@ -46,12 +49,12 @@ export function refuseOutside(context: Dependencies): void {
  * that database.
  */
 export function isReachable(
-  { self, filling, store, peers }: Pick<NodeContext, 'self' | 'filling' | 'store' | 'peers'>,
+  { self, bootstrap, store, peers }: Pick<NodeContext, 'self' | 'bootstrap' | 'store' | 'peers'>,
   name: StoreName,
   required: number,
 ): boolean {
   if (name !== self.store) return peers.isStoreServing(name, required === 1);
-  return filling.isFilled() && (required === 1 || store.shared?.isAnswering !== false);
+  return bootstrap.isBootstrapped() && (required === 1 || store.shared?.isAnswering !== false);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { CHANGES, COMMITTED, GREETING, type Message } from '@meridian/core/protocol/messages';
+import { COMMITTED, GREETING, type Message, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it, vi } from 'vitest';
 import type { Process } from '../../../../../test/simulation/cluster/member.ts';
 import { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
@@ -14,14 +14,14 @@ function database(cluster: TestCluster): SimulatedServer {
   throw new Error('eu-1 stands on no database');
 }
 
-const merged = (cluster: TestCluster, node: string): number => cluster.node(node).figures().receiver.rowsMerged;
-const sent = (cluster: TestCluster, node: string): number => cluster.node(node).figures().sender.rowsSent;
+const merged = (cluster: TestCluster, node: string): number => cluster.node(node).metrics().receiver.rowsMerged;
+const sent = (cluster: TestCluster, node: string): number => cluster.node(node).metrics().sender.rowsSent;
 
 /** Which node of `eu` follows an origin: it is shipped to. */
 function followerOf(cluster: TestCluster, origin: string): () => string {
   let follower = '';
   cluster.passes = (from, to, message) => {
-    if (from === origin && message[0] === CHANGES && to.startsWith('eu')) follower = to;
+    if (from === origin && message[0] === REPLICATION_BATCH && to.startsWith('eu')) follower = to;
     return true;
   };
   return () => follower;
@@ -82,7 +82,8 @@ describe('two nodes on one store', () => {
       const send = network.send.bind(network);
       let isFreeAtMs = 0;
       network.send = (from, to, message) => {
-        if (from !== 'us-1' || message[0] !== CHANGES || message[6].length === 0) return send(from, to, message);
+        if (from !== 'us-1' || message[0] !== REPLICATION_BATCH || message[6].length === 0)
+          return send(from, to, message);
         isFreeAtMs = Math.max(isFreeAtMs, cluster.time.nowMs) + 1_000;
         cluster.time.at(isFreeAtMs - cluster.time.nowMs, () => send(from, to, message));
         return true;
@@ -172,7 +173,7 @@ describe('two nodes on one store', () => {
       for (const node of ['eu-1', 'eu-2', 'us-1']) {
         expect(await cluster.get(node, 'young')).toEqual(['one']);
         expect(await cluster.get(node, 'old')).toEqual(['kept']);
-        expect(cluster.node(node).figures().isFilled).toBe(true);
+        expect(cluster.node(node).metrics().isFilled).toBe(true);
       }
     }));
 
@@ -210,7 +211,7 @@ describe('two nodes on one store', () => {
           expect(await cluster.get(node, 'young')).toEqual(['one']);
           expect(await cluster.get(node, 'new')).toEqual(['value']);
         }
-        expect(cluster.node('eu-1').figures().isFilled).toBe(true);
+        expect(cluster.node('eu-1').metrics().isFilled).toBe(true);
       }),
   );
 
@@ -359,7 +360,7 @@ describe('two nodes on one store', () => {
         const links = { toFirst: false, fromAp: false, toSecond: Number.POSITIVE_INFINITY };
         let batches = 0;
         cluster.passes = (from, to, message) => {
-          if (message[0] !== CHANGES) return true;
+          if (message[0] !== REPLICATION_BATCH) return true;
           if (from === 'us-1' && to === first) return links.toFirst;
           if (from === 'us-1' && to === second) return ++batches <= links.toSecond;
           return from === 'ap-1' && to === 'us-1' && links.fromAp;
@@ -414,16 +415,16 @@ describe('a database that is away', () => {
     return items.map(({ key }) => key);
   };
 
-  it('is replaced by other replicas, also while its store is being filled', () =>
+  it('is replaced by other replicas, also while its store is being bootstrapped', () =>
     onCluster({ us: 1, eu: { sharing: 2 }, ap: 1 }, async (cluster) => {
       await cluster.put('us-1', 'key', 'one');
       await cluster.settle();
       await cluster.put('eu-2', 'young', 'one');
       await cluster.time.sleep(100);
-      cluster.passes = (_from, to, message) => !(to.startsWith('eu') && message[0] === CHANGES);
+      cluster.passes = (_from, to, message) => !(to.startsWith('eu') && message[0] === REPLICATION_BATCH);
       database(cluster).failOver();
       await cluster.time.sleep(5_000);
-      expect(cluster.node('eu-1').figures().isFilled).toBe(false);
+      expect(cluster.node('eu-1').metrics().isFilled).toBe(false);
       database(cluster).isDown = true;
       const askedAtMs = cluster.time.nowMs;
       expect(await cluster.get('eu-1', 'key', { timeoutMs: 1_000 })).toEqual(['one']);
@@ -447,14 +448,14 @@ describe('a database that is away', () => {
       ]);
       // A round trip to the others, and no waiting.
       expect(cluster.time.nowMs - askedAtMs).toBeLessThan(500);
-      expect(cluster.node('eu-1').figures().isWritable).toBe(false);
+      expect(cluster.node('eu-1').metrics().isWritable).toBe(false);
       database(cluster).isDown = false;
       await cluster.time.sleep(5_000);
       expect(await standing('us-1')).toEqual([
         [true, 0],
         [true, 0],
       ]);
-      expect(cluster.node('eu-1').figures().isWritable).toBe(true);
+      expect(cluster.node('eu-1').metrics().isWritable).toBe(true);
     }));
 
   it.each(['eventual', 'session', 'quorum', 'strong'] as const)(

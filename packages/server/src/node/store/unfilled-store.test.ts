@@ -1,8 +1,8 @@
-import { CHANGES } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
-const isFilled = (cluster: TestCluster, node: string): boolean => cluster.node(node).figures().isFilled;
+const isBootstrapped = (cluster: TestCluster, node: string): boolean => cluster.node(node).metrics().isFilled;
 
 async function keyOf(cluster: TestCluster, store: string): Promise<string> {
   for (let at = 0; ; at++) {
@@ -11,7 +11,7 @@ async function keyOf(cluster: TestCluster, store: string): Promise<string> {
   }
 }
 
-describe('while a store is being filled', () => {
+describe('while a store is being bootstrapped', () => {
   const KEYS = ['read', 'replaced', 'deleted', 'gone'];
 
   /** ap-1 has lost its disk, and takes nothing in before `go on`. */
@@ -24,14 +24,14 @@ describe('while a store is being filled', () => {
     await cluster.settle();
     cluster.crash('ap-1');
     cluster.wipe('ap-1');
-    cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === CHANGES);
+    cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === REPLICATION_BATCH);
     await cluster.start('ap-1');
     await cluster.time.sleep(2_000);
-    expect(isFilled(cluster, 'ap-1')).toBe(false);
+    expect(isBootstrapped(cluster, 'ap-1')).toBe(false);
     await play();
     cluster.passes = () => true;
     await cluster.settle();
-    expect(isFilled(cluster, 'ap-1')).toBe(true);
+    expect(isBootstrapped(cluster, 'ap-1')).toBe(true);
   }
 
   it('clients read, list, replace and delete through it what it still lacks', () =>
@@ -68,10 +68,10 @@ describe('while a store is being filled', () => {
       await cluster.put('us-1', key, 'before');
       await cluster.settle();
       cluster.wipe('us-2');
-      cluster.passes = (_from, to, message) => !(to === 'us-2' && message[0] === CHANGES);
+      cluster.passes = (_from, to, message) => !(to === 'us-2' && message[0] === REPLICATION_BATCH);
       await cluster.start('us-2');
       await cluster.time.sleep(2_000);
-      expect(isFilled(cluster, 'us-2')).toBe(false);
+      expect(isBootstrapped(cluster, 'us-2')).toBe(false);
       for (const node of ['us-2', 'us-1', 'eu-1'])
         for (const level of ['eventual', 'session'] as const)
           expect([node, await cluster.get(node, key, { level })]).toEqual([node, ['before']]);

@@ -1,8 +1,8 @@
 import { tmpdir } from 'node:os';
 import { plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
 import { WRITE, type WriteCall } from '@meridian/core/protocol/calls';
-import { CHANGES, REQUEST } from '@meridian/core/protocol/messages';
-import { packedValue } from '@meridian/core/record/codec/compressed-value';
+import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { compressedValue } from '@meridian/core/record/codec/compressed-value';
 import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
 import { type BackupNamespace, MergedRows } from '../../cli/restore/merged-rows.ts';
@@ -18,7 +18,7 @@ const MIB = 1024 * 1024;
 const encoder = new TextEncoder();
 const orders = (count: number, first = 0): string =>
   JSON.stringify({ orders: Array.from({ length: count }, (_none, at) => ({ id: (first + at) ** 2, state: 'sent' })) });
-/** One is packed at once, the other in a thread. */
+/** One is compressed at once, the other in a thread. */
 const [SMALL, LARGE] = [orders(100), orders(9_000)];
 
 function rowOf(cluster: TestCluster, node: string, key: string) {
@@ -46,7 +46,7 @@ const listed = async (cluster: TestCluster, namespace: string, more: object = {}
 
 describe('a large value', () => {
   it.each([SMALL, LARGE])(
-    'is packed once, although each node has another zstd, and every reader gets it whole',
+    'is compressed once, although each node has another zstd, and every reader gets it whole',
     (value) =>
       onCluster(THREE_REGIONS, async (cluster) => {
         for (const node of NODES) await cluster.put(node, node, value);
@@ -112,7 +112,7 @@ describe('a large value', () => {
         await cluster.put('us-1', 'key', SMALL, { in: namespace, context: '' });
         await cluster.put('us-1', 'key', LARGE, { in: namespace, context: '' });
       }
-      expect(await cluster.get('us-1', 'key', { takesPacked: () => true })).toEqual([LARGE, SMALL]);
+      expect(await cluster.get('us-1', 'key', { takesCompressed: () => true })).toEqual([LARGE, SMALL]);
       await cluster.put('us-1', 'key', 'next', { in: 'last' });
       const [hidden] = (await ledger.list('last', 'key', optionsOf())).items;
       expect(hidden?.value).toMatchObject({ contentType: 'text/plain', body: { length: SMALL.length } });
@@ -128,14 +128,14 @@ describe('a large value', () => {
         .node('ap-1')
         .service.keyValues.edit('default', 'counted', { kind: 'increment', by: 1 }, optionsOf());
       await cluster.settle();
-      cluster.passes = (from, _to, [kind]) => from !== 'us-1' || kind !== CHANGES;
+      cluster.passes = (from, _to, [kind]) => from !== 'us-1' || kind !== REPLICATION_BATCH;
       for (const key of ['key', 'counted']) await cluster.put('us-1', key, SMALL);
       const records = (await changeFeed.after(0, 99, 'default')).changes.map(({ record }) => record);
       for (const { siblings } of records) expect(atob(siblings[0]?.body ?? '')).toContain(SMALL);
       const { recordImport } = cluster.node('eu-1').service;
       const counted = records.find(({ key }) => key === 'counted') as PortableRecord;
-      const packed = { ...counted, stored: rowOf(cluster, 'us-1', 'counted').bytes.toBase64() };
-      expect(await codeOf(recordImport.importRecords([packed], optionsOf()))).toBe('INVALID_BODY');
+      const compressed = { ...counted, stored: rowOf(cluster, 'us-1', 'counted').bytes.toBase64() };
+      expect(await codeOf(recordImport.importRecords([compressed], optionsOf()))).toBe('INVALID_BODY');
       await recordImport.importRecords(records, optionsOf());
       expect(rowOf(cluster, 'eu-1', 'key').bytes.length).toBeGreaterThan(SMALL.length);
       cluster.passes = () => true;
@@ -143,27 +143,27 @@ describe('a large value', () => {
       for (const key of ['key', 'counted']) expectPacked(cluster, key, SMALL);
     }));
 
-  it('is not unpacked for a strong listing without values', () =>
+  it('is not decompressed for a strong listing without values', () =>
     onStrongCluster({ eu: 1 }, {}, async (clients, cluster) => {
       await clients.put('eu-1', 'key', LARGE, undefined, { ttlSeconds: 99 });
-      const onUnpacking = vi.fn();
+      const onDecompress = vi.fn();
       expect(
-        await listed(cluster, EXACT, { withBodies: false }, optionsOf({ level: 'strong', onUnpacking })),
+        await listed(cluster, EXACT, { withBodies: false }, optionsOf({ level: 'strong', onDecompress })),
       ).toHaveLength(1);
-      expect(onUnpacking).not.toHaveBeenCalled();
-      await clients.get('eu-1', 'key', { onUnpacking });
-      expect(onUnpacking).toHaveBeenCalledWith(LARGE.length);
+      expect(onDecompress).not.toHaveBeenCalled();
+      await clients.get('eu-1', 'key', { onDecompress });
+      expect(onDecompress).toHaveBeenCalledWith(LARGE.length);
     }));
 
-  it('is not unpacked for a reader that has no room for it', () =>
+  it('is not decompressed for a reader that has no room for it', () =>
     onStrongCluster({ eu: 1 }, {}, async (clients, cluster) => {
       await clients.put('eu-1', 'key', LARGE);
-      const onUnpacking = (bytes: number): void => {
+      const onDecompress = (bytes: number): void => {
         throw new Error(`no room for ${bytes} bytes`);
       };
       const refusal = `no room for ${LARGE.length} bytes`;
-      await expect(listed(cluster, EXACT, {}, optionsOf({ level: 'strong', onUnpacking }))).rejects.toThrow(refusal);
-      await expect(clients.get('eu-1', 'key', { onUnpacking })).rejects.toThrow(refusal);
+      await expect(listed(cluster, EXACT, {}, optionsOf({ level: 'strong', onDecompress }))).rejects.toThrow(refusal);
+      await expect(clients.get('eu-1', 'key', { onDecompress })).rejects.toThrow(refusal);
     }));
 
   it('counts plain for the size of pages and records, however small it becomes', () =>
@@ -181,7 +181,7 @@ describe('a large value', () => {
     }));
 });
 
-describe('a packed value that is damaged', () => {
+describe('a compressed value that is damaged', () => {
   let backup: Backup;
 
   it('in a row is read from another replica, and replaced', () =>
@@ -193,7 +193,7 @@ describe('a packed value that is damaged', () => {
         expect(await cluster.get('eu-1', 'key', { level })).toEqual([SMALL]);
       await cluster.time.sleep(30_000);
       expectPacked(cluster, 'key', SMALL);
-      expect(cluster.node('eu-1').figures()).toMatchObject({ recordsDamaged: 1, recordsReplaced: 1 });
+      expect(cluster.node('eu-1').metrics()).toMatchObject({ recordsDamaged: 1, recordsReplaced: 1 });
     }));
 
   it('in the only replica is named by each call that needs it, and can be replaced or deleted', () =>
@@ -246,14 +246,14 @@ describe('a packed value that is damaged', () => {
     }));
 
   it('in a forwarded write is refused before it reaches the store', () => {
-    const { body, contentType } = packedValue({
+    const { body, contentType } = compressedValue({
       contentType: 'text/plain',
       plainBytes: 9,
       frame: encoder.encode('frame'),
     });
     const receive = (sent: Uint8Array) => {
       const call: WriteCall = [WRITE, 'key' as RecordKey, sent, contentType, null, null, [], 'eventual', 0];
-      return forwardedWrite([REQUEST, 1, 'test', 1_000, call], call).write.change;
+      return forwardedWrite([REQUEST, 1, 'test', 1_000, call], call).write.mutation;
     };
     expect(receive(body)).toMatchObject({ value: { body, contentType } });
     expect(() => receive(body.subarray(0, -1))).toThrow('a packed value is damaged');

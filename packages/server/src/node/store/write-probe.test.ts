@@ -1,9 +1,9 @@
-import { CHANGES } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
-const isWritable = (cluster: TestCluster, node: string): boolean => cluster.node(node).figures().isWritable;
+const isWritable = (cluster: TestCluster, node: string): boolean => cluster.node(node).metrics().isWritable;
 
 describe('a store that takes no writes', () => {
   it('is noticed to take them again although no client writes', () =>
@@ -25,7 +25,8 @@ describe('a store that takes no writes', () => {
       await cluster.settle();
       cluster.disk('eu-1').isFull = true;
       // Strong ones are asked for before the stream brings them: that has to do.
-      if (mode === 'strong') cluster.passes = (_from, to, message) => !(to === 'eu-1' && message[0] === CHANGES);
+      if (mode === 'strong')
+        cluster.passes = (_from, to, message) => !(to === 'eu-1' && message[0] === REPLICATION_BATCH);
       await cluster.put('us-1', 'key', 'value', { in: 'written' });
       await cluster.time.sleep(5_000);
       // Of what comes behind a gap nothing is written: that it does not fail says nothing.

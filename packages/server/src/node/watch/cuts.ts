@@ -8,7 +8,10 @@ import { replicasPerRegion } from '../store/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
 import { type NamespaceKind, stalenessMsIn } from '../store/staleness.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'localStore' | 'peers' | 'placement' | 'store' | 'unstreamed'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'localStore' | 'peers' | 'placement' | 'store' | 'unstreamed'
+>;
 
 /** More than are taken while one of them waits for `UNFLAGGED_MS`. */
 const REPORTS_MAX = (2 * UNFLAGGED_MS) / PING_MS;
@@ -55,7 +58,7 @@ export class Cuts {
   onTick(): void {
     const { catalog, store, localStore } = this.#context;
     if (this.#definitions !== catalog.fingerprint || this.#storeId !== store.id) this.#trackAll();
-    const own = localStore.isSurelyFilled() ? this.#context.unstreamed() : { records: true, registers: true };
+    const own = localStore.isSurelyBootstrapped() ? this.#context.unstreamed() : { records: true, registers: true };
     for (const tracked of this.#byKind.values()) this.#advance(tracked, own);
   }
 

@@ -20,7 +20,10 @@ import { partialEndsOf } from './partial-expiries.ts';
 import type { WatchSource } from './source.ts';
 import type { NamespaceView, Views } from './views.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'log' | 'packer' | 'peers' | 'placement' | 'self' | 'upgrade'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'clock' | 'clusterClock' | 'log' | 'valueCompressor' | 'peers' | 'placement' | 'self' | 'upgrade'
+>;
 
 /** How long a store may take for a page, besides the time that it waits for a change. */
 const PAGE_MS = 2_000;
@@ -127,7 +130,7 @@ export class Pages {
     });
     const values = withValues ? entries.flatMap(({ event }) => valuesOf(event)) : [];
     if (values.every(({ plainBytes }) => plainBytes === undefined)) return entries;
-    const plain = (await this.#context.packer.unpack(values))[Symbol.iterator]();
+    const plain = (await this.#context.valueCompressor.decompress(values))[Symbol.iterator]();
     return entries.map((entry) => {
       const { event } = entry;
       return event.type === 'put'

@@ -7,7 +7,10 @@ import {
   recordKey,
 } from '@meridian/core/base/ids';
 import { endOfPrefix } from '@meridian/core/cluster/placement/key-range';
-import { beyondReceipts, isReceiptKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import {
+  beyondIdempotencyRecords,
+  isIdempotencyRecordKey,
+} from '@meridian/core/consensus/transactions/idempotency-records';
 import { deadFromMs, unseenFromMs } from '@meridian/core/replication/stored-record';
 import { EXISTING, EXPIRED, isBeyond, type Place, WRITTEN } from '@meridian/core/replication/watch/place';
 import type { Scope } from '@meridian/core/replication/watch/scope';
@@ -47,7 +50,7 @@ export function rangeOf(
 }
 
 export function isWanted({ namespace, keys }: PageRequest, key: RecordKey): boolean {
-  return namespaceIdOf(key) === namespace && keys.has(plainKeyOf(key)) && !isReceiptKey(key);
+  return namespaceIdOf(key) === namespace && keys.has(plainKeyOf(key)) && !isIdempotencyRecordKey(key);
 }
 
 /** Reads the three lists of a page from the store. */
@@ -154,9 +157,15 @@ export class SourceRows {
     const { rows, isComplete } = await this.#store.scan(...range, this.#limits);
     const last = isComplete ? undefined : rows.at(-1);
     const to = {
-      walkFrom: last ? plainKeyOf(isReceiptKey(last.key) ? beyondReceipts(last.key, false) : above(last.key)) : null,
+      walkFrom: last
+        ? plainKeyOf(isIdempotencyRecordKey(last.key) ? beyondIdempotencyRecords(last.key, false) : above(last.key))
+        : null,
     };
-    return { rows: rows.filter(({ key }) => !isReceiptKey(key)).map((row) => listed(EXISTING, row)), to, isComplete };
+    return {
+      rows: rows.filter(({ key }) => !isIdempotencyRecordKey(key)).map((row) => listed(EXISTING, row)),
+      to,
+      isComplete,
+    };
   }
 }
 

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { isReceiptKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { isReadable, plainLengthOf } from '@meridian/core/replication/stored-record';
 import { type Place, placeBefore } from '@meridian/core/replication/watch/place';
@@ -22,7 +22,10 @@ import { PartialExpiries } from './partial-expiries.ts';
 import { isWanted, rangeOf, SourceRows } from './source-rows.ts';
 import type { UnshownValues } from './unshown-values.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'lostKeys' | 'peers' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'lostKeys' | 'peers' | 'store'
+>;
 
 /** The clocks of two nodes differ by less than this. A place that is further ahead comes from a clock that was wrong. */
 const CLOCKS_APART_MS = 5_000;
@@ -111,7 +114,7 @@ export class WatchSource {
   #ensureServing(request: PageRequest): Namespace {
     const { catalog, store, localStore, lostKeys } = this.#context;
     const namespace = catalog.byId(request.namespace);
-    if (store.id !== request.store || !localStore.isSurelyFilled()) throw notReady();
+    if (store.id !== request.store || !localStore.isSurelyBootstrapped()) throw notReady();
     if (!namespace || namespace === 'dropped')
       throw new MeridianError('REPLICA_UNAVAILABLE', 'This store does not hold the namespace. Try again later.');
     for (const scope of request.keys.scopes) lostKeys.refuse(...rangeOf(request, scope));
@@ -203,7 +206,7 @@ export class WatchSource {
     ];
   }
 
-  /** Values count with their uncompressed size, because the watcher's node will unpack them. */
+  /** Values count with their uncompressed size, because the watcher's node will decompress them. */
   #fitting(rows: readonly PageRow[]): readonly PageRow[] {
     let bytes = 0;
     const end = rows.findIndex(({ record }) => {
@@ -216,7 +219,7 @@ export class WatchSource {
 
   /** A damaged row is left out. It is replaced from the other replicas, and then comes as a change. */
   #isServed(row: PageRow, clockMs: number): boolean {
-    invariant(!isReceiptKey(row.key), 'rule 9 of transactions: watchers get no receipts');
+    invariant(!isIdempotencyRecordKey(row.key), 'rule 9 of transactions: watchers get no idempotency records');
     const isWhole = isReadable(row.record);
     if (isWhole) this.#partial.onServed(row, clockMs);
     else this.#context.localStore.onDamaged(row.key);

@@ -9,7 +9,22 @@ import { replicasPerRegion } from '../store/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
 import { refuseOutside } from '../store/readiness.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'filling' | 'hashes' | 'layoutFingerprint' | 'localStore' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'catalog'
+  | 'clock'
+  | 'bootstrap'
+  | 'hashes'
+  | 'layoutFingerprint'
+  | 'localStore'
+  | 'lostKeys'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'self'
+  | 'store'
+  | 'writesBlocked'
+>;
 
 /** A store that has given no page for this long is passed over for a while, although its node seems to be well. */
 const FAILING_MS = 1_000;
@@ -53,7 +68,7 @@ export class Views {
   of(name: string): NamespaceView {
     const { catalog, placement, localStore, clock } = this.#context;
     refuseOutside(this.#context);
-    if (!localStore.isSurelyFilled() && clock.monotonicMs() - this.#startedAtMs < STARTING_MS)
+    if (!localStore.isSurelyBootstrapped() && clock.monotonicMs() - this.#startedAtMs < STARTING_MS)
       throw new MeridianError('REPLICA_UNAVAILABLE', 'This node has just started. Try again in a moment.');
     const namespace = catalog.get(name);
     const before = this.#byName.get(name);
@@ -103,7 +118,7 @@ export class Views {
     const { self, store, localStore, peers, clock } = this.#context;
     if ((this.#shunnedUntilMs.get(name) ?? Number.NEGATIVE_INFINITY) > clock.monotonicMs()) return false;
     if (name !== self.store) return peers.isStoreServing(name) && peers.ofStore(name)?.isFilled === true;
-    return localStore.isSurelyFilled() && store.shared?.isAnswering !== false;
+    return localStore.isSurelyBootstrapped() && store.shared?.isAnswering !== false;
   }
 
   /** Finds the source of each partition. Among other regions than its own, a node stays with the one that it has, to avoid moves. */

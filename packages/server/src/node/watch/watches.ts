@@ -25,7 +25,30 @@ import { type NamespaceView, Views } from './views.ts';
 import { readWhenChanged } from './waiting-read.ts';
 import { Watcher, type WatcherParts } from './watcher.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'hashes' | 'layoutFingerprint' | 'lifecycle' | 'localStore' | 'log' | 'lostKeys' | 'packer' | 'peers' | 'placement' | 'refusals' | 'seal' | 'self' | 'store' | 'unstreamed' | 'upgrade' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'bootstrap'
+  | 'hashes'
+  | 'layoutFingerprint'
+  | 'lifecycle'
+  | 'localStore'
+  | 'log'
+  | 'lostKeys'
+  | 'valueCompressor'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'seal'
+  | 'self'
+  | 'store'
+  | 'unstreamed'
+  | 'upgrade'
+  | 'writesBlocked'
+>;
 
 interface WatchParts extends UnshownParts {
   readonly namespaces: Namespaces;
@@ -91,7 +114,7 @@ export class Watches implements WatchService {
     };
   }
 
-  figures(): { readonly watchers: number; readonly resets: number } {
+  metrics(): { readonly watchers: number; readonly resets: number } {
     return { watchers: this.#seats.taken, resets: this.#resets };
   }
 

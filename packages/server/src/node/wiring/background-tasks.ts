@@ -17,7 +17,7 @@ export interface BackgroundTask {
 /** The tasks of a node, in the order in which they start and tick. They stop in the opposite order. */
 export function backgroundTasks(parts: NodeParts, transport: Transport): readonly BackgroundTask[] {
   const { context, purge, identity } = parts;
-  const { catalog, filling, upgrade, requestLimits, log } = context;
+  const { catalog, bootstrap, upgrade, requestLimits, log } = context;
   return [
     {
       start: () => {
@@ -32,7 +32,7 @@ export function backgroundTasks(parts: NodeParts, transport: Transport): readonl
     parts.writeProbe,
     parts.damagedStore,
     parts.clockWatch,
-    // The entries for `upgrade`, `identity` and `filling` have no `start`, because `MeridianNode.start` starts those three itself, before
+    // The entries for `upgrade`, `identity` and `bootstrap` have no `start`, because `MeridianNode.start` starts those three itself, before
     // the transport.
     { onTick: () => upgrade.onTick() },
     ...(requestLimits ? [requestLimits] : []),
@@ -48,7 +48,7 @@ export function backgroundTasks(parts: NodeParts, transport: Transport): readonl
     parts.expiryPromises,
     parts.sender,
     parts.receiver,
-    { onTick: () => filling.onTick() },
+    { onTick: () => bootstrap.onTick() },
     context.calls,
     context.coverage,
     parts.chosenFlags,

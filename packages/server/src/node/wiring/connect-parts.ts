@@ -54,10 +54,10 @@ export function connectParts(options: NodeOptions) {
   const peerCalls = new PeerCalls(context, { ...parts, listing, status });
   const peerMessages = new PeerMessages(context, parts);
   context.catalog.onLayoutChange = (running) => {
-    const { catalog, filling, storeChunks, peers, self } = context;
+    const { catalog, bootstrap, storeChunks, peers, self } = context;
     placement.follow(running);
     catalog.placeBy(placement.change);
-    filling.followRunning();
+    bootstrap.followRunning();
     storeChunks.onLayoutChange();
     parts.registers.onLayoutChange();
     if (context.lifecycle.isStarted)

@@ -13,7 +13,7 @@ import { Deadline } from '../runtime/deadline.ts';
 import { notReadyToWrite } from '../runtime/errors.ts';
 import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
-import { Filling, type RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
+import { Bootstrap, type RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
 import { Catalog } from '../store/catalog.ts';
 import { NamespaceQuotas } from '../store/chunks/namespace-quotas.ts';
 import { StoreChunks } from '../store/chunks/store-chunks.ts';
@@ -22,7 +22,7 @@ import { Coverage } from '../store/coverage.ts';
 import { LocalStore, type LocalStoreHooks } from '../store/local-store.ts';
 import { LostKeys } from '../store/lost-keys.ts';
 import { untilReady } from '../store/readiness.ts';
-import { Packer } from '../store/value-compressor.ts';
+import { ValueCompressor } from '../store/value-compressor.ts';
 import type { WriteGate } from '../store/write-gate.ts';
 import type { NodeOptions } from './node-options.ts';
 
@@ -46,7 +46,7 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
     catalog,
     placement,
     region,
-    isFilled: () => filling.isFilled(),
+    isBootstrapped: () => bootstrap.isBootstrapped(),
   });
   const store = lostKeys.guardedStore();
   const clusterClock = new ClusterClock(clock, peers);
@@ -54,14 +54,17 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
   const storeChunks = new StoreChunks({ ...options, catalog, clusterClock, onDamaged: later.onDamaged });
   const isRetired = (name: StoreName): boolean => catalog.layout.isWithout(name);
   const upgrade = new Upgrade({ ...options, peers, isRetired, program: options.version });
-  const packer = new Packer(options.compressor);
+  const valueCompressor = new ValueCompressor(options.compressor);
   const { inheritedClaims, removeAbsent } = later;
-  const filling: Filling = new Filling({ ...options, peers, catalog, inheritedClaims, removeAbsent }, fingerprint);
+  const bootstrap: Bootstrap = new Bootstrap(
+    { ...options, peers, catalog, inheritedClaims, removeAbsent },
+    fingerprint,
+  );
   const metrics = newMetrics();
-  const localStore = new LocalStore(store, catalog, clusterClock, packer.atOnce, {
-    // A restarted store counts as filled only once it has verified that it lost no writes. Until then its disk may turn out to be outdated,
-    // and would have to be filled from the peers again.
-    isSurelyFilled: () => filling.isFilled() && !gate.isHeld,
+  const localStore = new LocalStore(store, catalog, clusterClock, valueCompressor.atOnce, {
+    // A restarted store counts as bootstrapped only once it has verified that it lost no writes. Until then its disk may turn out to be outdated,
+    // and would have to be bootstrapped from the peers again.
+    isSurelyBootstrapped: () => bootstrap.isBootstrapped() && !gate.isHeld,
     mayWriteNotes: () => upgrade.isOn(LIVES_SINCE),
     onConflicts: (count) => {
       metrics.conflicts += count;
@@ -88,11 +91,17 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
     store,
     localStore,
     lostKeys,
-    packer,
+    valueCompressor,
     catalog,
     storeChunks,
-    coverage: new Coverage(store, catalog, peers, clock, () => filling.isFilled() && !later.hasPendingComparisons()),
-    filling,
+    coverage: new Coverage(
+      store,
+      catalog,
+      peers,
+      clock,
+      () => bootstrap.isBootstrapped() && !later.hasPendingComparisons(),
+    ),
+    bootstrap,
     peers,
     refusals: new Refusals(peers),
     calls,

@@ -34,7 +34,7 @@ describe('greetings and pings', () => {
       expect(
         cluster
           .node('us-1')
-          .figures()
+          .metrics()
           .peers.find(({ node }) => node === 'eu-1')?.reachable,
       ).toBe(false);
     }));
@@ -73,7 +73,7 @@ describe('greetings and pings', () => {
       };
       await cluster.start('us-1');
       await cluster.settle();
-      const rttMs = cluster.node('us-1').figures().peers[0]?.rttMs ?? 0;
+      const rttMs = cluster.node('us-1').metrics().peers[0]?.rttMs ?? 0;
       expect(rttMs).toBeGreaterThan(900);
       expect(rttMs).toBeLessThan(1_200);
     }));
@@ -85,7 +85,7 @@ describe('greetings and pings', () => {
         Object.fromEntries(
           cluster
             .node('us-1')
-            .figures()
+            .metrics()
             .peers.map(({ node, reachable: isReachable }) => [node, isReachable]),
         );
       const { region } = await cluster.put('us-1', 'key', 'before', { in: 'far' });

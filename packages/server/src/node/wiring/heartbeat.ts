@@ -25,7 +25,33 @@ import { problemsOf } from '../store/problems.ts';
 import { notedPromise } from '../store/promise-note.ts';
 import { reportOthersProgress } from '../store/shared-store-nodes.ts';
 
-type Dependencies = Pick<NodeContext, 'adapterProblems' | 'alertNews' | 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'filling' | 'layoutFingerprint' | 'localStore' | 'log' | 'lostKeys' | 'metrics' | 'peers' | 'placement' | 'quotas' | 'refusals' | 'requestLimits' | 'self' | 'store' | 'storeChunks' | 'unstreamed' | 'upgrade' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'adapterProblems'
+  | 'alertNews'
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'coverage'
+  | 'bootstrap'
+  | 'layoutFingerprint'
+  | 'localStore'
+  | 'log'
+  | 'lostKeys'
+  | 'metrics'
+  | 'peers'
+  | 'placement'
+  | 'quotas'
+  | 'refusals'
+  | 'requestLimits'
+  | 'self'
+  | 'store'
+  | 'storeChunks'
+  | 'unstreamed'
+  | 'upgrade'
+  | 'writesBlocked'
+>;
 
 /** How many unanswered pings are remembered for each peer: those of ten seconds. */
 const PINGS_UNANSWERED_MAX = 20;
@@ -87,9 +113,16 @@ export class Heartbeat {
 
   greet(peer: Peer): void {
     if (!this.#mayTell(peer)) return;
-    const { self, store, filling, coverage } = this.#context;
+    const { self, store, bootstrap, coverage } = this.#context;
     const claims = vectorEntries(coverage.claims());
-    this.#transport.send(peer.node, [GREETING, self.store, store.id, store.sequence, filling.isFilled(), claims]);
+    this.#transport.send(peer.node, [
+      GREETING,
+      self.store,
+      store.id,
+      store.sequence,
+      bootstrap.isBootstrapped(),
+      claims,
+    ]);
     // Ping at once, without waiting for the next tick. Only a ping carries this node's clock, which the peer may need for its first
     // write.
     this.#ping(peer);
@@ -163,7 +196,7 @@ export class Heartbeat {
 
   /** Sends a ping, and returns the wall time in it, which identifies its pong. */
   #ping(peer: Peer, state = this.#state(), more: Extras = []): number {
-    const { store, filling, clock, catalog } = this.#context;
+    const { store, bootstrap, clock, catalog } = this.#context;
     // Send this node's own clock, not the cluster's. The peers compute the cluster's clock as the median of these times.
     const wallMs = Math.floor(clock.wallMs());
     this.#notePing(peer.node, wallMs);
@@ -173,7 +206,7 @@ export class Heartbeat {
       wallMs,
       store.id,
       store.sequence,
-      filling.isFilled(),
+      bootstrap.isBootstrapped(),
       all,
       catalog.fingerprint,
       !this.#isLeaving && (store.shared?.isAnswering ?? true),
@@ -185,8 +218,8 @@ export class Heartbeat {
   /** Builds the fields of a ping that are the same for every peer, so that one tick computes them only once. */
   #state(): Extras {
     this.#claims.take(this.#context.coverage.claims());
-    const { upgrade, peers, layoutFingerprint, catalog, store, self, filling } = this.#context;
-    const isBackWithNewDisk = catalog.layout.isWithout(self.store) && filling.isNeverFilled;
+    const { upgrade, peers, layoutFingerprint, catalog, store, self, bootstrap } = this.#context;
+    const isBackWithNewDisk = catalog.layout.isWithout(self.store) && bootstrap.isNeverBootstrapped;
     const layout: AnnouncedLayout = [layoutFingerprint, peers.unreachableStores()];
     const problems = problemsOf(this.#context)
       .slice(0, PROBLEMS_MAX)

@@ -32,7 +32,7 @@ export function connectLayout(
   { identity, receiver, linkOwner }: Streams,
   { registers, acceptor, chosenFlags, absentRecords, grants, knownStores }: RegisterParts,
 ) {
-  const { filling, log } = context;
+  const { bootstrap, log } = context;
   const definitions = new DefinitionRegisters(context, registers);
   const namespaces = new Namespaces(context, definitions, (...move) => layoutRequests.move(...move));
   const layoutAgreement = new LayoutAgreement(context, new DefinitionRegisters(context, registers));
@@ -59,7 +59,7 @@ export function connectLayout(
         grants.isOverIn(running.epoch)
           ? cancelIfStranding(context, layoutAgreement, definitions, running)
           : Promise.resolve(false),
-      copying: async (running) => filling.isFilled() && (await arrivals.copy(running)),
+      copying: async (running) => bootstrap.isBootstrapped() && (await arrivals.copy(running)),
       rewriting: async ({ epoch }) => {
         if (!caughtUp.isSince(epoch)) return false;
         await rewriteMoved(context, registers);

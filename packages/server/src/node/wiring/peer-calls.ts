@@ -27,11 +27,27 @@ import type { DurableAcceptor } from '../strong/registers/durable-acceptor.ts';
 import type { TracedReads } from '../strong/registers/intents/traced-reads.ts';
 import type { Grantor } from '../strong/registers/leases/grantor.ts';
 import type { RegisterRequests } from '../strong/registers/register-requests.ts';
-import type { TraceTidying } from '../strong/transactions/intent-resolver.ts';
+import type { IntentResolver } from '../strong/transactions/intent-resolver.ts';
 import type { TransactionRouting } from '../strong/transactions/transaction-routing.ts';
 import type { Watches } from '../watch/watches.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'hashes' | 'lifecycle' | 'localStore' | 'lostKeys' | 'peers' | 'placement' | 'self' | 'store' | 'storeChunks'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'coverage'
+  | 'hashes'
+  | 'lifecycle'
+  | 'localStore'
+  | 'lostKeys'
+  | 'peers'
+  | 'placement'
+  | 'self'
+  | 'store'
+  | 'storeChunks'
+>;
 
 export interface CallTargets {
   readonly recordReads: RecordReads;
@@ -49,7 +65,7 @@ export interface CallTargets {
   readonly watches: Watches;
   readonly channels: Channels;
   readonly tracedReads: TracedReads;
-  readonly traceTidying: TraceTidying;
+  readonly intentResolver: IntentResolver;
   readonly transactionRouting: TransactionRouting;
 }
 
@@ -159,7 +175,7 @@ export class PeerCalls {
       case asked.CONSULT:
       case asked.DIGESTS:
       case asked.INSPECT:
-      case asked.TIDY:
+      case asked.RESOLVE:
         return catalog.knows(call[1]) ? NO_KEYS : [call[1]];
       case asked.REGISTER:
         return this.#unknownNamespacesOf(call[1]);
@@ -184,7 +200,7 @@ export class PeerCalls {
   #isFromRetired(from: NodeName, call: asked.Call): boolean {
     const { peers } = this.#context;
     const peer = peers.get(from);
-    // Answer the reads of a retired store that is being filled again. It knows that it was retired, and trusts the other replicas over its
+    // Answer the reads of a retired store that is being bootstrapped again. It knows that it was retired, and trusts the other replicas over its
     // own data.
     if (!peer?.isFilled || !peers.isRetired(peer)) return false;
     if (call[0] === asked.REGISTER || call[0] === asked.READ_MANY) return !call[1].every(isInCatalog);
@@ -242,8 +258,8 @@ export class PeerCalls {
         return this.#targets.transactionRouting.onCall(from, call, requestId, deadline);
       case asked.INSPECT:
         return this.#targets.tracedReads.onInspect(call, requestId, deadline);
-      case asked.TIDY:
-        return this.#targets.traceTidying.onTidy(call, requestId, deadline);
+      case asked.RESOLVE:
+        return this.#targets.intentResolver.onResolve(call, requestId, deadline);
       case asked.WATCH:
         return this.#targets.watches.onCall(call);
       case asked.SUBSCRIBERS:

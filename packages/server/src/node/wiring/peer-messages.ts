@@ -13,10 +13,13 @@ import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { onCommitted } from '../store/shared-store-nodes.ts';
 import type { ChosenNotices } from '../strong/registers/chosen/chosen-notices.ts';
-import type { FateNotices } from '../strong/transactions/status-notices.ts';
+import type { StatusNotices } from '../strong/transactions/status-notices.ts';
 import type { Heartbeat } from './heartbeat.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'coverage' | 'lifecycle' | 'log' | 'peers' | 'refusals' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'clock' | 'coverage' | 'lifecycle' | 'log' | 'peers' | 'refusals' | 'store'
+>;
 
 const LEARN_MS = 2_000;
 
@@ -25,7 +28,7 @@ export interface MessageTargets {
   readonly sender: StreamSender;
   readonly receiver: StreamReceiver;
   readonly notices: ChosenNotices;
-  readonly fateNotices: FateNotices;
+  readonly statusNotices: StatusNotices;
   readonly channels: Channels;
   readonly catalogWatch: CatalogWatch;
   readonly layoutNews: LayoutNews;
@@ -130,7 +133,7 @@ export class PeerMessages implements TransportHandler {
       case wire.UNFOLLOW:
         sender.onUnfollow(from, message);
         break;
-      case wire.CHANGES:
+      case wire.REPLICATION_BATCH:
         receiver.onChanges(from, message);
         break;
       case wire.APPLIED:
@@ -154,7 +157,7 @@ export class PeerMessages implements TransportHandler {
         notices.onChosen(peer, message);
         break;
       case wire.DECIDED:
-        this.#targets.fateNotices.onDecided(from, message);
+        this.#targets.statusNotices.onDecided(from, message);
         break;
       case wire.PUBLISHED:
         this.#targets.channels.onPublished(from, message);

@@ -60,8 +60,8 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
   const registers = new Registers(context, acceptor, knownStores, notices, new LeaseEnds(context, grants), random);
   const unfinished = new UnfinishedProposals(context, registers, random, () => chosenFlags);
   const reads = new LeasedReads(context, registers, acceptor, heldLeases);
-  const { errands, decisions, fates } = registers;
-  const tracedReads = new TracedReads(context, { reads, acceptor, errands, decisions, fates });
+  const { intentProposer, decisions, statusCache } = registers;
+  const tracedReads = new TracedReads(context, { reads, acceptor, intentProposer, decisions, statusCache });
   const registerRequests = new RegisterRequests(context, registers, reads, tracedReads);
   const relaxedReads = new RelaxedReads(context, chosenFlags, view, unfinished);
   return {
@@ -83,7 +83,7 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
     ...connectTransactions(
       context,
       { transport, random },
-      { errands, decisions, fates, tracedReads, acceptor, unfinished },
+      { intentProposer, decisions, statusCache, tracedReads, acceptor, unfinished },
     ),
   };
 }

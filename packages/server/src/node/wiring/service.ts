@@ -127,7 +127,7 @@ export function connectService(
         sender,
         namespaces,
         layoutAgreement,
-        removal: () => removal.figures(),
+        removal: () => removal.metrics(),
         backups: () => backups.health(),
         localReads: () => leaseHolders(context, grants, heldLeases),
         layoutChange: () => layoutRequests.status(),

@@ -2,10 +2,10 @@ import type { NodeContext } from '../store/context.ts';
 import type { UnfinishedProposals } from '../strong/registers/chosen/unfinished-proposals.ts';
 import { Coordinator } from '../strong/transactions/coordinator.ts';
 import { HotKeys } from '../strong/transactions/hot-keys.ts';
-import { TraceTidying } from '../strong/transactions/intent-resolver.ts';
+import { IntentResolver } from '../strong/transactions/intent-resolver.ts';
 import type { IntentParts } from '../strong/transactions/parts.ts';
 import { Snapshots } from '../strong/transactions/snapshots.ts';
-import { FateNotices } from '../strong/transactions/status-notices.ts';
+import { StatusNotices } from '../strong/transactions/status-notices.ts';
 import { TraceSweep } from '../strong/transactions/trace-sweep.ts';
 import { TransactionRouting } from '../strong/transactions/transaction-routing.ts';
 import type { NodeOptions } from './node-options.ts';
@@ -16,16 +16,16 @@ export function connectTransactions(
   { transport, random }: Pick<NodeOptions, 'transport' | 'random'>,
   parts: IntentParts & { readonly unfinished: UnfinishedProposals },
 ) {
-  const fateNotices = new FateNotices(context, transport, parts);
-  const hotKeys = new HotKeys(context, fateNotices);
-  const traceTidying = new TraceTidying(context, parts, fateNotices);
-  const traceSweep = new TraceSweep(context, parts, traceTidying, () => parts.unfinished.scanAgain());
+  const statusNotices = new StatusNotices(context, transport, parts);
+  const hotKeys = new HotKeys(context, statusNotices);
+  const intentResolver = new IntentResolver(context, parts, statusNotices);
+  const traceSweep = new TraceSweep(context, parts, intentResolver, () => parts.unfinished.scanAgain());
   parts.unfinished.onScanned = (rows) => traceSweep.onRows(rows);
   const snapshots = new Snapshots(parts);
-  const coordinator = new Coordinator(context, { ...parts, snapshots, traceTidying, hotKeys, random });
+  const coordinator = new Coordinator(context, { ...parts, snapshots, intentResolver, hotKeys, random });
   return {
-    fateNotices,
-    traceTidying,
+    statusNotices,
+    intentResolver,
     traceSweep,
     transactionRouting: new TransactionRouting(context, coordinator, hotKeys),
   };

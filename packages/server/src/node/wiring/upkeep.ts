@@ -2,16 +2,16 @@ import { KEEP_DELETED_SECONDS_DEFAULT } from '@meridian/core/cluster/placement/n
 import { Backups } from '../backup/backups.ts';
 import { ClaimReports } from '../gc/claim-reports.ts';
 import { ExpiryPromises } from '../gc/expiry-promises.ts';
-import { Removal } from '../gc/garbage-collector.ts';
+import { GarbageCollector } from '../gc/garbage-collector.ts';
 import { KeptRows } from '../gc/kept-rows.ts';
-import { RegisterRemoval } from '../gc/register-gc.ts';
+import { RegisterGc } from '../gc/register-gc.ts';
 import { learnRemovals } from '../gc/removed-elsewhere.ts';
 import { RemovedKeys } from '../gc/removed-keys.ts';
 import { TombstoneQuestions } from '../gc/tombstone-questions.ts';
 import { Purge } from '../namespaces/purge.ts';
 import { BackgroundCount } from '../repair/background-count.ts';
 import { ClaimsOfLostStores } from '../repair/claims-of-lost-stores.ts';
-import { compareBeforeFilled, StoreComparison } from '../repair/compare-stores.ts';
+import { compareInBootstrap, StoreComparison } from '../repair/compare-stores.ts';
 import { DamagedRecords } from '../repair/damaged-records.ts';
 import { DamagedStore } from '../repair/damaged-store.ts';
 import { PendingComparisons } from '../repair/pending-comparisons.ts';
@@ -38,7 +38,7 @@ export function connectUpkeep(
   const storeComparison = new StoreComparison(context, namespaces, absentRecords);
   const expiryPromises = new ExpiryPromises(context, identity.maySend);
   const removeAbsent: RemoveAbsent = async (heldData, mayLack) => {
-    if (heldData) await compareBeforeFilled(context, storeComparison);
+    if (heldData) await compareInBootstrap(context, storeComparison);
     await learnRemovals(context, mayLack);
     await expiryPromises.takeOver();
   };
@@ -53,14 +53,14 @@ export function connectUpkeep(
   });
   const removedKeys = new RemovedKeys(clock);
   const questions = new TombstoneQuestions(context, knownStores);
-  const registerRemoval = new RegisterRemoval(context, { registers, chosenFlags, questions, removedKeys, keptMs });
+  const registerGc = new RegisterGc(context, { registers, chosenFlags, questions, removedKeys, keptMs });
   const backups = new Backups(context, linkOwner, options);
-  const removal = new Removal(context, {
+  const removal = new GarbageCollector(context, {
     reports: claimReports,
     promises: expiryPromises,
     removedKeys,
     keptRows: new KeptRows(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000),
-    registerRemoval,
+    registerGc,
     linkOwner,
     isUpToDate: identity.maySend,
     mayRemoveUpTo: backups.copiedUpTo,

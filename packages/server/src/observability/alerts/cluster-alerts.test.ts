@@ -126,7 +126,7 @@ describe('the alerts of a cluster', () => {
       expect(receivers.texts).toEqual([]);
       const members = ['us-1', 'eu-1', 'ap-1'];
       expect(receivers.beats.filter(({ by }) => !members.includes(by))).toEqual([]);
-      for (const node of ['us-2', 'eu-2']) expect(cluster.node(node).figures().peers).toEqual([]);
+      for (const node of ['us-2', 'eu-2']) expect(cluster.node(node).metrics().peers).toEqual([]);
     }));
 
   it('outlive the restart of the node that they concern', () =>

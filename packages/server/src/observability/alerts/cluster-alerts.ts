@@ -8,7 +8,7 @@ import { agreedAlerts, type Report } from './agreed-alerts.ts';
 import { type Alert, ruleOf } from './alert.ts';
 import { type AlertChanges, alertMessage } from './alert-message.ts';
 import { AlertReceiver } from './alert-receiver.ts';
-import { type AlertFigures, FigureMemory } from './figure-memory.ts';
+import { type AlertMetrics, FigureMemory } from './figure-memory.ts';
 import { OwnAlerts } from './own-alerts.ts';
 import { type Told, ToldAlerts } from './told-alerts.ts';
 
@@ -64,9 +64,9 @@ export class ClusterAlerts implements AlertNews {
     this.#heartbeat = heartbeat && new AlertReceiver('alerts.heartbeat', heartbeat, options);
   }
 
-  start(figures: () => AlertFigures): void {
+  start(metrics: () => AlertMetrics): void {
     this.#startedAtMs = this.#options.clock.monotonicMs();
-    this.#lookLater(figures);
+    this.#lookLater(metrics);
   }
 
   stop(): void {
@@ -119,19 +119,19 @@ export class ClusterAlerts implements AlertNews {
     return { alerts: this.#reports.get(node)?.alerts ?? [], isFailing };
   }
 
-  #lookLater(figures: () => AlertFigures): void {
+  #lookLater(metrics: () => AlertMetrics): void {
     const { clock, log } = this.#options;
     this.#cancelTimer = clock.timer(LOOK_EVERY_MS, () => {
-      const looked = this.#look(figures()).catch((error: unknown) => {
+      const looked = this.#look(metrics()).catch((error: unknown) => {
         log.error({ reason: (error as Error).message }, 'the alerts could not be checked');
       });
       void looked.then(() => {
-        if (!this.#isStopped) this.#lookLater(figures);
+        if (!this.#isStopped) this.#lookLater(metrics);
       });
     });
   }
 
-  async #look(figures: AlertFigures): Promise<void> {
+  async #look(figures: AlertMetrics): Promise<void> {
     // The others refuse a node outside the layout, and watch without it.
     if (!figures.node.isMember) return;
     const { clock, node, region } = this.#options;
@@ -157,7 +157,7 @@ export class ClusterAlerts implements AlertNews {
   }
 
   /** Of a node that is away, what it said of itself stays: nobody else can know that it is over. */
-  #forgetSilent(peers: AlertFigures['node']['peers'], nowMs: number): void {
+  #forgetSilent(peers: AlertMetrics['node']['peers'], nowMs: number): void {
     for (const [from, report] of this.#reports) {
       if (nowMs - report.heardAtMs < SILENT_MS) continue;
       if (peers.some(({ node, reachable }) => node === from && !reachable))

@@ -1,6 +1,6 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { type AlertFigures, FigureMemory, type FiguresSeen } from './figure-memory.ts';
+import { type AlertMetrics, FigureMemory, type FiguresSeen } from './figure-memory.ts';
 
 const MINUTE = 60_000;
 
@@ -18,7 +18,7 @@ async function after(minutes: number, at: (minute: number) => Now): Promise<Figu
     const { bytesFree = 90, bytesUsed = 10, outcomes = {} } = at(minute);
     const node = { recordsDamaged: 0, ofStore: async () => ({ bytesFree, bytesUsed }) };
     const figures = { node, outcomes: new Map(Object.entries(outcomes)), secretsRefused: 0 };
-    seen = await memory.see(figures as unknown as AlertFigures, minute * MINUTE, 0);
+    seen = await memory.see(figures as unknown as AlertMetrics, minute * MINUTE, 0);
   }
   return seen as FiguresSeen;
 }

@@ -2,11 +2,11 @@ import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import type { MeridianNode } from '../../node/node.ts';
 import { COUNTED_FROM_START } from '../operation-times.ts';
 
-type NodeFigures = ReturnType<MeridianNode['figures']>;
+type NodeMetricsSnapshot = ReturnType<MeridianNode['metrics']>;
 
 /** What alerts look at. Counters begin with the process. */
-export interface AlertFigures {
-  readonly node: NodeFigures;
+export interface AlertMetrics {
+  readonly node: NodeMetricsSnapshot;
   /** Key operations, by their outcome. */
   readonly outcomes: ReadonlyMap<string, number>;
   /** Connections with a wrong secret. */
@@ -23,7 +23,7 @@ export interface NodePlace {
 }
 
 /** The figures of a node now, and what follows from earlier ones. */
-export interface FiguresSeen extends AlertFigures {
+export interface FiguresSeen extends AlertMetrics {
   readonly self: NodePlace;
   readonly wallMs: number;
   /** In the last minutes: the share of requests that failed because of the cluster, and how many were not answered with success. */
@@ -55,7 +55,7 @@ export class FigureMemory {
     this.#self = self;
   }
 
-  async see(figures: AlertFigures, nowMs: number, wallMs: number): Promise<FiguresSeen> {
+  async see(figures: AlertMetrics, nowMs: number, wallMs: number): Promise<FiguresSeen> {
     const { outcomes, secretsRefused, node } = figures;
     const count = (codes: Iterable<string>): number =>
       [...codes].reduce((sum, code) => sum + (outcomes.get(code) ?? 0), 0);
@@ -80,7 +80,7 @@ export class FigureMemory {
     this.#rises.set(counter, { value, roseAtMs: value > before ? nowMs : roseAtMs });
   }
 
-  async #isDiskFullSoon(node: NodeFigures, nowMs: number): Promise<boolean> {
+  async #isDiskFullSoon(node: NodeMetricsSnapshot, nowMs: number): Promise<boolean> {
     const store = await node.ofStore();
     if (store?.bytesFree === undefined) return false;
     const { bytesFree, bytesUsed } = store;

@@ -2,7 +2,7 @@ import type { MeridianNode } from '../../node/node.ts';
 import type { HistoryEvent } from '../../ports/history.ts';
 
 export type WatchedFigures = Pick<
-  ReturnType<MeridianNode['figures']>,
+  ReturnType<MeridianNode['metrics']>,
   'peers' | 'isWritable' | 'isFilled' | 'isDamaged' | 'clockAheadMs' | 'layout' | 'namespaces' | 'quotas' | 'backups'
 >;
 

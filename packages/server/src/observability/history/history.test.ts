@@ -34,7 +34,7 @@ function started() {
   const history = new History({
     clock: { wallMs: () => nowMs, monotonicMs: () => nowMs, timer },
     log: { error: (_fields, event) => expect.unreachable(event) },
-    figures: () => node.figures as unknown as WatchedFigures,
+    metrics: () => node.figures as unknown as WatchedFigures,
     counts: () => ({
       buckets: meter.buckets(),
       sumMs: meter.sumMs(),

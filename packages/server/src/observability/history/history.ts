@@ -16,7 +16,7 @@ export const HISTORY_EVENTS_MAX = 200;
 export interface HistoryParts {
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs' | 'timer'>;
   readonly log: Pick<Log, 'error'>;
-  readonly figures: () => WatchedFigures;
+  readonly metrics: () => WatchedFigures;
   readonly counts: () => Counts;
 }
 
@@ -60,7 +60,7 @@ export class History implements HistorySource {
   }
 
   #look(running: RunningPeriod): void {
-    const figures = this.#parts.figures();
+    const figures = this.#parts.metrics();
     const facts = factsOf(figures);
     for (const news of newsOf(this.#facts, facts)) this.#tell(news);
     this.#facts = facts;

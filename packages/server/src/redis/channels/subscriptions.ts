@@ -1,4 +1,4 @@
-import { eachInSteps, type Steps } from '@meridian/core/base/coroutine';
+import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
 import {
   type ChannelSink,
   type Delivery,
@@ -60,7 +60,7 @@ class Subscriptions implements ChannelSink {
   /** Checks the rights for all names first, so that nothing is subscribed to if any right is missing. */
   async subscribe(kind: Kind, names: readonly string[]): Promise<void> {
     const { budget } = this.#client;
-    await budget.queue.run(eachInSteps(names, (name) => this.#checkAhead(topicOf(kind, name))));
+    await budget.queue.run(eachWithPauses(names, (name) => this.#checkAhead(topicOf(kind, name))));
     try {
       for (const name of names)
         if (!budget.isGone) await budget.queue.call(() => this.#add(topicOf(kind, copyOf(name))));
@@ -118,10 +118,10 @@ class Subscriptions implements ChannelSink {
   }
 
   /** If `names` is empty, ends all subscriptions of this kind. */
-  *unsubscribe(kind: Kind, names: readonly string[]): Steps<void> {
+  *unsubscribe(kind: Kind, names: readonly string[]): Coroutine<void> {
     const open = this.#open[kind];
     if (names.length === 0 && open.size === 0) this.#confirm(kind, 'unsubscribe', undefined);
-    yield* eachInSteps(names.length > 0 ? names : open.keys(), (name) => {
+    yield* eachWithPauses(names.length > 0 ? names : open.keys(), (name) => {
       open.get(name)?.close();
       open.delete(name);
       this.#confirm(kind, 'unsubscribe', name);

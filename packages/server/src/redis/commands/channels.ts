@@ -1,4 +1,4 @@
-import { mapInSteps } from '@meridian/core/base/coroutine';
+import { mapWithPauses } from '@meridian/core/base/coroutine';
 import type { Channel, CountRequest } from '../../node/service/channels.ts';
 import { isAboutKeys } from '../channels/key-events.ts';
 import { type Kind, subscriptionsOf } from '../channels/subscriptions.ts';
@@ -7,7 +7,7 @@ import { Output } from '../output.ts';
 import { RedisError, type Reply, refusal, unsupported } from '../replies.ts';
 import { copyOf } from '../values.ts';
 import { alone, answering, type Work } from '../work.ts';
-import type { Slots } from '../working-copies.ts';
+import type { WorkingCopies } from '../working-copies.ts';
 import { type Command, type Commands, quoted, withoutKey, wrongArity } from './command.ts';
 import { globOf, nameMatcherOf } from './glob.ts';
 
@@ -46,27 +46,27 @@ function publishing(kind: Channel['kind']): Command {
       );
     const body = Buffer.from(message, 'latin1');
     const run = (): number | Promise<number> => channels.publish(user, channel, body, options);
-    const onSlots = (slots: Slots): number => {
-      countPlanned(client, slots, name.length + body.length);
+    const onCopies = (copies: WorkingCopies): number => {
+      countPlanned(client, copies, name.length + body.length);
       const receivers = channels.reach(user, channel, options);
-      slots.afterCommit(() => runLogged(client, run));
+      copies.afterCommit(() => runLogged(client, run));
       return receivers;
     };
-    return { ...alone(run), onSlots };
+    return { ...alone(run), onCopies };
   });
 }
 
 /** The memory overhead that is counted for each message that waits for its transaction or script to commit. */
 const PLANNED_BYTES = 256;
-const plannedBytes = new WeakMap<Slots, number>();
+const plannedBytes = new WeakMap<WorkingCopies, number>();
 
 /** Limits the bytes that one transaction or script may publish, because even a short script can publish in a loop. @throws RedisError */
-function countPlanned({ door }: Client, slots: Slots, bytes: number): void {
+function countPlanned({ door }: Client, copies: WorkingCopies, bytes: number): void {
   const { commandBytesMax } = door.limits;
-  const sum = (plannedBytes.get(slots) ?? 0) + PLANNED_BYTES + bytes;
+  const sum = (plannedBytes.get(copies) ?? 0) + PLANNED_BYTES + bytes;
   if (sum > commandBytesMax)
     throw refusal('VALUE_TOO_LARGE', `A transaction or a script may publish at most ${commandBytesMax} bytes.`);
-  plannedBytes.set(slots, sum);
+  plannedBytes.set(copies, sum);
 }
 
 /** Publishes a message after the commit. A failure is only logged, because a committed step must not be answered with an error. */
@@ -100,7 +100,9 @@ function counting(kind: Kind): Question {
   return (names, client) =>
     alone(async () => {
       const found = await count(client, { kind, names, start: '' });
-      return (await client.budget.queue.run(mapInSteps(names, (name): Reply[] => [name, found.get(name) ?? 0]))).flat();
+      return (
+        await client.budget.queue.run(mapWithPauses(names, (name): Reply[] => [name, found.get(name) ?? 0]))
+      ).flat();
     });
 }
 

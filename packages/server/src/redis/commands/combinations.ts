@@ -1,11 +1,11 @@
-import { eachInSteps, type Steps } from '@meridian/core/base/coroutine';
-import { inOneStep } from '../atomic-batch.ts';
+import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
+import { inAtomicBatch } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
 import { Gathering } from '../gathering.ts';
 import { type Reply, refusal } from '../replies.ts';
 import { atOnceOr, changingAll, keyByKey, reading } from '../work.ts';
-import type { Slots } from '../working-copies.ts';
-import type { Slot } from '../working-copy.ts';
+import type { WorkingCopies } from '../working-copies.ts';
+import type { WorkingCopy } from '../working-copy.ts';
 import { type Command, type Commands, onKeys, onTwoKeys } from './command.ts';
 import { added } from './hashes.ts';
 
@@ -23,8 +23,8 @@ export const COMBINATIONS: Commands = {
   sinterstore: storing('intersection'),
   sdiffstore: storing('difference'),
   smove: onTwoKeys(4, (client, from, to, [member = '']) =>
-    changingAll(client, [from, to], function* (slots) {
-      const [source, target] = [slots.of(from), slots.of(to)];
+    changingAll(client, [from, to], function* (copies) {
+      const [source, target] = [copies.of(from), copies.of(to)];
       if (!source.type) return 0;
       const members = source.fields('set');
       if (target.type) target.fields('set');
@@ -37,12 +37,12 @@ export const COMBINATIONS: Commands = {
 
 function combining(kind: Kind): Command {
   return onKeys('readonly', (keys, client) => {
-    const onSlots = (slots: Slots): Steps<Reply> => combined(client, kind, keys, slots);
-    const atOnce = (): Promise<Reply> => inOneStep(client, keys, onSlots, { isReadOnly: true });
+    const onCopies = (copies: WorkingCopies): Coroutine<Reply> => combined(client, kind, keys, copies);
+    const atOnce = (): Promise<Reply> => inAtomicBatch(client, keys, onCopies, { isReadOnly: true });
     return {
       keys,
       run: () => atOnceOr(keys, atOnce, () => combinedKeyByKey(client, kind, keys)),
-      onSlots,
+      onCopies,
       reads: client.keyspace(),
     };
   });
@@ -50,11 +50,11 @@ function combining(kind: Kind): Command {
 
 function storing(kind: Kind): Command {
   const command = onKeys('write', (keys, client) =>
-    changingAll(client, keys, function* (slots) {
-      const target = slots.of(keys[0] as string);
-      const members = [...(yield* combined(client, kind, keys.slice(1), slots))];
+    changingAll(client, keys, function* (copies) {
+      const target = copies.of(keys[0] as string);
+      const members = [...(yield* combined(client, kind, keys.slice(1), copies))];
       // A result that is too large must be refused before the old value is gone.
-      const made = client.keyspace().slotOf(undefined, undefined, target.nowMs);
+      const made = client.keyspace().copyOf(undefined, undefined, target.nowMs);
       yield* made.ensureRoomForFields('set', members);
       target.delete();
       return yield* added(target, 'set', members);
@@ -63,12 +63,17 @@ function storing(kind: Kind): Command {
   return { ...command, arity: -3 };
 }
 
-function* combined(client: Client, kind: Kind, keys: readonly string[], slots: Slots): Steps<ReadonlySet<string>> {
+function* combined(
+  client: Client,
+  kind: Kind,
+  keys: readonly string[],
+  copies: WorkingCopies,
+): Coroutine<ReadonlySet<string>> {
   const result = new Combination(client, kind);
   // A key that is named again changes nothing, unless it is the first.
   const distinct = [keys[0] as string, ...new Set(keys.slice(1))];
   try {
-    for (const key of distinct) yield* result.add(slots.of(key));
+    for (const key of distinct) yield* result.add(copies.of(key));
     return result.members;
   } finally {
     result.end();
@@ -80,11 +85,11 @@ async function combinedKeyByKey(client: Client, kind: Kind, keys: readonly strin
   const space = client.keyspace();
   const result = new Combination(client, kind);
   try {
-    await space.look(keys[0] as string, (slot) => result.add(slot));
+    await space.look(keys[0] as string, (copy) => result.add(copy));
     return await keyByKey(client, {
       verb: 'read',
       keys: keys.slice(1),
-      workOf: (key) => reading(space, key, (slot) => result.add(slot)),
+      workOf: (key) => reading(space, key, (copy) => result.add(copy)),
       combine: () => result.members,
     });
   } finally {
@@ -106,12 +111,13 @@ class Combination {
   }
 
   /** After the first set, the others may come in any order. */
-  *add(slot: Slot): Steps<null> {
+  *add(copy: WorkingCopy): Coroutine<null> {
     const { members } = this;
-    const set = slot.fields('set');
-    if (this.#isFirst || this.#kind === 'union') yield* eachInSteps(yield* set.names(), (member) => this.#keep(member));
-    else if (this.#kind === 'difference') yield* eachInSteps(yield* set.names(), (member) => members.delete(member));
-    else yield* eachInSteps(members, (member) => set.has(member) || members.delete(member));
+    const set = copy.fields('set');
+    if (this.#isFirst || this.#kind === 'union')
+      yield* eachWithPauses(yield* set.names(), (member) => this.#keep(member));
+    else if (this.#kind === 'difference') yield* eachWithPauses(yield* set.names(), (member) => members.delete(member));
+    else yield* eachWithPauses(members, (member) => set.has(member) || members.delete(member));
     this.#isFirst = false;
     return null;
   }

@@ -1,4 +1,4 @@
-import { mapInSteps, type Steps } from '@meridian/core/base/coroutine';
+import { type Coroutine, mapWithPauses } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { RedisError } from '../replies.ts';
@@ -18,7 +18,7 @@ export interface Command {
   /** It works before a login. */
   readonly isPublic?: boolean;
   /** `args`: without its name. It returns steps if it has to go through any number of them. @throws RedisError, MeridianError */
-  readonly work: (args: readonly string[], client: Client) => Work | Steps<Work>;
+  readonly work: (args: readonly string[], client: Client) => Work | Coroutine<Work>;
 }
 
 /** By their names in lower case. */
@@ -29,7 +29,7 @@ export type KeyWork = (
   space: Keyspace,
   key: string,
   args: readonly [string, string, ...string[]],
-) => Work | Steps<Work>;
+) => Work | Coroutine<Work>;
 
 /** A command whose first argument is its only key. */
 export function onKey(effect: Command['effect'], arity: number, work: KeyWork): Command {
@@ -43,8 +43,8 @@ export function onKey(effect: Command['effect'], arity: number, work: KeyWork): 
 
 /** A command whose arguments are all keys, at least one. */
 export function onKeys(effect: Command['effect'], work: (keys: readonly string[], client: Client) => Work): Command {
-  function* withMany(args: readonly string[], client: Client): Steps<Work> {
-    return work(yield* mapInSteps(args, keyOf), client);
+  function* withMany(args: readonly string[], client: Client): Coroutine<Work> {
+    return work(yield* mapWithPauses(args, keyOf), client);
   }
   return {
     arity: -2,

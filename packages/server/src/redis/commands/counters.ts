@@ -2,7 +2,7 @@ import { amountOfWhole, amountText } from '@meridian/core/record/edits/amount';
 import type { Keyspace } from '../keyspace.ts';
 import { hasCode, RedisError, type Reply, refusal } from '../replies.ts';
 import { changing, type Work } from '../work.ts';
-import type { Slot } from '../working-copy.ts';
+import type { WorkingCopy } from '../working-copy.ts';
 import { type Commands, onKey } from './command.ts';
 import { decimalOf, fits64Bits, integerOf, sumOf } from './numbers.ts';
 
@@ -16,29 +16,29 @@ export const COUNTERS: Commands = {
     return incrementing(space, key, step);
   }),
   incrbyfloat: onKey('write', 3, (space, key, [by]) =>
-    changing(space, key, (slot) => {
-      const before = decimalOf(slot.text() ?? '0');
+    changing(space, key, (copy) => {
+      const before = decimalOf(copy.text() ?? '0');
       const step = decimalOf(by);
       const sum = amountText(before + step);
-      slot.count(step, sum, true);
+      copy.count(step, sum, true);
       return sum;
     }),
   ),
 };
 
 function incrementing(space: Keyspace, key: string, by: bigint): Work {
-  const onSlot = (slot: Slot): Reply => {
-    const sum = sumOf(integerOf(slot.text() ?? '0'), by);
-    slot.count(amountOfWhole(by), String(sum), false);
+  const onCopy = (copy: WorkingCopy): Reply => {
+    const sum = sumOf(integerOf(copy.text() ?? '0'), by);
+    copy.count(amountOfWhole(by), String(sum), false);
     return sum;
   };
   // A larger step is likely to overflow, so the sum is checked before it is written.
-  if (!Number.isSafeInteger(Number(by))) return changing(space, key, onSlot);
-  return changing(space, key, onSlot, () =>
+  if (!Number.isSafeInteger(Number(by))) return changing(space, key, onCopy);
+  return changing(space, key, onCopy, () =>
     counted(space, key, Number(by)).catch((thrown: unknown) => {
       if (!hasCode(thrown, 'WRONG_TYPE')) throw thrown;
       // Clients expect another error for a hash than for a text, and the node does not tell them apart.
-      return space.update(key, onSlot);
+      return space.update(key, onCopy);
     }),
   );
 }

@@ -1,11 +1,11 @@
-import { Pace, type Steps } from '@meridian/core/base/coroutine';
-import { NotOneStep, STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
-import { inOneStep } from '../atomic-batch.ts';
+import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
+import { NotAtomic, STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
+import { inAtomicBatch } from '../atomic-batch.ts';
 import type { Client, Watched } from '../client.ts';
 import { Gathering } from '../gathering.ts';
 import { hasCode, NO_LIST, RedisError, type Reply } from '../replies.ts';
 import { ALONE, runAll, runEach, type Work } from '../work.ts';
-import type { Slots } from '../working-copies.ts';
+import type { WorkingCopies } from '../working-copies.ts';
 
 /** The commands between `MULTI` and `EXEC`, with their arguments checked. */
 interface Planned {
@@ -15,7 +15,7 @@ interface Planned {
 }
 
 /** Plans the work of `EXEC`: collects the watched keys and the keys of all queued commands. */
-export function* executing(client: Client, planned: Planned): Steps<Work> {
+export function* executing(client: Client, planned: Planned): Coroutine<Work> {
   const { works, watched } = planned;
   const named = [...(watched?.versions.keys() ?? [])];
   const distinct = new Set(named);
@@ -29,16 +29,16 @@ export function* executing(client: Client, planned: Planned): Steps<Work> {
   const keys = works.some((work) => work.keys === ALONE) ? ALONE : named;
   const mayPublish = works.some((work) => work.mayPublish);
   const run = (): Promise<Reply> => execute(client, planned, [...distinct]);
-  if (watched || !works.every(({ onSlots }) => onSlots)) return { keys, mayPublish, run };
-  const onSlots = (slots: Slots): Promise<Reply> => {
+  if (watched || !works.every(({ onCopies }) => onCopies)) return { keys, mayPublish, run };
+  const onCopies = (copies: WorkingCopies): Promise<Reply> => {
     const gathering = new Gathering(client);
-    return runEach(client, works, slots, gathering).finally(() => gathering.end());
+    return runEach(client, works, copies, gathering).finally(() => gathering.end());
   };
   return {
     keys,
     mayPublish,
     run,
-    onSlots,
+    onCopies,
     hasScript: works.some((work) => work.hasScript),
     reads: planned.mayWrite ? undefined : client.keyspace(),
   };
@@ -53,26 +53,26 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
   const space = client.keyspace();
   if (watched && (watched.unconfirmed > 0 || watched.namespace !== space.name))
     throw new RedisError('EXECABORT Transaction discarded, because WATCH has failed, or was for another database.');
-  const canBeOneStep = works.every(({ onSlots }) => onSlots);
+  const canBeAtomic = works.every(({ onCopies }) => onCopies);
   // Without WATCH, no step is needed for a single command, which is atomic anyway, or for commands that name no keys and cannot be in one.
-  if (!watched && (works.length <= 1 || (keys.length === 0 && !canBeOneStep))) return runAll(client, works);
+  if (!watched && (works.length <= 1 || (keys.length === 0 && !canBeAtomic))) return runAll(client, works);
   let hasRead = false;
   // The replies stay in memory until the step is committed, so their size is accounted for. Each retry starts a new count.
   let gathering = new Gathering(client);
-  const onSlots = (slots: Slots): Reply | Promise<Reply> => {
+  const onCopies = (copies: WorkingCopies): Reply | Promise<Reply> => {
     hasRead = true;
     gathering.end();
     gathering = new Gathering(client);
-    const hasChanged = [...(watched?.versions ?? [])].some(([key, version]) => slots.versionOf(key) !== version);
-    return hasChanged ? NO_LIST : runEach(client, works, slots, gathering);
+    const hasChanged = [...(watched?.versions ?? [])].some(([key, version]) => copies.versionOf(key) !== version);
+    return hasChanged ? NO_LIST : runEach(client, works, copies, gathering);
   };
   try {
-    if (!canBeOneStep) throw NAMES_NO_KEYS;
-    return await inOneStep(client, keys, onSlots, { isReadOnly: !mayWrite });
+    if (!canBeAtomic) throw NAMES_NO_KEYS;
+    return await inAtomicBatch(client, keys, onCopies, { isReadOnly: !mayWrite });
   } catch (thrown) {
     // An atomic step needs the right to read all its keys. For a client that may only write, a step is therefore impossible too.
     const isImpossible =
-      thrown instanceof NotOneStep || thrown === NAMES_NO_KEYS || (hasCode(thrown, 'FORBIDDEN') && !hasRead);
+      thrown instanceof NotAtomic || thrown === NAMES_NO_KEYS || (hasCode(thrown, 'FORBIDDEN') && !hasRead);
     if (!isImpossible || watched || (await space.namespace()).mode === 'strong') throw thrown;
     return runAll(client, works);
   } finally {

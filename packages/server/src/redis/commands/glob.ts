@@ -1,4 +1,4 @@
-import { Pace, STEP_LENGTH, type Steps } from '@meridian/core/base/coroutine';
+import { type Coroutine, Pace, STEP_LENGTH } from '@meridian/core/base/coroutine';
 import { KEY_BYTES_MAX } from '../../admission/check-key.ts';
 import { refusal } from '../replies.ts';
 import { utf8StartOf } from '../values.ts';
@@ -8,7 +8,7 @@ export interface Glob {
   /** The text that all matching keys begin with. */
   readonly prefix: string;
   /** Those of the names that match. */
-  readonly matching: (names: readonly string[]) => Steps<readonly string[]>;
+  readonly matching: (names: readonly string[]) => Coroutine<readonly string[]>;
 }
 
 const ANY_TEXT = Symbol('any text');
@@ -104,7 +104,7 @@ class Matcher {
     for (let at = 0; at < this.#follows.length; at++) this.#follows[at]! ^= negated[at % words]!;
   }
 
-  *matching(names: readonly string[]): Steps<readonly string[]> {
+  *matching(names: readonly string[]): Coroutine<readonly string[]> {
     const found: string[] = [];
     const pace = new Pace();
     const stepLength = Math.ceil(STEP_LENGTH / this.#words);

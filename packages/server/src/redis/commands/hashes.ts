@@ -1,11 +1,11 @@
-import { eachInSteps, mapInSteps, type Steps, stepsOf } from '@meridian/core/base/coroutine';
+import { type Coroutine, eachWithPauses, mapWithPauses, stepsOf } from '@meridian/core/base/coroutine';
 import { amountOfWhole, amountText } from '@meridian/core/record/edits/amount';
 import type { Collection } from '@meridian/core/record/objects/object-types';
 import type { Keyspace } from '../keyspace.ts';
 import { OK, type Reply } from '../replies.ts';
 import { changing, reading } from '../work.ts';
-import type { Slot } from '../working-copy.ts';
-import type { SlotFields } from '../working-fields.ts';
+import type { WorkingCopy } from '../working-copy.ts';
+import type { WorkingFields } from '../working-fields.ts';
 import { type Command, type Commands, onKey, pairsOf } from './command.ts';
 import { globOf } from './glob.ts';
 import { scanOptionsOf } from './listings.ts';
@@ -14,37 +14,37 @@ import { decimalOf, integerOf, sumOf } from './numbers.ts';
 export const HASHES: Commands = {
   hset: onKey('write', -4, (space, key, args) => {
     const [names, values] = pairsOf('hset', args);
-    return changing(space, key, (slot) => added(slot, 'hash', names, values));
+    return changing(space, key, (copy) => added(copy, 'hash', names, values));
   }),
   hmset: onKey('write', -4, (space, key, args) => {
     const [names, values] = pairsOf('hmset', args);
-    return changing(space, key, function* (slot) {
-      yield* added(slot, 'hash', names, values);
+    return changing(space, key, function* (copy) {
+      yield* added(copy, 'hash', names, values);
       return OK;
     });
   }),
   hsetnx: onKey('write', 4, (space, key, [name, value]) =>
-    changing(space, key, function* (slot) {
-      return slot.fields('hash').has(name) ? 0 : yield* added(slot, 'hash', [name], [value]);
+    changing(space, key, function* (copy) {
+      return copy.fields('hash').has(name) ? 0 : yield* added(copy, 'hash', [name], [value]);
     }),
   ),
   hdel: removing('hash'),
   hincrby: onKey('write', 4, (space, key, [name, step]) => {
     const by = integerOf(step);
-    return changing(space, key, function* (slot) {
-      const sum = sumOf(integerOf(slot.fields('hash').get(name) ?? '0', 'hash value is not an integer'), by);
-      yield* slot.ensureRoomForFields('hash', [name]);
-      slot.fields('hash').count(name, amountOfWhole(by), String(sum));
+    return changing(space, key, function* (copy) {
+      const sum = sumOf(integerOf(copy.fields('hash').get(name) ?? '0', 'hash value is not an integer'), by);
+      yield* copy.ensureRoomForFields('hash', [name]);
+      copy.fields('hash').count(name, amountOfWhole(by), String(sum));
       return sum;
     });
   }),
   hincrbyfloat: onKey('write', 4, (space, key, [name, by]) => {
     const step = decimalOf(by, { ifInfinite: 'value is NaN or Infinity' });
-    return changing(space, key, function* (slot) {
-      const before = decimalOf(slot.fields('hash').get(name) ?? '0', { ifInvalid: 'hash value is not a float' });
+    return changing(space, key, function* (copy) {
+      const before = decimalOf(copy.fields('hash').get(name) ?? '0', { ifInvalid: 'hash value is not a float' });
       const sum = amountText(before + step);
-      yield* slot.ensureRoomForFields('hash', [name]);
-      slot.fields('hash').count(name, step, sum);
+      yield* copy.ensureRoomForFields('hash', [name]);
+      copy.fields('hash').count(name, step, sum);
       return sum;
     });
   }),
@@ -65,50 +65,50 @@ export const HASHES: Commands = {
     const names = yield* globOf(pattern).matching([...all.keys()]);
     if (!hasValues) return ['0', names];
     const pairs: Reply[] = [];
-    yield* eachInSteps(names, (name) => pairs.push(name, all.get(name) ?? null));
+    yield* eachWithPauses(names, (name) => pairs.push(name, all.get(name) ?? null));
     return ['0', pairs];
   }),
 };
 
-function valuesOf(fields: SlotFields, names: readonly string[]): Steps<Reply> {
-  return mapInSteps(names, (name) => fields.get(name) ?? null);
+function valuesOf(fields: WorkingFields, names: readonly string[]): Coroutine<Reply> {
+  return mapWithPauses(names, (name) => fields.get(name) ?? null);
 }
 
 /** A command that only reads a hash or a set. */
 export function looking(
   type: Collection,
   arity: number,
-  look: (fields: SlotFields, args: readonly [string, ...string[]], space: Keyspace) => Reply | Steps<Reply>,
+  look: (fields: WorkingFields, args: readonly [string, ...string[]], space: Keyspace) => Reply | Coroutine<Reply>,
 ): Command {
   return onKey('readonly', arity, (space, key, args) =>
-    reading(space, key, function* (slot) {
-      return yield* stepsOf(look(slot.fields(type), args, space));
+    reading(space, key, function* (copy) {
+      return yield* stepsOf(look(copy.fields(type), args, space));
     }),
   );
 }
 
 /** Sets fields, and returns how many are new. The members of a set have no `values`. */
 export function* added(
-  slot: Slot,
+  copy: WorkingCopy,
   type: Collection,
   names: readonly string[],
   values: readonly string[] = [],
-): Steps<number> {
-  yield* slot.ensureRoomForFields(type, names);
-  const fields = slot.fields(type);
+): Coroutine<number> {
+  yield* copy.ensureRoomForFields(type, names);
+  const fields = copy.fields(type);
   let count = 0;
-  yield* eachInSteps(names, (name, at) => (count += Number(fields.set(name, values[at] ?? ''))));
+  yield* eachWithPauses(names, (name, at) => (count += Number(fields.set(name, values[at] ?? ''))));
   return count;
 }
 
 export function removing(type: Collection): Command {
-  return onKey('write', -3, (space, key, names) => changing(space, key, (slot) => removed(slot, type, names)));
+  return onKey('write', -3, (space, key, names) => changing(space, key, (copy) => removed(copy, type, names)));
 }
 
 /** Returns how many were there. */
-export function* removed(slot: Slot, type: Collection, names: readonly string[]): Steps<number> {
-  const fields = slot.fields(type);
+export function* removed(copy: WorkingCopy, type: Collection, names: readonly string[]): Coroutine<number> {
+  const fields = copy.fields(type);
   let count = 0;
-  yield* eachInSteps(names, (name) => (count += Number(fields.delete(name))));
+  yield* eachWithPauses(names, (name) => (count += Number(fields.delete(name))));
   return count;
 }

@@ -11,7 +11,7 @@ const deleting = counting('delete', (space, key) => ({
   ...changing(
     space,
     key,
-    (slot) => Number(slot.delete()),
+    (copy) => Number(copy.delete()),
     () => space.delete(key).then(Number),
     PLAIN_DELETE,
   ),

@@ -1,6 +1,6 @@
 import { RedisError, type Reply } from '../replies.ts';
 import { changing, reading } from '../work.ts';
-import { type Slot, touchUntil } from '../working-copy.ts';
+import { touchUntil, type WorkingCopy } from '../working-copy.ts';
 import { type Command, type Commands, onKey } from './command.ts';
 import { type ExpiryUnit, endOf, expiryOf } from './numbers.ts';
 
@@ -11,9 +11,9 @@ export const LIFETIMES: Commands = {
   expireat: expiring('expireat', 'exat'),
   pexpireat: expiring('pexpireat', 'pxat'),
   persist: onKey('write', 2, (space, key) =>
-    changing(space, key, (slot) => {
-      const wouldExpire = slot.expiresAtMs !== null;
-      slot.expire(null);
+    changing(space, key, (copy) => {
+      const wouldExpire = copy.expiresAtMs !== null;
+      copy.expire(null);
       return Number(wouldExpire);
     }),
   ),
@@ -24,11 +24,11 @@ export const LIFETIMES: Commands = {
 };
 
 function telling(unitMs: number, isAbsolute: boolean): Command {
-  return onKey('readonly', 2, (space, key) => reading(space, key, (slot) => lifetimeIn(slot, unitMs, isAbsolute)));
+  return onKey('readonly', 2, (space, key) => reading(space, key, (copy) => lifetimeIn(copy, unitMs, isAbsolute)));
 }
 
 /** -2 if there is no value, and -1 if it never expires. */
-function lifetimeIn({ type, expiresAtMs, nowMs }: Slot, unitMs: number, isAbsolute: boolean): number {
+function lifetimeIn({ type, expiresAtMs, nowMs }: WorkingCopy, unitMs: number, isAbsolute: boolean): number {
   if (expiresAtMs === null) return type ? -1 : -2;
   return Math.round(Math.max(0, isAbsolute ? expiresAtMs : expiresAtMs - nowMs) / unitMs);
 }
@@ -45,14 +45,14 @@ function expiring(name: string, unit: ExpiryUnit): Command {
   return onKey('write', -3, (space, key, [time, ...options]) => {
     const conditions = conditionsOf(options);
     const expiry = expiryOf(name, unit, time, true);
-    const onSlot = (slot: Slot): Reply => {
-      const atMs = endOf(expiry, slot.nowMs);
-      if (!slot.type || !conditions.every((one) => CONDITIONS.get(one)?.(slot.expiresAtMs ?? Infinity, atMs))) return 0;
-      slot.expire(atMs, expiry.isAbsolute);
+    const onCopy = (copy: WorkingCopy): Reply => {
+      const atMs = endOf(expiry, copy.nowMs);
+      if (!copy.type || !conditions.every((one) => CONDITIONS.get(one)?.(copy.expiresAtMs ?? Infinity, atMs))) return 0;
+      copy.expire(atMs, expiry.isAbsolute);
       return 1;
     };
-    if (conditions.length > 0) return changing(space, key, onSlot);
-    return changing(space, key, onSlot, () => {
+    if (conditions.length > 0) return changing(space, key, onCopy);
+    return changing(space, key, onCopy, () => {
       const nowMs = space.nowMs();
       if (endOf(expiry, nowMs) <= nowMs) return space.delete(key).then(Number);
       return space

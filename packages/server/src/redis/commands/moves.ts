@@ -1,11 +1,11 @@
-import { NotOneStep } from '../../node/service/several-keys.ts';
-import { inOneStep } from '../atomic-batch.ts';
+import { NotAtomic } from '../../node/service/several-keys.ts';
+import { inAtomicBatch } from '../atomic-batch.ts';
 import type { Reserve } from '../budget.ts';
 import type { Client } from '../client.ts';
 import { type Keyspace, unless } from '../keyspace.ts';
 import { OK, RedisError, type Reply, unsupported } from '../replies.ts';
 import { changingAll, type Work } from '../work.ts';
-import type { Slots } from '../working-copies.ts';
+import type { WorkingCopies } from '../working-copies.ts';
 import { type Commands, onTwoKeys, syntaxError } from './command.ts';
 import { integerOf } from './numbers.ts';
 
@@ -13,18 +13,18 @@ import { integerOf } from './numbers.ts';
 export const MOVES: Commands = {
   rename: onTwoKeys(3, renaming),
   renamenx: onTwoKeys(3, (client, from, to) =>
-    changingAll(client, [from, to], (slots) => {
-      if (!slots.of(from).type) throw noSuchKey();
-      if (slots.of(to).type) return 0;
-      move(slots, from, to);
+    changingAll(client, [from, to], (copies) => {
+      if (!copies.of(from).type) throw noSuchKey();
+      if (copies.of(to).type) return 0;
+      move(copies, from, to);
       return 1;
     }),
   ),
   copy: onTwoKeys(-3, (client, from, to, options) => {
     const mayReplace = mayReplaceBy(client, options);
     if (from === to) throw new RedisError('ERR source and destination objects are the same');
-    return changingAll(client, [from, to], (slots) => {
-      const [source, target] = [slots.of(from), slots.of(to)];
+    return changingAll(client, [from, to], (copies) => {
+      const [source, target] = [copies.of(from), copies.of(to)];
       if (!source.type || (target.type && !mayReplace)) return 0;
       target.copy(source);
       return 1;
@@ -34,26 +34,26 @@ export const MOVES: Commands = {
 
 function renaming(client: Client, from: string, to: string): Work {
   const space = client.keyspace();
-  const onSlots = (slots: Slots): Reply => {
-    if (!slots.of(from).type) throw noSuchKey();
-    if (from !== to) move(slots, from, to);
+  const onCopies = (copies: WorkingCopies): Reply => {
+    if (!copies.of(from).type) throw noSuchKey();
+    if (from !== to) move(copies, from, to);
     return OK;
   };
   const run = async (): Promise<Reply> => {
-    if (from === to) return inOneStep(client, [from], onSlots, { isReadOnly: true });
+    if (from === to) return inAtomicBatch(client, [from], onCopies, { isReadOnly: true });
     space.checkAhead('write', to);
     space.checkAhead('delete', from);
-    return inOneStep(client, [from], onSlots, { replaced: [to] }).catch((thrown: unknown) => {
-      if (!(thrown instanceof NotOneStep) || thrown.obstacle === 'placement') throw thrown;
+    return inAtomicBatch(client, [from], onCopies, { replaced: [to] }).catch((thrown: unknown) => {
+      if (!(thrown instanceof NotAtomic) || thrown.obstacle === 'placement') throw thrown;
       return space.budget.withMemory((reserve) => copyAndDelete(space, from, to, reserve));
     });
   };
-  return { keys: [from, to], run, onSlots };
+  return { keys: [from, to], run, onCopies };
 }
 
-function move(slots: Slots, from: string, to: string): void {
-  slots.of(to).copy(slots.of(from));
-  slots.of(from).delete();
+function move(copies: WorkingCopies, from: string, to: string): void {
+  copies.of(to).copy(copies.of(from));
+  copies.of(from).delete();
 }
 
 /**
@@ -61,9 +61,9 @@ function move(slots: Slots, from: string, to: string): void {
  * If another client writes the old key meanwhile, that write is kept.
  */
 async function copyAndDelete(space: Keyspace, from: string, to: string, reserve: Reserve): Promise<Reply> {
-  const { value, context } = await space.load(from, reserve, (slot, head) => {
-    if (!slot.type) throw noSuchKey();
-    return { value: slot.value(), context: head.context };
+  const { value, context } = await space.load(from, reserve, (copy, head) => {
+    if (!copy.type) throw noSuchKey();
+    return { value: copy.value(), context: head.context };
   });
   await space.put(to, value);
   await unless(space.delete(from, context), 'CONDITION_FAILED');

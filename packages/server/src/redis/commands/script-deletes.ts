@@ -1,11 +1,11 @@
-import { eachInSteps } from '@meridian/core/base/coroutine';
-import { LARGE_STEP_KEYS_MAX, NotOneStep } from '../../node/service/several-keys.ts';
-import { inOneStep } from '../atomic-batch.ts';
+import { eachWithPauses } from '@meridian/core/base/coroutine';
+import { LARGE_STEP_KEYS_MAX, NotAtomic } from '../../node/service/several-keys.ts';
+import { inAtomicBatch } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
 import { Gathering } from '../gathering.ts';
 import { type Answer, OK, RedisError, type Reply, refusal } from '../replies.ts';
 import { runAll, type Work } from '../work.ts';
-import type { Slots } from '../working-copies.ts';
+import type { WorkingCopies } from '../working-copies.ts';
 
 /** What it takes to remember a key, besides its name. */
 const KEY_BYTES = 128;
@@ -32,30 +32,30 @@ export class ScriptDeletes {
   /** Whether each deleted key had a value. Replies are guessed until this is set. */
   #existed: Map<string, boolean> | undefined;
   /** The messages of the present attempt, if they have to wait for its deletes. */
-  #effects: Slots['effects'] = [];
+  #effects: WorkingCopies['effects'] = [];
 
   constructor(client: Client) {
     this.#client = client;
   }
 
-  /** Runs a script that shares its step with no other command. @throws the same as `inOneStep`. Nothing is written then. */
-  async run(named: readonly string[], script: (slots: Slots) => Promise<Reply>): Promise<Reply> {
-    const onSlots = async (slots: Slots): Promise<Reply> => {
+  /** Runs a script that shares its step with no other command. @throws the same as `inAtomicBatch`. Nothing is written then. */
+  async run(named: readonly string[], script: (copies: WorkingCopies) => Promise<Reply>): Promise<Reply> {
+    const onCopies = async (copies: WorkingCopies): Promise<Reply> => {
       this.unread.clear();
       try {
-        return await script(slots);
+        return await script(copies);
       } finally {
-        if (this.unread.size > 0) await this.#place(slots);
+        if (this.unread.size > 0) await this.#place(copies);
       }
     };
     const names = new Gathering(this.#client);
     try {
       for (;;) {
         try {
-          const reply = await inOneStep(this.#client, named, onSlots);
+          const reply = await inAtomicBatch(this.#client, named, onCopies);
           return this.unread.size === 0 ? reply : await this.#deleteUnread(reply);
         } catch (thrown) {
-          if (!(thrown instanceof NotOneStep && thrown.obstacle === 'size' && this.#included.length > 0)) throw thrown;
+          if (!(thrown instanceof NotAtomic && thrown.obstacle === 'size' && this.#included.length > 0)) throw thrown;
         }
         await this.#exclude(names);
       }
@@ -65,11 +65,11 @@ export class ScriptDeletes {
   }
 
   /** Does a `DEL` of the script, and returns how many of its keys had a value. */
-  delete(keys: readonly string[], slots: Slots): number | Promise<number> {
+  delete(keys: readonly string[], copies: WorkingCopies): number | Promise<number> {
     let count = 0;
     const unknown: string[] = [];
     for (const key of keys) {
-      if (slots.byKey.has(key)) count += Number(slots.of(key).delete());
+      if (copies.byKey.has(key)) count += Number(copies.of(key).delete());
       else if (!this.unread.has(key)) {
         this.unread.add(key);
         if (this.#existed?.get(key)) count += 1;
@@ -80,7 +80,7 @@ export class ScriptDeletes {
   }
 
   /** Decides at the end of an attempt whether its step is repeated with the unread keys, or is committed without them. @throws FORBIDDEN */
-  #place({ missing, effects }: Slots): void | Promise<void> {
+  #place({ missing, effects }: WorkingCopies): void | Promise<void> {
     if (this.#existed && missing.length > 0) return;
     for (const key of missing) this.unread.delete(key);
     if (this.#included.length + this.unread.size < this.#tooMany) {
@@ -92,7 +92,7 @@ export class ScriptDeletes {
     }
     this.#effects = effects.splice(0);
     const space = this.#client.keyspace();
-    return space.budget.queue.run(eachInSteps(this.unread, (key) => space.checkAhead('delete', key)));
+    return space.budget.queue.run(eachWithPauses(this.unread, (key) => space.checkAhead('delete', key)));
   }
 
   /** Takes the keys out of the step. With true replies, the script may delete fewer than it did with guesses, so those get one more try. */

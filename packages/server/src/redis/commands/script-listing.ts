@@ -1,7 +1,7 @@
 import type { Client } from '../client.ts';
 import type { Reply } from '../replies.ts';
 import { binaryOfKey } from '../values.ts';
-import type { Slots } from '../working-copies.ts';
+import type { WorkingCopies } from '../working-copies.ts';
 import { checkPattern, globOf } from './glob.ts';
 import { allKeys, scanOptionsOf } from './listings.ts';
 
@@ -13,7 +13,7 @@ export async function listInScript(
   client: Client,
   name: 'keys' | 'scan',
   [first = '', ...words]: readonly string[],
-  { byKey, listings }: Slots,
+  { byKey, listings }: WorkingCopies,
   deleted: ReadonlySet<string> = new Set(),
 ): Promise<Reply> {
   const { pattern, type } =
@@ -24,7 +24,7 @@ export async function listInScript(
   const listed = await (listings ? listings.of(`${type} ${pattern}`, list) : list());
   const known = new Set([...byKey.keys(), ...deleted].map(binaryOfKey));
   const stored = listed.filter((key) => !known.has(key));
-  const own = [...byKey].flatMap(([key, slot]) => (isWanted(slot.type) ? binaryOfKey(key) : []));
+  const own = [...byKey].flatMap(([key, copy]) => (isWanted(copy.type) ? binaryOfKey(key) : []));
   // Each attempt must go through them in the same order, whichever it has read by then.
   const keys = [...stored, ...(await client.budget.queue.run(glob.matching(own)))].sort();
   return name === 'scan' ? ['0', keys] : keys;

@@ -1,6 +1,6 @@
-import { type Steps, stepsOf } from '@meridian/core/base/coroutine';
+import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import type { Script, ScriptEnd, ScriptHost, ScriptLimit } from '../../ports/scripts.ts';
-import type { OnSlots } from '../atomic-batch.ts';
+import type { OnCopies } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
 import { binaryOfBytes, Output } from '../output.ts';
 import { bytesOfCommand, tooLarge } from '../parser.ts';
@@ -17,7 +17,7 @@ import {
   unsupported,
 } from '../replies.ts';
 import { runOn, type Work } from '../work.ts';
-import { EndOfAttempt, type Slots } from '../working-copies.ts';
+import { EndOfAttempt, type WorkingCopies } from '../working-copies.ts';
 import { type Command, quoted } from './command.ts';
 import type { ScriptDeletes } from './script-deletes.ts';
 import { listInScript } from './script-listing.ts';
@@ -58,7 +58,7 @@ export async function compile(client: Client, program: Program): Promise<Reply> 
 }
 
 /**
- * Runs a script against the in-memory keys in `slots`. If the script raises an error, that error becomes its reply, and the writes that it
+ * Runs a script against the in-memory keys in `copies`. If the script raises an error, that error becomes its reply, and the writes that it
  * made before the error are kept. Without `deletes`, it reads each key that it deletes.
  * @throws EndOfAttempt, or a refusal. In both cases, the caller must discard the script's writes.
  */
@@ -66,7 +66,7 @@ export function runScript(
   client: Client,
   find: FindCommand,
   script: Program & Pick<Script, 'keys' | 'args'>,
-  slots: Slots,
+  copies: WorkingCopies,
   deletes?: ScriptDeletes,
 ): Promise<Reply> {
   const { commandBytesMax, argumentsMax, answerBytesMax } = client.door.limits;
@@ -75,12 +75,12 @@ export function runScript(
     if (thrown instanceof EndOfAttempt) throw thrown;
     return client.failed(thrown);
   };
-  const madeBy = (work: Work): ReturnType<OnSlots> => {
+  const madeBy = (work: Work): ReturnType<OnCopies> => {
     const keys = work.keys as readonly string[];
-    const deletesUnread = deletes && work.deletes && !keys.every((key) => slots.byKey.has(key));
-    return deletesUnread ? deletes.delete(keys, slots) : runOn(work, slots);
+    const deletesUnread = deletes && work.deletes && !keys.every((key) => copies.byKey.has(key));
+    return deletesUnread ? deletes.delete(keys, copies) : runOn(work, copies);
   };
-  function* answered(words: readonly string[], protocol: Protocol): Steps<string | Promise<string>> {
+  function* answered(words: readonly string[], protocol: Protocol): Coroutine<string | Promise<string>> {
     if (++count > argumentsMax)
       throw refusal('VALUE_TOO_LARGE', `A script may send at most ${argumentsMax} commands. Nothing was written.`);
     bytes += bytesOfCommand(words);
@@ -92,7 +92,7 @@ export function runScript(
       if (name === 'select') return yield* respOf(OK, protocol, answerBytesMax);
       const made =
         name === 'keys' || name === 'scan'
-          ? listInScript(client, name, args, slots, deletes?.unread)
+          ? listInScript(client, name, args, copies, deletes?.unread)
           : madeBy(yield* stepsOf(command.work(args, client)));
       if (made instanceof Promise)
         return made.catch(failed).then((later) => client.budget.queue.run(respOf(later, protocol, answerBytesMax)));
@@ -102,7 +102,7 @@ export function runScript(
     }
     return yield* respOf(reply, protocol, answerBytesMax);
   }
-  const how = { isOnlyCompiled: false, seed: slots.random.uint32() >>> 1 };
+  const how = { isOnlyCompiled: false, seed: copies.random.uint32() >>> 1 };
   return replyOf(client, script, how, (words, protocol) => client.budget.queue.run(answered(words, protocol)));
 }
 
@@ -148,7 +148,7 @@ function found(client: Client, find: FindCommand, words: readonly string[]): Ret
  * @throws Refusal if Meridian refused a command that Redis would have run. That aborts the script, because scripts do not expect such
  * errors, and a script that continued could silently do only half of its work.
  */
-function* respOf(reply: Reply, protocol: Protocol, bytesMax: number): Steps<string> {
+function* respOf(reply: Reply, protocol: Protocol, bytesMax: number): Coroutine<string> {
   if (reply instanceof Refusal) throw reply;
   const output = new Output();
   const count = (bytes: number): void => {

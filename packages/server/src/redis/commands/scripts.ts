@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import { mapInSteps, type Steps } from '@meridian/core/base/coroutine';
-import { inOneStep, type OnSlots } from '../atomic-batch.ts';
+import { type Coroutine, mapWithPauses } from '@meridian/core/base/coroutine';
+import { inAtomicBatch, type OnCopies } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { tooLarge } from '../parser.ts';
@@ -34,19 +34,19 @@ export function scripts(find: FindCommand): Commands {
         if (effect === 'readonly' && program.hasShebang && !program.isReadOnly)
           throw new RedisError('ERR Can not execute a script with write flag using *_ro command.');
         const call = { ...program, isReadOnly: program.isReadOnly || effect === 'readonly', keys, args: words };
-        const named = (yield* mapInSteps(keys, validKey)).flat();
-        const onSlots: OnSlots = (slots) => runScript(client, find, call, slots);
+        const named = (yield* mapWithPauses(keys, validKey)).flat();
+        const onCopies: OnCopies = (copies) => runScript(client, find, call, copies);
         const run = (): Promise<Reply> => {
-          if (call.isReadOnly) return inOneStep(client, named, onSlots, { isReadOnly: true });
+          if (call.isReadOnly) return inAtomicBatch(client, named, onCopies, { isReadOnly: true });
           const deletes = new ScriptDeletes(client);
-          return deletes.run(named, (slots) => runScript(client, find, call, slots, deletes));
+          return deletes.run(named, (copies) => runScript(client, find, call, copies, deletes));
         };
         // A script that names no keys may use any, so it must not overtake the commands before it.
         return {
           keys: named.length === 0 ? ALONE : named,
           mayPublish: /publish/i.test(call.source),
           run,
-          onSlots,
+          onCopies,
           hasScript: true,
           reads: call.isReadOnly ? client.keyspace() : undefined,
         };
@@ -68,10 +68,10 @@ export function scripts(find: FindCommand): Commands {
 }
 
 const ANSWERED_AT_ONCE = withSubcommands('script', {
-  exists: (shas, client): Steps<Reply> => {
+  exists: (shas, client): Coroutine<Reply> => {
     if (shas.length === 0) throw wrongArity('script|exists');
     const { door, name } = allowed(client);
-    return mapInSteps(shas, (sha) => Number(door.scripts.get(`${name} ${sha.toLowerCase()}`) !== undefined));
+    return mapWithPauses(shas, (sha) => Number(door.scripts.get(`${name} ${sha.toLowerCase()}`) !== undefined));
   },
   flush: (args, client) => {
     if (args.length > 1 || !/^a?sync$/i.test(args[0] ?? 'sync'))
@@ -88,7 +88,7 @@ function loading(args: readonly string[], client: Client): Work {
   if (args.length !== 2) throw wrongArity('script|load');
   const program = loaded(client, load(client, args[1] as string, true)) as Program;
   const run = (): Promise<Reply> => compile(client, program);
-  return { keys: [], run, onSlots: run };
+  return { keys: [], run, onCopies: run };
 }
 
 function countOfKeys(sent: string, words: number): number {

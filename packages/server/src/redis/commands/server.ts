@@ -1,4 +1,4 @@
-import { mapInSteps } from '@meridian/core/base/coroutine';
+import { mapWithPauses } from '@meridian/core/base/coroutine';
 import { checkKeyEventFlags, KEY_EVENT_FLAGS } from '../channels/key-events.ts';
 import { DATABASES } from '../client.ts';
 import { OK, type Reply, Status } from '../replies.ts';
@@ -33,7 +33,7 @@ export function serverCommands(all: () => ReadonlyMap<string, Command>): Command
     count: () => all().size,
     docs: () => new Map(),
     info: (names) =>
-      names.length === 0 ? describedAll() : mapInSteps(names, (name) => described().get(name.toLowerCase()) ?? null),
+      names.length === 0 ? describedAll() : mapWithPauses(names, (name) => described().get(name.toLowerCase()) ?? null),
     list: () => [...all().keys()],
   });
   return {

@@ -1,10 +1,10 @@
-import { eachInSteps, mapInSteps, type Steps } from '@meridian/core/base/coroutine';
+import { type Coroutine, eachWithPauses, mapWithPauses } from '@meridian/core/base/coroutine';
 import type { Keyspace } from '../keyspace.ts';
 import type { RespLimits } from '../limits.ts';
 import { RedisError, type Reply, refusal } from '../replies.ts';
 import type { Draws } from '../seeded-random.ts';
 import { changing, reading, type Work } from '../work.ts';
-import type { Slot } from '../working-copy.ts';
+import type { WorkingCopy } from '../working-copy.ts';
 import { COMBINATIONS } from './combinations.ts';
 import { type Commands, onKey, syntaxError } from './command.ts';
 import { globOf } from './glob.ts';
@@ -16,21 +16,21 @@ const NOT_POSITIVE = 'value is out of range, must be positive';
 
 /** The commands treat a set as a hash whose fields have no values. */
 export const SETS: Commands = {
-  sadd: onKey('write', -3, (space, key, members) => changing(space, key, (slot) => added(slot, 'set', members))),
+  sadd: onKey('write', -3, (space, key, members) => changing(space, key, (copy) => added(copy, 'set', members))),
   srem: removing('set'),
   spop: onKey('write', -2, (space, key, args) => {
     const count = countOf(args, NOT_POSITIVE);
     if (count !== undefined && count < 0) throw new RedisError(`ERR ${NOT_POSITIVE}`);
-    return drawing(changing, space, key, function* (slot, random) {
-      const taken = yield* someOf(yield* slot.fields('set').names(), count ?? 1, random);
-      yield* removed(slot, 'set', taken);
+    return drawing(changing, space, key, function* (copy, random) {
+      const taken = yield* someOf(yield* copy.fields('set').names(), count ?? 1, random);
+      yield* removed(copy, 'set', taken);
       return count === undefined ? (taken[0] ?? null) : yield* setOf(taken);
     });
   }),
   srandmember: onKey('readonly', -2, (space, key, args) => {
     const count = countOf(args);
-    return drawing(reading, space, key, function* (slot, random) {
-      const members = yield* slot.fields('set').names();
+    return drawing(reading, space, key, function* (copy, random) {
+      const members = yield* copy.fields('set').names();
       if (count !== undefined && count < 0) return yield* withRepeats(members, -count, space.door.limits, random);
       const chosen = yield* someOf(members, count ?? 1, random);
       return count === undefined ? (chosen[0] ?? null) : chosen;
@@ -41,7 +41,7 @@ export const SETS: Commands = {
   }),
   scard: looking('set', 2, (members) => members.size),
   sismember: looking('set', 3, (members, [member]) => Number(members.has(member))),
-  smismember: looking('set', -3, (members, wanted) => mapInSteps(wanted, (member) => Number(members.has(member)))),
+  smismember: looking('set', -3, (members, wanted) => mapWithPauses(wanted, (member) => Number(members.has(member)))),
   sscan: looking('set', -3, function* (members, [cursor, ...words]) {
     return ['0', yield* globOf(scanOptionsOf(cursor, words).pattern).matching(yield* members.names())];
   }),
@@ -53,11 +53,11 @@ function drawing(
   workOf: typeof reading,
   space: Keyspace,
   key: string,
-  onSlot: (slot: Slot, random: Draws) => Steps<Reply>,
+  onCopy: (copy: WorkingCopy, random: Draws) => Coroutine<Reply>,
 ): Work {
   return {
-    ...workOf(space, key, (slot) => onSlot(slot, space.door.random)),
-    onSlots: (slots) => onSlot(slots.of(key), slots.random),
+    ...workOf(space, key, (copy) => onCopy(copy, space.door.random)),
+    onCopies: (copies) => onCopy(copies.of(key), copies.random),
   };
 }
 
@@ -66,9 +66,9 @@ function countOf([count, ...more]: readonly string[], ifInvalid?: string): numbe
   return count === undefined ? undefined : Number(integerOf(count, ifInvalid));
 }
 
-function someOf(members: readonly string[], count: number, random: Draws): Steps<readonly string[]> {
+function someOf(members: readonly string[], count: number, random: Draws): Coroutine<readonly string[]> {
   const left = [...members];
-  return mapInSteps(members.slice(0, count), () => {
+  return mapWithPauses(members.slice(0, count), () => {
     const at = random.uint32() % left.length;
     const chosen = left[at] as string;
     left[at] = left.at(-1) as string;
@@ -83,15 +83,15 @@ function withRepeats(
   count: number,
   limits: RespLimits,
   random: Draws,
-): Steps<readonly string[]> {
+): Coroutine<readonly string[]> {
   if (count > limits.listedKeysMax)
     throw refusal('VALUE_TOO_LARGE', `SRANDMEMBER answers with at most ${limits.listedKeysMax} members.`);
   const places = members.length === 0 ? [] : new Array<string>(count).fill('');
-  return mapInSteps(places, () => members[random.uint32() % members.length] as string);
+  return mapWithPauses(places, () => members[random.uint32() % members.length] as string);
 }
 
-function* setOf(members: readonly string[]): Steps<ReadonlySet<string>> {
+function* setOf(members: readonly string[]): Coroutine<ReadonlySet<string>> {
   const set = new Set<string>();
-  yield* eachInSteps(members, (member) => set.add(member));
+  yield* eachWithPauses(members, (member) => set.add(member));
   return set;
 }

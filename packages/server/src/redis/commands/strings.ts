@@ -1,4 +1,4 @@
-import { mapInSteps } from '@meridian/core/base/coroutine';
+import { mapWithPauses } from '@meridian/core/base/coroutine';
 import type { PutValue, ReadAnswer } from '../../node/service/key-values.ts';
 import type { Client } from '../client.ts';
 import type { Keyspace } from '../keyspace.ts';
@@ -7,8 +7,8 @@ import { tooLarge } from '../parser.ts';
 import { type Answer, OK, RedisError, type Reply, type Single } from '../replies.ts';
 import { keyOf, replyOf, storedForm, typeOf, wrongType } from '../values.ts';
 import { changing, changingAll, type PlainCommand, reading, together, type Work } from '../work.ts';
-import type { Slots } from '../working-copies.ts';
-import type { Slot } from '../working-copy.ts';
+import type { WorkingCopies } from '../working-copies.ts';
+import type { WorkingCopy } from '../working-copy.ts';
 import { type Command, type Commands, type KeyWork, onKey, onKeys, pairsOf, syntaxError } from './command.ts';
 import { EXPIRY_UNITS, type Expiry, type ExpiryUnit, endOf, expiryOf, integerOf } from './numbers.ts';
 
@@ -24,9 +24,9 @@ export const STRINGS: Commands = {
   setnx: onKey('write', 3, (space, key, [value]) => setting(space, key, value, { only: 'nx' }, 0, 1)),
   getset: onKey('write', 3, (space, key, [value]) => setting(space, key, value, { returnsOld: true })),
   getdel: onKey('write', 2, (space, key) =>
-    changing(space, key, (slot) => {
-      const text = slot.text();
-      slot.delete();
+    changing(space, key, (copy) => {
+      const text = copy.text();
+      copy.delete();
       return text;
     }),
   ),
@@ -51,16 +51,16 @@ export const STRINGS: Commands = {
     });
   }),
   msetnx: onPairs('msetnx', (keys, texts, client) =>
-    changingAll(client, keys, (slots) => {
-      if (keys.some((key) => slots.of(key).type)) return 0;
-      for (const [at, key] of keys.entries()) slots.of(key).setText(texts[at] as string);
+    changingAll(client, keys, (copies) => {
+      if (keys.some((key) => copies.of(key).type)) return 0;
+      for (const [at, key] of keys.entries()) copies.of(key).setText(texts[at] as string);
       return 1;
     }),
   ),
   append: onKey('write', 3, (space, key, [more]) =>
-    changing(space, key, (slot) => replaced(slot, (slot.text() ?? '') + more)),
+    changing(space, key, (copy) => replaced(copy, (copy.text() ?? '') + more)),
   ),
-  strlen: onKey('readonly', 2, (space, key) => reading(space, key, (slot) => slot.length)),
+  strlen: onKey('readonly', 2, (space, key) => reading(space, key, (copy) => copy.length)),
   getrange: onKey('readonly', 4, getRange),
   substr: onKey('readonly', 4, getRange),
   setrange: onKey('write', 4, setRange),
@@ -77,7 +77,7 @@ function onPairs(
     effect: 'write',
     *work(args, client) {
       const [names, texts] = pairsOf(name, args);
-      const keys = yield* mapInSteps(names, keyOf);
+      const keys = yield* mapWithPauses(names, keyOf);
       for (const text of texts) checkLength(client.keyspace(), text);
       return workOf(keys, texts, client);
     },
@@ -112,9 +112,9 @@ class Getting implements Work, PlainCommand {
     return this.reads.get(this.keys[0], (answer) => this.replyTo(answer));
   }
 
-  onSlots(slots: Slots): Reply {
-    const slot = slots.of(this.keys[0]);
-    return this.#isStrict || slot.type === 'string' ? slot.text() : null;
+  onCopies(copies: WorkingCopies): Reply {
+    const copy = copies.of(this.keys[0]);
+    return this.#isStrict || copy.type === 'string' ? copy.text() : null;
   }
 
   action(): 'get' {
@@ -181,15 +181,15 @@ function setting(
   ifSet: Reply = OK,
 ): Work {
   checkLength(space, text);
-  const onSlot = (slot: Slot): Reply => {
-    const old = returnsOld ? slot.text() : undefined;
-    if (only === (slot.type ? 'nx' : 'xx')) return old === undefined ? ifNot : old;
-    if (expiry !== 'keepttl') slot.delete();
-    slot.setText(text);
-    if (typeof expiry === 'object') slot.expire(endOf(expiry, slot.nowMs), expiry.isAbsolute);
+  const onCopy = (copy: WorkingCopy): Reply => {
+    const old = returnsOld ? copy.text() : undefined;
+    if (only === (copy.type ? 'nx' : 'xx')) return old === undefined ? ifNot : old;
+    if (expiry !== 'keepttl') copy.delete();
+    copy.setText(text);
+    if (typeof expiry === 'object') copy.expire(endOf(expiry, copy.nowMs), expiry.isAbsolute);
     return old === undefined ? ifSet : old;
   };
-  if (only === 'xx' || returnsOld || expiry === 'keepttl') return changing(space, key, onSlot);
+  if (only === 'xx' || returnsOld || expiry === 'keepttl') return changing(space, key, onCopy);
   const valueOfText = (): PutValue => {
     const { body, contentType } = storedForm(text);
     return expiry?.isAbsolute
@@ -203,15 +203,15 @@ function setting(
   };
   const run = (): Answer => {
     // The node refuses a value whose time has passed, and it may pass while the write waits.
-    if (expiry?.isAbsolute && expiry.ms <= space.nowMs() + space.options.timeoutMs) return space.update(key, onSlot);
+    if (expiry?.isAbsolute && expiry.ms <= space.nowMs() + space.options.timeoutMs) return space.update(key, onCopy);
     if (text.length < LARGE_BYTES) return write();
     return space.budget.withMemory((reserve) => {
       reserve(text.length);
       return write();
     });
   };
-  if (only || expiry?.isAbsolute) return changing(space, key, onSlot, run);
-  return changing(space, key, onSlot, run, {
+  if (only || expiry?.isAbsolute) return changing(space, key, onCopy, run);
+  return changing(space, key, onCopy, run, {
     action: () => ({ kind: 'put', value: valueOfText() }),
     replyTo: () => OK,
   });
@@ -225,36 +225,36 @@ function getAndExpire(...[space, key, options]: Parameters<KeyWork>): Work {
   }
   if (!lifetime) return new Getting(space, key, true);
   const expiry = lifetime.unit && expiryOf('getex', lifetime.unit, lifetime.time);
-  return changing(space, key, (slot) => {
-    const text = slot.text();
-    slot.expire(expiry ? endOf(expiry, slot.nowMs) : null, expiry?.isAbsolute);
+  return changing(space, key, (copy) => {
+    const text = copy.text();
+    copy.expire(expiry ? endOf(expiry, copy.nowMs) : null, expiry?.isAbsolute);
     return text;
   });
 }
 
 /** Returns the new length. */
-function replaced(slot: Slot, text: string): number {
-  slot.setText(text);
+function replaced(copy: WorkingCopy, text: string): number {
+  copy.setText(text);
   return text.length;
 }
 
 /** Both ends count, and negative ones count from the end. */
 function getRange(...[space, key, [start, end]]: Parameters<KeyWork>): Work {
   const [first, last] = [Number(integerOf(start)), Number(integerOf(end))];
-  return reading(space, key, (slot) => {
-    const { length } = slot;
+  return reading(space, key, (copy) => {
+    const { length } = copy;
     const placeOf = (at: number): number => (at < 0 ? Math.max(0, length + at) : at);
-    return first < 0 && last < first ? '' : slot.range(placeOf(first), placeOf(last) + 1);
+    return first < 0 && last < first ? '' : copy.range(placeOf(first), placeOf(last) + 1);
   });
 }
 
 function setRange(...[space, key, [offset, part]]: Parameters<KeyWork>): Work {
   const at = Number(integerOf(offset));
   if (at < 0) throw new RedisError('ERR offset is out of range');
-  return changing(space, key, (slot) => {
-    const text = slot.text() ?? '';
+  return changing(space, key, (copy) => {
+    const text = copy.text() ?? '';
     if (part === '') return text.length;
-    slot.ensureRoomFor(at + part.length);
-    return replaced(slot, text.slice(0, at).padEnd(at, '\0') + part + text.slice(at + part.length));
+    copy.ensureRoomFor(at + part.length);
+    return replaced(copy, text.slice(0, at).padEnd(at, '\0') + part + text.slice(at + part.length));
   });
 }

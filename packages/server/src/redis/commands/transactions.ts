@@ -1,4 +1,4 @@
-import { type Steps, stepsOf } from '@meridian/core/base/coroutine';
+import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import type { Verb } from '@meridian/core/cluster/access/grants';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
@@ -38,7 +38,7 @@ const WATCH = onKeys('none', (keys, client) => {
 });
 
 /** `workOf` plans a command that was queued. */
-export function transactions(workOf: (client: Client, command: readonly string[]) => Work | Steps<Work>): Commands {
+export function transactions(workOf: (client: Client, command: readonly string[]) => Work | Coroutine<Work>): Commands {
   return {
     multi: withoutKey(1, (_args, client) => {
       if (client.transaction) return answering(new RedisError('ERR MULTI calls can not be nested'));

@@ -1,4 +1,4 @@
-import { type Steps, stepsOf } from '@meridian/core/base/coroutine';
+import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
 import { RedisError, Refusal, type Reply, unsupported } from '../replies.ts';
 import { answering } from '../work.ts';
@@ -66,7 +66,7 @@ export function checkSubcommand(client: Client, name: string, subcommands: reado
   );
 }
 
-type Subcommand = (args: readonly string[], client: Client) => Reply | Steps<Reply>;
+type Subcommand = (args: readonly string[], client: Client) => Reply | Coroutine<Reply>;
 
 /** A command like `CLIENT`, whose first argument says what to do. */
 export function withSubcommands(name: string, subcommands: Readonly<Record<string, Subcommand>>): Command {

@@ -1,4 +1,4 @@
-import type { Steps } from '../../../base/coroutine.ts';
+import type { Coroutine } from '../../../base/coroutine.ts';
 import type { RegionName } from '../../../base/ids.ts';
 import type { LayoutRegion } from '../layout.ts';
 import type { Hash64 } from '../partition.ts';
@@ -32,7 +32,7 @@ export function* evenedRegions(
   table: PlacementTable,
   groups: readonly PlacementGroup[],
   hash: Hash64,
-): Steps<readonly LayoutRegion[]> {
+): Coroutine<readonly LayoutRegion[]> {
   const present = table.layout.regions;
   let last = attemptsOf(present, yield* balanceOf(table, groups));
   const best = new Map<RegionName, Attempt>(last.map((one) => [one.region.name, one]));

@@ -4,7 +4,7 @@ import type { StoreName } from '../../../base/ids.ts';
 import { PARTITIONS } from '../partition.ts';
 import type { PlacementTable } from '../placement-table.ts';
 import { regionOf, tableOf } from './layout.testing.ts';
-import { FILL_KEYS_PER_SECOND, type LayoutPlan, planLayout } from './layout-plan.ts';
+import { BOOTSTRAP_KEYS_PER_SECOND, type LayoutPlan, planLayout } from './layout-plan.ts';
 import type { MeasuredNamespace } from './placement-groups.ts';
 
 const KEYS = PARTITIONS * 1_000;
@@ -46,7 +46,11 @@ describe('the plan of a layout', () => {
 
   it('counts what is sent: a new store reads what it gains from every old replica', () => {
     const { refill } = planned(tableOf(us1, eu), tableOf(regionOf('us', ['us-1', 'us-2@2']), eu));
-    expect(refill).toMatchObject({ keys: KEYS, bytes: KEYS * 100, seconds: Math.ceil(KEYS / FILL_KEYS_PER_SECOND) });
+    expect(refill).toMatchObject({
+      keys: KEYS,
+      bytes: KEYS * 100,
+      seconds: Math.ceil(KEYS / BOOTSTRAP_KEYS_PER_SECOND),
+    });
   });
 
   it('moves nothing if the layout stays the same', () => {

@@ -1,4 +1,4 @@
-import type { Steps } from '../../../base/coroutine.ts';
+import type { Coroutine } from '../../../base/coroutine.ts';
 import type { RegionName, StoreName } from '../../../base/ids.ts';
 import type { Replica } from '../by-distance.ts';
 import { layoutFingerprint } from '../layout.ts';
@@ -20,12 +20,12 @@ import { balanceOf, type RegionBalance } from './store-balance.ts';
  * How many keys a second a store is assumed to take in, for estimating the duration of a change. It is about a quarter of what
  * the benchmark `catch-up` measures with small values, because disks and links may be slower.
  */
-export const FILL_KEYS_PER_SECOND = 20_000;
+export const BOOTSTRAP_KEYS_PER_SECOND = 20_000;
 /**
  * How many bytes a second a store is assumed to take in: a link of 100 Mbit/s. With large values, this rate decides the estimated duration
  * of a change.
  */
-export const FILL_BYTES_PER_SECOND = 12_500_000;
+export const BOOTSTRAP_BYTES_PER_SECOND = 12_500_000;
 
 export interface LayoutChange {
   readonly before: PlacementTable;
@@ -78,7 +78,9 @@ export interface LayoutPlan {
 }
 
 /** Computes what a change of the layout moves. For a change that would lose data, `problem` says why. */
-export function* planLayout(change: LayoutChange): Steps<{ readonly plan: LayoutPlan } | { readonly problem: string }> {
+export function* planLayout(
+  change: LayoutChange,
+): Coroutine<{ readonly plan: LayoutPlan } | { readonly problem: string }> {
   const { before, after, namespaces, measuredAt, isLost } = change;
   const { groups, uncounted } = yield* placementGroups(namespaces, before, measuredAt);
   const changes: PartitionChange[] = [];
@@ -188,13 +190,15 @@ function refillOf(changes: readonly PartitionChange[]): LayoutPlan['refill'] {
       if (!before.some((replica) => replica.store === store))
         for (const _source of before) addSize(received, store, group.partition);
   const sizes = [...received.values()];
-  const seconds = sizes.map(({ keys, bytes }) => Math.max(keys / FILL_KEYS_PER_SECOND, bytes / FILL_BYTES_PER_SECOND));
+  const seconds = sizes.map(({ keys, bytes }) =>
+    Math.max(keys / BOOTSTRAP_KEYS_PER_SECOND, bytes / BOOTSTRAP_BYTES_PER_SECOND),
+  );
   const total = sizes.reduce(plus, NOTHING);
   return {
     ...rounded(total),
     seconds: Math.ceil(Math.max(0, ...seconds)),
-    keysPerSecond: FILL_KEYS_PER_SECOND,
-    bytesPerSecond: FILL_BYTES_PER_SECOND,
+    keysPerSecond: BOOTSTRAP_KEYS_PER_SECOND,
+    bytesPerSecond: BOOTSTRAP_BYTES_PER_SECOND,
   };
 }
 

@@ -1,4 +1,4 @@
-import type { Steps } from '../../../base/coroutine.ts';
+import type { Coroutine } from '../../../base/coroutine.ts';
 import type { StoreName } from '../../../base/ids.ts';
 import type { Placement } from '../layout.ts';
 import { PARTITIONS, type Partition } from '../partition.ts';
@@ -35,7 +35,7 @@ export function* placementGroups(
   namespaces: readonly MeasuredNamespace[],
   table: PlacementTable,
   measuredAt: StoreName,
-): Steps<{ readonly groups: readonly PlacementGroup[]; readonly uncounted: readonly string[] }> {
+): Coroutine<{ readonly groups: readonly PlacementGroup[]; readonly uncounted: readonly string[] }> {
   const uncounted: string[] = [];
   const groups: PlacementGroup[] = [];
   for (const members of Map.groupBy(namespaces, ({ placement }) => JSON.stringify(placement)).values()) {

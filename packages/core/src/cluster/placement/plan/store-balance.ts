@@ -1,4 +1,4 @@
-import type { Steps } from '../../../base/coroutine.ts';
+import type { Coroutine } from '../../../base/coroutine.ts';
 import type { RegionName, StoreName } from '../../../base/ids.ts';
 import { PARTITIONS, type Partition } from '../partition.ts';
 import type { PlacementTable } from '../placement-table.ts';
@@ -18,7 +18,7 @@ export interface RegionBalance {
 export function* balanceOf(
   table: PlacementTable,
   groups: readonly PlacementGroup[],
-): Steps<ReadonlyMap<RegionName, RegionBalance>> {
+): Coroutine<ReadonlyMap<RegionName, RegionBalance>> {
   const loads = new Map<StoreName, Size>();
   for (const { placement, partition: size } of groups) {
     for (let partition = 0; partition < PARTITIONS; partition++)

@@ -86,7 +86,7 @@ async function expectSalvaged(text: (key: string) => string | null = textOf) {
   const salvage = salvageIn(store.note(SALVAGE_NOTE)) as Salvage;
   expect([store.id === formerId, store.positions.size, salvage.stage]).toEqual([false, 0, 'salvaged']);
   const { rows } = await store.changes(0 as Sequence, ALL);
-  expect((await store.figures()).records).toBe(rows.length);
+  expect((await store.metrics()).records).toBe(rows.length);
   const found = new Map(rows.map(({ key, record }) => [key, Buffer.from(record).toString()]));
   const isLost = (key: RecordKey) =>
     salvage.lost.some(({ from, to }) => compareKeys(from, key) <= 0 && compareKeys(key, to) < 0);
@@ -212,7 +212,7 @@ describe('a store that was damaged while it was closed', () => {
     await writeFile(join(path, 'accept-loss'), '');
     const store = await open();
     expect(salvageIn(store.note(SALVAGE_NOTE))?.lost).toEqual([]);
-    expect((await store.figures()).records).toBeGreaterThan(500);
+    expect((await store.metrics()).records).toBeGreaterThan(500);
     expect(await readdir(join(path, 'leveldb-damaged', 'rows'))).toEqual(before);
     expect(existsSync(join(path, 'accept-loss'))).toBe(false);
   });

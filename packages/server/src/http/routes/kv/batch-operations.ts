@@ -4,15 +4,15 @@ import { KeyMap } from '@meridian/core/base/key-map';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { DELETE } from '@meridian/core/record/mutation';
 import { checkKey } from '../../../admission/check-key.ts';
-import { inTurns } from '../../../admission/time-slices.ts';
-import type { Mutation, PutValue, WithSession, WriteAnswer } from '../../../node/service/key-values.ts';
+import { inTimeSlices } from '../../../admission/time-slices.ts';
+import type { KeyMutation, PutValue, WithSession, WriteAnswer } from '../../../node/service/key-values.ts';
 import type { Outcome } from '../../../node/service/outcome.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
 import type { HttpContext } from '../../http-context.ts';
 import { contextOfEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { writeEnvelope } from '../../response/envelope.ts';
-import { finishInTurns } from '../../response/send.ts';
+import { finishInTimeSlices } from '../../response/send.ts';
 import type { BatchReads } from './batch-reads.ts';
 import { failed, noRoom, notFound, type Result, resultOfWrite } from './batch-results.ts';
 import { editOfOperation, type SentOperation, statusText } from './operations.ts';
@@ -37,7 +37,7 @@ export async function performAll(
   options: RequestOptions,
 ): Promise<readonly Result[]> {
   const results = new Array<Result>(operations.length);
-  await Promise.all(await inTurns(beginAll(batch, operations, options, results)));
+  await Promise.all(await inTimeSlices(beginAll(batch, operations, options, results)));
   return results;
 }
 
@@ -110,7 +110,7 @@ function performInOrder(
 }
 
 /** A write that is ready for the node. `at` is its place in the batch. */
-interface Planned extends Mutation {
+interface Planned extends KeyMutation {
   readonly at: number;
 }
 
@@ -206,14 +206,14 @@ function checkTime({ http, beginsUntilMs }: Batch): void {
 
 async function performGet(batch: Batch, key: string, options: RequestOptions): Promise<Result> {
   const { http, service, namespace, reads } = batch;
-  const answer = await reads.get((onUnpacking) => {
+  const answer = await reads.get((onDecompress) => {
     checkTime(batch);
-    return service.keyValues.get(namespace, key, { ...options, onUnpacking });
+    return service.keyValues.get(namespace, key, { ...options, onDecompress });
   });
   if (!answer) return noRoom(http, key, options);
   if (answer.values.length === 0) return notFound(key, answer.head, options);
   const body = statusText(200);
   const { context, version } = answer.head;
   writeEnvelope(body, { key, context, version, values: answer.values });
-  return { body: await finishInTurns(body), seen: answer.head };
+  return { body: await finishInTimeSlices(body), seen: answer.head };
 }

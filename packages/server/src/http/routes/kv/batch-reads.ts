@@ -1,4 +1,4 @@
-import { STEP_LENGTH, type Steps } from '@meridian/core/base/coroutine';
+import { type Coroutine, STEP_LENGTH } from '@meridian/core/base/coroutine';
 import { valueForm } from '@meridian/core/base/media-types';
 import { WorkQueue } from '../../../admission/time-slices.ts';
 import type { ReadAnswer, SeenValue } from '../../../node/service/key-values.ts';
@@ -20,7 +20,7 @@ export class BatchReads {
   /** Reads of the node's own store do not wait, so other requests need a turn between them. */
   readonly #queue = new WorkQueue();
   #bytes = 0;
-  /** Of values that are being unpacked or measured. */
+  /** Of values that are being decompressed or measured. */
   #heldBytes = 0;
   #isFull = false;
   #running = 0;
@@ -35,7 +35,7 @@ export class BatchReads {
 
   /** The result of `read`, or `undefined` if it does not fit into the answer of the batch. Then `read` may never be called. */
   async get(
-    read: (onUnpacking: (bytes: number) => void) => ReadAnswer | Promise<ReadAnswer>,
+    read: (onDecompress: (bytes: number) => void) => ReadAnswer | Promise<ReadAnswer>,
   ): Promise<ReadAnswer | undefined> {
     while (this.#running >= this.#runningMax && !this.#isFull)
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
@@ -85,7 +85,7 @@ export class BatchReads {
  * The size of the values in an envelope, without writing it. In a conflict the envelope has the winner twice. Counts no further
  * when it is above `bytesMax`.
  */
-function* bytesInEnvelope(values: readonly SeenValue[], bytesMax: number): Steps<number> {
+function* bytesInEnvelope(values: readonly SeenValue[], bytesMax: number): Coroutine<number> {
   // No form is shorter than the value, and to measure a text means to read all of it.
   const plainBytes = plainBytesOf(values);
   if (plainBytes > bytesMax) return plainBytes;
@@ -102,7 +102,7 @@ function plainBytesOf(values: readonly SeenValue[]): number {
   return values.reduce((sum, { body }) => sum + body.length, 0);
 }
 
-function* bytesInJson({ body, contentType }: SeenValue): Steps<number> {
+function* bytesInJson({ body, contentType }: SeenValue): Coroutine<number> {
   const form = valueForm(contentType);
   if (form === 'json') return body.length;
   if (form !== 'text') return Math.ceil(body.length / 3) * 4;

@@ -1,5 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { AnswerHead, Mutation, WithSession, WriteAnswer } from '../../../node/service/key-values.ts';
+import type { AnswerHead, KeyMutation, WithSession, WriteAnswer } from '../../../node/service/key-values.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { HttpContext } from '../../http-context.ts';
 import { binaryText, JsonWriter } from '../../json/writer.ts';
@@ -14,7 +14,7 @@ export interface Result {
   readonly seen?: WithSession | undefined;
 }
 
-export function resultOfWrite({ key, action }: Mutation, answer: WriteAnswer, options: RequestOptions): Result {
+export function resultOfWrite({ key, action }: KeyMutation, answer: WriteAnswer, options: RequestOptions): Result {
   if (action.kind !== 'delete') return written(key, answer);
   if (!answer.existed) return notFound(key, answer.head, options);
   const body = statusText(204);

@@ -14,9 +14,9 @@ import { durationOf, keyOf, namespaceOf, readOptionsOf, reidentifier, serviceOf 
 import { wantedForm } from '../../request/media.ts';
 import { isAllowedPage } from '../../response/cors.ts';
 import {
+  compressedEnvelope,
   headersWithoutBody,
   keyHeaders,
-  packedEnvelope,
   renderEnvelope,
   sendKeyNotFound,
   valueHeaders,
@@ -83,10 +83,10 @@ function read(http: HttpContext, request: FastifyRequest, reply: FastifyReply): 
   const key = keyOf(request);
   const options = readOptionsOf(http, request, reply.raw);
   const codings = request.headers['accept-encoding'];
-  const takesPacked = (type: string): boolean =>
+  const takesCompressed = (type: string): boolean =>
     (type === JSON_MEDIA || formOf(request, type) === 'bytes') &&
     wantedCodings(codings as string).codings[0] === 'zstd';
-  const asked = codings === undefined ? options : { ...options, takesPacked };
+  const asked = codings === undefined ? options : { ...options, takesCompressed };
   const { wait } = request.query as { wait?: string };
   const answer =
     wait === undefined
@@ -160,7 +160,7 @@ function sendAnswer(
   if (wanted === 'envelope') {
     const headers = valueHeaders(request, head) + VARY;
     if (plainBytes === undefined) return sendRead(http, reply.raw, headers, renderEnvelope(key, answer), deliver);
-    return sendFrame(http, reply.raw, headers, packedEnvelope(key, answer, winner, plainBytes));
+    return sendFrame(http, reply.raw, headers, compressedEnvelope(key, answer, winner, plainBytes));
   }
   const common = commonHeaders(request.id, winner.contentType);
   const forPage = isAllowedPage(http.corsOrigins, request.raw) ? common.replace(NOT_EMBEDDABLE, '') : common;

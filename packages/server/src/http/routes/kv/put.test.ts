@@ -115,8 +115,8 @@ describe('PUT /kv/{key}', () => {
     const send = (type: string) => call('PUT', '/kv/a', { 'content-type': type }, 'x');
     expect((await send(`text/${'x'.repeat(200)}`)).statusCode).toBe(415);
     expect((await send('text/plain; a="é"')).statusCode).toBe(415);
-    const packed = await call('PUT', '/kv/a', { 'content-type': 'text/plain', 'content-encoding': 'br' }, 'x');
-    expect([packed.statusCode, packed.headers['accept-encoding']]).toEqual([415, 'zstd, gzip']);
+    const compressed = await call('PUT', '/kv/a', { 'content-type': 'text/plain', 'content-encoding': 'br' }, 'x');
+    expect([compressed.statusCode, compressed.headers['accept-encoding']]).toEqual([415, 'zstd, gzip']);
   });
 
   it('replaces the values in the context, and keeps concurrent ones', async () => {

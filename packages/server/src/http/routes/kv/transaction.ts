@@ -15,7 +15,7 @@ import { contextOf, countOperations, namespaceOf, serviceOf, writeOptionsOf } fr
 import { contextOfEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { sessionHeader, versionText, writeEnvelope, writtenText } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
-import { commonHeaders, finishInTurns, JSON_TYPE, sendBody } from '../../response/send.ts';
+import { commonHeaders, finishInTimeSlices, JSON_TYPE, sendBody } from '../../response/send.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import {
   type Base,
@@ -117,7 +117,7 @@ async function transaction(http: HttpContext, request: FastifyRequest, reply: Fa
   body.ascii('{"results":[');
   for (const [at, result] of results.entries()) {
     if (at > 0) body.ascii(',');
-    body.append(await finishInTurns(resultOf(sent[at] as Sent, result)));
+    body.append(await finishInTimeSlices(resultOf(sent[at] as Sent, result)));
   }
   body.ascii(`]${isRepeat ? ',"repeated":true' : ''}${hasTurn ? ',"turn":true' : ''}}`);
   const session = sessionHeader(

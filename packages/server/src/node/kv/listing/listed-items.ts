@@ -19,7 +19,10 @@ import type { Tokens } from '../tokens.ts';
 import type { MergedPages } from './listing-pages.ts';
 import type { ListingProgress } from './listing-progress.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'localStore' | 'packer' | 'placement' | 'self' | 'upgrade'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clusterClock' | 'localStore' | 'valueCompressor' | 'placement' | 'self' | 'upgrade'
+>;
 
 export interface ListedItem {
   readonly context: string;
@@ -107,10 +110,10 @@ export class ListedItems {
   }
 
   /** Decompresses the values of a page in one batch, so that a page with many of them does not hold up other requests. */
-  async unpacked(items: readonly ListItem[], onUnpacking?: (bytes: number) => void): Promise<readonly ListItem[]> {
+  async decompressed(items: readonly ListItem[], onDecompress?: (bytes: number) => void): Promise<readonly ListItem[]> {
     const all = items.flatMap(({ values }) => values);
     if (all.every(({ plainBytes }) => plainBytes === undefined)) return items;
-    const plain = await this.#context.packer.unpack(all, onUnpacking);
+    const plain = await this.#context.valueCompressor.decompress(all, onDecompress);
     let next = 0;
     return items.map((item) => ({ ...item, values: item.values.map(() => plain[next++] as SeenValue) }));
   }
@@ -155,7 +158,7 @@ export class ListedItems {
       ...options,
       level: 'strong',
       session: undefined,
-      takesPacked: () => true,
+      takesCompressed: () => true,
     } as const;
     let rounds = 0;
     const items = await Promise.allSettled(

@@ -8,7 +8,7 @@ import type { RequestOptions } from '../../service/request.ts';
 import { replicasPerRegion } from '../../store/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'filling' | 'peers' | 'placement' | 'self' | 'store'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'bootstrap' | 'peers' | 'placement' | 'self' | 'store'>;
 
 /** Chooses the stores that a listing has to read from. */
 
@@ -23,12 +23,12 @@ export function storesToAsk(
   options: RequestOptions,
   failed?: ReadonlySet<StoreName>,
 ): readonly StoreName[] {
-  const { placement, peers, self, filling } = context;
-  const isFilled = (store: StoreName): boolean =>
-    store === self.store ? filling.isFilled() : peers.ofStore(store)?.isFilled === true;
+  const { placement, peers, self, bootstrap } = context;
+  const isBootstrapped = (store: StoreName): boolean =>
+    store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isFilled === true;
   /** Whether the store has finished its bootstrap and, if it uses a database, that database answers. */
   const isWell = (store: StoreName): boolean =>
-    isFilled(store) &&
+    isBootstrapped(store) &&
     (store === self.store ? context.store.shared?.isAnswering !== false : peers.ofStore(store)?.isServing === true);
   const isLive = (store: StoreName): boolean =>
     !failed?.has(store) && (store === self.store || peers.isStoreLive(store));
@@ -36,16 +36,16 @@ export function storesToAsk(
   if (options.level === 'quorum') {
     const live = holders
       .flatMap((region) => region.stores.map(({ name }) => name))
-      .filter((store) => isLive(store) && (store !== self.store || isFilled(store)));
+      .filter((store) => isLive(store) && (store !== self.store || isBootstrapped(store)));
     const problem = quorumProblem(context, namespace, new Set(live));
     if (problem) throw problem;
     return live;
   }
   const distance = (region: RegionName): number => (region === self.region ? -1 : peers.rttMs(region));
   const nearestFirst = [...holders].sort((a, b) => distance(a.name) - distance(b.name));
-  // Prefer stores that are filled and whose database answers, then any filled stores. The last resort is a store that is still being
-  // filled, although it lacks some keys.
-  for (const isEnough of [isWell, isFilled, () => true]) {
+  // Prefer stores that are bootstrapped and whose database answers, then any bootstrapped stores. The last resort is a store that is still being
+  // bootstrapped, although it lacks some keys.
+  for (const isEnough of [isWell, isBootstrapped, () => true]) {
     for (const region of nearestFirst) {
       const live = region.stores.map(({ name }) => name).filter((store) => isLive(store) && isEnough(store));
       if (coversRegion(context, namespace, region.name, new Set(live), region.stores.length)) return live;

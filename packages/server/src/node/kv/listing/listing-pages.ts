@@ -20,7 +20,10 @@ import { edgeBeyond, isBeforeEdge } from './direction.ts';
 import { quorumProblem, storesToAsk } from './listed-stores.ts';
 import type { LocalPages, Page, PageRange } from './local-pages.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'peers' | 'placement' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'clusterClock' | 'bootstrap' | 'peers' | 'placement' | 'self' | 'store'
+>;
 
 export interface PageRequest extends PageRange {
   readonly namespace: Namespace;
@@ -185,9 +188,9 @@ export class ListingPages {
     const { token, options, isWithoutDeleted } = request;
     const { level, deadline } = options;
     const cover = level === 'session' ? token : undefined;
-    // This store's page counts toward a quorum as soon as the store is filled. `isCounted` would also require contact with a peer, but a
+    // This store's page counts toward a quorum as soon as the store is bootstrapped. `isCounted` would also require contact with a peer, but a
     // key's only replica must be able to answer without one.
-    const counts = () => this.#context.filling.isFilled();
+    const counts = () => this.#context.bootstrap.isBootstrapped();
     const kind = isWithoutDeleted ? 'without deleted' : 'all';
     return this.#local.scan(request, cover, level === 'quorum', counts, deadline, kind);
   }

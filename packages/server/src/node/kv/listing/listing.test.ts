@@ -1,6 +1,6 @@
 import { compareKeys } from '@meridian/core/base/ids';
 import { MERGE, READ, SCAN } from '@meridian/core/protocol/calls';
-import { CHANGES, REQUEST } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../../cluster.testing.ts';
@@ -179,7 +179,7 @@ describe('a listing', () => {
         await cluster.node('us-1').service.drops.drop(mode, optionsOf({ timeoutMs: 5_000 }));
         await cluster.node('us-1').service.namespaces.put(mode, { mode }, optionsOf({ timeoutMs: 5_000 }));
         await cluster.put('us-1', 'key', 'value', { in: mode, level: 'strong' });
-        cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === CHANGES);
+        cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === REPLICATION_BATCH);
         for (const level of ['quorum', 'strong'] as const) {
           const listed = cluster
             .node('ap-1')
@@ -223,7 +223,7 @@ describe('a listing', () => {
           .node(reader)
           .service.listing.list('default', { prefix: '', limit: 9 }, optionsOf({ level: 'quorum', timeoutMs }))
           .then(({ items }) => items.map(({ values }) => decoder.decode(values[0]?.body)));
-      const isUnheard = (to: string, kind: number) => to === 'ap-1' && kind === CHANGES;
+      const isUnheard = (to: string, kind: number) => to === 'ap-1' && kind === REPLICATION_BATCH;
       await cluster.put('us-1', 'key', 'old', { level: 'quorum' });
       await cluster.settle();
       const backup = cluster.disk('us-1').copy();
@@ -245,7 +245,7 @@ describe('a listing', () => {
     }),
   );
 
-  it('at level quorum needs only a majority, while one of three stores is silent or being filled', () =>
+  it('at level quorum needs only a majority, while one of three stores is silent or being bootstrapped', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('us-1', 'key', 'value', { level: 'quorum' });
       cluster.passes = (from, to) => !(from === 'us-1' && to === 'ap-1');
@@ -302,7 +302,7 @@ describe('a listing', () => {
       const { list, remove } = atLevelStrong(cluster);
       await cluster.put('us-1', 'gone', 'value', { level: 'strong' });
       await cluster.settle();
-      cluster.passes = (_from, _to, message) => message[0] !== CHANGES;
+      cluster.passes = (_from, _to, message) => message[0] !== REPLICATION_BATCH;
       // Only its own store has these.
       await cluster.put('us-1', 'fresh', 'value');
       await remove('us-1', 'gone', 'eventual');
@@ -339,7 +339,7 @@ describe('a listing', () => {
   it('covers a session in a namespace that the store does not know yet', () =>
     onCluster({ us: 2, eu: 1, ap: 1 }, async (cluster) => {
       cluster.passes = (_from, to, message) =>
-        to !== 'us-2' || !(message[0] === CHANGES || (message[0] === REQUEST && message[4][0] === MERGE));
+        to !== 'us-2' || !(message[0] === REPLICATION_BATCH || (message[0] === REQUEST && message[4][0] === MERGE));
       await cluster.node('eu-1').service.namespaces.put('young', {}, optionsOf({ timeoutMs: 5_000 }));
       let session: string | undefined;
       for (let at = 0; at < 8; at++) {

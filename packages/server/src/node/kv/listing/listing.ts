@@ -44,7 +44,27 @@ import { ListingPages, type MergedPages } from './listing-pages.ts';
 import { isFull, type ListingProgress, pageRequest } from './listing-progress.ts';
 import { LocalPages, type Page } from './local-pages.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'filling' | 'hashes' | 'localStore' | 'lostKeys' | 'packer' | 'peers' | 'placement' | 'refusals' | 'seal' | 'self' | 'store' | 'upgrade' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'coverage'
+  | 'bootstrap'
+  | 'hashes'
+  | 'localStore'
+  | 'lostKeys'
+  | 'valueCompressor'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'seal'
+  | 'self'
+  | 'store'
+  | 'upgrade'
+  | 'writesBlocked'
+>;
 
 /**
  * The factor by which the pages of one listing grow, up to `ROWS_MAX` rows. They grow because in a range with many deleted keys, each page
@@ -118,7 +138,7 @@ export class Listing implements ListingService {
       const receipt = { ...this.#receiptOf(progress, stores.length), level };
       if (!isFreshEnough(receipt.stalenessMs, asked)) throw tooStale(receipt.stalenessMs, asked);
       return {
-        items: await this.#items.unpacked(items, asked.onUnpacking),
+        items: await this.#items.decompressed(items, asked.onDecompress),
         ...cursor,
         session: this.#tokens.session(seen),
         receipt,

@@ -1,7 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { namespaceIdOf, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { addRegisterSession, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { isReceiptKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { VectorEntries } from '@meridian/core/protocol/message-fields';
 import { vectorOf } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
@@ -20,7 +20,21 @@ import type { VisibleRegister } from '../../strong/registers/chosen/visible-regi
 import { edgeBeyond, type Span } from './direction.ts';
 import { edgeAfter, rowsWithout } from './rows-without-deleted.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'filling' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'coverage'
+  | 'bootstrap'
+  | 'lostKeys'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'self'
+  | 'store'
+  | 'writesBlocked'
+>;
 
 /** One page of the rows that a store holds in a range of keys. */
 export interface Page {
@@ -32,7 +46,7 @@ export interface Page {
    * that finds a key absent has seen its deletion.
    */
   readonly seen: SessionToken;
-  /** Whether the store that read this page may be counted toward a quorum. A store that is still being filled may not. */
+  /** Whether the store that read this page may be counted toward a quorum. A store that is still being bootstrapped may not. */
   readonly isFilled: boolean;
   readonly stalenessMs: number | null;
 }
@@ -91,7 +105,8 @@ export class LocalPages {
     const { store, catalog, clusterClock } = this.#context;
     // After a change of the layout, this store may have old copies of keys that it does not serve.
     const isShown = (key: RecordKey) =>
-      kind === 'for comparison' || (!isReceiptKey(key) && (catalog.layout.epoch === 0 || catalog.isReplicaHere(key)));
+      kind === 'for comparison' ||
+      (!isIdempotencyRecordKey(key) && (catalog.layout.epoch === 0 || catalog.isReplicaHere(key)));
     const shown = ({ key, record }: StoredRow) => [key, this.#view.ofBytes(key, record)] as const;
     if (kind !== 'without deleted') {
       const { rows, isComplete } = await store.scan(range.from, range.to, range);

@@ -1,5 +1,8 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { beyondReceipts, isReceiptKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import {
+  beyondIdempotencyRecords,
+  isIdempotencyRecordKey,
+} from '@meridian/core/consensus/transactions/idempotency-records';
 import type { Clock } from '../../../ports/clock.ts';
 import type { MayLeaveOut, ScanLimits, Store, StoredRow } from '../../../ports/store.ts';
 import { yieldToOthers } from '../../runtime/timing.ts';
@@ -52,7 +55,7 @@ export async function rowsWithout(
   }
 }
 
-/** Where a listing goes on after this key. It jumps over the receipts of transactions, of which there can be millions. */
+/** Where a listing goes on after this key. It jumps over the idempotency records of transactions, of which there can be millions. */
 export function edgeAfter(key: RecordKey, isReverse: boolean): RecordKey {
-  return isReceiptKey(key) ? beyondReceipts(key, isReverse) : edgeBeyond(key, isReverse);
+  return isIdempotencyRecordKey(key) ? beyondIdempotencyRecords(key, isReverse) : edgeBeyond(key, isReverse);
 }

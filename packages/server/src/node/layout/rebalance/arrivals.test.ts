@@ -1,5 +1,5 @@
 import { SCAN } from '@meridian/core/protocol/calls';
-import { CHANGES, type Message, PING, REQUEST } from '@meridian/core/protocol/messages';
+import { type Message, PING, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { SimulatedServer } from '../../../../../../test/simulation/ports/simulated-database.ts';
 import { layoutOf, onCluster, optionsOf, type TestCluster } from '../../cluster.testing.ts';
@@ -58,7 +58,7 @@ describe('a store that gains keys', () => {
       await expectAll(cluster, ['us-1', 'us-2', 'eu-1', 'ap-1'], ' one');
     }));
 
-  it('copies again what another store has written while that was filled again', () =>
+  it('copies again what another store has written while that was bootstrapped again', () =>
     onCluster(REGIONS, async (cluster) => {
       await putAll(cluster, 'eu-1', ' one');
       await cluster.settle();
@@ -66,22 +66,22 @@ describe('a store that gains keys', () => {
       const isLastScan = (from: string, to: string, message: Message) => to === 'ap-1' && isScan(from, message);
       const { network } = cluster.simulated;
       const send = network.send.bind(network);
-      let isFilledAgain = false;
+      let isBootstrappedAgain = false;
       network.send = (from, to, message) => {
-        const isReport = isFilledAgain && from === 'eu-1' && to === 'us-1' && message[0] === PING;
+        const isReport = isBootstrappedAgain && from === 'eu-1' && to === 'us-1' && message[0] === PING;
         return send(from, to, isReport ? (message.with(4, false) as unknown as Message) : message);
       };
       let scans = 0;
       const { held, release } = holdBack(cluster, (...sent) => isLastScan(...sent) && ++scans > 1);
       await beginChange(cluster, withoutStore('us-2', layoutOf(REGIONS).regions));
       while (held.length === 0) await cluster.time.sleep(10);
-      isFilledAgain = true;
+      isBootstrappedAgain = true;
       await cluster.time.sleep(1_000);
       // Only us-1 gets them now. It leaves them out, because eu-1 might have deleted data.
-      cluster.passes = (from, to, message) => from !== 'eu-1' || to === 'us-1' || message[0] !== CHANGES;
+      cluster.passes = (from, to, message) => from !== 'eu-1' || to === 'us-1' || message[0] !== REPLICATION_BATCH;
       await putAll(cluster, 'eu-1', ' two');
       await cluster.time.sleep(500);
-      isFilledAgain = false;
+      isBootstrappedAgain = false;
       await cluster.time.sleep(1_000);
       release();
       await untilPhase(cluster, 'both');

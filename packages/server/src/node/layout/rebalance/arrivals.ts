@@ -30,7 +30,21 @@ import { type Fingerprints, fingerprintsAt } from './fingerprints.ts';
 import { reachable } from './reachable-stores.ts';
 import { mustRejoin } from './rejoining.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'hashes' | 'localStore' | 'lostKeys' | 'peers' | 'self' | 'store' | 'storeChunks'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'bootstrap'
+  | 'hashes'
+  | 'localStore'
+  | 'lostKeys'
+  | 'peers'
+  | 'self'
+  | 'store'
+  | 'storeChunks'
+>;
 
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
@@ -61,10 +75,10 @@ export class Arrivals {
 
   /** Whether this store may not have the record of a key yet, although other replicas do. */
   mayLack(key: RecordKey): boolean {
-    const { catalog, filling } = this.#context;
+    const { catalog, bootstrap } = this.#context;
     const running = catalog.layout.latest?.running;
     const isRejoining = running !== undefined && mustRejoin(this.#context, running);
-    return !filling.isFilled() || isRejoining || (this.#isOpen() && this.#isGained(key));
+    return !bootstrap.isBootstrapped() || isRejoining || (this.#isOpen() && this.#isGained(key));
   }
 
   /**

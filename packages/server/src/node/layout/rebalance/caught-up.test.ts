@@ -1,4 +1,4 @@
-import { CHANGES } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
 import { layoutOf, onCluster } from '../../cluster.testing.ts';
 import { beginChange, expectAll, putAll, untilPhase, untilStable, withoutStore } from './changing-cluster.testing.ts';
@@ -9,10 +9,10 @@ it('lets no store leave before the others have merged its writes', () =>
   onCluster(REGIONS, async (cluster) => {
     await beginChange(cluster, withoutStore('us-2', layoutOf(REGIONS).regions));
     await untilPhase(cluster, 'both');
-    cluster.passes = (from, _to, message) => from !== 'us-2' || message[0] !== CHANGES;
+    cluster.passes = (from, _to, message) => from !== 'us-2' || message[0] !== REPLICATION_BATCH;
     await putAll(cluster, 'us-2', ' one');
     await cluster.time.sleep(20_000);
-    const { phase, waitsFor } = cluster.node('eu-1').figures().layout;
+    const { phase, waitsFor } = cluster.node('eu-1').metrics().layout;
     expect([phase, [...waitsFor].sort()]).toEqual(['rewriting', ['ap-1', 'eu-1', 'us-1']]);
     cluster.passes = () => true;
     await untilStable(cluster);

@@ -2,7 +2,7 @@ import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'coverage' | 'filling' | 'peers'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'coverage' | 'bootstrap' | 'peers'>;
 
 /**
  * A barrier in a change of the layout: it tells when this store has merged all writes that the other stores had when they reached a phase.
@@ -22,8 +22,8 @@ export class CaughtUp {
   }
 
   isSince(epoch: number): boolean {
-    const { filling, coverage } = this.#context;
-    if (!filling.isFilled()) return false;
+    const { bootstrap, coverage } = this.#context;
+    if (!bootstrap.isBootstrapped()) return false;
     // Compute the goal again if a store has a new id, because no stream will ever reach the sequence of its old id.
     const isOutdated = [...this.#goal.keys()].some((id) => !this.#others().some(([peer]) => peer?.storeId === id));
     if (this.#epoch !== epoch || isOutdated) {

@@ -37,7 +37,7 @@ export function withoutStore(name: string, regions: readonly LayoutRegion[]): re
 }
 
 export async function untilStable(cluster: TestCluster): Promise<void> {
-  const progress = () => cluster.node('us-1').figures().layout;
+  const progress = () => cluster.node('us-1').metrics().layout;
   for (let waitedMs = 0; progress().phase !== 'stable' || progress().waitsFor.length > 0; waitedMs += 250) {
     if (waitedMs > LIMIT_MS)
       expect.fail(`${JSON.stringify(progress())}\n${cluster.simulated.log.slice(-20).join('\n')}`);
@@ -51,7 +51,7 @@ export async function changeTo(cluster: TestCluster, regions: Regions): Promise<
 }
 
 export async function untilPhase(cluster: TestCluster, phase: string): Promise<void> {
-  while (cluster.node('us-1').figures().layout.phase !== phase) await cluster.time.sleep(50);
+  while (cluster.node('us-1').metrics().layout.phase !== phase) await cluster.time.sleep(50);
 }
 
 export function heldAt(cluster: TestCluster, node: string, namespace = 'default'): number {

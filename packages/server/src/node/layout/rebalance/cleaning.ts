@@ -13,7 +13,10 @@ import { fingerprintsAt } from './fingerprints.ts';
 import type { LeftoverBytes } from './leftover-bytes.ts';
 import { reachable } from './reachable-stores.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'hashes' | 'peers' | 'self' | 'store' | 'storeChunks'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'hashes' | 'peers' | 'self' | 'store' | 'storeChunks'
+>;
 
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
@@ -89,7 +92,10 @@ async function confirmAt(context: Dependencies, peer: Peer, rows: readonly Row[]
  * Deletes the rows that are unchanged since they were read, and returns the changed ones for another attempt. A row can still change here:
  * for example, a Paxos register is rewritten when the store learns late which value was chosen.
  */
-async function deleteRows({ store, storeChunks, catalog }: Dependencies, rows: readonly Row[]): Promise<readonly Row[]> {
+async function deleteRows(
+  { store, storeChunks, catalog }: Dependencies,
+  rows: readonly Row[],
+): Promise<readonly Row[]> {
   const keys = rows.map(({ key }) => key);
   const changed = await store.update(keys, (view) => {
     const left = rows.flatMap(({ key, record }, at) => {

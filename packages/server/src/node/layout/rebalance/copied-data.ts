@@ -42,7 +42,7 @@ export function copiedHere(context: Dependencies): Size {
  * Records the progress of a new store: how much data it has received since the current change of the layout added it. Does nothing on other
  * stores. The figure on disk is only ever raised, because the store counts its keys again from zero in each phase. Called every `PING_MS`.
  */
-export async function noteFilled(context: Dependencies): Promise<void> {
+export async function noteBootstrapped(context: Dependencies): Promise<void> {
   const { store, catalog, storeChunks, self } = context;
   const running = catalog.layout.latest?.running;
   if (!running || running.phase === 'stable' || running.isCancelled) return;
@@ -51,7 +51,7 @@ export async function noteFilled(context: Dependencies): Promise<void> {
   if (held.keys > notedHere(context).keys) await noteCopied(store, running.since, held);
   // The sizes per namespace come from a background scan, which lags far behind the incoming data. So also estimate the progress from the
   // store's total number of records.
-  const { records } = await store.figures();
+  const { records } = await store.metrics();
   const keys = records - catalog.layout.rows;
   const { planned = NOTHING, since } = running;
   const bytes = planned.keys > 0 ? Math.round((planned.bytes / planned.keys) * keys) : 0;

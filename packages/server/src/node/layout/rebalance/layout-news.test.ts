@@ -50,7 +50,7 @@ describe('a node that is more than one phase behind', () => {
       database.stop();
       cluster.simulated.resume(cluster.member('eu-2'));
       await cluster.settle();
-      expect(cluster.node('eu-2').figures().layout.phase).toBe('copying');
+      expect(cluster.node('eu-2').metrics().layout.phase).toBe('copying');
 
       cluster.passes = (from, to, message) => !isNews(from, to, message) && !isChosenNotice(message);
       const code = await codeOf(cluster.put('eu-2', 'key', 'new', strong));

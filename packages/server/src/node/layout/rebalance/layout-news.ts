@@ -9,7 +9,10 @@ import type { NodeContext } from '../../store/context.ts';
 import { sendRows } from '../../store/send-rows.ts';
 import { fingerprintOf } from '../layout-agreement.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'hashes' | 'localStore' | 'log' | 'peers' | 'placement' | 'self'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'hashes' | 'localStore' | 'log' | 'peers' | 'placement' | 'self'
+>;
 
 const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 const CALL_TIMEOUT_MS = 5_000;

@@ -23,7 +23,19 @@ import { copiedByAll } from './copied-data.ts';
 import type { LayoutChanges } from './layout-changes.ts';
 import { completeRegions } from './wanted-regions.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'hashes' | 'peers' | 'placement' | 'self' | 'store' | 'storeChunks'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'coverage'
+  | 'hashes'
+  | 'peers'
+  | 'placement'
+  | 'self'
+  | 'store'
+  | 'storeChunks'
+>;
 
 /** How long a new change waits for all stores to report that they have finished the previous one. That takes a few pings. */
 const SETTLE_MS_MAX = 3_000;

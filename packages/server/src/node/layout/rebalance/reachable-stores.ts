@@ -7,7 +7,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'self'>;
 
 /**
  * Returns a live node for each of `stores`, skipping this node's own store and retired stores.
- * @throws REPLICA_UNAVAILABLE if one of them cannot be reached or is being filled
+ * @throws REPLICA_UNAVAILABLE if one of them cannot be reached or is being bootstrapped
  */
 export function reachable({ peers, self, catalog }: Dependencies, stores: Iterable<StoreName>): readonly Peer[] {
   const wanted = [...stores].filter((name) => name !== self.store && !catalog.layout.isWithout(name));

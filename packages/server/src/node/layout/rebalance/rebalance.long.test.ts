@@ -3,7 +3,7 @@ import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definitio
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { FETCH, MERGE, REGISTER } from '@meridian/core/protocol/calls';
-import { CHANGES, REQUEST } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster } from '../../cluster.testing.ts';
 import {
@@ -121,15 +121,15 @@ describe('changing the layout of a running cluster', () => {
       await cluster.time.sleep(5_000);
       cluster.heal();
       await cluster.time.sleep(5_000);
-      expect(cluster.node('ap-1').figures().isFilled).toBe(true);
+      expect(cluster.node('ap-1').metrics().isFilled).toBe(true);
       await expectAll(cluster, ['ap-1'], ' one');
     }));
 
-  it('lets two stores that are being filled at the same time take the writes of each other', () =>
+  it('lets two stores that are being bootstrapped at the same time take the writes of each other', () =>
     onCluster({ us: 1, eu: 1, ap: 1 }, async (cluster) => {
       await changeTo(cluster, { us: 1, eu: 1, ap: 1, af: 1 });
       // So neither can finish.
-      cluster.passes = (from, _to, message) => message[0] !== CHANGES || from === 'eu-1' || from === 'ap-1';
+      cluster.passes = (from, _to, message) => message[0] !== REPLICATION_BATCH || from === 'eu-1' || from === 'ap-1';
       for (const node of ['eu-1', 'ap-1']) cluster.wipe(node);
       for (const node of ['eu-1', 'ap-1']) await cluster.start(node);
       await cluster.settle();
@@ -181,11 +181,11 @@ describe('changing the layout of a running cluster', () => {
       await putAll(cluster, 'us-1', ' one');
       await beginChange(cluster, layoutOf({ us: 2, eu: 1, ap: 1 }).regions);
       await cluster.node('us-1').service.layout.steer('pause', optionsOf({ timeoutMs: 5_000 }));
-      const { phase } = cluster.node('us-1').figures().layout;
+      const { phase } = cluster.node('us-1').metrics().layout;
       for (const node of ['us-1', 'eu-1', 'ap-1']) cluster.crash(node);
       for (const node of ['us-1', 'eu-1', 'ap-1']) await cluster.start(node);
       await cluster.time.sleep(20_000);
-      expect(cluster.node('us-1').figures().layout.phase).toBe(phase);
+      expect(cluster.node('us-1').metrics().layout.phase).toBe(phase);
       await expectAll(cluster, ['us-1', 'eu-1'], ' one', { level: 'quorum' });
       await cluster.node('ap-1').service.layout.steer('resume', optionsOf({ timeoutMs: 5_000 }));
       await untilStable(cluster);
@@ -265,7 +265,7 @@ describe('changing the layout of a running cluster', () => {
       await cluster.start('us-1');
       await cluster.settle();
       // Only ap-1 has the value. The new region has an answer too, but took no part.
-      expect(cluster.node('us-1').figures().isFilled).toBe(false);
+      expect(cluster.node('us-1').metrics().isFilled).toBe(false);
       await cluster.start('ap-1');
       await cluster.settle();
       expect(await cluster.get('us-1', 'key', { ...strong, level: 'strong' })).toEqual(['kept']);
@@ -306,7 +306,7 @@ describe('changing the layout of a running cluster', () => {
       await beginChange(cluster, layoutOf({ us: 2, eu: 1, ap: 1 }).regions);
       cluster.crash('ap-1');
       await cluster.time.sleep(10_000);
-      expect(cluster.node('us-1').figures().layout).toMatchObject({ phase: 'announced', waitsFor: ['ap-1'] });
+      expect(cluster.node('us-1').metrics().layout).toMatchObject({ phase: 'announced', waitsFor: ['ap-1'] });
       await putAll(cluster, 'eu-1', ' two', { level: 'quorum' });
       await cluster.start('ap-1');
       await untilStable(cluster);
@@ -325,7 +325,7 @@ describe('changing the layout of a running cluster', () => {
       await cluster.node('us-1').service.layout.steer('pause', optionsOf({ timeoutMs: 5_000 }));
       for (const node of ['ap-1', 'ap-2']) cluster.crash(node);
       await cluster.settle();
-      expect(cluster.node('us-1').figures().layout.phase).toBe(phase);
+      expect(cluster.node('us-1').metrics().layout.phase).toBe(phase);
       await putAll(cluster, 'eu-1', ' two', strong);
       await putAll(cluster, 'eu-1', ' two', { level: 'quorum' });
       await expectAll(cluster, ['us-1'], ' two', { ...strong, level: 'strong' });
@@ -352,12 +352,12 @@ describe('changing the layout of a running cluster', () => {
       for (const node of layout.regions.flatMap(({ nodes }) => nodes).slice(0, 2))
         await cluster.simulated.start(cluster.simulated.addMember(node, layout));
       await cluster.time.sleep(10_000);
-      expect(cluster.node('us-2').figures().isFilled).toBe(false);
+      expect(cluster.node('us-2').metrics().isFilled).toBe(false);
       const options = optionsOf({ timeoutMs: 5_000 });
       const { version } = await cluster.node('us-1').service.layout.agreed(options);
       await cluster.node('us-1').applyLayout(layout.regions, version, options);
       await cluster.time.sleep(30_000);
-      expect(cluster.node('us-2').figures().layout).toMatchObject({ phase: 'stable', waitsFor: [] });
+      expect(cluster.node('us-2').metrics().layout).toMatchObject({ phase: 'stable', waitsFor: [] });
       for (const node of ['us-1', 'eu-1']) cluster.crash(node);
       await expectAll(cluster, ['us-2', 'eu-2', 'ap-1'], ' one', { level: 'quorum' });
     }));

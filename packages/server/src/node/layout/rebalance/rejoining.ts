@@ -15,7 +15,7 @@ const NOTE = 'rejoined-since';
  * Whether this store had left the cluster, is being added again with its old disk, and has not yet taken a new id.
  *
  * Such a store needs a new id, because its claims date from before it left, and still cover the keys that it gave away and deleted. It
- * would drop incoming records of those keys as already seen, including its own old writes. With a new id, it is filled (bootstrapped) like
+ * would drop incoming records of those keys as already seen, including its own old writes. With a new id, it is bootstrapped like
  * a new store.
  */
 export function mustRejoin({ store, self, catalog }: Dependencies, { since }: RunningLayout): boolean {

@@ -5,10 +5,13 @@ import { inBackground } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { StoreIdentity } from '../../store/identity.ts';
 import { layoutProgress, noteDone, notedEpoch, noteEpoch } from '../../store/layout-notes.ts';
-import { noteFilled } from './copied-data.ts';
+import { noteBootstrapped } from './copied-data.ts';
 import { mustRejoin, rejoin } from './rejoining.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'filling' | 'log' | 'peers' | 'self' | 'store' | 'storeChunks' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'bootstrap' | 'log' | 'peers' | 'self' | 'store' | 'storeChunks' | 'writesBlocked'
+>;
 
 /** The name of the task of doing a store's work in each phase. If several nodes share the store, `LinkOwner` picks one to do it. */
 const TASK = 'layout';
@@ -45,7 +48,7 @@ export class StoreSteps {
   onTick(): void {
     const { catalog, store, log } = this.#context;
     const running = catalog.layout.savedRunning;
-    if (catalog.layout.isChanging) inBackground(log, 'counting copied keys', noteFilled(this.#context));
+    if (catalog.layout.isChanging) inBackground(log, 'counting copied keys', noteBootstrapped(this.#context));
     // Save the latest layout to disk first. Otherwise a restart could take this store back to a phase that the others have left.
     if ((running?.epoch ?? 0) < catalog.layout.epoch) this.#parts.saveChosen();
     if (!running || this.#isWorking || running.epoch !== catalog.layout.epoch) return;
@@ -61,7 +64,7 @@ export class StoreSteps {
   }
 
   async #work(running: RunningLayout, epochBefore: number): Promise<void> {
-    const { store, filling, writesBlocked } = this.#context;
+    const { store, bootstrap, writesBlocked } = this.#context;
     // Wait while the store is not ready for writes: its disk may still prove to be an old copy that lacks writes which peers have seen.
     if (writesBlocked()) return;
     if (mustRejoin(this.#context, running)) {
@@ -69,7 +72,7 @@ export class StoreSteps {
       return;
     }
     if (epochBefore !== running.epoch) {
-      await filling.noteRunning();
+      await bootstrap.noteRunning();
       await noteEpoch(store, running.epoch);
     }
     if ((await this.#parts.works[running.phase]?.(running)) === false) return;

@@ -3,7 +3,7 @@ import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-def
 import { type Layout, type LayoutRegion, layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import { CHANGES, GREETING, type Message, PING } from '@meridian/core/protocol/messages';
+import { GREETING, type Message, PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../../test/simulation/ports/seeded-random.ts';
@@ -14,12 +14,12 @@ import { Peers } from '../../cluster/peers.ts';
 import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
 import type { Catalog } from '../catalog.ts';
 import { onStore, type StoreAlone } from '../store.testing.ts';
-import { Filling } from './bootstrap.ts';
+import { Bootstrap } from './bootstrap.ts';
 
-const FILLED_NOTE = 'filled-under-layout';
+const BOOTSTRAPPED_NOTE = 'filled-under-layout';
 const FILLING_ANEW = 'filling-anew';
 const random = new SeededRandom(1);
-const isFilled = (cluster: TestCluster, node: string): boolean => cluster.node(node).figures().isFilled;
+const isBootstrapped = (cluster: TestCluster, node: string): boolean => cluster.node(node).metrics().isFilled;
 
 /** The second of the region's stores is the larger by far: keys move to it from the first. */
 function growSecondStore(region: LayoutRegion): LayoutRegion {
@@ -63,17 +63,17 @@ describe('a store that must hold more keys after a change of the cluster file', 
       await cluster.start('us-2');
       await cluster.start('ap-1');
       await cluster.settle();
-      expect(isFilled(cluster, 'us-2')).toBe(false);
+      expect(isBootstrapped(cluster, 'us-2')).toBe(false);
       expect((await cluster.node('us-2').service.status.health()).store.isFilled).toBe(false);
       expect(await codeOf(cluster.get('us-2', MOVED, { level: 'quorum' }))).toBe('QUORUM_UNAVAILABLE');
       expect(await codeOf(cluster.get('ap-1', MOVED, { level: 'quorum' }))).toBe('QUORUM_UNAVAILABLE');
       await cluster.start('eu-1');
       await cluster.settle();
       // Which keys us-1 holds alone with it is not looked at: no store may be missing where a key has three replicas.
-      expect(isFilled(cluster, 'us-2')).toBe(false);
+      expect(isBootstrapped(cluster, 'us-2')).toBe(false);
       await cluster.start('us-1');
       await cluster.settle();
-      expect(isFilled(cluster, 'us-2')).toBe(true);
+      expect(isBootstrapped(cluster, 'us-2')).toBe(true);
       expect(await cluster.get('us-2', MOVED, { level: 'quorum' })).toEqual(['acknowledged']);
       expect(await cluster.get('us-2', MOVED)).toEqual(['acknowledged']);
     }));
@@ -88,14 +88,14 @@ describe('a store that must hold more keys after a change of the cluster file', 
       cluster.changeClusterFile(growSecondStore);
       for (const node of NODES) await cluster.start(node);
       await cluster.settle();
-      expect(NODES.map((node) => isFilled(cluster, node))).toEqual([true, true, true, true]);
+      expect(NODES.map((node) => isBootstrapped(cluster, node))).toEqual([true, true, true, true]);
       const { preferenceList } = await cluster.node('us-2').service.status.ring('default', MOVED);
       expect(preferenceList.map(({ store }) => store)).toEqual(['us-2', 'eu-1', 'ap-1']);
       for (const node of ['us-2', 'eu-1', 'ap-1'])
         expect(await cluster.get(node, MOVED)).toEqual(['of one store only']);
     }));
 
-  it('never counts as filled before it has them, wherever it is stopped', () =>
+  it('never counts as bootstrapped before it has them, wherever it is stopped', () =>
     onCluster(FOUR_STORES, async (cluster) => {
       await stopWithWriteUnseenBy(cluster, 'us-2');
       cluster.changeClusterFile(growSecondStore);
@@ -108,7 +108,7 @@ describe('a store that must hold more keys after a change of the cluster file', 
       for (let isWhole = false; !isWhole; lives++) {
         const started = cluster.start('us-2').catch(() => undefined);
         await cluster.time.sleep(1 + lives * 10);
-        isWhole = cluster.member('us-2').process?.node.figures().isFilled ?? false;
+        isWhole = cluster.member('us-2').process?.node.metrics().isFilled ?? false;
         expect(!isWhole || holdsMoved(), `after ${lives} lives`).toBe(true);
         if (!isWhole) cluster.crash('us-2');
         else await started;
@@ -128,7 +128,7 @@ describe('a store that is started again', () => {
         nodes: region.nodes.map((node) => ({ ...node, http: 'moved:80' })),
       }));
       await cluster.start('us-1');
-      expect(isFilled(cluster, 'us-1')).toBe(true);
+      expect(isBootstrapped(cluster, 'us-1')).toBe(true);
     }));
 });
 
@@ -143,11 +143,11 @@ describe('a wiped store', () => {
       cluster.heal();
       await cluster.start('us-1');
       await cluster.settle();
-      expect(isFilled(cluster, 'us-1')).toBe(false);
+      expect(isBootstrapped(cluster, 'us-1')).toBe(false);
       expect(await codeOf(cluster.get('us-1', 'key', { level: 'quorum' }))).toBe('QUORUM_UNAVAILABLE');
       await cluster.start('eu-1');
       await cluster.settle();
-      expect(isFilled(cluster, 'us-1')).toBe(true);
+      expect(isBootstrapped(cluster, 'us-1')).toBe(true);
       expect(await cluster.get('us-1', 'key')).toEqual(['acknowledged']);
     }));
 });
@@ -171,13 +171,13 @@ describe('a wiped store of five, three of which hold a namespace', () => {
       cluster.heal();
       await cluster.start('us-1');
       await cluster.settle();
-      // Three of the four others are there and filled: a majority of all stores, and yet none of them has the deed.
-      expect(isFilled(cluster, 'us-1')).toBe(false);
+      // Three of the four others are there and bootstrapped: a majority of all stores, and yet none of them has the deed.
+      expect(isBootstrapped(cluster, 'us-1')).toBe(false);
       for (const node of ['us-1', 'ap-1'])
         expect(await codeOf(cluster.get(node, 'deed', { in: 'west', level: 'strong' }))).toBe('QUORUM_UNAVAILABLE');
       await cluster.start('eu-1');
       await cluster.settle();
-      expect(isFilled(cluster, 'us-1')).toBe(true);
+      expect(isBootstrapped(cluster, 'us-1')).toBe(true);
       cluster.crash('eu-1');
       for (const node of ['us-1', 'ap-1', 'sa-1'])
         expect(await cluster.get(node, 'deed', { in: 'west', level: 'strong' })).toEqual(['signed']);
@@ -190,14 +190,14 @@ describe('a wiped store of five, three of which hold a namespace', () => {
       cluster.wipe('us-1');
       await cluster.start('us-1');
       await cluster.settle();
-      expect(isFilled(cluster, 'us-1')).toBe(true);
+      expect(isBootstrapped(cluster, 'us-1')).toBe(true);
       expect(await cluster.get('us-1', 'deed', { level: 'quorum' })).toEqual(['signed']);
     }));
 });
 
 describe('two wiped stores of five', () => {
   it.each([false, true])(
-    'take in once more what the other had, once that is filled; restarted meanwhile: %s',
+    'take in once more what the other had, once that is bootstrapped; restarted meanwhile: %s',
     (isRestarted) =>
       onCluster(FIVE_STORES, async (cluster) => {
         const untouched = ['sa-1', 'af-1'];
@@ -212,7 +212,7 @@ describe('two wiped stores of five', () => {
         await cluster.start('us-1');
         await cluster.start('eu-1');
         await cluster.settle();
-        expect([isFilled(cluster, 'us-1'), isFilled(cluster, 'eu-1')]).toEqual([false, false]);
+        expect([isBootstrapped(cluster, 'us-1'), isBootstrapped(cluster, 'eu-1')]).toEqual([false, false]);
         if (isRestarted) {
           cluster.crash('us-1');
           await cluster.start('us-1');
@@ -220,8 +220,8 @@ describe('two wiped stores of five', () => {
         }
         cluster.passes = (from, to) => ![from, to].includes('ap-1') || [from, to].includes('eu-1');
         cluster.heal();
-        while (!isFilled(cluster, 'us-1')) await cluster.time.sleep(5);
-        expect(isFilled(cluster, 'eu-1')).toBe(true);
+        while (!isBootstrapped(cluster, 'us-1')) await cluster.time.sleep(5);
+        expect(isBootstrapped(cluster, 'eu-1')).toBe(true);
         expect(await cluster.get('us-1', 'deed')).toEqual(['signed']);
       }),
   );
@@ -244,7 +244,7 @@ describe('a wiped store of five, four of which hold a namespace', () => {
       cluster.heal();
       await cluster.start('us-1');
       await cluster.settle();
-      expect(isFilled(cluster, 'us-1')).toBe(true);
+      expect(isBootstrapped(cluster, 'us-1')).toBe(true);
       await cluster.start('af-1');
       await cluster.settle();
       for (const node of others) expect(await cluster.get(node, 'deed', { in: 'four' })).toEqual(['signed']);
@@ -254,7 +254,8 @@ describe('a wiped store of five, four of which hold a namespace', () => {
     onCluster(FIVE_STORES, async (cluster) => {
       // The catalog, which all five hold, may lack one of them; so may keys with four replicas.
       let silent = ['eu-1', 'ap-1', 'sa-1', 'af-1'];
-      cluster.passes = (from, to, message) => !(silent.includes(from) && to === 'us-1' && message[0] === CHANGES);
+      cluster.passes = (from, to, message) =>
+        !(silent.includes(from) && to === 'us-1' && message[0] === REPLICATION_BATCH);
       cluster.wipe('us-1');
       await cluster.start('us-1');
       // Only once all are connected do the others send their records.
@@ -262,10 +263,10 @@ describe('a wiped store of five, four of which hold a namespace', () => {
       silent = ['af-1'];
       await cluster.settle();
       await cluster.settle();
-      expect(isFilled(cluster, 'us-1')).toBe(false);
+      expect(isBootstrapped(cluster, 'us-1')).toBe(false);
       cluster.crash('af-1');
       await cluster.settle();
-      expect(isFilled(cluster, 'us-1')).toBe(true);
+      expect(isBootstrapped(cluster, 'us-1')).toBe(true);
     }));
 
   it('takes over what all stores of the namespace claim', () =>
@@ -279,7 +280,7 @@ describe('a wiped store of five, four of which hold a namespace', () => {
       cluster.wipe('us-1');
       await cluster.start('us-1');
       await cluster.settle();
-      expect(isFilled(cluster, 'us-1')).toBe(true);
+      expect(isBootstrapped(cluster, 'us-1')).toBe(true);
       for (const node of ['eu-1', 'ap-1', 'sa-1']) cluster.crash(node);
       const session = written.head.session;
       expect(await cluster.get('us-1', 'deed', { in: 'four', level: 'session', session })).toEqual(['signed']);
@@ -287,23 +288,23 @@ describe('a wiped store of five, four of which hold a namespace', () => {
 });
 
 describe('a new cluster', () => {
-  it('counts as filled only when all its stores have been up, because a missing one may be old', () =>
+  it('counts as bootstrapped only when all its stores have been up, because a missing one may be old', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const nodes = ['us-1', 'eu-1', 'ap-1'];
       for (const node of nodes) cluster.wipe(node);
       for (const node of ['us-1', 'eu-1']) await cluster.start(node);
       await cluster.settle();
-      expect([isFilled(cluster, 'us-1'), isFilled(cluster, 'eu-1')]).toEqual([false, false]);
+      expect([isBootstrapped(cluster, 'us-1'), isBootstrapped(cluster, 'eu-1')]).toEqual([false, false]);
       await cluster.put('us-1', 'key', 'value');
       await cluster.start('ap-1');
       await cluster.settle();
-      expect(nodes.map((node) => isFilled(cluster, node))).toEqual([true, true, true]);
+      expect(nodes.map((node) => isBootstrapped(cluster, node))).toEqual([true, true, true]);
       cluster.crash('eu-1');
       expect(await cluster.get('ap-1', 'key', { level: 'quorum' })).toEqual(['value']);
     }));
 });
 
-describe('a fill', () => {
+describe('a bootstrap', () => {
   const eu = 'eu-1.bbbb' as StoreId;
   const ap = 'ap-1.cccc' as StoreId;
   const gone = 'us-1.gone' as StoreId;
@@ -311,10 +312,10 @@ describe('a fill', () => {
   const fingerprint = layoutFingerprint(placement.layout);
   const silent: Log = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
-  /** A store that was filled, and has taken in all that its peers hold. */
+  /** A store that was bootstrapped, and has taken in all that its peers hold. */
   const onFilledStore = (play: (alone: StoreAlone) => Promise<void>): Promise<void> =>
     onStore(async (alone) => {
-      await alone.store.setNote(FILLED_NOTE, fingerprint);
+      await alone.store.setNote(BOOTSTRAPPED_NOTE, fingerprint);
       await takeIn(alone);
       await play(alone);
     });
@@ -325,13 +326,13 @@ describe('a fill', () => {
     return store.update([], () => ({ writes: [], positions, result: undefined }));
   }
 
-  /** With both peers greeted, and filled. */
-  function fillingOf(alone: StoreAlone, log: Log = silent, inherited: VersionVector = new Map()): Filling {
+  /** With both peers greeted, and bootstrapped. */
+  function fillingOf(alone: StoreAlone, log: Log = silent, inherited: VersionVector = new Map()): Bootstrap {
     const { clock, store } = alone;
     const deciding = [{ sources: placement.allStores().map(({ name }) => name), replicaCounts: [3] }];
     const catalog = { decidingLayouts: () => deciding } as unknown as Catalog;
     const peers = greetedPeers(alone, true);
-    return new Filling(
+    return new Bootstrap(
       {
         clock,
         store,
@@ -359,26 +360,26 @@ describe('a fill', () => {
 
   it.each([0, 0.05])('that was begun %d ms after the end of the one before stands', (afterMs) =>
     onFilledStore(async (alone) => {
-      const filling = fillingOf(alone);
-      await filling.begin('a reason');
+      const bootstrap = fillingOf(alone);
+      await bootstrap.begin('a reason');
       await takeIn(alone);
-      const ended = filling.check();
+      const ended = bootstrap.check();
       if (afterMs > 0) await alone.time.sleep(afterMs);
-      await filling.begin('another reason');
+      await bootstrap.begin('another reason');
       await ended;
-      expect(filling.isFilled()).toBe(false);
-      expect(alone.store.note(FILLED_NOTE)).toMatch(FILLING_ANEW);
+      expect(bootstrap.isBootstrapped()).toBe(false);
+      expect(alone.store.note(BOOTSTRAPPED_NOTE)).toMatch(FILLING_ANEW);
       expect(alone.store.positions.size).toBe(0);
     }),
   );
 
   it('ends once, however often it is checked', () =>
     onFilledStore(async (alone) => {
-      await alone.store.setNote(FILLED_NOTE, FILLING_ANEW);
+      await alone.store.setNote(BOOTSTRAPPED_NOTE, FILLING_ANEW);
       const said: string[] = [];
-      const filling = fillingOf(alone, { ...silent, info: (_figures, event) => said.push(event) });
-      await Promise.all([filling.check(), filling.check()]);
-      await filling.check();
+      const bootstrap = fillingOf(alone, { ...silent, info: (_figures, event) => said.push(event) });
+      await Promise.all([bootstrap.check(), bootstrap.check()]);
+      await bootstrap.check();
       expect(said).toEqual(['this store is filled']);
     }));
 
@@ -386,11 +387,11 @@ describe('a fill', () => {
     'that is begun %s is owed by whatever a stop on the way leaves on the disk',
     (_how, note) =>
       onFilledStore(async (alone) => {
-        await alone.store.setNote(FILLED_NOTE, note);
-        const filling = fillingOf(alone);
+        await alone.store.setNote(BOOTSTRAPPED_NOTE, note);
+        const bootstrap = fillingOf(alone);
         const left: SimulatedDisk[] = [];
         let isBegun = false;
-        const begun = filling.begin('a reason').finally(() => {
+        const begun = bootstrap.begin('a reason').finally(() => {
           isBegun = true;
         });
         for (; !isBegun; await alone.time.sleep(0.05)) left.push(alone.disk.copy());
@@ -399,11 +400,11 @@ describe('a fill', () => {
         const notes = new Set<string | undefined>();
         for (const disk of left) {
           const store = alone.open(disk);
-          notes.add(store.note(FILLED_NOTE));
-          const isUntouched = store.note(FILLED_NOTE) === fingerprint && store.positions.size === 2;
+          notes.add(store.note(BOOTSTRAPPED_NOTE));
+          const isUntouched = store.note(BOOTSTRAPPED_NOTE) === fingerprint && store.positions.size === 2;
           const afterwards = fillingOf({ ...alone, store });
           await afterwards.start();
-          expect(afterwards.isFilled()).toBe(isUntouched);
+          expect(afterwards.isBootstrapped()).toBe(isUntouched);
         }
         expect(notes.size).toBeGreaterThan(2);
       }),
@@ -411,41 +412,41 @@ describe('a fill', () => {
 
   it('forgets its positions as soon as the disk has room, and uses none of them before', () =>
     onFilledStore(async (alone) => {
-      const filling = fillingOf(alone);
+      const bootstrap = fillingOf(alone);
       alone.disk.isFull = true;
-      await expect(filling.begin('a reason')).rejects.toThrow();
-      await expect(filling.check()).rejects.toThrow();
-      expect([filling.isFilled(), alone.store.positions.size]).toEqual([false, 2]);
+      await expect(bootstrap.begin('a reason')).rejects.toThrow();
+      await expect(bootstrap.check()).rejects.toThrow();
+      expect([bootstrap.isBootstrapped(), alone.store.positions.size]).toEqual([false, 2]);
       alone.disk.isFull = false;
-      await filling.check();
-      expect([filling.isFilled(), alone.store.positions.size]).toEqual([false, 0]);
+      await bootstrap.check();
+      expect([bootstrap.isBootstrapped(), alone.store.positions.size]).toEqual([false, 0]);
       await takeIn(alone);
-      await filling.check();
-      expect([filling.isFilled(), alone.store.note(FILLED_NOTE)]).toEqual([true, fingerprint]);
+      await bootstrap.check();
+      expect([bootstrap.isBootstrapped(), alone.store.note(BOOTSTRAPPED_NOTE)]).toEqual([true, fingerprint]);
     }));
 
   it('reports missing stores once, after ten seconds', () =>
     onFilledStore(async (alone) => {
       const told: string[] = [];
       const log = { ...silent, warn: (_figures: object, text: string) => told.push(text) };
-      const filling = fillingOf(alone, log);
+      const bootstrap = fillingOf(alone, log);
       for (const fill of [1, 2]) {
-        await filling.begin('a reason');
+        await bootstrap.begin('a reason');
         const from = told.length;
-        for (let at = 0; at < 50; at++) await filling.check();
+        for (let at = 0; at < 50; at++) await bootstrap.check();
         await alone.time.sleep(9_000);
-        await filling.check();
+        await bootstrap.check();
         expect(told.length, `fill ${fill}`).toBe(from);
         await alone.time.sleep(2_000);
-        for (let at = 0; at < 50; at++) await filling.check();
+        for (let at = 0; at < 50; at++) await bootstrap.check();
         expect(told.slice(from)).toEqual([expect.stringContaining('until the missing stores are there')]);
       }
     }));
 
   it('takes over the claims of its origins for lost stores only', () =>
     onFilledStore(async (alone) => {
-      await alone.store.setNote(FILLED_NOTE, FILLING_ANEW);
-      const filling = fillingOf(
+      await alone.store.setNote(BOOTSTRAPPED_NOTE, FILLING_ANEW);
+      const bootstrap = fillingOf(
         alone,
         silent,
         new Map([
@@ -454,8 +455,8 @@ describe('a fill', () => {
           [alone.store.id, 3 as Sequence],
         ]),
       );
-      await filling.start();
-      expect(filling.isFilled()).toBe(true);
+      await bootstrap.start();
+      expect(bootstrap.isBootstrapped()).toBe(true);
       const claims = new Map([...alone.store.positions].map(([id, { applied }]) => [id, applied]));
       expect(claims).toEqual(
         new Map([
@@ -467,14 +468,14 @@ describe('a fill', () => {
     }));
 });
 
-describe('a store that is filled again', () => {
-  it('does not count batches that were requested before the fill', () =>
+describe('a store that is bootstrapped again', () => {
+  it('does not count batches that were requested before the bootstrap', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('us-1', 'key', 'value');
       await cluster.settle();
       const taken: Message[] = [];
       cluster.passes = (from, to, message) => {
-        if (from !== 'eu-1' || to !== 'ap-1' || message[0] !== CHANGES) return true;
+        if (from !== 'eu-1' || to !== 'ap-1' || message[0] !== REPLICATION_BATCH) return true;
         taken.push(message);
         return false;
       };
@@ -483,7 +484,7 @@ describe('a store that is filled again', () => {
       await cluster.start('eu-1');
       while (taken.length === 0) await cluster.time.sleep(1);
       const { transport, store } = cluster.member('ap-1').process ?? {};
-      const { sequence } = cluster.node('us-1').figures();
+      const { sequence } = cluster.node('us-1').metrics();
       const former = ['ap-1.former' as StoreId, 9 as Sequence] as const;
       const ping: Message = [
         PING,
@@ -499,9 +500,9 @@ describe('a store that is filled again', () => {
       while (store?.positions.size !== 0) await cluster.time.sleep(0.1);
       transport?.handler?.onMessage(cluster.member('eu-1').name, taken[0] as Message);
       await cluster.time.sleep(1_000);
-      expect(cluster.node('ap-1').figures().isFilled).toBe(false);
+      expect(cluster.node('ap-1').metrics().isFilled).toBe(false);
       cluster.passes = () => true;
       await cluster.settle();
-      expect(cluster.node('ap-1').figures().isFilled).toBe(true);
+      expect(cluster.node('ap-1').metrics().isFilled).toBe(true);
     }));
 });

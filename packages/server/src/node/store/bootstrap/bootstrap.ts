@@ -14,35 +14,35 @@ import { changePositions } from '../positions.ts';
 import { wasReadUnfilled } from './sources.ts';
 
 /**
- * The key in the store's metadata that holds the state of its fill (bootstrap). The value is the fingerprint of the layout under which the
- * store was last filled, or one of `FORGETTING`, `FILLING_AGAIN` and `FILLED_RUNNING`.
+ * The key in the store's metadata that holds the state of its bootstrap. The value is the fingerprint of the layout under which the
+ * store was last bootstrapped, or one of `FORGETTING`, `BOOTSTRAPPING_AGAIN` and `BOOTSTRAPPED_RUNNING`.
  */
-const FILLED_NOTE = 'filled-under-layout';
+const BOOTSTRAPPED_NOTE = 'filled-under-layout';
 /**
- * The first state of a repeated fill (bootstrap): the store is resetting its replication positions. A node that restarts in this state
+ * The first state of a repeated bootstrap: the store is resetting its replication positions. A node that restarts in this state
  * resets them again.
  */
 const FORGETTING = 'forgetting';
 /**
- * The second state of a repeated fill (bootstrap): the replication positions are reset, and records are being copied. A random id is
- * appended to this text, so that the end of one fill cannot be mistaken for the end of a later one.
+ * The second state of a repeated bootstrap: the replication positions are reset, and records are being copied. A random id is
+ * appended to this text, so that the end of one bootstrap cannot be mistaken for the end of a later one.
  */
-const FILLING_AGAIN = 'filling-anew';
+const BOOTSTRAPPING_AGAIN = 'filling-anew';
 const FILL_ID_LENGTH = 8;
-/** The metadata key that is `yes` if the store's very first fill (bootstrap) was started over before it had ended. */
-const NEVER_FILLED_NOTE = 'never-filled';
+/** The metadata key that is `yes` if the store's very first bootstrap was started over before it had ended. */
+const NEVER_BOOTSTRAPPED_NOTE = 'never-filled';
 /**
  * The state of a fully bootstrapped store in a cluster whose layout has been changed online. In this state, a changed cluster file starts
  * no new bootstrap. None is needed, because an online change moves the records itself.
  */
-const FILLED_RUNNING = 'filled-under-running-layout';
+const BOOTSTRAPPED_RUNNING = 'filled-under-running-layout';
 /**
- * How long a fill (bootstrap) waits before it logs the stores that it cannot reach. It waits because, just after this node has started,
+ * How long a bootstrap waits before it logs the stores that it cannot reach. It waits because, just after this node has started,
  * those stores may still be starting too.
  */
 const MISSING_UNREPORTED_MS = 10_000;
 
-interface FillingParts {
+interface BootstrapParts {
   readonly store: Store;
   readonly peers: Peers;
   readonly placement: PlacementTable;
@@ -50,68 +50,70 @@ interface FillingParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  /** Returns how far the peers had merged the writes of other stores. The fill takes over these claims for stores that no longer exist. */
+  /** Returns how far the peers had merged the writes of other stores. The bootstrap takes over these claims for stores that no longer exist. */
   readonly inheritedClaims: () => VersionVector;
   /**
-   * The last step of a fill (bootstrap). It learns which deleted records the peers have garbage-collected, and removes them here too if
-   * this store held data before the fill. If it fails, it is called again later.
+   * The last step of a bootstrap. It learns which deleted records the peers have garbage-collected, and removes them here too if
+   * this store held data before the bootstrap. If it fails, it is called again later.
    */
   readonly removeAbsent: RemoveAbsent;
 }
 
 /**
- * The last step of a fill (bootstrap), which removes the records that peers have garbage-collected. `heldData` is true if the store had
- * records before this fill. `mayLack` says whether the fill may finish without hearing from the given stores.
+ * The last step of a bootstrap, which removes the records that peers have garbage-collected. `heldData` is true if the store had
+ * records before this bootstrap. `mayLack` says whether the bootstrap may finish without hearing from the given stores.
  */
 export type RemoveAbsent = (heldData: boolean, mayLack: (stores: readonly StoreName[]) => boolean) => Promise<void>;
 
 /**
- * Tracks the fill (bootstrap) of this node's store, and decides when it is complete. A store is filled from its peers when it is new, has a
+ * Tracks the bootstrap of this node's store, and decides when it is complete. A store is bootstrapped from its peers when it is new, has a
  * new id, or must hold other keys than before. `replication/receiver.ts` copies the records.
  *
  * Invariants:
- * - The store takes writes from the start, but counts in no quorum until the fill is complete.
- * - A fill is complete only when every live store has been read. One store would not be enough: it may lack recent writes of the others.
- * - The state of the fill is on disk, so it survives a restart and is the same for all nodes of a shared store.
+ * - The store takes writes from the start, but counts in no quorum until the bootstrap is complete.
+ * - A bootstrap is complete only when every live store has been read. One store would not be enough: it may lack recent writes of the others.
+ * - The state of the bootstrap is on disk, so it survives a restart and is the same for all nodes of a shared store.
  */
-export class Filling {
-  readonly #parts: FillingParts;
+export class Bootstrap {
+  readonly #parts: BootstrapParts;
   readonly #fingerprint: string;
   #followsRunning = false;
-  /** True during the last step of a fill: all records have been copied, and those that the peers have removed are being removed here. */
+  /** True during the last step of a bootstrap: all records have been copied, and those that the peers have removed are being removed here. */
   isEnding = false;
-  /** True from the start of a repeated fill (bootstrap) until the reset of the replication positions is on disk. */
+  /** True from the start of a repeated bootstrap until the reset of the replication positions is on disk. */
   #mustForget = false;
   #isForgetting = false;
   /**
-   * How many fills (bootstraps) this process has begun. An asynchronous step reads this number before and after it waits, to notice that a
-   * newer fill has begun meanwhile.
+   * How many bootstraps this process has begun. An asynchronous step reads this number before and after it waits, to notice that a
+   * newer bootstrap has begun meanwhile.
    */
   count = 0;
   #missingSinceMs: number | undefined;
   #isMissingReported = false;
 
   /** `fingerprint` identifies the layout in this node's cluster file. */
-  constructor(parts: FillingParts, fingerprint: string) {
+  constructor(parts: BootstrapParts, fingerprint: string) {
     this.#parts = parts;
     this.#fingerprint = fingerprint;
   }
 
   /**
-   * Whether the store's fill (bootstrap) is complete. The answer is read from the store's metadata each time, because another node that
-   * shares the store may finish the fill or begin a new one.
+   * Whether the store's bootstrap is complete. The answer is read from the store's metadata each time, because another node that
+   * shares the store may finish the bootstrap or begin a new one.
    */
-  isFilled = (): boolean => {
-    const note = this.#parts.store.note(FILLED_NOTE);
-    return !this.#mustForget && (note === this.#fingerprint || (this.#followsRunning && note === FILLED_RUNNING));
+  isBootstrapped = (): boolean => {
+    const note = this.#parts.store.note(BOOTSTRAPPED_NOTE);
+    return !this.#mustForget && (note === this.#fingerprint || (this.#followsRunning && note === BOOTSTRAPPED_RUNNING));
   };
 
-  /** Whether this disk has yet to complete its first fill (bootstrap). If so, it has never been part of a quorum. */
-  get isNeverFilled(): boolean {
+  /** Whether this disk has yet to complete its first bootstrap. If so, it has never been part of a quorum. */
+  get isNeverBootstrapped(): boolean {
     const { store } = this.#parts;
-    const note = store.note(FILLED_NOTE);
+    const note = store.note(BOOTSTRAPPED_NOTE);
     if (note === undefined) return true;
-    return (note === FORGETTING || note.startsWith(FILLING_AGAIN)) && store.note(NEVER_FILLED_NOTE) === 'yes';
+    return (
+      (note === FORGETTING || note.startsWith(BOOTSTRAPPING_AGAIN)) && store.note(NEVER_BOOTSTRAPPED_NOTE) === 'yes'
+    );
   }
 
   /**
@@ -123,29 +125,29 @@ export class Filling {
   }
 
   /**
-   * Records on disk that this store, if its fill (bootstrap) is complete, needs no new fill when the cluster file changes. Call it after
+   * Records on disk that this store, if its bootstrap is complete, needs no new bootstrap when the cluster file changes. Call it after
    * `followRunning`.
    */
   async noteRunning(): Promise<void> {
-    if (this.#parts.store.note(FILLED_NOTE) === this.#fingerprint)
-      await this.#parts.store.replaceNote(FILLED_NOTE, this.#fingerprint, FILLED_RUNNING);
+    if (this.#parts.store.note(BOOTSTRAPPED_NOTE) === this.#fingerprint)
+      await this.#parts.store.replaceNote(BOOTSTRAPPED_NOTE, this.#fingerprint, BOOTSTRAPPED_RUNNING);
   }
 
   /**
-   * At startup, begins a new fill (bootstrap) if the layout has changed, because the store may now be a replica of keys that it never
+   * At startup, begins a new bootstrap if the layout has changed, because the store may now be a replica of keys that it never
    * received. Its replication positions still say that it has all writes, so they are reset.
    *
    * If the reset cannot be written, this rejects and the node must not start. With the old positions, sessions would miss writes, and
    * merges would drop incoming records as already seen.
    */
   async start(): Promise<void> {
-    if (this.isFilled()) return;
-    const former = this.#parts.store.note(FILLED_NOTE);
-    if (former !== undefined && !former.startsWith(FILLING_AGAIN)) await this.begin('the layout has changed');
+    if (this.isBootstrapped()) return;
+    const former = this.#parts.store.note(BOOTSTRAPPED_NOTE);
+    if (former !== undefined && !former.startsWith(BOOTSTRAPPING_AGAIN)) await this.begin('the layout has changed');
     await this.check();
   }
 
-  /** Begins to fill the store again from all peers. */
+  /** Begins to bootstrap the store again from all peers. */
   async begin(reason: string): Promise<void> {
     this.count += 1;
     this.#missingSinceMs = undefined;
@@ -156,18 +158,21 @@ export class Filling {
   }
 
   /**
-   * Resets the replication positions at the start of a fill (bootstrap), so that every peer is read from the beginning, whatever an earlier
-   * fill has read. If the write fails, `check` retries.
+   * Resets the replication positions at the start of a bootstrap, so that every peer is read from the beginning, whatever an earlier
+   * bootstrap has read. If the write fails, `check` retries.
    */
   async #forget(fill: number): Promise<void> {
     this.#isForgetting = true;
     try {
-      const neverFilled = this.isNeverFilled ? 'yes' : '';
-      if ((this.#parts.store.note(NEVER_FILLED_NOTE) ?? '') !== neverFilled)
-        await this.#parts.store.setNote(NEVER_FILLED_NOTE, neverFilled);
-      await this.#parts.store.setNote(FILLED_NOTE, FORGETTING);
+      const neverFilled = this.isNeverBootstrapped ? 'yes' : '';
+      if ((this.#parts.store.note(NEVER_BOOTSTRAPPED_NOTE) ?? '') !== neverFilled)
+        await this.#parts.store.setNote(NEVER_BOOTSTRAPPED_NOTE, neverFilled);
+      await this.#parts.store.setNote(BOOTSTRAPPED_NOTE, FORGETTING);
       await this.#parts.store.forgetPositions();
-      await this.#parts.store.setNote(FILLED_NOTE, `${FILLING_AGAIN} ${this.#parts.random.id(FILL_ID_LENGTH)}`);
+      await this.#parts.store.setNote(
+        BOOTSTRAPPED_NOTE,
+        `${BOOTSTRAPPING_AGAIN} ${this.#parts.random.id(FILL_ID_LENGTH)}`,
+      );
       if (fill === this.count) this.#mustForget = false;
     } finally {
       this.#isForgetting = false;
@@ -176,7 +181,7 @@ export class Filling {
 
   /**
    * Takes over the peers' claims about stores that no longer exist. Such stores send no stream that would raise this store's claims, but
-   * the fill (bootstrap) has copied their writes from the peers.
+   * the bootstrap has copied their writes from the peers.
    */
   async #inheritClaims(fill: number): Promise<void> {
     const living = new Set([this.#parts.store.id, ...[...this.#parts.peers.all()].map(({ storeId }) => storeId)]);
@@ -198,26 +203,26 @@ export class Filling {
    * to serve.
    */
   get isAlone(): boolean {
-    if (this.isFilled() || this.#parts.store.note(FILLED_NOTE) !== undefined) return false;
+    if (this.isBootstrapped() || this.#parts.store.note(BOOTSTRAPPED_NOTE) !== undefined) return false;
     const older = this.#olderStores();
     return older.length > 0 && !older.some((name) => this.#parts.peers.isStoreLive(name));
   }
 
   /** Called every `PING_MS`, and whenever a stream has made progress. */
   onTick(): void {
-    if (!this.isFilled()) inBackground(this.#parts.log, 'filling', this.check());
+    if (!this.isBootstrapped()) inBackground(this.#parts.log, 'filling', this.check());
   }
 
-  /** Finishes the fill if enough stores have been read. */
+  /** Finishes the bootstrap if enough stores have been read. */
   async check(): Promise<void> {
     if (this.isEnding || this.#isForgetting) return;
     if (this.#mustForget) return this.#forget(this.count);
-    const note = this.#parts.store.note(FILLED_NOTE);
+    const note = this.#parts.store.note(BOOTSTRAPPED_NOTE);
     // Another node of this shared store began to reset the positions, and may have stopped halfway.
     if (note === FORGETTING) return this.begin('another node of this store did not finish the fill');
-    // There is nothing to finish: the fill (bootstrap) is complete, or another node that shares this store has completed it under another
+    // There is nothing to finish: the bootstrap is complete, or another node that shares this store has completed it under another
     // layout.
-    if (note !== undefined && !note.startsWith(FILLING_AGAIN)) return;
+    if (note !== undefined && !note.startsWith(BOOTSTRAPPING_AGAIN)) return;
     const own = storeNameOf(this.#parts.store.id);
     const others = this.#parts.placement
       .allStores()
@@ -255,7 +260,7 @@ export class Filling {
   }
 
   /**
-   * Whether the fill has read at least one store that was in the cluster before this one, if there is any. Without this rule, several new
+   * Whether the bootstrap has read at least one store that was in the cluster before this one, if there is any. Without this rule, several new
    * and empty stores could fill each other and take themselves for a new cluster.
    */
   #hasReadOlder(): boolean {
@@ -275,7 +280,7 @@ export class Filling {
     return stores.filter(({ since }) => since < ownSince).map(({ name }) => name);
   }
 
-  /** Logs one warning about the stores that block the fill, once it has been blocked for `MISSING_UNREPORTED_MS`. */
+  /** Logs one warning about the stores that block the bootstrap, once it has been blocked for `MISSING_UNREPORTED_MS`. */
   #reportMissing(missing: readonly StoreName[]): void {
     const nowMs = this.#parts.clock.monotonicMs();
     this.#missingSinceMs ??= nowMs;
@@ -285,18 +290,18 @@ export class Filling {
     this.#parts.log.warn(figures, 'this store counts in no quorum until the missing stores are there to fill it');
   }
 
-  /** Runs the last steps of a fill, and then records on disk that the store is filled, unless a newer fill has begun meanwhile. */
+  /** Runs the last steps of a bootstrap, and then records on disk that the store is bootstrapped, unless a newer bootstrap has begun meanwhile. */
   async #end(fill: number, note: string | undefined, filledFrom: number): Promise<void> {
     await this.#inheritClaims(fill);
     await this.#parts.removeAbsent(note !== undefined, (stores) => this.#mayLack(stores));
     if (fill !== this.count) return;
-    const filled = this.#followsRunning ? FILLED_RUNNING : this.#fingerprint;
-    if (!(await this.#parts.store.replaceNote(FILLED_NOTE, note, filled))) return;
+    const filled = this.#followsRunning ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
+    if (!(await this.#parts.store.replaceNote(BOOTSTRAPPED_NOTE, note, filled))) return;
     this.#parts.log.info({ origins: filledFrom, sequence: this.#parts.store.sequence }, 'this store is filled');
   }
 
   /**
-   * Whether this store may finish its fill (bootstrap) without reading these peers. It must get every write that a quorum acknowledged. A
+   * Whether this store may finish its bootstrap without reading these peers. It must get every write that a quorum acknowledged. A
    * quorum of q may have included this store's lost disk, which leaves q - 1 copies. So at most q - 2 peers may stay unread. Every unread
    * peer counts, because any of them may share keys with this store.
    *

@@ -3,7 +3,7 @@ import { START_POSITION } from '@meridian/core/replication/change-stream';
 import type { Store } from '../../../ports/store.ts';
 import { changePositions } from '../positions.ts';
 
-// A store is filled (bootstrapped) by reading all records of its peers. This file remembers which peers were still being filled themselves
+// A store is bootstrapped by reading all records of its peers. This file remembers which peers were still being bootstrapped themselves
 // when they were read, because they may have more records once their own fill is complete.
 
 /**
@@ -31,8 +31,8 @@ export function wasReadUnfilled(store: Store, id: StoreId): boolean {
  *
  * The promise resolves when the change is durable. Returns `undefined` if nothing has to change.
  */
-export function noteSource(store: Store, id: StoreId, isSourceFilled: boolean): Promise<void> | undefined {
-  if (!isSourceFilled) return wasReadUnfilled(store, id) ? undefined : store.setNote(readUnfilledNote(id), id);
+export function noteSource(store: Store, id: StoreId, isSourceBootstrapped: boolean): Promise<void> | undefined {
+  if (!isSourceBootstrapped) return wasReadUnfilled(store, id) ? undefined : store.setNote(readUnfilledNote(id), id);
   const { cursor, isFilled: isRead } = store.positions.get(id) ?? START_POSITION;
   if (cursor > 0 || isRead || !wasReadUnfilled(store, id)) return undefined;
   return store.setNote(readUnfilledNote(id), '');

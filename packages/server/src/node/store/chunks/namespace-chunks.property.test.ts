@@ -71,7 +71,7 @@ describe('the chunks of a namespace', () => {
         await Promise.all(counting);
         expect(await upToDate(chunks)).toEqual(await upToDate(chunksOn(alone)));
         const { keys } = chunks.list;
-        expect(keys).toBe((await alone.store.figures()).records);
+        expect(keys).toBe((await alone.store.metrics()).records);
       });
     await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 80 }), play), { numRuns: 300 });
   });

@@ -144,7 +144,7 @@ describe('the id of a request', () => {
     ...more,
   });
   const asking = (more: Partial<Asked> = {}): Asked => ({
-    change: { kind: 'put', value: putOf('value') },
+    mutation: { kind: 'put', value: putOf('value') },
     condition: { kind: 'always' },
     ...more,
   });
@@ -189,7 +189,7 @@ describe('the id of a request', () => {
   it('ends in the same way for the same request alone', () => {
     const requests: readonly Asked[] = [
       asking(),
-      asking({ change: { kind: 'create', value: putOf('value') }, condition: { kind: 'absent' } }),
+      asking({ mutation: { kind: 'create', value: putOf('value') }, condition: { kind: 'absent' } }),
       asking({ condition: { kind: 'absent' } }),
       asking({ condition: { kind: 'absent', seen: 12 } }),
       asking({ condition: { kind: 'present' } }),
@@ -197,18 +197,18 @@ describe('the id of a request', () => {
       asking({ condition: { kind: 'versions', versions: [1, 2] } }),
       asking({ condition: { kind: 'versions', versions: [12] } }),
       asking({ condition: { kind: 'seen', version: 12 } }),
-      asking({ change: { kind: 'put', value: putOf('other') } }),
-      asking({ change: { kind: 'put', value: putOf('') } }),
-      asking({ change: { kind: 'put', value: putOf('value', { contentType: 'text/html' }) } }),
-      asking({ change: { kind: 'put', value: putOf('value', { ttlSeconds: 0 }) } }),
-      asking({ change: { kind: 'put', value: putOf('value', { ttlSeconds: 60 }) } }),
-      asking({ change: { kind: 'put', value: putOf('value', { ttlSeconds: null }) } }),
-      asking({ change: { kind: 'put', value: putOf('value', { expiresAtMs: 60_000 }) } }),
-      asking({ change: { kind: 'put', value: putOf('value', { expiresAtMs: 60_001 }) } }),
-      asking({ change: { kind: 'delete' } }),
-      asking({ change: { kind: 'delete' }, condition: { kind: 'present' } }),
-      ...edits.map((edit) => asking({ change: { kind: 'edit', edit } })),
-      asking({ change: { kind: 'edit', edit: { kind: 'touch', ttlMs: 1 } }, condition: { kind: 'present' } }),
+      asking({ mutation: { kind: 'put', value: putOf('other') } }),
+      asking({ mutation: { kind: 'put', value: putOf('') } }),
+      asking({ mutation: { kind: 'put', value: putOf('value', { contentType: 'text/html' }) } }),
+      asking({ mutation: { kind: 'put', value: putOf('value', { ttlSeconds: 0 }) } }),
+      asking({ mutation: { kind: 'put', value: putOf('value', { ttlSeconds: 60 }) } }),
+      asking({ mutation: { kind: 'put', value: putOf('value', { ttlSeconds: null }) } }),
+      asking({ mutation: { kind: 'put', value: putOf('value', { expiresAtMs: 60_000 }) } }),
+      asking({ mutation: { kind: 'put', value: putOf('value', { expiresAtMs: 60_001 }) } }),
+      asking({ mutation: { kind: 'delete' } }),
+      asking({ mutation: { kind: 'delete' }, condition: { kind: 'present' } }),
+      ...edits.map((edit) => asking({ mutation: { kind: 'edit', edit } })),
+      asking({ mutation: { kind: 'edit', edit: { kind: 'touch', ttlMs: 1 } }, condition: { kind: 'present' } }),
     ];
     const idsOf = (idempotencyKey: string) => requests.map((asked) => idOf(idempotencyKey, key, asked) as string);
     const ids = idsOf('order-7');
@@ -218,7 +218,7 @@ describe('the id of a request', () => {
   });
 
   it('has stayed the same since it was first released', () => {
-    expect([asking(), asking({ change: { kind: 'delete' } })].map((asked) => idOf('order-7', key, asked))).toEqual([
+    expect([asking(), asking({ mutation: { kind: 'delete' } })].map((asked) => idOf('order-7', key, asked))).toEqual([
       'HDpSAvSWXUZ0Axcrc_-sMMv0WytH6H6D',
       'HDpSAvSWXUZ0Axcrc_-st00OyLAZAGWm',
     ]);

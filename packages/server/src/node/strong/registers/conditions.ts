@@ -4,12 +4,12 @@ import { type RecordKey, recordKey, type StoreId } from '@meridian/core/base/ids
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { IDEMPOTENCY_KEY_LENGTH, REQUEST_ID_LENGTH_MAX } from '@meridian/core/consensus/paxos/applied-requests';
 import type { ChangeRequest, Condition } from '@meridian/core/consensus/paxos/change';
-import { RECEIPT_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
-import type { ReceiptPlace } from '@meridian/core/consensus/transactions/transaction';
+import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
+import type { IdempotencyRecordPlace } from '@meridian/core/consensus/transactions/transaction';
 import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { type Edit, isReleasedEdit } from '@meridian/core/record/edits/edit';
-import type { Change } from '@meridian/core/record/mutation';
+import type { Mutation } from '@meridian/core/record/mutation';
 import type { Hashes } from '../../../ports/hash.ts';
 import type { Seal } from '../../../ports/seal.ts';
 import type { PutValue } from '../../service/key-values.ts';
@@ -108,7 +108,7 @@ function versionsOf(namespace: Namespace, header: string, seen: number | undefin
  * request.
  */
 export interface Asked {
-  readonly change: Change<PutValue>;
+  readonly mutation: Mutation<PutValue>;
   readonly condition: Condition;
 }
 
@@ -197,7 +197,7 @@ function bytesOfIdempotencyKey(idempotencyKey: string): Uint8Array {
 /** One operation of a transaction, as the client has sent it. */
 export interface AskedStep {
   readonly key: string;
-  readonly action: 'get' | 'check' | Change<PutValue>;
+  readonly action: 'get' | 'check' | Mutation<PutValue>;
   readonly condition: Condition;
 }
 
@@ -205,14 +205,21 @@ export interface AskedStep {
  * Finds the receipt of a transaction. Its key must not depend on the cluster's secret, or a retry during a rotation would look elsewhere. It
  * is the idempotency key itself, so no two of them share a receipt. @throws INVALID_PARAMETER
  */
-export function receiptPlaceOf(hashes: Hashes, idempotencyKey: string, steps: readonly AskedStep[]): ReceiptPlace {
+export function idempotencyRecordPlaceOf(
+  hashes: Hashes,
+  idempotencyKey: string,
+  steps: readonly AskedStep[],
+): IdempotencyRecordPlace {
   bytesOfIdempotencyKey(idempotencyKey);
   const texts = steps.map(({ key, action, condition }) =>
     typeof action === 'string'
       ? [key, action, condition.kind, versionsIn(condition)]
-      : [key, textOf(hashes, { change: action, condition })],
+      : [key, textOf(hashes, { mutation: action, condition })],
   );
-  return { key: RECEIPT_PREFIX + idempotencyKey.toWellFormed(), id: hashes.text(JSON.stringify(texts)).toString(36) };
+  return {
+    key: IDEMPOTENCY_RECORD_PREFIX + idempotencyKey.toWellFormed(),
+    id: hashes.text(JSON.stringify(texts)).toString(36),
+  };
 }
 
 function macOf(seal: Seal, purpose: string, payload: Uint8Array): string {
@@ -223,11 +230,11 @@ function macOf(seal: Seal, purpose: string, payload: Uint8Array): string {
  * Serializes a request for hashing. Registers store the hash, so the text must be the same for every retry, on every node and in every
  * release.
  */
-function textOf(hashes: Hashes, { change, condition }: Asked): string {
-  const asked = [change.kind === 'edit' ? change.edit.kind : change.kind, condition.kind, versionsIn(condition)];
-  if (change.kind === 'delete') return JSON.stringify(asked);
-  if (change.kind === 'edit') return JSON.stringify([...asked, ...fieldsOf(hashes, change.edit)]);
-  const { value } = change;
+function textOf(hashes: Hashes, { mutation, condition }: Asked): string {
+  const asked = [mutation.kind === 'edit' ? mutation.edit.kind : mutation.kind, condition.kind, versionsIn(condition)];
+  if (mutation.kind === 'delete') return JSON.stringify(asked);
+  if (mutation.kind === 'edit') return JSON.stringify([...asked, ...fieldsOf(hashes, mutation.edit)]);
+  const { value } = mutation;
   return JSON.stringify([...asked, hashes.bytes(value.body).toString(16), value.contentType, lifetimeIn(value)]);
 }
 

@@ -47,14 +47,14 @@ describe('an acceptor', () => {
       }
     }));
 
-  it('does not count values from others as accepted by itself until it is filled', () =>
+  it('does not count values from others as accepted by itself until it is bootstrapped', () =>
     onAcceptor(async (acceptor) => {
       const accepted = { ballot: ballot(3), value: writtenValue(3) };
       const brought = encodeRegister({ promised: ballot(3), accepted, committed: undefined, isHearsay: false });
-      acceptor.node.isFilled = false;
+      acceptor.node.isBootstrapped = false;
       await acceptor.localStore.merge([{ key: KEY, bytes: brought }]);
       expect(acceptor.durable()?.isHearsay).toBe(true);
-      acceptor.node.isFilled = true;
+      acceptor.node.isBootstrapped = true;
       await acceptor.localStore.merge([{ key: KEY, bytes: brought }]);
       expect(acceptor.durable()?.isHearsay).toBe(false);
     }));
@@ -102,13 +102,13 @@ describe('an acceptor', () => {
       expect(acceptor.durable()?.accepted).toBeUndefined();
     }));
 
-  it('answers no question while its store is being filled', () =>
+  it('answers no question while its store is being bootstrapped', () =>
     onAcceptor(async (acceptor) => {
-      acceptor.node.isFilled = false;
+      acceptor.node.isBootstrapped = false;
       for (const question of [prepare(3), accept(3), query()])
         expect(await codeOf(acceptor.answer(question))).toBe('REPLICA_UNAVAILABLE');
       expect(acceptor.durable()).toBeUndefined();
-      acceptor.node.isFilled = true;
+      acceptor.node.isBootstrapped = true;
       expect(await acceptor.answer(prepare(3))).toMatchObject({ kind: 'promised' });
     }));
 

@@ -4,7 +4,7 @@ import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-def
 import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import type { Question, Reply } from '@meridian/core/consensus/paxos/messages';
 import type { RegisterState } from '@meridian/core/consensus/paxos/register';
-import { NO_PACKING } from '@meridian/core/record/codec/compressed-value.testing';
+import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
 import type { SimulatedDisk, SimulatedStore } from '../../../../../../test/simulation/ports/simulated-store.ts';
 import type { ProcessClock, VirtualTime } from '../../../../../../test/simulation/ports/virtual-time.ts';
 import type { Log } from '../../../ports/log.ts';
@@ -33,7 +33,7 @@ export interface AcceptorAlone {
   readonly peers: Peers;
   /** What its node says of itself; to be changed at will. */
   readonly node: {
-    isFilled: boolean;
+    isBootstrapped: boolean;
     isHeld: (key: RecordKey) => boolean;
     gate: Promise<void> | undefined;
     withChosen: (key: RecordKey, register: RegisterState) => RegisterState;
@@ -53,7 +53,7 @@ export function onAcceptor(play: (acceptor: AcceptorAlone) => Promise<void>): Pr
       const nodes = layoutOf(THREE_REGIONS).regions.flatMap((region) => region.nodes);
       const peers = new Peers(nodes, 'us-1' as NodeName, clock, () => false);
       const node: AcceptorAlone['node'] = {
-        isFilled: true,
+        isBootstrapped: true,
         isHeld: () => true,
         gate: undefined,
         withChosen: (_key, register) => register,
@@ -64,9 +64,9 @@ export function onAcceptor(play: (acceptor: AcceptorAlone) => Promise<void>): Pr
         byId: () => undefined,
       } as unknown as NodeContext['catalog'];
       const known = new KnownStores(on, peers, async (_id, write) => write?.());
-      const localStore = new LocalStore(on, catalog, clock, NO_PACKING, {
+      const localStore = new LocalStore(on, catalog, clock, NO_COMPRESSION, {
         ...HOOKS_OF_LONE_STORE,
-        isSurelyFilled: () => node.isFilled,
+        isSurelyBootstrapped: () => node.isBootstrapped,
         addChosen: (key, register) => node.withChosen(key, register),
       });
       const context = {
@@ -77,7 +77,7 @@ export function onAcceptor(play: (acceptor: AcceptorAlone) => Promise<void>): Pr
         peers,
         log: SILENT,
         localStore,
-        filling: { isFilled: () => node.isFilled },
+        bootstrap: { isBootstrapped: () => node.isBootstrapped },
         writesBlocked: () => node.gate,
       } as unknown as NodeContext;
       const acceptor = new DurableAcceptor(

@@ -31,7 +31,10 @@ import { asMeridianError } from '../../store/store-errors.ts';
 import { CommitWatch } from './commit-watch.ts';
 import type { KnownStores } from './known-stores.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'localStore' | 'log' | 'peers' | 'store' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'clusterClock' | 'bootstrap' | 'localStore' | 'log' | 'peers' | 'store' | 'writesBlocked'
+>;
 
 /** A proposer's message that an acceptor can answer only after a write to its disk. */
 type WritingQuestion = Prepare | Accept;
@@ -44,7 +47,7 @@ const nothing = (): void => undefined;
  *
  * Invariants:
  * 1. A promise or an acceptance is on disk before the reply is sent.
- * 2. A store that is being filled (bootstrapped from its peers) answers nothing, because it may have lost earlier promises.
+ * 2. A store that is being bootstrapped from its peers answers nothing, because it may have lost earlier promises.
  * 3. A reply names every store that held a read lease from this one when the accepted value became visible.
  */
 export class DurableAcceptor {
@@ -102,7 +105,7 @@ export class DurableAcceptor {
     const { catalog } = this.#context;
     if (this.#context.writesBlocked())
       await untilReady(this.#context, new Deadline(this.#context.clock, timeoutMs), notReady);
-    this.#ensureFilled();
+    this.#ensureBootstrapped();
     const replies = new Array<Reply | undefined>(questions.length).fill(undefined);
     const changed = new Set<RecordKey>();
     const changes: WritingQuestion[] = [];
@@ -179,7 +182,7 @@ export class DurableAcceptor {
   }
 
   #held(key: RecordKey, question: Query, bytes: Uint8Array | undefined): Reply {
-    this.#ensureFilled();
+    this.#ensureBootstrapped();
     // Report a value as chosen even if this node knows that only in memory so far. Otherwise every read would think that this replica has
     // not been told, and would notify all replicas again, until the row is updated.
     const { clusterClock, store } = this.#context;
@@ -196,7 +199,7 @@ export class DurableAcceptor {
   ): Promise<void> {
     return this.#context.localStore
       .update(keys, (view) => {
-        this.#ensureFilled();
+        this.#ensureBootstrapped();
         const writes: RecordWrite[] = [];
         const result: (Reply | undefined)[] = [];
         keys.forEach((key, index) => {
@@ -223,8 +226,8 @@ export class DurableAcceptor {
    * Throws while the store is being bootstrapped from its peers, because it may have lost promises that it made earlier. The check is
    * repeated right before each reply, because another node on the same shared store may have detected such a loss meanwhile.
    */
-  #ensureFilled(): void {
-    if (!this.#context.filling.isFilled())
+  #ensureBootstrapped(): void {
+    if (!this.#context.bootstrap.isBootstrapped())
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
         'This store does not answer until it has received what the others hold. Try again later.',
@@ -252,7 +255,7 @@ export class DurableAcceptor {
 
   #decide(key: RecordKey, question: WritingQuestion): Promise<Reply> {
     return this.#context.localStore.update([key], (view) => {
-      this.#ensureFilled();
+      this.#ensureBootstrapped();
       const { state, reply, changed } = this.#step(view, key, 0, question);
       return { writes: changed ? [{ key, record: encodeRegister(state) }] : [], result: reply };
     });

@@ -1,7 +1,7 @@
 import { decodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import type { Question } from '@meridian/core/consensus/paxos/messages';
 import { type Call, REGISTER } from '@meridian/core/protocol/calls';
-import { ANSWER, CHANGES, CHOSEN, type Message, REQUEST } from '@meridian/core/protocol/messages';
+import { ANSWER, CHOSEN, type Message, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 
 export function isPrepare(message: Message): boolean {
   return message[0] === REQUEST && asks(message[4], 'prepare');
@@ -22,5 +22,5 @@ export function isAnswer(message: Message): boolean {
 
 /** Whether a replica learns from this message what was chosen. */
 export function isChosenNotice(message: Message): boolean {
-  return message[0] === CHOSEN || message[0] === CHANGES;
+  return message[0] === CHOSEN || message[0] === REPLICATION_BATCH;
 }

@@ -17,7 +17,7 @@ import {
 } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras, extraOf, otherRequestIds } from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
-import { changeEntries, changeOf } from '@meridian/core/protocol/mutation-entries';
+import { mutationEntries, mutationOf } from '@meridian/core/protocol/mutation-entries';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import { forwardRead, forwardWrite } from '../../routing/forward.ts';
 import type { Served } from '../../routing/outcomes.ts';
@@ -78,8 +78,8 @@ export class RegisterRequests {
       const answer = await this.#registers.change(key, proposed, request.requestId, request.deadline);
       return { verdict: answer.verdict, served: this.#servedHere(answer) };
     }
-    const { idempotencyId, otherIds, change, session, condition, past } = proposed;
-    const { body, contentType, ttlMs, extras: ofChange } = changeEntries(change, undefined);
+    const { idempotencyId, otherIds, mutation, session, condition, past } = proposed;
+    const { body, contentType, ttlMs, extras: ofChange } = mutationEntries(mutation, undefined);
     const entries = vectorEntries(session);
     const versions = versionsToWire(condition);
     const call: ChangeCall = [CHANGE, key, idempotencyId, body, contentType, ttlMs, entries, condition.kind, versions];
@@ -129,13 +129,13 @@ export class RegisterRequests {
     const [, key, idempotencyId, body, contentType, ttlMs, session, kind, versions] = call;
     this.#ensureHeld(key);
     // A forwarded create is decoded as a put. That is safe, because its condition already requires the key to be absent.
-    const { change } = changeOf(message, { body, contentType, ttlMs }, 'put');
+    const { mutation } = mutationOf(message, { body, contentType, ttlMs }, 'put');
     const condition = conditionFromWire(kind, versions);
     const otherIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
     const versionBase = extraOf(message, EXTRA.versionBase, whole);
     const sentPast = extraOf(message, EXTRA.past, bytes);
     const past = (sentPast && decodeRegisterValue(sentPast)) ?? undefined;
-    const proposed = { change, condition, session: vectorOf(session), idempotencyId, otherIds, versionBase, past };
+    const proposed = { mutation, condition, session: vectorOf(session), idempotencyId, otherIds, versionBase, past };
     const answer = await this.#registers.change(key, proposed, requestId, deadline);
     const { kind: verdictKind, version, timeMs, expiresAtMs, existed, writer, seen, counter } = answer.verdict;
     const { store, rounds, asked, answered } = answer;
@@ -152,7 +152,7 @@ export class RegisterRequests {
       answered,
       vectorEntries(seen),
     ] as const;
-    return change.kind === 'edit' ? [...result, counter ?? null] : result;
+    return mutation.kind === 'edit' ? [...result, counter ?? null] : result;
   }
 
   #ensureHeld(key: RecordKey): void {

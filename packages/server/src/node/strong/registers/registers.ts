@@ -6,7 +6,7 @@ import { CHANGES_TOGETHER_MAX } from '@meridian/core/consensus/paxos/applied-req
 import { type Ballot, compareBallots, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
 import { cannotBeRemoved } from '@meridian/core/consensus/paxos/cache-entry';
 import type { ChangeRequest, Verdict } from '@meridian/core/consensus/paxos/change';
-import type { Found, Step } from '@meridian/core/consensus/paxos/operation';
+import type { Found, Transition } from '@meridian/core/consensus/paxos/operation';
 import { startChanges, startIdentity, startRead } from '@meridian/core/consensus/paxos/proposer';
 import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { addReply, replyAt } from '@meridian/core/consensus/paxos/tally';
@@ -23,8 +23,8 @@ import { floorOf } from '../../store/register-floors.ts';
 import type { ChosenNotices } from './chosen/chosen-notices.ts';
 import type { DurableAcceptor } from './durable-acceptor.ts';
 import { Decisions } from './intents/decisions.ts';
-import { Errands } from './intents/intent-proposer.ts';
-import type { Fates } from './intents/status-cache.ts';
+import { IntentProposer } from './intents/intent-proposer.ts';
+import type { StatusCache } from './intents/status-cache.ts';
 import type { KnownStores } from './known-stores.ts';
 import type { LeaseEnds } from './leases/lease-ends.ts';
 import { AskReplicas } from './proposing/ask-replicas.ts';
@@ -42,7 +42,19 @@ import { ProposerIdentity } from './proposing/proposer-identity.ts';
 import { ReplicaSet } from './proposing/replica-set.ts';
 import { Rounds } from './proposing/rounds.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'localStore' | 'packer' | 'peers' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'bootstrap'
+  | 'localStore'
+  | 'valueCompressor'
+  | 'peers'
+  | 'self'
+  | 'store'
+>;
 
 /**
  * Before it picks a ballot, a write reads which round the local replica has promised. It waits at most this long for that read, because
@@ -76,8 +88,8 @@ export interface ChangeAnswer extends RegisterAnswer {
  *    operation is first repeated with the new replicas.
  */
 export class Registers {
-  readonly fates: Fates;
-  readonly errands: Errands;
+  readonly statusCache: StatusCache;
+  readonly intentProposer: IntentProposer;
   readonly decisions: Decisions;
   readonly #context: Dependencies;
   readonly #acceptor: DurableAcceptor;
@@ -129,8 +141,8 @@ export class Registers {
       endLease: (...lease) => leaseEnds.end(...lease),
       decide: (attempt, call) => this.decisions.decide(attempt, call),
     };
-    this.fates = this.#identity.fates;
-    this.errands = new Errands(context, {
+    this.statusCache = this.#identity.statusCache;
+    this.intentProposer = new IntentProposer(context, {
       cache: this.#cache,
       queues: this.#queues,
       replicasOf: (key) => this.#replicasOf(key),
@@ -143,7 +155,7 @@ export class Registers {
           () => undefined,
         ),
     });
-    this.decisions = new Decisions(this.errands, this.fates);
+    this.decisions = new Decisions(this.intentProposer, this.statusCache);
     // Drop a cached ballot when another proposer gets a higher ballot chosen. The replicas would refuse the cached one, and the write
     // would then have to back off and retry.
     notices.onOthers = (key, ballot) => this.#cache.dropBelow(key, ballot);
@@ -187,7 +199,7 @@ export class Registers {
   }
 
   /** Runs one operation to its end, and notifies the other replicas of the ballot that was chosen. */
-  async #run(replicas: ReplicaSet, call: OperationCall, first: Step): Promise<RunOutcome> {
+  async #run(replicas: ReplicaSet, call: OperationCall, first: Transition): Promise<RunOutcome> {
     const { catalog } = this.#context;
     const outcome = this.#announced(call, await OperationRun.run(this.#runContext, replicas, call, first));
     if (catalog.isInForce(call.key, replicas.replicas, replicas.quorum)) return outcome;
@@ -280,8 +292,8 @@ export class Registers {
    * @throws QUORUM_UNAVAILABLE if nothing can have happened, OUTCOME_UNKNOWN, RATE_LIMITED
    */
   change(key: RecordKey, request: ChangeRequest, requestId: string, deadline: Deadline): Promise<ChangeAnswer> {
-    const bytes = valueIn(request.change)?.body.length ?? 0;
-    const change = request.change.kind === 'edit' && request.change.edit.kind === 'increment' ? request : undefined;
+    const bytes = valueIn(request.mutation)?.body.length ?? 0;
+    const change = request.mutation.kind === 'edit' && request.mutation.edit.kind === 'increment' ? request : undefined;
     const work = () =>
       change
         ? this.#incrementWithOthers(key, request, requestId, deadline)

@@ -37,7 +37,7 @@ function readsOf({ acceptor, clock, store, disk }: AcceptorAlone) {
   const database = { isSlow: Promise.resolve() };
   const context = {
     catalog: { isReplicaHere: () => true, byId: silent },
-    filling: { isFilled: () => true },
+    bootstrap: { isBootstrapped: () => true },
     self: { whoAmI: () => ({}) },
     metrics: { readsLocal: 0 },
     peers: { otherStores: () => [] },

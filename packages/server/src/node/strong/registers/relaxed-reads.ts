@@ -13,7 +13,20 @@ import type { ChosenFlag, ChosenFlags } from './chosen/chosen-flags.ts';
 import type { UnfinishedProposals } from './chosen/unfinished-proposals.ts';
 import type { VisibleRegister } from './chosen/visible-register.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'filling' | 'localStore' | 'lostKeys' | 'metrics' | 'peers' | 'self' | 'sharedCalls' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'bootstrap'
+  | 'localStore'
+  | 'lostKeys'
+  | 'metrics'
+  | 'peers'
+  | 'self'
+  | 'sharedCalls'
+  | 'store'
+>;
 
 export interface RelaxedAnswer {
   readonly value: RegisterValue | null;
@@ -45,14 +58,14 @@ export class RelaxedReads {
   }
 
   async read(key: RecordKey, request: RunningRequest): Promise<RelaxedAnswer> {
-    const { catalog, localStore, filling } = this.#context;
+    const { catalog, localStore, bootstrap } = this.#context;
     const read = { key, token: null, request };
     const isHeldHere = catalog.isReplicaHere(key);
     // A store that is still being bootstrapped may lack the key. So it asks the complete replicas first, and answers itself only if none
     // does.
     const elsewhere = !isHeldHere
       ? await readNearest(this.#context, read)
-      : filling.isFilled()
+      : bootstrap.isBootstrapped()
         ? undefined
         : await readFilled(this.#context, read);
     if (elsewhere) return answerOf(elsewhere);
@@ -73,9 +86,10 @@ export class RelaxedReads {
    * takes about as long.
    */
   async readFresh(key: RecordKey, request: RunningRequest): Promise<RelaxedAnswer | undefined> {
-    const { catalog, filling } = this.#context;
+    const { catalog, bootstrap } = this.#context;
     const behindMs = stalenessMs(this.#context, namespaceIdOf(key));
-    if (!catalog.isReplicaHere(key) || !filling.isFilled() || !isFreshEnough(behindMs, request)) return undefined;
+    if (!catalog.isReplicaHere(key) || !bootstrap.isBootstrapped() || !isFreshEnough(behindMs, request))
+      return undefined;
     const answer = await this.read(key, request);
     // The staleness is unknown if this store may have missed a value of the key, or has accepted one that it does not know to be
     // chosen. Such a value may have been chosen long ago.

@@ -55,10 +55,10 @@ describe('a wiped store that comes back in a strong namespace', () => {
       cluster.split('us-1', 'ap-1');
       await cluster.start('us-1');
       await cluster.time.sleep(1_000);
-      expect(cluster.node('us-1').figures().isFilled).toBe(false);
+      expect(cluster.node('us-1').metrics().isFilled).toBe(false);
       cluster.heal();
-      for (let at = 0; at < 100 && !cluster.node('us-1').figures().isFilled; at++) await cluster.time.sleep(20);
-      expect(cluster.node('us-1').figures().isFilled).toBe(true);
+      for (let at = 0; at < 100 && !cluster.node('us-1').metrics().isFilled; at++) await cluster.time.sleep(20);
+      expect(cluster.node('us-1').metrics().isFilled).toBe(true);
       cluster.crash('ap-1');
       expect(await clients.get('us-1', 'key')).toBe('two');
       expect(await clients.get('eu-1', 'key')).toBe('two');
@@ -188,7 +188,7 @@ describe('a wiped store that comes back in a strong namespace', () => {
         await clients.put(other, 'meanwhile', `${turn}`);
         await cluster.start(wiped);
         await cluster.settle();
-        expect(cluster.node(wiped).figures().isFilled).toBe(true);
+        expect(cluster.node(wiped).metrics().isFilled).toBe(true);
         for (const [key, value] of written) expect(await clients.get(wiped, key)).toBe(value);
       }
     }));

@@ -8,7 +8,7 @@ import type { RegisterValue, TransactionAttempt } from '@meridian/core/consensus
 import { reservedValue, valueReadBy } from '@meridian/core/consensus/paxos/reservation';
 import { assertProposable } from '@meridian/core/consensus/transactions/attempt-invariants';
 import { evaluate, type Setting, type Values } from '@meridian/core/consensus/transactions/evaluate';
-import { RECEIPT_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
+import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 import { ballotOf, hasIntent, isCommitted, NO_TRACES, withTraces } from '@meridian/core/consensus/transactions/traces';
 import {
   isReadOnly,
@@ -24,13 +24,13 @@ import { sleep } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { Reserved } from '../registers/intents/intent-proposer.ts';
 import type { HotKeys } from './hot-keys.ts';
-import type { TraceTidying } from './intent-resolver.ts';
+import type { IntentResolver } from './intent-resolver.ts';
 import { callFor, type IntentParts, type NamespaceCall } from './parts.ts';
 import type { Peeks, Snapshots } from './snapshots.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock'>;
 
-/** Backpressure for tidying: once the notes on a key list more than this many keys in total, transactions on that key are refused. */
+/** Backpressure for resolving: once the commit markers on a key list more than this many keys in total, transactions on that key are refused. */
 const NOTED_KEYS_MAX = 5_000;
 /** After its intents were refused, a coordinator waits for up to this many round trips, so that the meeting node can write first. */
 const YIELDED_ROUNDS = 6;
@@ -45,7 +45,7 @@ type KnownPeeks = ReadonlyMap<string, Peeks[number]>;
 
 interface Parts extends IntentParts {
   readonly snapshots: Snapshots;
-  readonly traceTidying: TraceTidying;
+  readonly intentResolver: IntentResolver;
   readonly hotKeys: HotKeys;
   readonly random: Random;
 }
@@ -118,8 +118,8 @@ export class Coordinator {
 
   /** The keys that have no ballot in the cache, and no change under way that would put one there. */
   #unreserved(keys: readonly string[], { namespace }: NamespaceCall): readonly string[] {
-    const { errands } = this.#parts;
-    const isLacking = (key: RecordKey): boolean => !errands.queues.isBusy(key) && !errands.isCached(key);
+    const { intentProposer } = this.#parts;
+    const isLacking = (key: RecordKey): boolean => !intentProposer.queues.isBusy(key) && !intentProposer.isCached(key);
     return keys.filter((key) => isLacking(recordKey(namespace, key)));
   }
 
@@ -140,7 +140,7 @@ export class Coordinator {
       return reserved;
     };
     const recordKeys = keys.map((key) => recordKey(call.namespace, key));
-    return this.#parts.errands.queues.runOnAll(recordKeys, call.deadline, reserve).catch(() => []);
+    return this.#parts.intentProposer.queues.runOnAll(recordKeys, call.deadline, reserve).catch(() => []);
   }
 
   /**
@@ -157,7 +157,7 @@ export class Coordinator {
     const recordKeys = keys.map((key) => recordKey(call.namespace, key));
     // Keep the keys locked until the outcome is known. This node's next change of a key may erase this request's id from the value, and
     // `#findOut` needs that id.
-    return this.#parts.errands.queues.runOnAll(recordKeys, call.deadline, async () => {
+    return this.#parts.intentProposer.queues.runOnAll(recordKeys, call.deadline, async () => {
       for (let tries = 0; ; tries++) {
         if (mustLeave()) return undefined;
         if (tries > 1) await this.#backOff(call, keys, tries - 2);
@@ -169,7 +169,7 @@ export class Coordinator {
   }
 
   #roundMs({ namespace }: NamespaceCall, [key = '']: readonly string[]): number {
-    return this.#parts.errands.replicasOf(recordKey(namespace, key)).roundMs;
+    return this.#parts.intentProposer.replicasOf(recordKey(namespace, key)).roundMs;
   }
 
   #backOff(call: NamespaceCall, keys: readonly string[], times: number): Promise<void> {
@@ -217,8 +217,8 @@ export class Coordinator {
     bytesMax: number,
     known?: KnownPeeks,
   ): Promise<readonly Reserved[] | 'too-large'> {
-    const { errands, snapshots, hotKeys } = this.#parts;
-    const cached = keys.map((key) => errands.cached(recordKey(call.namespace, key)));
+    const { intentProposer, snapshots, hotKeys } = this.#parts;
+    const cached = keys.map((key) => intentProposer.cached(recordKey(call.namespace, key)));
     const lacking = keys.filter((_key, at) => !cached[at]);
     if (lacking.length === 0) return cached as Reserved[];
     const unknown = lacking.filter((key) => !known?.has(key));
@@ -226,14 +226,14 @@ export class Coordinator {
     if (peeks === 'too-large') return peeks;
     const hintOf = (key: string): number => (known?.get(key) ?? peeks[unknown.indexOf(key)])?.promisedRound ?? 0;
     const reserved = await Promise.all(
-      keys.map(async (key, at) => cached[at] ?? errands.reserve(callFor(call, key), hintOf(key))),
+      keys.map(async (key, at) => cached[at] ?? intentProposer.reserve(callFor(call, key), hintOf(key))),
     );
     for (const { key, rounds } of reserved) if (rounds > 1) hotKeys.mark(key);
     return reserved;
   }
 
   #putBack(reserved: readonly Reserved[]): void {
-    for (const one of reserved) this.#parts.errands.putBack(one);
+    for (const one of reserved) this.#parts.intentProposer.putBack(one);
   }
 
   /**
@@ -245,9 +245,12 @@ export class Coordinator {
     call: NamespaceCall,
     { proposer, wallMs }: Setting,
   ): Promise<Values | undefined> {
-    const { fates, decisions, hotKeys } = this.#parts;
+    const { statusCache, decisions, hotKeys } = this.#parts;
     const values = new Map(
-      reserved.map(({ key, reservation }) => [plainKeyOf(key), reservedValue(reservation, fates.of, proposer, wallMs)]),
+      reserved.map(({ key, reservation }) => [
+        plainKeyOf(key),
+        reservedValue(reservation, statusCache.of, proposer, wallMs),
+      ]),
     );
     const open = [...values].flatMap(([key, { traces }]) =>
       traces?.intent ? { ...traces.intent, of: callFor(call, key) } : [],
@@ -266,14 +269,14 @@ export class Coordinator {
 
   #setting({ namespace }: NamespaceCall, [plainKey = '']: readonly string[]): Setting {
     const key = recordKey(namespace, plainKey);
-    const replicas = this.#parts.errands.replicasOf(key);
-    const { id: proposer, packing } = replicas.proposer;
+    const replicas = this.#parts.intentProposer.replicasOf(key);
+    const { id: proposer, compression } = replicas.proposer;
     const { round, wallMs } = replicas.attempt(0);
     return {
       proposer,
       ownId: ownRequestId(proposer, round),
       wallMs,
-      packing,
+      compression,
       versionBase: this.#context.catalog.versionBaseOf(key),
     };
   }
@@ -289,7 +292,7 @@ export class Coordinator {
     written: Values,
     call: NamespaceCall,
   ): Promise<boolean> {
-    const { errands, hotKeys, traceTidying } = this.#parts;
+    const { intentProposer, hotKeys, intentResolver } = this.#parts;
     const ballots = reserved.map(({ reservation }) => reservation.ballot);
     assertProposable(attempt, ballots, before, written);
     const isSingle = reserved.length === 1;
@@ -297,14 +300,18 @@ export class Coordinator {
       const key = plainKeyOf(one.key);
       const [value, next] = [before.get(key) as RegisterValue, written.get(key)];
       const intent = { attempt, next: next && withTraces(next, undefined) };
-      const { notes } = value.traces ?? NO_TRACES;
+      const { commitMarkers } = value.traces ?? NO_TRACES;
       // A single key needs no intent.
-      return errands.propose(one, isSingle ? (next ?? value) : withTraces(value, { intent, notes }), call);
+      return intentProposer.propose(
+        one,
+        isSingle ? (next ?? value) : withTraces(value, { intent, commitMarkers }),
+        call,
+      );
     });
     const areChosen = await Promise.all(proposing);
     for (const [at, { key }] of reserved.entries()) if (!areChosen[at]) hotKeys.mark(key);
     const hasCommitted = !areChosen.includes(false) || (await this.#findOut(attempt, written, call));
-    if (!isSingle) traceTidying.onEnded(call.namespace, attempt, hasCommitted);
+    if (!isSingle) intentResolver.onEnded(call.namespace, attempt, hasCommitted);
     return hasCommitted;
   }
 
@@ -313,8 +320,8 @@ export class Coordinator {
    * other nodes may since have resolved the attempt and removed its traces. So the last evidence is the request id in a written key.
    */
   async #findOut(attempt: TransactionAttempt, written: Values, call: NamespaceCall): Promise<boolean> {
-    const { errands, decisions, tracedReads } = this.#parts;
-    const witness = [...written.keys()].find((key) => !key.startsWith(RECEIPT_PREFIX));
+    const { intentProposer, decisions, tracedReads } = this.#parts;
+    const witness = [...written.keys()].find((key) => !key.startsWith(IDEMPOTENCY_RECORD_PREFIX));
     if (written.size === 0) return false;
     invariant(
       witness === undefined || isRemembered(written.get(witness) ?? null, attempt.id),
@@ -331,9 +338,9 @@ export class Coordinator {
       );
     try {
       if (!isSingle && isCommitted(await decisions.decide(attempt, ofKey))) return true;
-      // An attempt that writes only its receipt is safe to retry: if it did commit, the retry finds the receipt.
+      // An attempt that writes only its idempotency record is safe to retry: if it did commit, the retry finds the idempotency record.
       if (witness === undefined) return false;
-      const fenced = await errands.fenced(ofKey, ballotOf(attempt, attempt.keys.indexOf(witness)));
+      const fenced = await intentProposer.fenced(ofKey, ballotOf(attempt, attempt.keys.indexOf(witness)));
       // If the fenced value still has the intent, it may predate the intent's resolution, so read the current value.
       const value = hasIntent(fenced, attempt.id) ? await tracedReads.stored(ofKey) : fenced;
       if (isRemembered(value, attempt.id)) return true;
@@ -349,7 +356,7 @@ export class Coordinator {
 }
 
 function isCrowded({ traces }: RegisterValue): boolean {
-  return (traces?.notes ?? []).reduce((sum, { keys }) => sum + keys.length, 0) > NOTED_KEYS_MAX;
+  return (traces?.commitMarkers ?? []).reduce((sum, { keys }) => sum + keys.length, 0) > NOTED_KEYS_MAX;
 }
 
 function busy(reason: string): MeridianError {

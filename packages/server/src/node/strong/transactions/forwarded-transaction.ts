@@ -10,8 +10,8 @@ import type {
 import { TRANSACT, type TransactCall, type TransactResult } from '@meridian/core/protocol/calls';
 import { detailedEditEntries, detailedEditOf } from '@meridian/core/protocol/edit-entries';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
-import { checkPacked } from '@meridian/core/record/codec/compressed-value';
-import { type Change, DELETE, valueIn } from '@meridian/core/record/mutation';
+import { checkCompressed } from '@meridian/core/record/codec/compressed-value';
+import { DELETE, type Mutation, valueIn } from '@meridian/core/record/mutation';
 import { conditionFromWire, versionsToWire } from '../registers/register-requests.ts';
 
 type SentChange = NonNullable<TransactCall[2][number][2]>;
@@ -27,7 +27,7 @@ export function transactCall(
   transaction: Transaction,
   hotKeys: readonly string[],
 ): TransactCall {
-  const { steps, session, receipt, isForUpdate, isOnlyRepeat } = transaction;
+  const { steps, session, idempotencyRecord, isForUpdate, isOnlyRepeat } = transaction;
   const sent = steps.map(
     ({ key, action, condition }) =>
       [
@@ -38,14 +38,14 @@ export function transactCall(
         versionsToWire(condition),
       ] as const,
   );
-  const place = receipt ? ([receipt.key, receipt.id] as const) : null;
+  const place = idempotencyRecord ? ([idempotencyRecord.key, idempotencyRecord.id] as const) : null;
   return [TRANSACT, namespace, sent, vectorEntries(session), place, isForUpdate, isOnlyRepeat, hotKeys];
 }
 
-function sentChange(change: Change): SentChange {
-  const value = valueIn(change);
+function sentChange(mutation: Mutation): SentChange {
+  const value = valueIn(mutation);
   if (value) return [[value.body, value.contentType, value.ttlMs, value.expiresAtMs ?? null], null];
-  return [null, change.kind === 'edit' ? detailedEditEntries(change.edit) : null];
+  return [null, mutation.kind === 'edit' ? detailedEditEntries(mutation.edit) : null];
 }
 
 /** @throws MalformedBytes */
@@ -54,14 +54,14 @@ export function transactionIn([, , sent, session, place, isForUpdate, isOnlyRepe
     const action = change ? changeIn(change) : isGet ? 'get' : 'check';
     return { key, action, condition: conditionFromWire(kind, versions) };
   });
-  const receipt = place ? { key: place[0], id: place[1] } : undefined;
-  return { steps, session: vectorOf(session), receipt, isForUpdate, isOnlyRepeat };
+  const idempotencyRecord = place ? { key: place[0], id: place[1] } : undefined;
+  return { steps, session: vectorOf(session), idempotencyRecord, isForUpdate, isOnlyRepeat };
 }
 
-function changeIn([value, edit]: SentChange): Change {
+function changeIn([value, edit]: SentChange): Mutation {
   if (!value) return edit ? { kind: 'edit', edit: detailedEditOf(edit) } : DELETE;
   const [body, contentType, ttlMs, expiresAtMs] = value;
-  checkPacked({ body, contentType });
+  checkCompressed({ body, contentType });
   return { kind: 'put', value: { body, contentType, ttlMs, expiresAtMs: expiresAtMs ?? undefined } };
 }
 

@@ -1,9 +1,9 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
-import { isReceiptKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { Peer } from '../../cluster/peer.ts';
 import { AgedMap } from '../../runtime/aged-map.ts';
 import type { NodeContext } from '../../store/context.ts';
-import type { FateNotices } from './status-notices.ts';
+import type { StatusNotices } from './status-notices.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'peers' | 'self'>;
 
@@ -23,17 +23,17 @@ interface Asked {
  */
 export class HotKeys {
   readonly #context: Dependencies;
-  readonly #notices: FateNotices;
+  readonly #notices: StatusNotices;
   readonly #hot = new AgedMap<RecordKey, { readonly untilMs: number }>();
   readonly #lastAsked = new AgedMap<RecordKey, Asked>();
 
-  constructor(context: Dependencies, notices: FateNotices) {
+  constructor(context: Dependencies, notices: StatusNotices) {
     this.#context = context;
     this.#notices = notices;
   }
 
   mark(key: RecordKey): void {
-    if (isReceiptKey(key)) return;
+    if (isIdempotencyRecordKey(key)) return;
     if (!this.isHot(key)) this.#notices.tellDistance(key);
     putBounded(this.#hot, key, { untilMs: this.#context.clock.monotonicMs() + HOT_MS });
   }

@@ -3,16 +3,16 @@ import { recordKey } from '@meridian/core/base/ids';
 import type { Deadline } from '../../runtime/deadline.ts';
 import type { DurableAcceptor } from '../registers/durable-acceptor.ts';
 import type { Decisions } from '../registers/intents/decisions.ts';
-import type { Errands } from '../registers/intents/intent-proposer.ts';
-import type { Fates } from '../registers/intents/status-cache.ts';
+import type { IntentProposer } from '../registers/intents/intent-proposer.ts';
+import type { StatusCache } from '../registers/intents/status-cache.ts';
 import type { TracedReads } from '../registers/intents/traced-reads.ts';
 import type { OperationCall } from '../registers/proposing/operation-run.ts';
 
 /** What transactions need from the registers. */
 export interface IntentParts {
-  readonly errands: Errands;
+  readonly intentProposer: IntentProposer;
   readonly decisions: Decisions;
-  readonly fates: Fates;
+  readonly statusCache: StatusCache;
   readonly tracedReads: TracedReads;
   readonly acceptor: DurableAcceptor;
 }

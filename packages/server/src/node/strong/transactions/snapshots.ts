@@ -61,7 +61,7 @@ export class Snapshots {
   #shownBy(peeked: Peeked | undefined): RegisterValue | null {
     const value = peeked?.value ?? null;
     const intent = value?.traces?.intent;
-    return value && intent && isCommitted(this.#parts.fates.of(intent.attempt.id)) ? resolved(value) : value;
+    return value && intent && isCommitted(this.#parts.statusCache.of(intent.attempt.id)) ? resolved(value) : value;
   }
 
   async peekAll(

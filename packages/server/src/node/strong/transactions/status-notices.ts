@@ -21,7 +21,7 @@ interface Notice {
  * Broadcasts the outcomes of this node's attempts, and its round-trip time to a majority, from which the meeting node is chosen. Both are
  * only optimizations, so a lost notice does no harm.
  */
-export class FateNotices {
+export class StatusNotices {
   /** The round-trip time to a majority that each node, including this one, has last reported. */
   readonly roundMs = new Map<NodeName, number>();
   readonly #context: Dependencies;
@@ -39,9 +39,9 @@ export class FateNotices {
     this.#parts = parts;
   }
 
-  tell(key: RecordKey, id: string, fate: 'committed' | 'resolved'): void {
-    this.#parts.fates.learn(id, fate);
-    const ids = this.tellDistance(key)[fate];
+  tell(key: RecordKey, id: string, status: 'committed' | 'resolved'): void {
+    this.#parts.statusCache.learn(id, status);
+    const ids = this.tellDistance(key)[status];
     if (ids.length < IDS_MAX) ids.push(id);
   }
 
@@ -51,7 +51,7 @@ export class FateNotices {
    */
   tellDistance(key: RecordKey): Notice {
     if (!this.#pending.isOpen)
-      this.roundMs.set(this.#context.self.node, Math.round(this.#parts.errands.replicasOf(key).roundMs));
+      this.roundMs.set(this.#context.self.node, Math.round(this.#parts.intentProposer.replicasOf(key).roundMs));
     return this.#pending.open();
   }
 
@@ -63,8 +63,8 @@ export class FateNotices {
   }
 
   onDecided(from: NodeName, [, committed, resolved, roundMs]: Decided): void {
-    for (const id of committed) this.#parts.fates.learn(id, 'committed');
-    for (const id of resolved) this.#parts.fates.learn(id, 'resolved');
+    for (const id of committed) this.#parts.statusCache.learn(id, 'committed');
+    for (const id of resolved) this.#parts.statusCache.learn(id, 'resolved');
     this.roundMs.set(from, roundMs);
   }
 }

@@ -9,14 +9,14 @@ import { NO_TRACES } from '@meridian/core/consensus/transactions/traces';
 import type { StoredRow } from '../../../ports/store.ts';
 import { inBackground } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
-import type { TraceTidying } from './intent-resolver.ts';
+import type { IntentResolver } from './intent-resolver.ts';
 import type { IntentParts } from './parts.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'log'>;
 
-/** The interval at which a row with an intent is inspected. An attempt that is found in two consecutive inspections is tidied. */
+/** The interval at which a row with an intent is inspected. An attempt that is found in two consecutive inspections is resolved. */
 const LOOK_MS = 2_000;
-/** A row that has only notes skips this many intervals before each inspection, as coordinators keep notes for some seconds on purpose. */
+/** A row that has only commit markers skips this many intervals before each inspection, as coordinators keep commit markers for some seconds on purpose. */
 const PASSES_MAX = 2;
 const AT_ONCE = 256;
 /** At most this many rows are tracked in memory. Further rows with traces are found later, by a scan of the store. */
@@ -30,21 +30,21 @@ interface Traced {
   hasIntent: boolean;
 }
 
-/** Cleans up after coordinators that may have died, by tidying the traces that have stayed in this store for several seconds. */
+/** Cleans up after coordinators that may have died, by resolving the traces that have stayed in this store for several seconds. */
 export class TraceSweep {
   readonly #context: Dependencies;
   readonly #parts: IntentParts;
-  readonly #tidying: TraceTidying;
+  readonly #resolver: IntentResolver;
   readonly #scanAgain: () => void;
   /** The rows with traces, ordered so that the row that has waited longest for an inspection comes first. */
   readonly #traced = new Map<RecordKey, Traced>();
   #hasMore = false;
   #running = 0;
 
-  constructor(context: Dependencies, parts: IntentParts, tidying: TraceTidying, scanAgain: () => void) {
+  constructor(context: Dependencies, parts: IntentParts, resolver: IntentResolver, scanAgain: () => void) {
     this.#context = context;
     this.#parts = parts;
-    this.#tidying = tidying;
+    this.#resolver = resolver;
     this.#scanAgain = scanAgain;
   }
 
@@ -71,11 +71,11 @@ export class TraceSweep {
       }
       const traced = this.#traced.get(key);
       if (traced) traced.hasIntent = found === 'intent';
-      else this.#note(key, [], found === 'intent');
+      else this.#track(key, [], found === 'intent');
     }
   }
 
-  #note(key: RecordKey, ids: readonly string[], hasIntent: boolean, passes = 0): void {
+  #track(key: RecordKey, ids: readonly string[], hasIntent: boolean, passes = 0): void {
     if (this.#traced.size >= KEYS_MAX) this.#hasMore = true;
     else this.#traced.set(key, { sinceMs: this.#context.clock.monotonicMs(), ids, passes, hasIntent });
   }
@@ -90,7 +90,7 @@ export class TraceSweep {
       if (sinceMs > clock.monotonicMs() - LOOK_MS || this.#running >= AT_ONCE || lifecycle.isStopping) break;
       this.#traced.delete(key);
       const isPassedOver = !hasIntent && passes < PASSES_MAX;
-      this.#note(key, ids, hasIntent, isPassedOver ? passes + 1 : 0);
+      this.#track(key, ids, hasIntent, isPassedOver ? passes + 1 : 0);
       if (isPassedOver) continue;
       this.#running += 1;
       inBackground(
@@ -107,20 +107,20 @@ export class TraceSweep {
   }
 
   async #look(key: RecordKey, before: readonly string[]): Promise<void> {
-    const { acceptor, fates } = this.#parts;
+    const { acceptor, statusCache } = this.#parts;
     const state = this.#context.catalog.isHeldHere(key) ? await acceptor.held(key) : undefined;
-    const { intent, notes } = state?.accepted?.value?.traces ?? NO_TRACES;
-    const attempts = intent ? [intent.attempt, ...notes] : notes;
+    const { intent, commitMarkers } = state?.accepted?.value?.traces ?? NO_TRACES;
+    const attempts = intent ? [intent.attempt, ...commitMarkers] : commitMarkers;
     this.#traced.delete(key);
     if (attempts.length > 0)
-      this.#note(
+      this.#track(
         key,
         attempts.map(({ id }) => id),
         intent !== undefined,
       );
-    for (const { id } of notes) fates.learn(id, 'committed');
+    for (const { id } of commitMarkers) statusCache.learn(id, 'committed');
     const old = attempts.filter(({ id }) => before.includes(id));
-    await Promise.all(old.map((attempt) => this.#tidying.tidy(namespaceIdOf(key), attempt)));
+    await Promise.all(old.map((attempt) => this.#resolver.resolveTraces(namespaceIdOf(key), attempt)));
   }
 }
 

@@ -75,16 +75,16 @@ describe('a read for update', () => {
 });
 
 describe('tidying', () => {
-  it('leaves the notes to a commit that follows within seconds', () =>
+  it('leaves the commit markers to a commit that follows within seconds', () =>
     withAccounts('us-1', async (cluster) => {
       const sent = questionsFrom(cluster, 'us-1');
       await transact(cluster, 'us-1', TRANSFER);
       await cluster.time.sleep(3_000);
       await transact(cluster, 'us-1', TRANSFER);
       await cluster.time.sleep(20_000);
-      // Each commit and its resolution, and then the notes of the second.
+      // Each commit and its resolution, and then the commit markers of the second.
       expect(sent).toEqual(Array(5).fill(['accept', 'accept']));
-      expect(cluster.node('eu-1').figures().traced).toBe(0);
+      expect(cluster.node('eu-1').metrics().traced).toBe(0);
     }));
 
   it('takes attempts together that end at about the same time', () =>
@@ -121,7 +121,7 @@ async function dieInTransfer(cluster: TestCluster, node: string, count: number):
   transact(cluster, node, TRANSFER).catch(() => undefined);
   await cluster.time.sleep(200);
   cluster.crash(node);
-  expect(cluster.node('us-1').figures().traced).toBe(count);
+  expect(cluster.node('us-1').metrics().traced).toBe(count);
 }
 
 describe.each([

@@ -53,7 +53,7 @@ export class TransactionQueue {
   readonly #clock: Clock;
   readonly #run: Run;
   readonly #busy = new Set<RecordKey>();
-  /** The function that ends each current turn, by the receipt key of the transaction that has the turn. */
+  /** The function that ends each current turn, by the idempotency record key of the transaction that has the turn. */
   readonly #turns = new Map<RecordKey, () => void>();
   #waiting: Job[] = [];
   #bytes = 0;
@@ -165,8 +165,11 @@ export class TransactionQueue {
   }
 }
 
-function turnOf({ transaction: { receipt }, call }: Pick<Queued, 'transaction' | 'call'>): RecordKey | undefined {
-  return receipt && recordKey(call.namespace, receipt.key);
+function turnOf({
+  transaction: { idempotencyRecord },
+  call,
+}: Pick<Queued, 'transaction' | 'call'>): RecordKey | undefined {
+  return idempotencyRecord && recordKey(call.namespace, idempotencyRecord.key);
 }
 
 /**

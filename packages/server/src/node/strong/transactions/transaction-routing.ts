@@ -43,7 +43,7 @@ export class TransactionRouting {
     const { catalog, self } = this.#context;
     const keys = namedKeys(transaction).map((key) => recordKey(call.namespace, key));
     // A read with an idempotency key may be meant to end a turn, so it is routed like a write, to the node that has the turn.
-    const isSnapshot = isReadOnly(transaction) && !transaction.isForUpdate && !transaction.receipt;
+    const isSnapshot = isReadOnly(transaction) && !transaction.isForUpdate && !transaction.idempotencyRecord;
     const isHot = !isSnapshot && this.#hotOf(transaction, call).length > 0;
     const [first] = keys;
     if (!isHot && first && !keys.some((key) => catalog.isReplicaHere(key)))
@@ -70,20 +70,21 @@ export class TransactionRouting {
   ): Promise<Routed | undefined> {
     const hot = this.#hotOf(transaction, call);
     for (const key of hot) this.#hotKeys.onAsked(recordKey(call.namespace, key), from);
-    const wantsTurn = transaction.isForUpdate && transaction.receipt !== undefined && hot.length > 0;
+    const wantsTurn = transaction.isForUpdate && transaction.idempotencyRecord !== undefined && hot.length > 0;
     const queued = { transaction, call, wantsTurn, isForwarded };
     let outcome: TransactionOutcome | undefined;
     if (isReadOnly(transaction) && !wantsTurn) {
       this.#queue.endTurn(queued);
       outcome = await this.#coordinator.read(transaction, call);
     }
-    // Reserve the receipt's ballot before queueing, or every transaction in the same attempt would wait a round trip for it.
-    const { receipt } = transaction;
-    if (receipt && hot.length > 0 && !isReadOnly(transaction) && !this.#queue.hasTurn(queued))
-      await this.#coordinator.reserveAhead([receipt.key], call);
+    // Reserve the idempotency record's ballot before queueing, or every transaction in the same attempt would wait a round trip for it.
+    const { idempotencyRecord } = transaction;
+    if (idempotencyRecord && hot.length > 0 && !isReadOnly(transaction) && !this.#queue.hasTurn(queued))
+      await this.#coordinator.reserveAhead([idempotencyRecord.key], call);
     outcome ??= await this.#queue.add(queued);
     // A failed check means that another client wrote the key after this client read it. Mark the key as hot, so that the retry gets a turn.
-    const refused = outcome?.kind === 'failed' && transaction.receipt ? transaction.steps[outcome.at] : undefined;
+    const refused =
+      outcome?.kind === 'failed' && transaction.idempotencyRecord ? transaction.steps[outcome.at] : undefined;
     if (refused?.action === 'check') this.#hotKeys.mark(recordKey(call.namespace, refused.key));
     return outcome && { outcome, hasTurn: wantsTurn && this.#queue.hasTurn(queued) };
   }

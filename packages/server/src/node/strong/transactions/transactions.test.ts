@@ -15,7 +15,7 @@ describe('a transaction', () => {
       expect(await numbersIn(cluster, 'ap-1', ['a', 'b'])).toEqual([5, null]);
     }));
 
-  it('is applied once under its idempotency key, whose receipt nobody sees', () =>
+  it('is applied once under its idempotency key, whose idempotency record nobody sees', () =>
     inBank(async (cluster) => {
       const transfer = [add('a', -1), add('b', 1)];
       await transact(cluster, 'us-1', transfer, once('t'));
@@ -106,6 +106,6 @@ describe('a transaction', () => {
       cluster.crash('us-1');
       await cluster.time.sleep(15_000);
       expect(await cluster.get('ap-1', 'b', { in: 'bank' })).toEqual(['2']);
-      expect(cluster.node('eu-1').figures().traced).toBe(0);
+      expect(cluster.node('eu-1').metrics().traced).toBe(0);
     }));
 });

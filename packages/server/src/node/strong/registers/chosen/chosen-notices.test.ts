@@ -85,7 +85,7 @@ describe('notices of what was chosen', () => {
       await cluster.settle();
       await cluster.settle();
       for (const node of ['us-1', 'eu-1', 'ap-1']) expect(await clients.relaxed(node, 'key')).toBe('two');
-      for (const node of ['us-1', 'eu-1', 'ap-1']) expect(cluster.node(node).figures().unsettled).toBe(0);
+      for (const node of ['us-1', 'eu-1', 'ap-1']) expect(cluster.node(node).metrics().unsettled).toBe(0);
     }));
 
   it('that come late or twice do not bring back older values', () =>

@@ -1,4 +1,4 @@
-import { CHANGES } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
 import { isAccept } from '../register-messages.testing.ts';
@@ -11,7 +11,7 @@ function watchStream(cluster: TestCluster, passes: typeof cluster.passes = () =>
   const seen: string[] = [];
   cluster.passes = (from, to, message) => {
     const isPassed = passes(from, to, message);
-    if (message[0] === CHANGES && isPassed)
+    if (message[0] === REPLICATION_BATCH && isPassed)
       for (const [key] of message[6]) seen.push(`${key.split('\0')[1]}: ${from} to ${to}`);
     return isPassed;
   };
@@ -27,7 +27,7 @@ describe('a value that all replicas have accepted', () => {
       expect(seen).toEqual([]);
       for (const node of REPLICAS) {
         expect(await clients.relaxed(node, 'key-3')).toBe('value');
-        expect(cluster.node(node).figures().unsettled).toBe(0);
+        expect(cluster.node(node).metrics().unsettled).toBe(0);
       }
     }));
 

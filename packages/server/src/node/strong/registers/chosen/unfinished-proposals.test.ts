@@ -71,11 +71,11 @@ describe('the last proposal of a dead proposer', () => {
       await cluster.settle();
       await dieProposing(clients, cluster, 'key', 'two', ['eu-1']);
       for (const node of ['eu-1', 'ap-1']) expect(await clients.relaxed(node, 'key')).toBe('one');
-      expect(cluster.node('eu-1').figures().unsettled).toBe(1);
+      expect(cluster.node('eu-1').metrics().unsettled).toBe(1);
       await cluster.settle();
       // Chosen on us-1 and eu-1, though us-1 never heard of it.
       for (const node of ['eu-1', 'ap-1']) expect(await clients.relaxed(node, 'key')).toBe('two');
-      expect(cluster.node('eu-1').figures().unsettled).toBe(0);
+      expect(cluster.node('eu-1').metrics().unsettled).toBe(0);
       await cluster.start('us-1');
       await cluster.settle();
       expect(await clients.relaxed('us-1', 'key')).toBe('two');
@@ -94,7 +94,7 @@ describe('the last proposal of a dead proposer', () => {
       await cluster.start('us-1');
       await cluster.settle();
       await cluster.settle();
-      expect(cluster.node('us-1').figures().unsettled).toBe(0);
+      expect(cluster.node('us-1').metrics().unsettled).toBe(0);
       const chosen = await clients.get('ap-1', 'key');
       expect(['one', 'two']).toContain(chosen);
       await cluster.settle();
@@ -109,7 +109,7 @@ describe('the last proposal of a dead proposer', () => {
       await dieProposing(clients, cluster, 'key', 'two', ['eu-1']);
       cluster.crash('eu-1');
       await cluster.start('eu-1');
-      expect(cluster.node('eu-1').figures().unsettled).toBe(0);
+      expect(cluster.node('eu-1').metrics().unsettled).toBe(0);
       await cluster.settle();
       for (const node of ['eu-1', 'ap-1']) expect(await clients.relaxed(node, 'key')).toBe('two');
     }));
@@ -122,7 +122,7 @@ describe('the last proposal of a dead proposer', () => {
       cluster.split('eu-1', 'ap-1');
       await cluster.settle();
       expect(await clients.relaxed('eu-1', 'key')).toBe('one');
-      expect(cluster.node('eu-1').figures().unsettled).toBe(1);
+      expect(cluster.node('eu-1').metrics().unsettled).toBe(1);
       cluster.heal();
       await cluster.settle();
       await cluster.settle();
@@ -213,11 +213,11 @@ describe('a register whose proposer lives', () => {
       expect(await clients.get('eu-1', 'key')).toBe('value');
       await cluster.time.sleep(500);
       expect(news.length).toBeGreaterThan(0);
-      expect(cluster.node('ap-1').figures().unsettled).toBe(1);
+      expect(cluster.node('ap-1').metrics().unsettled).toBe(1);
       for (const late of news) late();
       news = [];
       await cluster.time.sleep(500);
-      for (const node of NODES) expect(cluster.node(node).figures().unsettled).toBe(0);
+      for (const node of NODES) expect(cluster.node(node).metrics().unsettled).toBe(0);
     }));
 
   it('is not read again if its notice has arrived', () =>
@@ -231,6 +231,6 @@ describe('a register whose proposer lives', () => {
       };
       await cluster.settle();
       expect(questions).toBe(0);
-      for (const node of NODES) expect(cluster.node(node).figures().unsettled).toBe(0);
+      for (const node of NODES) expect(cluster.node(node).metrics().unsettled).toBe(0);
     }));
 });

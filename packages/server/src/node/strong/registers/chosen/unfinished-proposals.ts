@@ -12,7 +12,7 @@ import { pagesOf } from '../../../store/pages.ts';
 import type { Registers } from '../registers.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'filling' | 'log' | 'store'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'bootstrap' | 'log' | 'store'>;
 
 /**
  * If a proposal was accepted this long ago and is still not known to be chosen, this node finishes it, because its proposer may have
@@ -144,8 +144,8 @@ export class UnfinishedProposals {
   }
 
   #look(): void {
-    const { filling } = this.#context;
-    if (!filling.isFilled()) return;
+    const { bootstrap } = this.#context;
+    if (!bootstrap.isBootstrapped()) return;
     if (this.#hasMore && !this.#isScanning && this.#unsettled.size < KEYS_MAX / 2) this.#scan();
     this.#settleDue();
   }

@@ -1,28 +1,28 @@
 import { namespaceIdOf, recordKey } from '@meridian/core/base/ids';
 import type { TransactionAttempt } from '@meridian/core/consensus/paxos/register';
-import { ballotOf, type Fate, hasTrace } from '@meridian/core/consensus/transactions/traces';
+import { type AttemptStatus, ballotOf, hasTrace } from '@meridian/core/consensus/transactions/traces';
 import type { OperationCall } from '../proposing/operation-run.ts';
-import type { Errands } from './intent-proposer.ts';
-import type { Fates } from './status-cache.ts';
+import type { IntentProposer } from './intent-proposer.ts';
+import type { StatusCache } from './status-cache.ts';
 
 /**
  * Determines whether an attempt has committed, and fences its keys so that the outcome can no longer change. Any node may do this at any
  * time, without the attempt's coordinator and without waiting for a timeout (rule 4 in docs/internals/transactions.md).
  */
 export class Decisions {
-  readonly #errands: Errands;
-  readonly #fates: Fates;
-  readonly #running = new Map<string, Promise<Fate>>();
+  readonly #intentProposer: IntentProposer;
+  readonly #statusCache: StatusCache;
+  readonly #running = new Map<string, Promise<AttemptStatus>>();
 
-  constructor(errands: Errands, fates: Fates) {
-    this.#errands = errands;
-    this.#fates = fates;
+  constructor(intentProposer: IntentProposer, statusCache: StatusCache) {
+    this.#intentProposer = intentProposer;
+    this.#statusCache = statusCache;
   }
 
   /** `call.key` may be any key in the attempt's namespace. @throws QUORUM_UNAVAILABLE, RATE_LIMITED */
-  decide(attempt: TransactionAttempt, call: OperationCall): Promise<Fate> {
+  decide(attempt: TransactionAttempt, call: OperationCall): Promise<AttemptStatus> {
     const { id } = attempt;
-    const known = this.#fates.of(id);
+    const known = this.#statusCache.of(id);
     if (known) return Promise.resolve(known);
     // Join a decision that is already running, because two concurrent decisions on one node would preempt each other's fences.
     const running = this.#running.get(id);
@@ -32,15 +32,15 @@ export class Decisions {
     return deciding;
   }
 
-  async #decide(attempt: TransactionAttempt, call: OperationCall): Promise<Fate> {
+  async #decide(attempt: TransactionAttempt, call: OperationCall): Promise<AttemptStatus> {
     const namespace = namespaceIdOf(call.key);
     const values = await Promise.all(
       attempt.keys.map((key, at) =>
-        this.#errands.fenced({ ...call, key: recordKey(namespace, key) }, ballotOf(attempt, at)),
+        this.#intentProposer.fenced({ ...call, key: recordKey(namespace, key) }, ballotOf(attempt, at)),
       ),
     );
-    const fate = values.every((value) => hasTrace(value, attempt.id)) ? 'committed' : 'dropped';
-    this.#fates.learn(attempt.id, fate);
-    return this.#fates.of(attempt.id) ?? fate;
+    const status = values.every((value) => hasTrace(value, attempt.id)) ? 'committed' : 'dropped';
+    this.#statusCache.learn(attempt.id, status);
+    return this.#statusCache.of(attempt.id) ?? status;
   }
 }

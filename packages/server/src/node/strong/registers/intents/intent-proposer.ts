@@ -2,11 +2,11 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import { type Ballot, compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import { isUsable, type Reservation } from '@meridian/core/consensus/paxos/cache-entry';
-import type { Step } from '@meridian/core/consensus/paxos/operation';
-import { startErrand, startLook, startReserved } from '@meridian/core/consensus/paxos/proposer';
+import type { Transition } from '@meridian/core/consensus/paxos/operation';
+import { startIntentOperation, startLook, startReserved } from '@meridian/core/consensus/paxos/proposer';
 import { isAbsent, type Proposal, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { reservationFrom, reservedValue } from '@meridian/core/consensus/paxos/reservation';
-import { tidied } from '@meridian/core/consensus/transactions/traces';
+import { cleanedUp } from '@meridian/core/consensus/transactions/traces';
 import type { NodeContext } from '../../../store/context.ts';
 import { floorOf } from '../../../store/register-floors.ts';
 import type { BallotCache } from '../proposing/ballot-cache.ts';
@@ -22,7 +22,7 @@ export interface Proposing {
   readonly queues: KeyQueues;
   readonly replicasOf: (key: RecordKey) => ReplicaSet;
   /** Runs a Paxos operation with these replicas, and does not retry it if the layout changes. */
-  readonly runOnce: (replicas: ReplicaSet, call: OperationCall, first: Step) => Promise<RunOutcome>;
+  readonly runOnce: (replicas: ReplicaSet, call: OperationCall, first: Transition) => Promise<RunOutcome>;
   readonly promisedRound: (call: OperationCall) => Promise<number>;
   /** The last proposal that this store knows to be chosen. `undefined` if there is none, or the store does not answer at once. */
   readonly chosenHere: (key: RecordKey) => Promise<Proposal | undefined>;
@@ -44,9 +44,9 @@ interface Chosen {
 /**
  * The Paxos rounds that transactions need. Unlike changes of single keys, these rounds also work on keys of which this store is not a
  * replica. In that case the replicas are not told that the value is chosen, because this store cannot replicate the value. Instead, a
- * replica proposes the value again when it tidies the traces.
+ * replica proposes the value again when it resolves the traces.
  */
-export class Errands {
+export class IntentProposer {
   readonly #context: Dependencies;
   readonly #proposing: Proposing;
   /** The reservations that were proposed with, or returned to the cache. */
@@ -94,7 +94,7 @@ export class Errands {
     const { key } = call;
     const { replicas, done } = await this.#inForce(call, (current) => {
       current.ensureReachable('Nothing was written.');
-      return startErrand(current.proposer, current.attempt(promisedRound + ROUNDS_AHEAD), 'reserve');
+      return startIntentOperation(current.proposer, current.attempt(promisedRound + ROUNDS_AHEAD), 'reserve');
     });
     if (done.result.kind !== 'reserved') throw new Error('a reservation ended with another result');
     return { key, replicas, reservation: done.result.reservation, rounds: done.result.rounds };
@@ -154,8 +154,8 @@ export class Errands {
   async #rewriteCached(call: OperationCall, ballot: Ballot): Promise<RegisterValue | undefined> {
     const cached = this.cached(call.key);
     if (!cached || compareBallots(cached.reservation.ballot, ballot) <= 0) return undefined;
-    const { id, fateOf } = cached.replicas.proposer;
-    const value = reservedValue(cached.reservation, fateOf, id, this.#context.clusterClock.wallMs());
+    const { id, statusOf } = cached.replicas.proposer;
+    const value = reservedValue(cached.reservation, statusOf, id, this.#context.clusterClock.wallMs());
     return (await this.propose(cached, value, call)) ? value : undefined;
   }
 
@@ -163,7 +163,8 @@ export class Errands {
   async rewrite(call: OperationCall, round = 0): Promise<RegisterValue | null> {
     this.#proposing.cache.take(call.key);
     const aboveRound = Math.max(round, await this.#proposing.promisedRound(call)) + ROUNDS_AHEAD;
-    const fence = (replicas: ReplicaSet): Step => startErrand(replicas.proposer, replicas.attempt(aboveRound), 'fence');
+    const fence = (replicas: ReplicaSet): Transition =>
+      startIntentOperation(replicas.proposer, replicas.attempt(aboveRound), 'fence');
     const { value, ballot } = await this.#chosen(call, fence);
     invariant(value !== null, 'rule 10 of transactions: a fence on a key without a row stands on a blank tombstone');
     invariant(
@@ -178,7 +179,7 @@ export class Errands {
    * If earlier changes of the key have left a chosen proposal in the cache that satisfies `isEnough`, its value is returned without any
    * round, so that the next change of the key need not wait.
    */
-  tidy(call: OperationCall, isEnough?: (chosen: Proposal) => boolean): Promise<RegisterValue | null> {
+  resolveTraces(call: OperationCall, isEnough?: (chosen: Proposal) => boolean): Promise<RegisterValue | null> {
     const { key, deadline } = call;
     return this.queues.run(key, deadline, async () => {
       const cached = this.cached(key);
@@ -187,27 +188,27 @@ export class Errands {
         this.putBack(cached);
         return chosen.value;
       }
-      // If the cached value has nothing to tidy, a full round is still needed, because that value may be older than the traces.
+      // If the cached value has nothing to resolve, a full round is still needed, because that value may be older than the traces.
       const stored = chosen?.value ?? null;
-      const value = tidied(stored, cached?.replicas.proposer.fateOf);
+      const value = cleanedUp(stored, cached?.replicas.proposer.statusOf);
       if (cached && value && value !== stored && (await this.propose(cached, value, call))) return value;
       const aboveRound = (await this.#proposing.promisedRound(call)) + ROUNDS_AHEAD;
       const { done } = await this.#inForce(call, (replicas) =>
-        startErrand(replicas.proposer, replicas.attempt(aboveRound), 'tidy'),
+        startIntentOperation(replicas.proposer, replicas.attempt(aboveRound), 'resolve'),
       );
       if (done.cache) this.#proposing.cache.put(key, done.cache);
       return chosenBy(done).value;
     });
   }
 
-  async #chosen(call: OperationCall, start: (replicas: ReplicaSet) => Step): Promise<Chosen> {
+  async #chosen(call: OperationCall, start: (replicas: ReplicaSet) => Transition): Promise<Chosen> {
     return chosenBy((await this.#inForce(call, start)).done);
   }
 
   /** Runs an operation, and retries it if the layout has changed the key's replicas or quorum in the meantime. */
   async #inForce(
     call: OperationCall,
-    start: (replicas: ReplicaSet) => Step,
+    start: (replicas: ReplicaSet) => Transition,
   ): Promise<RunOutcome & { readonly replicas: ReplicaSet }> {
     for (;;) {
       const replicas = this.replicasOf(call.key);

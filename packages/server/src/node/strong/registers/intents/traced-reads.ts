@@ -14,10 +14,26 @@ import type { DurableAcceptor } from '../durable-acceptor.ts';
 import type { LeasedReads } from '../leases/leased-reads.ts';
 import type { OperationCall } from '../proposing/operation-run.ts';
 import type { Decisions } from './decisions.ts';
-import type { Errands } from './intent-proposer.ts';
-import type { Fates } from './status-cache.ts';
+import type { IntentProposer } from './intent-proposer.ts';
+import type { StatusCache } from './status-cache.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'filling' | 'localStore' | 'lostKeys' | 'metrics' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'>;
+type Dependencies = Pick<
+  NodeContext,
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'bootstrap'
+  | 'localStore'
+  | 'lostKeys'
+  | 'metrics'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'self'
+  | 'store'
+  | 'writesBlocked'
+>;
 
 /** What the nearest replica of a key knows without asking others. */
 export interface Peeked {
@@ -34,9 +50,9 @@ export interface Peeked {
 interface Parts {
   readonly reads: LeasedReads;
   readonly acceptor: DurableAcceptor;
-  readonly errands: Errands;
+  readonly intentProposer: IntentProposer;
   readonly decisions: Decisions;
-  readonly fates: Fates;
+  readonly statusCache: StatusCache;
 }
 
 /** Reads registers with their traces, locally or at the nearest replica, and works out which value a reader sees if there is an intent. */
@@ -62,14 +78,14 @@ export class TracedReads {
     const intent = first?.traces?.intent;
     if (!first || !intent) return first;
     const hasCommitted = intent.next !== undefined && (await this.#hasCommitted(intent.attempt, call));
-    // A missing trace may also mean that the attempt has committed and was tidied since the first read, so read the key again in that case.
+    // A missing trace may also mean that the attempt has committed and was resolved since the first read, so read the key again in that case.
     const stored = !intent.next || hasCommitted ? first : await this.stored(call);
     const value = hasCommitted ? resolved(first) : stored;
     const open = stored?.traces?.intent;
     if (!open || !this.#hasExpired(value)) return value;
     // An expiry takes effect only once its tombstone is chosen, and no change may pass an undecided intent. So decide the attempt first.
     await this.#parts.decisions.decide(open.attempt, call);
-    return this.shown(await this.#parts.errands.rewrite(call), call);
+    return this.shown(await this.#parts.intentProposer.rewrite(call), call);
   }
 
   #hasExpired(value: RegisterValue | null): boolean {
@@ -77,8 +93,8 @@ export class TracedReads {
   }
 
   async #hasCommitted({ id, keys }: TransactionAttempt, call: OperationCall): Promise<boolean> {
-    const { fates } = this.#parts;
-    if (isCommitted(fates.of(id))) return true;
+    const { statusCache } = this.#parts;
+    if (isCommitted(statusCache.of(id))) return true;
     const [namespace, own] = [namespaceIdOf(call.key), plainKeyOf(call.key)];
     const others = keys.filter((key) => key !== own);
     invariant(
@@ -87,7 +103,7 @@ export class TracedReads {
     );
     const values = await Promise.all(others.map((key) => this.stored({ ...call, key: recordKey(namespace, key) })));
     if (!values.every((value) => hasTrace(value, id))) return false;
-    fates.learn(id, 'committed');
+    statusCache.learn(id, 'committed');
     return true;
   }
 

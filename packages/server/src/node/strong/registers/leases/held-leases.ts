@@ -9,7 +9,10 @@ import { replicasPerRegion } from '../../../store/catalog.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { type LeaseView, SHARED_LEASES_NOTE } from './lease-view.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'localStore' | 'log' | 'peers' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'localStore' | 'log' | 'peers' | 'self' | 'store'
+>;
 
 /**
  * A read lease that another store has granted to this one for one namespace. A renewal updates this object in place, while a lease that

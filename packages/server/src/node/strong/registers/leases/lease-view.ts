@@ -31,7 +31,7 @@ export class LeaseView {
    */
   fingerprint(): string | undefined {
     const { store, catalog, localStore, peers, hashes } = this.#context;
-    if (this.#suspensions > 0 || catalog.layout.isChanging || !localStore.isSurelyFilled()) return undefined;
+    if (this.#suspensions > 0 || catalog.layout.isChanging || !localStore.isSurelyBootstrapped()) return undefined;
     // Another process of this shared store may already have recorded a later layout or a newer store id than this one knows.
     if (store.shared && (notedEpoch(store) > catalog.layout.epoch || !this.#stores.areAsNoted)) return undefined;
     const others = peers.otherStores().map(([name]) => this.#stores.idOf(name) ?? name);

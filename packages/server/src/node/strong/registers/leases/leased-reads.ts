@@ -102,7 +102,7 @@ export class LeasedReads {
   /** Whether the replicas that granted these read leases, together with this store, form a quorum of the key's replicas. */
   #areEnough(key: RecordKey, leases: readonly Lease[]): boolean {
     const { catalog, self, localStore } = this.#context;
-    if (catalog.layout.isChanging || !localStore.isSurelyFilled()) return false;
+    if (catalog.layout.isChanging || !localStore.isSurelyBootstrapped()) return false;
     const stores = new Set([self.store, ...leases.map(({ grantor }) => grantor)]);
     return isEnough(catalog.quorum(catalog.replicas(key)), stores);
   }

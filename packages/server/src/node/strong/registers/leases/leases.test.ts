@@ -105,7 +105,7 @@ describe('a strong namespace with local reads', () => {
         clients.put('us-1', `${at}`, '', undefined, { timeoutMs: 5_000 }),
       );
       await cluster.time.sleep(1_000);
-      expect(cluster.node('us-1').figures().callsPending).toBeLessThan(100);
+      expect(cluster.node('us-1').metrics().callsPending).toBeLessThan(100);
       await Promise.all(writes);
     }));
 
@@ -117,7 +117,7 @@ describe('a strong namespace with local reads', () => {
 
   it('has no leases at a store that has started on a copy of its disk, which may be older', () =>
     onStrongCluster(THREE_REGIONS, ALL, async (_clients, cluster) => {
-      const held = () => cluster.node('eu-1').figures().leases[0]?.held;
+      const held = () => cluster.node('eu-1').metrics().leases[0]?.held;
       cluster.crash('eu-1');
       cluster.member('eu-1').disk = cluster.disk('eu-1').copy();
       // On a copy, it waits for all nodes to say how far its disk was.
@@ -165,7 +165,7 @@ describe('a strong namespace with local reads', () => {
         expect([await clients.get(node, 'key'), await readsByLease(clients, node)]).toEqual(['two', true]);
     }));
 
-  it('goes on at a shared store after another store has taken a new id without being filled', () =>
+  it('goes on at a shared store after another store has taken a new id without being bootstrapped', () =>
     onStrongCluster({ us: { sharing: 2 }, eu: 1, ap: 1 }, ALL, async (clients, cluster) => {
       const former = cluster.storeId('eu-1');
       cluster.crash('eu-1');
@@ -184,7 +184,7 @@ describe('a strong namespace with local reads', () => {
       const disk = cluster.member('us-1').disk as SimulatedServer;
       while (!disk.durableNote(SHARED_LEASES_NOTE)?.includes('ap-1')) await cluster.time.sleep(10);
       const notedAtMs = cluster.time.nowMs;
-      while (!cluster.node('ap-1').figures().leases[0]?.held) await cluster.time.sleep(10);
+      while (!cluster.node('ap-1').metrics().leases[0]?.held) await cluster.time.sleep(10);
       expect(cluster.time.nowMs - notedAtMs).toBeGreaterThan(LEASE_HELD_MS);
     }));
 

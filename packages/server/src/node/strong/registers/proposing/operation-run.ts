@@ -8,7 +8,7 @@ import {
   type Operation,
   type Outgoing,
   retrying,
-  type Step,
+  type Transition,
 } from '@meridian/core/consensus/paxos/operation';
 import { onAnswers, onLeaseOver, outcomeIfStopped, retry, settleNow } from '@meridian/core/consensus/paxos/proposer';
 import { type OpenLease, openLeases } from '@meridian/core/consensus/paxos/readers';
@@ -105,7 +105,7 @@ export class OperationRun implements Participant {
     context: RunContext,
     replicas: ReplicaSet,
     { key, requestId, deadline }: OperationCall,
-    first: Step,
+    first: Transition,
   ) {
     this.key = key;
     this.requestId = requestId;
@@ -119,13 +119,13 @@ export class OperationRun implements Participant {
    * Runs an operation from its `first` step, and resolves with its outcome.
    * @throws QUORUM_UNAVAILABLE or RATE_LIMITED if nothing can have happened, otherwise OUTCOME_UNKNOWN
    */
-  static run(context: RunContext, replicas: ReplicaSet, call: OperationCall, first: Step): Promise<RunOutcome> {
+  static run(context: RunContext, replicas: ReplicaSet, call: OperationCall, first: Transition): Promise<RunOutcome> {
     const run = new OperationRun(context, replicas, call, first);
     run.#take(first);
     return run.#outcome.promise;
   }
 
-  #take(step: Step): void {
+  #take(step: Transition): void {
     this.#operation = step.operation;
     if (step.kind === 'done') this.#finish(step);
     else if (step.kind === 'blocked') void this.#unblock(step.by);
@@ -203,7 +203,7 @@ export class OperationRun implements Participant {
    * retry would only delay the error. An intent is never proposed again.
    */
   #retry(aboveRound: number, isFailure: boolean): void {
-    if (this.#operation.errand === 'propose' || (isFailure && !this.#replicas.isReachable)) {
+    if (this.#operation.intentOperation === 'propose' || (isFailure && !this.#replicas.isReachable)) {
       this.#giveUp();
       return;
     }
@@ -228,7 +228,7 @@ export class OperationRun implements Participant {
   }
 
   get #isRead(): boolean {
-    return this.#operation.changes.length === 0 && this.#operation.errand === undefined;
+    return this.#operation.changes.length === 0 && this.#operation.intentOperation === undefined;
   }
 
   #after(delayMs: number, next: () => void): void {
@@ -269,7 +269,7 @@ export class OperationRun implements Participant {
 
   #tell(done: Done): void {
     this.#end();
-    const isReplica = this.#operation.errand === undefined || this.#replicas.has(this.#context.self);
+    const isReplica = this.#operation.intentOperation === undefined || this.#replicas.has(this.#context.self);
     const isHere = isReplica && !this.#isMissingHere && this.#own === undefined;
     const chosenButNotHere = isHere ? undefined : (done.chosen ?? undefined);
     const toTell = chosenButNotHere ? { ...done, chosen: null } : done;

@@ -2,7 +2,7 @@ import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import { type ProposerId, proposerIdFor, Rounds } from '@meridian/core/consensus/paxos/ballot';
 import type { Random } from '../../../../ports/random.ts';
 import type { Store } from '../../../../ports/store.ts';
-import { Fates } from '../intents/status-cache.ts';
+import { StatusCache } from '../intents/status-cache.ts';
 import type { KnownStores } from '../known-stores.ts';
 
 const LIFE_LENGTH = 16;
@@ -10,7 +10,7 @@ const LIFE_LENGTH = 16;
 /** This node's identity as a Paxos proposer: its proposer id, its counter of rounds, and what it knows of transactions and of other stores' ids. */
 export class ProposerIdentity {
   readonly rounds = new Rounds();
-  readonly fates = new Fates();
+  readonly statusCache = new StatusCache();
   readonly #store: Store;
   readonly #known: KnownStores;
   readonly #life: string;

@@ -11,7 +11,10 @@ import { isReachable } from '../../../store/readiness.ts';
 import type { Distances } from './distances.ts';
 import type { ProposerIdentity } from './proposer-identity.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'filling' | 'packer' | 'peers' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'clock' | 'clusterClock' | 'bootstrap' | 'valueCompressor' | 'peers' | 'self' | 'store'
+>;
 
 /** How long a proposer waits for the replies to a round of Paxos messages, in addition to the time allowed for network round trips. */
 const PATIENCE_MS = 400;
@@ -70,8 +73,8 @@ export class ReplicaSet {
       this.#proposer = {
         id,
         quorum: this.quorum,
-        packing: this.#context.packer.atOnce,
-        fateOf: this.#identity.fates.of,
+        compression: this.#context.valueCompressor.atOnce,
+        statusOf: this.#identity.statusCache.of,
       };
     return this.#proposer;
   }

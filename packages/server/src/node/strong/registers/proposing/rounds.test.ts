@@ -8,7 +8,7 @@ import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../../ports/clock.ts';
 import { Deadline } from '../../../runtime/deadline.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { Fates } from '../intents/status-cache.ts';
+import { StatusCache } from '../intents/status-cache.ts';
 import { writtenValue } from '../registers.testing.ts';
 import type { AskReplicas } from './ask-replicas.ts';
 import type { Distances } from './distances.ts';
@@ -95,9 +95,9 @@ class Bench {
       self: { store: HERE.name },
       clock,
       clusterClock: { wallMs: () => 0 },
-      filling: { isFilled: () => true },
+      bootstrap: { isBootstrapped: () => true },
       upgrade: { isOn: () => true },
-      packer: {},
+      valueCompressor: {},
       store: {},
       peers: {
         isStoreServing: isLive,
@@ -112,7 +112,7 @@ class Bench {
     const identity = {
       id: PROPOSER,
       rounds: new RoundNumbers(),
-      fates: new Fates(),
+      statusCache: new StatusCache(),
       idOf: (name: StoreName) => MEMBERS.find((one) => one.name === name)?.id,
     };
     this.replicas = new ReplicaSet(
@@ -163,7 +163,7 @@ class Bench {
   change(name: string, { isCached = true, bytes = 1, current = proposal.value } = {}) {
     const request = {
       idempotencyId: null,
-      change: { kind: 'put' as const, value: { body: new Uint8Array(bytes), contentType: 'a/b', ttlMs: null } },
+      mutation: { kind: 'put' as const, value: { body: new Uint8Array(bytes), contentType: 'a/b', ttlMs: null } },
       session: new Map(),
       condition: { kind: 'always' as const },
     };

@@ -1,5 +1,5 @@
 /** A figure of an adapter for monitoring. Names have no `meridian_` in front. */
-export interface AdapterFigure {
+export interface AdapterMetric {
   /** The name of its gauge. Counters have one too, because older dashboards and alerts use it. */
   readonly gauge: string;
   /**
@@ -14,7 +14,7 @@ export interface AdapterFigure {
 }
 
 /** A figure with one value for each of several things that come and go, such as certificates. */
-export interface FigureOfEach {
+export interface MetricOfEach {
   /** It is a counter if this ends in `_total`, and a gauge otherwise. */
   readonly name: string;
   readonly help: string;

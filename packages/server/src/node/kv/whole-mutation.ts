@@ -1,11 +1,11 @@
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { refusedEdit } from '@meridian/core/record/edits/edit-refusals';
 import { editValueInTurn, type PlainValue } from '@meridian/core/record/edits/edit-value';
-import type { PutValue, SeenValue, UpdateChange, Updated } from '../service/key-values.ts';
+import type { PutValue, SeenValue, Updated, UpdateMutation } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
 import { withDefaultLifetime, withLifetime } from './lifetime.ts';
 
-type Dependencies = Pick<NodeContext, 'clusterClock' | 'packer'>;
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'valueCompressor'>;
 
 /** The key that an update has read, with its winning value. */
 interface ReadKey {
@@ -18,21 +18,25 @@ interface ReadKey {
  * Turns all that an update wants to do into one put or delete. A strong namespace needs no more, because the key cannot change in between.
  * @throws what a refused edit throws
  */
-export function wholeChangeOf(
-  { clusterClock, packer }: Dependencies,
+export function wholeMutationOf(
+  { clusterClock, valueCompressor }: Dependencies,
   read: ReadKey,
-  { change, edits = [] }: Omit<Updated<unknown>, 'result'>,
-): UpdateChange {
-  if (change && edits.length === 0) return change;
+  { mutation, edits = [] }: Omit<Updated<unknown>, 'result'>,
+): UpdateMutation {
+  if (mutation && edits.length === 0) return mutation;
   const { namespace, key, found } = read;
   const wallMs = clusterClock.wallMs();
   const valueOfPut = (value: PutValue): PlainValue => {
     const { body, contentType, ttlMs, expiresAtMs } = withLifetime(value, value, namespace, clusterClock);
     return { body, contentType, expiresAtMs: expiresAtMs ?? (ttlMs === null ? null : Math.floor(wallMs) + ttlMs) };
   };
-  const start = change ? (change.kind === 'put' ? valueOfPut(change.value) : undefined) : found && plainValueOf(found);
+  const start = mutation
+    ? mutation.kind === 'put'
+      ? valueOfPut(mutation.value)
+      : undefined
+    : found && plainValueOf(found);
   const prepared = edits.map((edit) => withDefaultLifetime(edit, namespace));
-  const edited = editValueInTurn(start, prepared, wallMs, { ...packer.atOnce, pack: (value) => value });
+  const edited = editValueInTurn(start, prepared, wallMs, { ...valueCompressor.atOnce, compress: (value) => value });
   if (typeof edited === 'string') throw refusedEdit(edited, key);
   if (!edited.value) return { kind: 'delete' };
   const { body, contentType, expiresAtMs } = edited.value;
