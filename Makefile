@@ -27,8 +27,9 @@ bench: .stamp-install
 # The processor time of requests, beside the last release or the built checkout OLD. ONLY and ROUNDS are options.
 duel: .stamp-install
 	@exec npm run --silent duel -- $(if $(OLD),--old $(OLD)) $(if $(ONLY),--only $(ONLY)) $(if $(ROUNDS),--rounds $(ROUNDS))
+# Simulated clusters. KIND, SEED, SEEDS, FROM and BUG are options.
 sim: .stamp-install
-	@npm run --silent sim -- $(if $(KIND),--kind $(KIND)) $(if $(SEED),--seed $(SEED)) $(if $(SEEDS),--seeds $(SEEDS))
+	@npm run --silent sim -- $(if $(KIND),--kind $(KIND)) $(if $(SEED),--seed $(SEED)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FROM),--from $(FROM)) $(if $(BUG),--bug $(BUG))
 # Random seeds of all simulations. MINUTES, JOBS and KIND are options.
 soak: .stamp-install
 	@exec npm run --silent soak -- $(if $(MINUTES),--minutes $(MINUTES)) $(if $(JOBS),--jobs $(JOBS)) $(if $(KIND),--kind $(KIND))

@@ -1,6 +1,5 @@
 import { type ParseArgsOptionsConfig, parseArgs } from 'node:util';
-import { type Kind, kindOf } from './kinds.ts';
-import { refusalOf } from './runner/plan.ts';
+import { type Kind, kindOf, OTHER_KINDS } from './kinds.ts';
 
 /** Ends the program because of a wrong argument, as all functions in this file do. */
 export function refuse(reason: string): never {
@@ -10,7 +9,10 @@ export function refuse(reason: string): never {
 
 export function readOptions<const Options extends ParseArgsOptionsConfig>(options: Options) {
   try {
-    return parseArgs({ options }).values;
+    const { values, tokens } = parseArgs({ options, tokens: true });
+    const given = tokens.flatMap((token) => (token.kind === 'option' ? token.name : []));
+    const repeated = given.find((name, at) => given.indexOf(name) < at);
+    return repeated ? refuse(`--${repeated} is given twice.`) : values;
   } catch (error) {
     return refuse(`${(error as Error).message}\n--help lists the options.`);
   }
@@ -28,8 +30,11 @@ export function wholeNumber(option: string, text: string): number {
     : refuse(`--${option} takes a whole number above 0, not "${text}".`);
 }
 
-export function kindCalled(name: string): Kind {
+/** It loads the product, so planted bugs need their hooks in place before. */
+export async function kindCalled(name: string): Promise<Kind> {
   const kind = kindOf(name);
-  const refusal = kind.names && refusalOf(kind.names);
+  const alone = kind.names?.find((part) => Object.hasOwn(OTHER_KINDS, part));
+  if (alone) refuse(`"${alone}" has a script of its own, and cannot be combined.`);
+  const refusal = kind.names && (await import('./runner/plan.ts')).refusalOf(kind.names);
   return refusal ? refuse(`${refusal} \`npm run sim -- --help\` lists the kinds.`) : kind;
 }

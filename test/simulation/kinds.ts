@@ -45,5 +45,6 @@ export function failureOf({ failure }: Outcome): string | undefined {
 }
 
 export function replayCommand(kind: string, seed: number): string {
-  return `make sim KIND=${kind} SEED=${seed}`;
+  const { OPERATIONS } = process.env;
+  return `${OPERATIONS ? `OPERATIONS=${OPERATIONS} ` : ''}make sim KIND=${kind} SEED=${seed}`;
 }

@@ -1,18 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { kindCalled, readOptions, refuse, wholeNumber } from './arguments.ts';
-import { FAULTS } from './faults/table.ts';
 import { CLUSTER, failureOf, importRunSeed, OTHER_KINDS, type RunSeed, replayCommand } from './kinds.ts';
 import { findMutation } from './mutations/find-mutation.ts';
 import { importMutated } from './mutations/mutated-modules.ts';
 import { MUTATIONS } from './mutations/table.ts';
-import { GROUPS } from './runner/plan.ts';
-import { SETTINGS } from './runner/settings.ts';
-import { WORKLOADS } from './workloads/table.ts';
 
 const values = readOptions({
   seed: { type: 'string' },
-  seeds: { type: 'string', default: '200' },
-  from: { type: 'string', default: '1' },
+  seeds: { type: 'string' },
+  from: { type: 'string' },
   kind: { type: 'string' },
   bug: { type: 'string' },
   table: { type: 'boolean', default: false },
@@ -20,13 +16,19 @@ const values = readOptions({
 });
 
 if (values.help) {
+  const [{ WORKLOADS }, { FAULTS }, { SETTINGS }, { GROUPS }] = await Promise.all([
+    import('./workloads/table.ts'),
+    import('./faults/table.ts'),
+    import('./runner/settings.ts'),
+    import('./runner/plan.ts'),
+  ]);
   const list = (table: Readonly<Record<string, { readonly about: string }>>): string =>
     Object.entries(table)
       .map(([name, { about }]) => `  ${name.padEnd(18)}${about}`)
       .join('\n');
   console.log(`Runs the simulator: real nodes on simulated ports.
 
-  npm run sim -- --seed 17                      one seed, twice, with its story
+  npm run sim -- --seed 17                      one seed, twice, with its story if it fails
   npm run sim -- --seeds 1000 --from 1          many
   npm run sim -- --kind watch+lost-disks        with these parts
   npm run sim -- --table                        the bugs that the simulator must find, each a change to the source
@@ -48,9 +50,13 @@ if (values.table) {
 }
 
 const { bug } = values;
+const hasRange = values.seeds !== undefined || values.from !== undefined;
+if (values.seed !== undefined && hasRange) refuse('--seed runs one seed, and does not go with --seeds or --from.');
 if (bug !== undefined && !Object.hasOwn(MUTATIONS, bug))
   refuse(`There is no bug called ${bug}. \`npm run sim -- --table\` lists them.`);
 if (bug !== undefined && values.kind === undefined) {
+  if (values.seed !== undefined || hasRange)
+    refuse('A bug takes seeds only together with --kind. --table has the kind that finds it.');
   const finding = await findMutation(bug);
   console.log(
     finding ? `${finding.seed ? `seed ${finding.seed}` : 'an assertion'}: ${finding.message}` : 'It was not found.',
@@ -59,7 +65,7 @@ if (bug !== undefined && values.kind === undefined) {
 }
 
 const kind = values.kind ?? CLUSTER;
-const { module, names } = kindCalled(kind);
+const { module, names } = await kindCalled(kind);
 const runSeed =
   bug === undefined ? await importRunSeed(module) : ((await importMutated(module, bug)).runSeed as RunSeed);
 
@@ -75,7 +81,7 @@ if (values.seed !== undefined) {
   process.exit(failure === undefined && isSame ? 0 : 1);
 }
 
-const [from, count] = [wholeNumber('from', values.from), wholeNumber('seeds', values.seeds)];
+const [from, count] = [wholeNumber('from', values.from ?? '1'), wholeNumber('seeds', values.seeds ?? '200')];
 const startedAtMs = performance.now();
 const newLine = process.stderr.isTTY ? '\n' : '';
 let failures = 0;

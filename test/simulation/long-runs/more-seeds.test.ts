@@ -2,5 +2,5 @@ import { describe } from 'vitest';
 import { itKeepsItsInvariants } from '../seeds.testing.ts';
 
 describe('a simulated cluster under faults', () => {
-  itKeepsItsInvariants('cluster', 251, 500);
+  itKeepsItsInvariants('cluster', 261, 510);
 });

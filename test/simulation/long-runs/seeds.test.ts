@@ -2,5 +2,5 @@ import { describe } from 'vitest';
 import { itKeepsItsInvariants } from '../seeds.testing.ts';
 
 describe('a simulated cluster under faults', () => {
-  itKeepsItsInvariants('cluster', 11, 250);
+  itKeepsItsInvariants('cluster', 11, 260);
 });

@@ -15,7 +15,10 @@ const affected = new Map<string, ReadonlySet<string>>();
 export async function importMutated(path: string, mutation: string): Promise<Readonly<Record<string, unknown>>> {
   // Shows which module imports which.
   await import(ROOT + path);
-  affected.set(mutation, dependents(MUTATIONS[mutation]?.edits.map(({ file }) => ROOT + file) ?? []));
+  const changed = dependents(MUTATIONS[mutation]?.edits.map(({ file }) => ROOT + file) ?? []);
+  if (!changed.has(ROOT + path))
+    throw new Error(`${path} does not import what ${mutation} changes, or was loaded before these hooks`);
+  affected.set(mutation, changed);
   return import(`${ROOT}${path}${MARK}${mutation}`);
 }
 

@@ -21,6 +21,7 @@ describe('the plan of a run', () => {
 
   it('is refused with the reason', () => {
     expect(refusalOf(['mixed', 'upgrade'])).toBe('"mixed" and "upgrade" cannot be in one run.');
+    expect(refusalOf(['calm', 'crashes'])).toBe('"calm" and "crashes" cannot be in one run.');
     expect(refusalOf(['split'])).toBe('There is no workload, fault or setting called "split".');
   });
 

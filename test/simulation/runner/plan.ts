@@ -22,6 +22,8 @@ const CALM_SHARE = 0.08;
 
 /** Says why these names make no run, if they do not. */
 export function refusalOf(names: readonly string[]): string | undefined {
+  const fault = names.includes('calm') && [...withNeeds(names)].find((name) => name in FAULTS);
+  if (fault) return `"calm" and "${fault}" cannot be in one run.`;
   const unknown = names.find((name) => !Object.hasOwn(PARTS, name) && !Object.hasOwn(GROUPS, name));
   return unknown === undefined
     ? conflictIn(withNeeds(names))

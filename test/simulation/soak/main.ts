@@ -37,7 +37,9 @@ By default it runs ${KINDS.join(', ')}. \`npm run sim -- --help\` lists all kind
 
 const minutes = positiveNumber('minutes', values.minutes);
 const threads = wholeNumber('jobs', values.jobs);
-const kinds = Object.fromEntries(values.kind.split(',').map((name) => [name, kindCalled(name)]));
+const kinds = Object.fromEntries(
+  await Promise.all(values.kind.split(',').map(async (name) => [name, await kindCalled(name)] as const)),
+);
 const commit = commitHere();
 const failures: Failure[] = [];
 const startedAtMs = performance.now();
@@ -100,8 +102,9 @@ function summary() {
 
 function summaryText(): string {
   const { kinds: rows, failures: failed } = summary();
+  const width = Math.max(20, ...rows.map(({ kind }) => kind.length));
   const line = ([kind, ...figures]: readonly (string | number)[]): string =>
-    String(kind).padEnd(20) + figures.map((figure) => String(figure).padStart(9)).join('');
+    String(kind).padEnd(width) + figures.map((figure) => String(figure).padStart(9)).join('');
   return [
     '',
     line(['kind', 'seeds', 'failed', 'seconds']),

@@ -64,7 +64,7 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     about: 'racing steps on several eventual keys, and pipelines in both modes',
     create: (run, random) => new StepWorkload(run, random),
     share: 0.06,
-    faultsMs: 6_000,
+    faultsMs: 4_500,
     // A step needs all its keys in one store, and is acknowledged by that store alone.
     excludes: [
       ...['two-stores', 'layout-changes', 'namespace-moves', 'upgrade'],

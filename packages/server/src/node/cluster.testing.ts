@@ -34,15 +34,7 @@ export class TestCluster {
   passes: Passes = () => true;
 
   constructor(regions: Regions) {
-    const watcher = {
-      onDecision: () => undefined,
-      onDurable: () => undefined,
-      onRemoval: () => undefined,
-      onRemoved: () => undefined,
-      onRegisterDurable: () => undefined,
-      onRegisterRemoved: () => undefined,
-    };
-    this.simulated = new SimulatedCluster(layoutOf(regions), this.time, new SeededRandom(1), new Trace(0), watcher);
+    this.simulated = new SimulatedCluster(layoutOf(regions), this.time, new SeededRandom(1), new Trace(0));
     const { network } = this.simulated;
     const send = network.send.bind(network);
     network.send = (from, to, message) =>

@@ -90,6 +90,7 @@ export const THEMES: readonly Theme[] = [
     SET: 6,
     GETDEL: 1,
     GETEX: 2,
+    KEYS: 1,
     APPEND: 3,
     SETRANGE: 1,
     GET: 2,

@@ -8,6 +8,7 @@ import { Front } from './front.ts';
 import { MixedClient } from './mixed-client.ts';
 import { type MixedNamespace, someNamespaces } from './namespaces.ts';
 import { checkNothingIsLost, difference, readEverywhere } from './quiet-checks.ts';
+import { EVERYTHING } from './themes.ts';
 
 /** Enough to compare the records of a replaced store. */
 const SETTLED_MS = 60_000;
@@ -23,6 +24,9 @@ export class MixedWorkload implements Workload {
   constructor(run: Run, random: SeededRandom) {
     // `OPERATIONS=merge,touch,get` shortens the history of a failure.
     const only = process.env.OPERATIONS?.split(',');
+    const unknown = only?.find((name) => !EVERYTHING.includes(name));
+    if (unknown !== undefined)
+      throw new Error(`OPERATIONS has "${unknown}". The operations are ${EVERYTHING.join(', ')}.`);
     this.#run = run;
     this.namespaces = someNamespaces(random);
     this.#front = new Front(run.cluster, random.fork(), run.trace);

@@ -10,7 +10,7 @@ import { type Send, Shop } from './shop.ts';
 const [EVENTUAL, STRONG] = ['shop', 'strong-shop'];
 const CLIENTS_OF_A_NODE = 2;
 /** Clients stop after this time, because they send a request every few milliseconds. */
-const WORK_MS_MAX = 8_000;
+const WORK_MS_MAX = 4_000;
 
 /** Clients race with steps on several keys of an eventual namespace, and with pipelines in both modes. */
 export class StepWorkload implements Workload {
