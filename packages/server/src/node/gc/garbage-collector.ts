@@ -80,7 +80,7 @@ interface GcParts {
  * of a shared store, only one does it.
  *
  * Invariants:
- * - A record is removed only when every replica has merged all its writes (`core/replication/removal.ts`), never by age alone.
+ * - A record is removed only when every replica has merged all its writes (`core/replication/gc.ts`), never by age alone.
  * - An expired record also needs every replica's promise not to prolong it (`core/replication/expiry-promise.ts`).
  * - A row stays for its namespace's `keepDeletedSeconds` (`KeptRows`).
  * - Nothing is removed while this store is being bootstrapped or the layout is changing.

@@ -339,7 +339,7 @@ export class StoreIdentity {
   }
 
   /**
-   * Blocks writes, stores a new id, and unblocks them. With a `bootstrapReason`, the store is also filled again. `again` is the retry, which
+   * Blocks writes, stores a new id, and unblocks them. With a `bootstrapReason`, the store is also bootstrapped again. `again` is the retry, which
    * is called later if the id cannot be stored.
    */
   #renew(

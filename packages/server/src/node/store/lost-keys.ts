@@ -43,7 +43,7 @@ export class LostKeys {
     if (lost.length === 0) return [];
     const isOnlyHere = (namespace: Namespace): boolean =>
       placement.layout.regions.every(({ name }) => replicasPerRegion(namespace, name) === (name === region ? 1 : 0));
-    // After the store is bootstrapped again, the list has only the keys that could not be recovered. They stay lost even if their namespace has
+    // After a repeated bootstrap has finished, the list has only the keys that could not be recovered. They stay lost even if their namespace has
     // gained replicas since.
     return (namespaces ?? catalog.all())
       .filter((namespace) => stage === 'filled' || isOnlyHere(namespace))

@@ -8,7 +8,7 @@ export const COMPRESSED_FROM_BYTES = 1024;
 /** A value is stored compressed only if that shrinks it to this fraction of its size, or less. */
 const COMPRESSED_SHARE_MAX = 0.8;
 
-/** Compresses (*packs*) large values when clients write them, and decompresses them for readers. `record/codec/compressed-value.ts` has the format. */
+/** Compresses large values when clients write them, and decompresses them for readers. `record/codec/compressed-value.ts` has the format. */
 export class ValueCompressor {
   /** The total size of the values that this node has compressed, before and after compression. */
   readonly bytes = { before: 0, after: 0 };

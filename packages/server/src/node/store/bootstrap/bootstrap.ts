@@ -67,7 +67,7 @@ export type RemoveAbsent = (heldData: boolean, mayLack: (stores: readonly StoreN
 
 /**
  * Tracks the bootstrap of this node's store, and decides when it is complete. A store is bootstrapped from its peers when it is new, has a
- * new id, or must hold other keys than before. `replication/receiver.ts` copies the records.
+ * new id, or must hold other keys than before. `node/replication/receiver.ts` copies the records.
  *
  * Invariants:
  * - The store takes writes from the start, but counts in no quorum until the bootstrap is complete.

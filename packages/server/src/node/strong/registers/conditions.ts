@@ -202,8 +202,8 @@ export interface AskedStep {
 }
 
 /**
- * Finds the receipt of a transaction. Its key must not depend on the cluster's secret, or a retry during a rotation would look elsewhere. It
- * is the idempotency key itself, so no two of them share a receipt. @throws INVALID_PARAMETER
+ * Finds the idempotency record of a transaction. Its key must not depend on the cluster's secret, or a retry during a rotation would look elsewhere. It
+ * is the idempotency key itself, so no two of them share an idempotency record. @throws INVALID_PARAMETER
  */
 export function idempotencyRecordPlaceOf(
   hashes: Hashes,

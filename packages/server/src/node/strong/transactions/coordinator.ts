@@ -338,7 +338,7 @@ export class Coordinator {
       );
     try {
       if (!isSingle && isCommitted(await decisions.decide(attempt, ofKey))) return true;
-      // An attempt that writes only its idempotency record is safe to retry: if it did commit, the retry finds the idempotency record.
+      // An attempt that writes only its idempotency record is safe to retry: if it did commit, the retry finds that record.
       if (witness === undefined) return false;
       const fenced = await intentProposer.fenced(ofKey, ballotOf(attempt, attempt.keys.indexOf(witness)));
       // If the fenced value still has the intent, it may predate the intent's resolution, so read the current value.

@@ -32,7 +32,7 @@ const RESOLVE_AFTER_MS = 250;
  */
 const FORGET_AFTER_MS = 4_000;
 /**
- * Delays that begin within this window end together, so that several attempts are resolved together into shared messages and commits.
+ * Delays that begin within this window end together, so that the resolutions of several attempts share messages and commits.
  */
 const TOGETHER_MS = 50;
 const STEP_MS_MAX = 5_000;

@@ -53,7 +53,7 @@ export class TransactionQueue {
   readonly #clock: Clock;
   readonly #run: Run;
   readonly #busy = new Set<RecordKey>();
-  /** The function that ends each current turn, by the idempotency record key of the transaction that has the turn. */
+  /** The function that ends each current turn, by the key of its transaction's idempotency record. */
   readonly #turns = new Map<RecordKey, () => void>();
   #waiting: Job[] = [];
   #bytes = 0;
