@@ -7,8 +7,7 @@ import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { untilChanged } from '../cluster/waits.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
-import type { Fault, Run } from '../runner/parts.ts';
-import type { KeysInChange } from '../workloads/key-values/layout-quiet-keys.ts';
+import type { Fault, KeysInChange, Run } from '../runner/parts.ts';
 import { LayoutFaults } from './layout-faults.ts';
 import { steerAtRandom } from './layout-steering.ts';
 

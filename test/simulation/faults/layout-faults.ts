@@ -7,7 +7,7 @@ import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { SINGLE_REGION, STRONG_NAMESPACES } from '../cluster/targets.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
-import type { KeysInChange } from '../workloads/key-values/layout-quiet-keys.ts';
+import type { KeysInChange } from '../runner/parts.ts';
 
 const POLL_MS = 20;
 /** Longer than a few phases take if nothing fails. */

@@ -5,7 +5,6 @@ import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNamespace } from '../cluster/targets.ts';
 import type { Trace } from '../cluster/trace.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
-import type { KeysInChange } from '../workloads/key-values/layout-quiet-keys.ts';
 
 /** What the runner gives to each workload and fault. */
 export interface Run {
@@ -48,6 +47,15 @@ export interface Workload {
   onWipe?(member: Member): void;
   /** Makes requests at the moments that a change of the layout chooses. */
   keysInChange?(random: SeededRandom): KeysInChange;
+}
+
+/** The requests that a change of the layout and its faults ask for. */
+export interface KeysInChange {
+  /** Writes keys that nobody uses again, until `isOver`. */
+  run(isOver: () => boolean): Promise<void>;
+  writeAt(member: Member, namespace: SimulatedNamespace): Promise<void>;
+  /** Reads and writes busy registers at this node. */
+  useBusyAt(member: Member): Promise<void>;
 }
 
 /** Something that goes wrong, or that an operator does, while the workloads run. */

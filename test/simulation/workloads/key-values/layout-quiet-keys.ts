@@ -2,6 +2,7 @@ import type { Member } from '../../cluster/member.ts';
 import type { SimulatedCluster } from '../../cluster/simulated-cluster.ts';
 import { ALL_NAMESPACES, SINGLE_NAMESPACE, type SimulatedNamespace, STRONG_NAMESPACES } from '../../cluster/targets.ts';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
+import type { KeysInChange } from '../../runner/parts.ts';
 import type { Clients } from './clients.ts';
 
 const WRITERS = 3;
@@ -10,14 +11,11 @@ const BUSY_KEYS = ['r0', 'r1', 'r2'];
 /** More often the one whose keys are on one store only. */
 const NAMESPACES = [...ALL_NAMESPACES, SINGLE_NAMESPACE, SINGLE_NAMESPACE, SINGLE_NAMESPACE];
 
-/** The requests that a change of the layout and its faults ask for. */
-export type KeysInChange = Pick<QuietKeys, 'run' | 'writeAt' | 'useBusyAt'>;
-
 /**
  * Writes keys while the layout changes that nobody uses again. The next request would repair what a change has lost of a busy key. At the
  * end of a run, the oracle looks for all writes.
  */
-export class QuietKeys {
+export class QuietKeys implements KeysInChange {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #clients: Clients;
