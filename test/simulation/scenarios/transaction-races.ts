@@ -3,7 +3,7 @@
 import { deepStrictEqual, notDeepStrictEqual } from 'node:assert';
 import { RESOLVE } from '@meridian/core/protocol/calls';
 import { DECIDED, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
-import { optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
+import { codeOf, optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
   isAccept,
   isChosenNotice,
@@ -52,13 +52,12 @@ export function intentAtOneReplica(): Promise<void> {
       return isDeciding && from === 'eu-1' && isAbout(message, a);
     });
     const options = optionsOf({ level: 'strong', ...PATIENT });
-    const adding = cluster.node('eu-1').service.keyValues.edit('bank', a, { kind: 'increment', by: 100 }, options);
-    // It is awaited below.
-    adding.catch(() => undefined);
+    const { keyValues } = cluster.node('eu-1').service;
+    const adding = codeOf(keyValues.edit('bank', a, { kind: 'increment', by: 100 }, options));
     await stage.until('eu-1 has decided', () => retry.count > 0);
     const seen = await stage.read('ap-1', b);
     retry.end();
-    await adding;
+    deepStrictEqual(await adding, 'no error');
     deepStrictEqual([await stage.read('eu-1', a), seen], [101, 1]);
   });
 }
