@@ -27,7 +27,7 @@ const log = { debug: silent, info: silent, warn: silent, error: silent };
 
 /** Relaxed reads at an acceptor that is told of no flags, of a row that comes once `isSlow` resolves. */
 function readsOf({ acceptor, clock, store, disk }: AcceptorAlone) {
-  const flags = new ChosenFlags(acceptor, clock, log, silent, silent, silent);
+  const flags = new ChosenFlags(acceptor, clock, log, () => false, silent, silent);
   store.onCommit(({ rows }) => {
     for (const { key, record } of rows) {
       const { accepted, committed } = decodeRegister(record);

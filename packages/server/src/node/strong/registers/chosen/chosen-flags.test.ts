@@ -24,14 +24,17 @@ const accept = (round: number): Accept => ({
 });
 
 /** Flags of an acceptor whose rows tell them what they say themselves. */
-function flagsOf({ acceptor, clock, store, node }: AcceptorAlone) {
+function flagsOf({ acceptor, clock, store, node }: AcceptorAlone, wasAccepted = false) {
   const known: string[] = [];
   const missed: number[] = [];
   const flags = new ChosenFlags(
     acceptor,
     clock,
     silent,
-    (key, { round }) => known.push(`${key.split('\0')[1]}@${round}`),
+    (key, { round }) => {
+      known.push(`${key.split('\0')[1]}@${round}`);
+      return wasAccepted;
+    },
     (_key, { round }) => missed.push(round),
     () => undefined,
   );
@@ -48,13 +51,16 @@ function flagsOf({ acceptor, clock, store, node }: AcceptorAlone) {
 
 describe('a flag for a chosen ballot', () => {
   it.each([
-    [false, [3]],
-    [true, []],
-  ])('that finds no row counts as a missed value, unless all replicas had accepted it: %s', (isHeldByAll, expected) =>
+    ['never', [3]],
+    ['like all replicas', []],
+    ['before the notice', []],
+    ['after the notice', []],
+  ])('that finds no row counts as a missed value, unless this store had accepted it: %s', (accepted, expected) =>
     onAcceptor(async (acceptor) => {
-      const { flags, missed } = flagsOf(acceptor);
+      const { flags, missed } = flagsOf(acceptor, accepted === 'before the notice');
       flags.add(KEY, ballot(3));
-      if (isHeldByAll) flags.onHeldByAll(KEY, ballot(3));
+      if (accepted === 'like all replicas') flags.onHeldByAll(KEY, ballot(3));
+      if (accepted === 'after the notice') flags.onRow(KEY, ballot(3), undefined);
       await acceptor.time.sleep(10_000);
       expect(missed).toEqual(expected);
       flags.stop();
@@ -257,7 +263,7 @@ describe('a flag for a chosen ballot', () => {
         { flagAsChosen } as unknown as DurableAcceptor,
         clock,
         silent,
-        () => undefined,
+        () => false,
         onMissed,
         () => undefined,
       );

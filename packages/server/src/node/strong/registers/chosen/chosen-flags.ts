@@ -46,6 +46,8 @@ export interface ChosenFlag {
   readonly missedNotices: number;
   /** Whether all replicas are known to have accepted the ballot. */
   isHeldByAll: boolean;
+  /** Whether this store's row is known to have accepted the ballot. */
+  isAcceptedHere: boolean;
 }
 
 /**
@@ -60,7 +62,7 @@ export class ChosenFlags {
   readonly #acceptor: DurableAcceptor;
   readonly #clock: Clock;
   readonly #log: Log;
-  readonly #onKnown: (key: RecordKey, ballot: Ballot) => void;
+  readonly #onKnown: (key: RecordKey, ballot: Ballot) => boolean;
   readonly #onMissed: (key: RecordKey, ballot: Ballot) => void;
   readonly #onUnwritten: (key: RecordKey) => void;
   /** The flags that are not yet in their rows, oldest first. */
@@ -81,15 +83,15 @@ export class ChosenFlags {
   #keptMs = KEPT_MS;
 
   /**
-   * `onKnown` is called when the store that proposed a ballot reports it as chosen. `onMissed` is called when a chosen value must be read
-   * from other replicas. That happens if this store never accepted the value, or if its flag was dropped from memory before it was
-   * written. `onUnwritten` is called when a flag could be written to its row.
+   * `onKnown` is called when the store that proposed a ballot reports it as chosen, and returns whether this store had accepted it.
+   * `onMissed` is called when a chosen value must be read from other replicas. That happens if this store never accepted the value, or if
+   * its flag was dropped from memory before it was written. `onUnwritten` is called when a flag could be written to its row.
    */
   constructor(
     acceptor: DurableAcceptor,
     clock: Clock,
     log: Log,
-    onKnown: (key: RecordKey, ballot: Ballot) => void,
+    onKnown: (key: RecordKey, ballot: Ballot) => boolean,
     onMissed: (key: RecordKey, ballot: Ballot) => void,
     onUnwritten: (key: RecordKey) => void,
   ) {
@@ -145,7 +147,7 @@ export class ChosenFlags {
    */
   add(key: RecordKey, ballot: Ballot, isOfProposer = true): void {
     if (this.#isStopped) return;
-    if (isOfProposer) this.#onKnown(key, ballot);
+    const isAcceptedHere = isOfProposer && this.#onKnown(key, ballot);
     const before = this.#flags.get(key);
     // Notices can arrive late or twice. An old one must not replace the flag of a later ballot, or delay its write.
     if (before && compareBallots(before.ballot, ballot) >= 0) return;
@@ -158,6 +160,7 @@ export class ChosenFlags {
       sinceMs: before?.sinceMs ?? nowMs,
       missedNotices: this.#missedNotices,
       isHeldByAll: false,
+      isAcceptedHere,
     });
     // Write the flag at once for the cluster's definitions, such as namespaces. Nodes apply a definition only when its stored row says
     // that it is chosen.
@@ -248,7 +251,10 @@ export class ChosenFlags {
       return;
     }
     // The notice has overtaken the value.
-    if (sameBallot(accepted, ballot)) this.#onUnwritten(key);
+    if (sameBallot(accepted, ballot)) {
+      flag.isAcceptedHere = true;
+      this.#onUnwritten(key);
+    }
     const isPast =
       earlier &&
       ((committed && compareBallots(earlier, committed) <= 0) || (accepted && compareBallots(earlier, accepted) < 0));
@@ -273,7 +279,7 @@ export class ChosenFlags {
     const acceptedHere = new Set<RecordKey>();
     for (const [key, ballot] of taken) {
       const flag = this.#flags.get(key);
-      if (flag?.isHeldByAll) acceptedHere.add(key);
+      if (flag?.isAcceptedHere || flag?.isHeldByAll) acceptedHere.add(key);
       if (flag?.isHeldByAll && flag.missedNotices === this.#missedNotices) this.#heldByAll.set(key, ballot);
     }
     this.#acceptor

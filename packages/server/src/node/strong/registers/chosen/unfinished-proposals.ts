@@ -118,11 +118,11 @@ export class UnfinishedProposals {
 
   /**
    * Stops tracking a proposal whose ballot is now known to be chosen. The key stays tracked if its entry is for another ballot, or for a
-   * value that this store may have missed.
+   * value that this store may have missed. Returns whether it was tracked, which means that this store has accepted it.
    */
-  forget(key: RecordKey, chosen: Ballot): void {
+  forget(key: RecordKey, chosen: Ballot): boolean {
     const noted = this.#unsettled.get(key);
-    if (!noted?.isMissed && sameBallot(noted?.ballot, chosen)) this.#unsettled.delete(key);
+    return !noted?.isMissed && sameBallot(noted?.ballot, chosen) && this.#unsettled.delete(key);
   }
 
   /**
