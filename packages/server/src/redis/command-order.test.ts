@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { sha256 } from '../adapters/system/sha256.ts';
 import { NotAtomic } from '../node/service/several-keys.ts';
 import { holdWrites, openResp } from './resp.testing.ts';
@@ -20,6 +20,9 @@ describe.each(['eventual', 'strong'] as const)('a pipeline in a namespace of mod
     await opened.service.namespaces.put('shop', { mode }, ADMIN);
     const [client, other] = [opened.connect(), opened.connect()];
     for (const one of [client, other]) await one.send('AUTH shop app');
+    // On a busy machine, the connection's time slice would end in the middle of a pipeline, and the rest would get a step of its own.
+    const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now());
+    onTestFinished(() => clock.mockRestore());
     return { ...opened, client, other };
   }
 
