@@ -17,7 +17,7 @@ const ORIGIN = /^[a-z]+:\/\/[^/?#]*/i;
 
 /** Headers after validation, which has converted numbers. */
 interface SentHeaders {
-  readonly 'meridian-timeout'?: number;
+  readonly 'meridian-timeout'?: number | string;
   readonly 'meridian-max-staleness'?: string;
   readonly 'meridian-session'?: string;
   readonly 'meridian-context'?: string;
@@ -52,10 +52,16 @@ export function optionsOf(http: HttpContext, request: FastifyRequest, response?:
     address: http.addresses.of(request.raw),
     level: consistency ?? 'eventual',
     isDefaultLevel: consistency === undefined,
-    timeoutMs: headers['meridian-timeout'] ?? http.limits.operationTimeoutMs,
+    timeoutMs: timeoutIn(headers['meridian-timeout']) ?? http.limits.operationTimeoutMs,
     session: headers['meridian-session'],
     onDecompress: response && ((bytes) => http.unsent.admit(response, bytes)),
   };
+}
+
+/** A route whose schema does not name the header gets it as unchecked text. */
+function timeoutIn(header: number | string | undefined): number | undefined {
+  if (typeof header !== 'string') return header;
+  return /^[1-9]\d{0,8}$/.test(header) ? Number(header) : undefined;
 }
 
 /** The options of a read. Of two bounds on its staleness, the lower one counts. @throws INVALID_PARAMETER */

@@ -27,6 +27,11 @@ describe('/admin/backups', () => {
     expect((await opened.call('GET', '/admin/backups')).json()).toMatchObject(state);
   });
 
+  it.each(['1500', 'soon'])('passes a number on if the timeout is %s, although no schema checks it', async (sent) => {
+    await opened.call('GET', '/admin/backups', { headers: { 'meridian-timeout': sent } });
+    expect(opened.node.argumentsOf('backups.status')).toMatchObject([[{ timeoutMs: Number(sent) || 5_000 }]]);
+  });
+
   it.each([undefined, {}, { target: '' }, { target: 7 }, { target: 'file:///a', secretKey: 'AGE-SECRET-KEY-1' }])(
     'refuses %j',
     async (body) => {
