@@ -1,7 +1,7 @@
 import { type Call, REGISTER, SCAN } from '@meridian/core/protocol/calls';
 import { type Message, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
-import { SeededRandom, SeededRandom } from '../../../../../../test/simulation/ports/seeded-random.ts';
+import { SeededRandom } from '../../../../../../test/simulation/ports/seeded-random.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
 import type { KeyRange, ListAnswer } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
