@@ -79,7 +79,7 @@ export async function expanded(
     const bytes = base && applyDelta(bytesOf(base), delta, hashes.bytes, MESSAGE_BYTES_MAX);
     if (bytes) [questions[at]] = decodeQuestions(bytes, 1);
   };
-  await Promise.allSettled(known.map(([at, , , delta]) => (delta && at < sent.length ? expand(at, delta) : undefined)));
+  await Promise.allSettled(known.flatMap(([at, , , delta]) => (delta && at < sent.length ? expand(at, delta) : [])));
   return questions;
 }
 
