@@ -82,7 +82,10 @@ export function transactedLengthOf(bytes: Uint8Array): number | undefined {
     const value = isRegisterBytes(bytes) ? intendedInRegister(bytes) : undefined;
     if (!value) return undefined;
     if (value.body) return REGISTER_BYTES + plainBytesOf(value);
-    return value.requests.reduce((sum, { answer }) => sum + (answer ? REGISTER_BYTES + answer.length : 0), 0);
+    // An idempotency record has no value, but keeps the answer of its transaction.
+    const stored = decodeRegister(bytes).accepted?.value;
+    const { requests = [] } = stored?.traces?.intent?.next ?? stored ?? {};
+    return requests.reduce((sum, { answer }) => sum + (answer ? REGISTER_BYTES + answer.length : 0), 0);
   });
 }
 

@@ -55,7 +55,7 @@ describe('an offer', () => {
       committed: ballot(5),
       wallMs: 60_500,
     };
-    const { base } = offerAfter([], [promise], NO_FLOOR);
+    const { base } = offerAfter([], [promise], NO_FLOOR, promise.wallMs);
     const replies = [59_999, 60_000].map((wallMs) => offerTo(holding(5), base, NO_FLOOR, wallMs).reply.kind);
     expect(replies).toEqual(['refused', 'accepted']);
   });

@@ -5,7 +5,6 @@
 import { type Ballot, sameBallot } from './ballot.ts';
 import { type Floor, floorIn, highestFloor } from './floor.ts';
 import type { AcceptReply, Base, Members, Promised } from './messages.ts';
-import { middleClockMs } from './register-read.ts';
 import { isOpen, repliesOf, type Tally } from './tally.ts';
 
 /** An offer takes the time this long before that of the near replicas to be past, so that other right clocks agree. */
@@ -34,10 +33,9 @@ export function areAtRest(promises: readonly Promised[]): boolean {
   );
 }
 
-/** The terms for a value that is computed from these promises. */
-export function offerAfter(near: Members, promises: readonly Promised[], floor: Floor): Offer {
+/** The terms for a value that is computed from these promises, by whose clocks it is `nowMs`. */
+export function offerAfter(near: Members, promises: readonly Promised[], floor: Floor, nowMs: number): Offer {
   const found = promises[0]?.accepted;
-  const nowMs = middleClockMs(promises);
   let pastMs = Math.max(0, Math.floor(nowMs - CLOCK_MARGIN_MS));
   for (const endMs of [found?.value?.expiresAtMs, found?.value?.traces?.intent?.next?.expiresAtMs])
     if (typeof endMs === 'number' && endMs <= nowMs) pastMs = Math.max(pastMs, endMs);

@@ -76,7 +76,7 @@ function onPromised(
   const found = highestAccepted(promised);
   const isSettled = found === undefined || near !== undefined || isKnownChosen(found, promises);
   const floor = found ? NO_FLOOR : highestFloor([floorAmong(promised), near?.floor ?? NO_FLOOR]);
-  const offer = near && offerAfter(near.members, promised, floor);
+  const offer = near && offerAfter(near.members, promised, floor, middleClockMs(promised));
   if (operation.intentOperation === 'reserve') {
     const reservation = {
       ballot,

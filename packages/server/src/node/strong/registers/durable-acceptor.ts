@@ -279,6 +279,7 @@ export class DurableAcceptor {
    * set before the next accept overwrites the value, because the proposer of that accept may not know that the value was chosen.
    */
   #registerOf(key: RecordKey, bytes: Uint8Array | undefined): RegisterState | undefined {
+    if (bytes) this.#context.localStore.recent?.note(key, bytes);
     return bytes && this.#addChosen(key, decodeRegister(bytes));
   }
 

@@ -26,8 +26,9 @@ import { Decisions } from './intents/decisions.ts';
 import { IntentProposer } from './intents/intent-proposer.ts';
 import type { StatusCache } from './intents/status-cache.ts';
 import type { KnownStores } from './known-stores.ts';
+import { LARGE_BYTES } from './known-values.ts';
 import type { LeaseEnds } from './leases/lease-ends.ts';
-import { AskReplicas, LARGE_BYTES } from './proposing/ask-replicas.ts';
+import { AskReplicas } from './proposing/ask-replicas.ts';
 import { BallotCache } from './proposing/ballot-cache.ts';
 import { Distances } from './proposing/distances.ts';
 import { KeyQueues } from './proposing/key-queues.ts';
@@ -273,6 +274,8 @@ export class Registers {
    * @throws QUORUM_UNAVAILABLE
    */
   async settle(key: RecordKey, noted: Ballot, requestId: string, deadline: Deadline): Promise<Ballot | undefined> {
+    // This brings the row to hand, so that the other replicas need not send a value that this store has.
+    if (this.#context.store.shared) await this.#acceptor.held(key);
     await this.#settle(key, noted, requestId, deadline);
     return (await this.#acceptor.held(key)).missed;
   }

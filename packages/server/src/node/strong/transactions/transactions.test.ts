@@ -128,7 +128,7 @@ describe('a transaction', () => {
         }
         expect([codes[1], codes.at(-1)]).toEqual(['no error', 'QUOTA_EXCEEDED']);
       },
-      { quotaBytes: 3_000 },
+      { quotaBytes: 1_500 },
     ));
 
   it('is finished by the others if its coordinator dies', () =>

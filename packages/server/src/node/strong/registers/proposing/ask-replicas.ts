@@ -12,7 +12,7 @@ import { CALLS_PENDING_MAX } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { storeWithin } from '../../../store/readiness.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
-import { bytesOf, type Shortened, shortened, withKnownValue } from '../known-values.ts';
+import { bytesOf, LARGE_BYTES, type Shortened, shortened, withKnownValue } from '../known-values.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -20,9 +20,6 @@ type Dependencies = Pick<
 >;
 
 type Replies = readonly (Reply | undefined)[];
-
-/** A value of this size can take longer to send than a round trip does. */
-export const LARGE_BYTES = 64 * 1024;
 
 /** One batch of questions, which may go to several replicas. */
 export interface Batch {
