@@ -5,7 +5,6 @@ import { loadGenerator } from './load.ts';
 import { HELP, type Options, type PartName, readOptions } from './options.ts';
 import { accessPart } from './parts/access.ts';
 import { backupPart } from './parts/backup.ts';
-import { bytesPart } from './parts/bytes.ts';
 import { catchUpPart } from './parts/catch-up.ts';
 import { comparePart } from './parts/compare.ts';
 import { compressionPart } from './parts/compression.ts';
@@ -53,7 +52,6 @@ const PART: Readonly<Record<PartName, Part>> = {
   transactions: transactionsPart,
   lag: lagPart,
   watch: watchPart,
-  bytes: bytesPart,
   'catch-up': catchUpPart,
   layout: layoutPart,
   compare: comparePart,

@@ -18,7 +18,6 @@ export const PARTS = [
   'transactions',
   'lag',
   'watch',
-  'bytes',
   'catch-up',
   'layout',
   'compare',

@@ -94,11 +94,10 @@ function LinkLine({ link, points: [one, other], all, hasLabel, onToggle }: LinkP
       )}
     </>
   );
-  const look = `link ${link.state}${link.isFull ? ' full' : ''}${link.via ? ' detoured' : ''}`;
   const names = link.ends.map(({ name }) => name).join(' and ');
   if (!onToggle)
     return (
-      <g class={look}>
+      <g class={`link ${link.state}`}>
         <title>{`${names}: ${label}`}</title>
         {drawn}
       </g>
@@ -107,7 +106,7 @@ function LinkLine({ link, points: [one, other], all, hasLabel, onToggle }: LinkP
   return (
     // biome-ignore lint/a11y/useSemanticElements: SVG has no buttons
     <g
-      class={`${look} active`}
+      class={`link ${link.state} active`}
       role="button"
       tabindex={0}
       aria-label={act}
@@ -126,8 +125,7 @@ function LinkLine({ link, points: [one, other], all, hasLabel, onToggle }: LinkP
 
 const LABELS = { cut: 'cut', silent: 'no answer', unknown: '?' } as const;
 
-function labelOf({ state, rttMs, isFull, via }: Link): string {
+function labelOf({ state, rttMs }: Link): string {
   if (state !== 'up') return LABELS[state];
-  const way = via ? `via ${via}` : rttMs === null ? '' : durationText(Math.round(rttMs));
-  return isFull ? [way, 'full'].filter(Boolean).join(', ') : way;
+  return rttMs === null ? '' : durationText(Math.round(rttMs));
 }

@@ -49,10 +49,7 @@ type Dependencies = Pick<
   | 'clock'
   | 'clusterClock'
   | 'bootstrap'
-  | 'hashes'
-  | 'links'
   | 'localStore'
-  | 'upgrade'
   | 'valueCompressor'
   | 'peers'
   | 'self'
@@ -184,12 +181,11 @@ export class Registers {
   ): Promise<Found['queries']> {
     const { members } = queries;
     const open = members.filter(({ name }, at) => stores.includes(name) && !replyAt(queries, at));
-    const patience = { timeoutMs: LEASE_HELD_MS };
-    const batch = { keys: [key], questions: [{ kind: 'query', members }], requestId, patience } as const;
     let replies = queries;
     await Promise.all(
       open.map(async ({ name, id }) => {
-        const [reply] = (await this.#askReplicas.ask(name, batch)) ?? [];
+        const [reply] =
+          (await this.#askReplicas.ask(name, [key], [{ kind: 'query', members }], requestId, LEASE_HELD_MS)) ?? [];
         if (reply?.kind === 'held') replies = addReply(replies, id, reply);
       }),
     );
