@@ -29,7 +29,7 @@ const LAYERS = {
   node: [
     `${S}/node`,
     [
-      ...['service', 'runtime', 'rate-limits', 'cluster', 'store', 'routing', 'eventual', 'strong'],
+      ...['service', 'runtime', 'rate-limits', 'links', 'cluster', 'store', 'routing', 'eventual', 'strong'],
       ...['namespaces', 'access', 'replication', 'backup', 'gc', 'repair', 'layout'],
       ...['kv', 'admin', 'watch', 'pubsub', 'wiring'],
     ],

@@ -17,7 +17,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.node }} takes no writes: its disk is full or fails, or its database does not answer"
+          summary: "{{ $labels.node }} takes no writes: its disk is full, fails or stalls, or its database does not answer"
       - alert: MeridianStoreDamaged
         expr: meridian_store_damaged == 1
         for: 1m
@@ -66,6 +66,18 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.peer }} is more than a minute behind"
+      - alert: MeridianLinkFull
+        expr: max by (peer_region) (meridian_link_full) == 1
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "a link to {{ $labels.peer_region }} is full"
+      - alert: MeridianLinkDetoured
+        expr: max by (peer_region) (meridian_link_detour) == 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "a link to {{ $labels.peer_region }} is down, and a third node carries its traffic"
       - alert: MeridianClockOff
         expr: meridian_clock_ahead_ms != 0
         for: 10m

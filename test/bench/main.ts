@@ -5,6 +5,7 @@ import { loadGenerator } from './load.ts';
 import { HELP, type Options, type PartName, readOptions } from './options.ts';
 import { accessPart } from './parts/access.ts';
 import { backupPart } from './parts/backup.ts';
+import { bytesPart } from './parts/bytes.ts';
 import { catchUpPart } from './parts/catch-up.ts';
 import { comparePart } from './parts/compare.ts';
 import { compressionPart } from './parts/compression.ts';
@@ -52,6 +53,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   transactions: transactionsPart,
   lag: lagPart,
   watch: watchPart,
+  bytes: bytesPart,
   'catch-up': catchUpPart,
   layout: layoutPart,
   compare: comparePart,

@@ -18,6 +18,7 @@ export const PARTS = [
   'transactions',
   'lag',
   'watch',
+  'bytes',
   'catch-up',
   'layout',
   'compare',

@@ -26,6 +26,8 @@ export const REGIONS = ['us-east', 'eu-central', 'ap-northeast'] as const;
 export type Region = (typeof REGIONS)[number];
 
 export interface Demo {
+  /** Of the first region. */
+  readonly redisPort: number;
   readonly url: Readonly<Record<Region, string>>;
   /** The process id of a region's node. */
   pid(region: Region): number;
@@ -150,6 +152,7 @@ export async function startDemo(session: Session, hasWan: boolean): Promise<Demo
   await until(child, folder, async () => /^ready$/m.test(readFileSync(join(folder, 'bench.log'), 'utf8')));
   return {
     url: url as Record<Region, string>,
+    redisPort: port + 3_000,
     pid: (region) => Number(readFileSync(join(folder, `${region}-1.pid`), 'utf8')),
     stop: () => session.stop(child),
   };

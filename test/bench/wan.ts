@@ -23,10 +23,10 @@ export class Wan {
     return new Wan(http, demo, { ...others.rtt, ...rtt });
   }
 
-  /** Turns the demo's original delays on or off. */
-  async delay(isDelayed: boolean): Promise<void> {
+  /** Gives all links this round trip, or by default the demo's own. */
+  async delay(rttMs?: number): Promise<void> {
     await this.#changeAll({
-      rtt: Object.fromEntries(Object.entries(this.rttMs).map(([link, ms]) => [link, isDelayed ? ms : 0])),
+      rtt: Object.fromEntries(Object.entries(this.rttMs).map(([link, ms]) => [link, rttMs ?? ms])),
     });
   }
 

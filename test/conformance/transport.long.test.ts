@@ -18,7 +18,7 @@ describeTransport('tcp', async () => {
 
 describeTransport('tcp between regions', async () => {
   const network = await TcpNetwork.open();
-  return { ...realTime, make: (node) => network.make(node, { isFar: () => true }) };
+  return { ...realTime, make: (node) => network.make(node, { regionOf: (node) => node as string as RegionName }) };
 });
 
 const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));

@@ -94,3 +94,12 @@ tests:
     promql_expr_test:
       - { expr: 'count(ALERTS{alertname="MeridianDiskDamagesData",alertstate="firing",node="mended"})', eval_time: 2m, exp_samples: [{ labels: '{}', value: 1 }] }
       - { expr: 'count by (node) (ALERTS{alertname="MeridianStoreDamaged",alertstate="firing"})', eval_time: 15m, exp_samples: [{ labels: '{node="alone"}', value: 1 }] }
+  - name: one link stays full, another is full for a moment, and a third goes through a relay
+    interval: 1m
+    input_series:
+      - { series: 'meridian_link_full{region="eu",node="eu-1",peer="us-1",peer_region="us"}', values: '0x10 1x50' }
+      - { series: 'meridian_link_full{region="eu",node="eu-1",peer="ap-1",peer_region="ap"}', values: '0x25 1x5 0x30' }
+      - { series: 'meridian_link_detour{region="us",node="us-1",peer="ap-1",peer_region="ap"}', values: '0x10 1x50' }
+    promql_expr_test:
+      - { expr: 'count(ALERTS{alertname="MeridianLinkFull",alertstate="firing"})', eval_time: 30m, exp_samples: [{ labels: '{}', value: 1 }] }
+      - { expr: 'count(ALERTS{alertname="MeridianLinkDetoured",alertstate="firing"})', eval_time: 30m, exp_samples: [{ labels: '{}', value: 1 }] }

@@ -16,7 +16,7 @@ const LAYERS = [
   [
     'node',
     NODE,
-    'service runtime rate-limits cluster store routing eventual strong namespaces access replication backup gc repair layout kv admin watch pubsub wiring',
+    'service runtime rate-limits links cluster store routing eventual strong namespaces access replication backup gc repair layout kv admin watch pubsub wiring',
   ],
   ['strong', `${NODE}/strong`, 'registers transactions'],
 ].map(([name, parent, folders]) => ({ name, parent, folders: folders!.split(' ') }));

@@ -1,13 +1,15 @@
 import { PUBLISHED, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { sha256 } from '@meridian/server/adapters/system/sha256';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
+import { Links } from '@meridian/server/node/links/links';
+import { FLOW } from '@meridian/server/node/links/traffic';
 import { CHANNEL_LIMITS } from '@meridian/server/node/runtime/limits';
 import type { ChannelSink, Topic } from '@meridian/server/node/service/channels';
 import type { Service } from '@meridian/server/node/service/service';
 import type { Reidentify } from '@meridian/server/node/service/watch';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SeededRandom } from './ports/seeded-random.ts';
-import { CALM, SimulatedTransport } from './ports/simulated-network.ts';
+import { CALM } from './ports/simulated-network.ts';
 
 const REGIONS = { us: 2, eu: 1, ap: 1 };
 const NODES = ['us-1', 'us-2', 'eu-1', 'ap-1'];
@@ -112,6 +114,8 @@ class Crowd {
 const numbersFrom = (node: string, texts: readonly string[]): number[] =>
   texts.filter((text) => text.includes(` ${node} `)).map((text) => Number.parseInt(text, 10));
 
+const channelsWait = (_to: string, flow?: number) => (flow === FLOW.channels ? CHANNEL_LIMITS.linkBytesMax : 0);
+
 describe('channels in a simulated cluster', () => {
   it.each([1, 2, 3])('deliver at most once and in order under faults, and all without them, in seed %i', (seed) =>
     play(async (cluster) => {
@@ -202,10 +206,10 @@ describe('channels in a simulated cluster', () => {
   it('let messages wait for a busy link, and drop those that wait too long or are too many', () =>
     play(async (cluster) => {
       const listener = await listen(serviceAt(cluster, 'eu-1'), 'near', channel('a'));
-      const busy = vi.spyOn(SimulatedTransport.prototype, 'bufferedBytes');
+      const busy = vi.spyOn(Links.prototype, 'queuedBytes');
       onTestFinished(() => busy.mockRestore());
       const whileBusy = async (ms: number, ...texts: readonly string[]) => {
-        busy.mockReturnValue(CHANNEL_LIMITS.linkBytesMax);
+        busy.mockImplementation(channelsWait);
         for (const text of texts) await publish(cluster, 'us-1', 'near', 'a', text);
         await cluster.time.sleep(ms);
         expect(listener.texts).toEqual([]);
@@ -222,7 +226,7 @@ describe('channels in a simulated cluster', () => {
   it('let the messages of one namespace pass the flood of another', () =>
     play(async (cluster) => {
       const listener = await listen(serviceAt(cluster, 'eu-1'), 'default', channel('a'));
-      const busy = vi.spyOn(SimulatedTransport.prototype, 'bufferedBytes').mockReturnValue(CHANNEL_LIMITS.linkBytesMax);
+      const busy = vi.spyOn(Links.prototype, 'queuedBytes').mockImplementation(channelsWait);
       onTestFinished(() => busy.mockRestore());
       const large = 'x'.repeat(CHANNEL_LIMITS.waitingBytesMax / 8);
       for (let count = 0; count < 9; count++) await publish(cluster, 'us-1', 'near', 'a', large);
@@ -230,7 +234,9 @@ describe('channels in a simulated cluster', () => {
       // The link takes one batch at a time.
       for (let turn = 0; turn < 2; turn++) {
         let room = 1;
-        busy.mockImplementation((to?: string) => (to === 'eu-1' && room-- > 0 ? 0 : CHANNEL_LIMITS.linkBytesMax));
+        busy.mockImplementation((to, flow) =>
+          to === 'eu-1' && flow === FLOW.channels && room-- > 0 ? 0 : channelsWait(to, flow),
+        );
         await cluster.time.sleep(500);
       }
       expect(listener.texts).toEqual(['modest']);

@@ -46,6 +46,17 @@ export interface HealthAnswer {
     readonly reachable: boolean;
     readonly rttMs: number | null;
     readonly lagMs: number | null;
+    readonly link?: {
+      /** What this node has sent to the peer since its start, before compression, by the kind of traffic. */
+      readonly sentBytes: Readonly<Record<string, number>>;
+      /** Over the last few seconds. */
+      readonly bytesPerSecond: number;
+      /** What waits in this node's memory for the link. */
+      readonly queuedBytes: number;
+      /** For how long bulk data has had to wait for the link, or 0. */
+      readonly fullForMs: number;
+      readonly via: string | null;
+    };
   }[];
   readonly upgrade: {
     /** False while an upgrade waits to be finished: nodes can go back, and new features are off. */
@@ -126,6 +137,12 @@ export interface RegionStatus {
     /** What operators must know of the node, such as a full disk or a wrong clock. A phrase for each. */
     readonly problems: readonly string[];
     readonly unreachable: readonly string[] | null;
+    readonly troubledLinks?: readonly {
+      readonly to: string;
+      /** For how long bulk data has had to wait for the link, or 0. */
+      readonly fullForSeconds: number;
+      readonly via: string | null;
+    }[];
   }[];
   readonly reachable: boolean;
   readonly rttMs: number | null;

@@ -336,9 +336,13 @@ export interface WantedLayout {
 }
 
 export interface WanChange {
-  /** Pairs of regions whose link to cut. */
+  /** Pairs of regions between which nothing is to pass, by any way. */
   readonly split?: readonly (readonly [string, string])[];
-  /** Restores every link. */
+  /** Pairs of regions whose direct link is to go down. A third region may carry their traffic. */
+  readonly cut?: readonly (readonly [string, string])[];
+  /** The bandwidth in Mbit/s, by `region|region`. 0 ends the limit. */
+  readonly mbit?: Readonly<Record<string, number>>;
+  /** Ends every split and cut. */
   readonly heal?: true;
   /** The round-trip time in milliseconds, by `region|region`. */
   readonly rtt?: Readonly<Record<string, number>>;
@@ -354,10 +358,14 @@ export interface WanStatus {
   readonly regions: readonly string[];
   /** The round-trip time in milliseconds, by `region|region` in either order. */
   readonly rtt: Readonly<Record<string, number>>;
-  /** Pairs of regions whose link is cut in both directions. */
+  /** Pairs of regions between which nothing passes, by any way. */
   readonly split: readonly (readonly [string, string])[];
   /** Pairs of regions whose link is cut from the first to the second only. */
   readonly oneWay: readonly (readonly [string, string])[];
+  /** Pairs of regions whose direct link is down. Nodes of 0.4.0 report neither this nor `mbit`. */
+  readonly cut?: readonly (readonly [string, string])[];
+  /** The bandwidth in Mbit/s of the links that have a limit, by `region|region` in either order. */
+  readonly mbit?: Readonly<Record<string, number>>;
   /** The share of messages that are delayed as if they were lost and sent again, from 0 to 1. */
   readonly loss: number;
 }

@@ -11,6 +11,8 @@ const FROM: Region = 'us-east';
 const CONNECTED: Region = 'eu-central';
 const AWAY: Region = 'ap-northeast';
 const TARGET_KEYS_PER_SECOND = 20_000;
+const RTT_MS = 200;
+const DELAYED_SHARE_MIN = 0.8;
 const POLL_MS = 10;
 const ARRIVE_MS_MAX = 60_000;
 const SAMPLES = 200;
@@ -33,8 +35,18 @@ export const catchUpPart: Part = async (context) => {
     });
     const keys = context.options.catchUpKeys.toLocaleString('en');
     return [
-      catchUpFigure(`catch-up of ${keys} keys, with the WAN's delay`, delayed),
-      catchUpFigure(`catch-up of ${keys} keys, without delay`, direct),
+      catchUpFigure(
+        `catch-up of ${keys} keys, without delay`,
+        direct,
+        { what: 'wanted', value: TARGET_KEYS_PER_SECOND },
+        1,
+      ),
+      catchUpFigure(
+        `the same over ${RTT_MS} ms`,
+        delayed,
+        { what: 'without delay', value: rateOf(direct) },
+        DELAYED_SHARE_MIN,
+      ),
     ];
   } finally {
     http.close();
@@ -42,16 +54,20 @@ export const catchUpPart: Part = async (context) => {
   }
 };
 
-function catchUpFigure(what: string, runs: readonly CatchUp[]): Figure {
+function rateOf(runs: readonly CatchUp[]): number {
+  return median(runs.map((run) => run.keysPerSecond));
+}
+
+function catchUpFigure(what: string, runs: readonly CatchUp[], beside: Figure['beside'], atLeast: number): Figure {
   const firstMs = median(runs.map((run) => run.firstMs));
   const writtenPerSecond = median(runs.map((run) => run.writtenPerSecond));
   return figure({
     part: 'catch-up',
     what,
     unit: 'keys/s',
-    measured: median(runs.map((run) => run.keysPerSecond)),
-    beside: { what: 'wanted', value: TARGET_KEYS_PER_SECOND },
-    target: { atLeast: 1 },
+    measured: rateOf(runs),
+    beside,
+    target: { atLeast },
     note: `from the heal to the last key; the first key arrived after ${firstMs.toFixed(0)} ms; keys were written at ${Math.round(writtenPerSecond)}/s`,
   });
 }
@@ -80,7 +96,7 @@ class CatchUpRun {
     const keys = options.catchUpKeys;
     const prefix = `catch-up-${this.#runs++}-`;
     say(`catch-up of ${keys} keys ${isDelayed ? 'with' : 'without'} the WAN's delay`);
-    await this.#wan.delay(isDelayed);
+    await this.#wan.delay(isDelayed ? RTT_MS : 0);
     await this.#wan.splitOff(AWAY);
     const before = await keysHeld(this.#http, url[AWAY]);
     const writingMs = performance.now();

@@ -29,7 +29,7 @@ export const lagPart: Part = async (context) => {
     const wan = await Wan.of(http, demo);
     const figures: Figure[] = [];
     for (const isDelayed of [true, false]) {
-      await wan.delay(isDelayed);
+      await wan.delay(isDelayed ? undefined : 0);
       await sleep(1_000);
       figures.push(await lagFigure(context, http, demo, isDelayed ? wan.oneWayMs(FROM, TO) : 0));
     }

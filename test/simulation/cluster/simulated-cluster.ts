@@ -10,11 +10,13 @@ import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store
 import { keyedSeal } from '@meridian/server/adapters/system/keyed-seal';
 import { sha256 } from '@meridian/server/adapters/system/sha256';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
+import { messageCodec } from '@meridian/server/adapters/tcp/message-codec';
 import type { PackPeriods } from '@meridian/server/node/backup/pack-segments';
 import { MeridianNode } from '@meridian/server/node/node';
 import {
   COMPARE_EVERY_MS,
   DROP_RETENTION_MS,
+  type LinkLimits,
   REMOVE_EVERY_MS,
   type StreamLimits,
   TOMBSTONES_KEPT_MS,
@@ -44,7 +46,12 @@ import { type StoreWatcher, watchStore } from './watched-store.ts';
 const RESTART_MS = 1_000;
 
 /** Small, so that catching up on a few dozen keys takes many batches. */
-const STREAM_LIMITS: StreamLimits = { batchRowsMax: 4, batchBytesMax: 2_000, windowBytes: 3_000 };
+const STREAM_LIMITS: StreamLimits = {
+  batchRowsMax: 4,
+  batchBytesMax: 2_000,
+  windowBytes: 3_000,
+  windowBytesMax: 3_000,
+};
 
 /** Small, so that a few dozen keys fill several segments. */
 const SEGMENT_LIMITS = { segmentBytes: 600, page: { rowsMax: 3, bytesMax: 1_000 } };
@@ -70,6 +77,7 @@ export class SimulatedCluster {
   readonly moved = new Map<Placement, readonly Placement[]>();
   /** For nodes that start later. */
   streamLimits = STREAM_LIMITS;
+  linkLimits: Partial<LinkLimits> = {};
   /** For nodes that start later. */
   dropRetentionMs = DROP_RETENTION_MS;
   /** For nodes that start later. Often, so that records are removed while there are faults. */
@@ -127,9 +135,9 @@ export class SimulatedCluster {
       }
       return regions.indexOf(region);
     };
-    this.network = new SimulatedNetwork(time, random.fork(), trace, (from, to) =>
-      regionAt(from) === regionAt(to) ? 1 : 20 + 15 * (regionAt(from) + regionAt(to)),
-    );
+    const delayMs = (from: NodeName, to: NodeName): number =>
+      regionAt(from) === regionAt(to) ? 1 : 20 + 15 * (regionAt(from) + regionAt(to));
+    this.network = new SimulatedNetwork(time, random.fork(), trace, delayMs, regionAt);
     const servers = new Map<StoreName, SimulatedServer>();
     for (const { name } of placement.allStores()) {
       if (placement.nodesOf(name).length > 1) servers.set(name, this.newServer());
@@ -223,6 +231,8 @@ export class SimulatedCluster {
       placement,
       store,
       transport,
+      messageCodec,
+      linkLimits: this.linkLimits,
       clock,
       random,
       seal: SEAL,

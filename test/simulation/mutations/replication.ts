@@ -183,8 +183,8 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/replication/sender.ts',
-        find: 'follower.inFlightBytes < this.#parts.limits.windowBytes',
-        replacement: 'follower.inFlightBytes < Number.POSITIVE_INFINITY',
+        find: 'inFlightBytes < windowBytes ||',
+        replacement: 'true ||',
       },
     ],
     foundBy: seeds('eventual+usual-faults+plain'),

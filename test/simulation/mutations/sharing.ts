@@ -29,8 +29,8 @@ export const SHARING_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/awaited-claims.ts',
-        find: '() => finish(waiter, undefined));',
-        replacement: '() => finish(waiter, peers));',
+        find: 'else finish(waiter, undefined);',
+        replacement: 'else finish(waiter, peers);',
       },
     ],
     foundBy: seeds('eventual+usual-faults+plain'),

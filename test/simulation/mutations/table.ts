@@ -3,6 +3,7 @@ import { COUNTER_MUTATIONS } from './counters.ts';
 import { LAW_MUTATIONS } from './laws.ts';
 import { LAYOUT_MUTATIONS } from './layout.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
+import { LINK_MUTATIONS } from './links.ts';
 import { MIXED_MUTATIONS } from './mixed.ts';
 import type { Mutation } from './mutation.ts';
 import { REGISTER_MUTATIONS } from './registers.ts';
@@ -25,4 +26,5 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...LAYOUT_MUTATIONS,
   ...REGISTER_MUTATIONS,
   ...REPLICATION_MUTATIONS,
+  ...LINK_MUTATIONS,
 };

@@ -38,6 +38,13 @@ export class SeededRandom implements Random {
     return this.share() < share;
   }
 
+  /** Bytes that no compression makes smaller. */
+  bytes(length: number): Uint8Array {
+    const words = new Uint32Array(Math.ceil(length / 4));
+    for (let at = 0; at < words.length; at++) words[at] = this.uint32();
+    return new Uint8Array(words.buffer, 0, length);
+  }
+
   pick<Item>(items: readonly Item[]): Item {
     return items[this.below(items.length)] as Item;
   }

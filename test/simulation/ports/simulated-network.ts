@@ -1,10 +1,11 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
 import { checkMessage, type Message } from '@meridian/core/protocol/messages';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
-import type { Transport, TransportHandler } from '@meridian/server/ports/transport';
+import { LANES_SINCE, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import type { Lane, Transport, TransportHandler } from '@meridian/server/ports/transport';
 import type { Trace } from '../cluster/trace.ts';
 import type { SeededRandom } from './seeded-random.ts';
+import { SimulatedWires } from './simulated-wires.ts';
 import type { VirtualTime } from './virtual-time.ts';
 
 /** How likely the network loses, repeats or reorders messages, and how much their delays vary. */
@@ -23,8 +24,7 @@ const NOTICE_MS_MAX = 4_000;
 
 class Link {
   isUp = false;
-  lastArrivalMs = 0;
-  bufferedBytes = 0;
+  lastArrivalMs: Record<Lane, number> = { urgent: 0, bulk: 0 };
   /** Of the protocol. */
   version = PROTOCOL_VERSION;
 }
@@ -37,6 +37,7 @@ export class SimulatedNetwork {
   readonly #endpoints = new Map<NodeName, SimulatedTransport>();
   readonly #links = new Map<string, Link>();
   readonly #cut = new Set<string>();
+  readonly wires: SimulatedWires;
   weather: Weather = CALM;
   /** How long a message takes one way, without jitter. */
   delayMs: (from: NodeName, to: NodeName) => number;
@@ -44,6 +45,10 @@ export class SimulatedNetwork {
   isLost: (from: NodeName, to: NodeName, message: Message) => boolean = () => false;
   /** Called with every message that a node sends, even if it is lost. */
   inspect: (from: NodeName, to: NodeName, message: Message) => void = () => undefined;
+  /** How much longer than an urgent message one of the bulk lane takes. */
+  bulkDelayMs = 0;
+  /** The messages of the bulk lane. Tests that put their own function in place of `send` need not pass the lane on. */
+  readonly inBulkLane = new WeakSet<Message>();
   delivered = 0;
 
   constructor(
@@ -51,7 +56,9 @@ export class SimulatedNetwork {
     random: SeededRandom,
     trace: Trace,
     delayMs: (from: NodeName, to: NodeName) => number,
+    regionOf: (node: NodeName) => number = () => 0,
   ) {
+    this.wires = new SimulatedWires(time, regionOf);
     this.#time = time;
     this.#random = random;
     this.#trace = trace;
@@ -86,7 +93,9 @@ export class SimulatedNetwork {
 
   /** Like `detach`, after all sent messages have arrived. */
   async detachInOrder(transport: SimulatedTransport, reason: string): Promise<void> {
-    const arrivals = [...this.#endpoints.keys()].map((other) => this.link(transport.node, other).lastArrivalMs);
+    const arrivals = [...this.#endpoints.keys()].flatMap((other) =>
+      Object.values(this.link(transport.node, other).lastArrivalMs),
+    );
     await this.#time.sleep(Math.max(0, Math.max(...arrivals) - this.#time.nowMs));
     this.detach(transport, reason);
   }
@@ -169,10 +178,12 @@ export class SimulatedNetwork {
 
   #deliverLater(link: Link, from: NodeName, to: NodeName, message: Message): void {
     const { reordering, jitterMs } = this.weather;
-    let atMs = this.#time.nowMs + this.delayMs(from, to) + this.#random.between(0, jitterMs);
+    let atMs = this.wires.leavesAtMs(from, to, message) + this.delayMs(from, to) + this.#random.between(0, jitterMs);
+    const lane = link.version >= LANES_SINCE && this.inBulkLane.has(message) ? 'bulk' : 'urgent';
+    if (lane === 'bulk') atMs += this.bulkDelayMs;
     if (this.#random.chance(reordering)) atMs += this.#random.between(0, 20 * jitterMs);
-    else atMs = Math.max(atMs, link.lastArrivalMs);
-    link.lastArrivalMs = Math.max(atMs, link.lastArrivalMs);
+    else atMs = Math.max(atMs, link.lastArrivalMs[lane]);
+    link.lastArrivalMs[lane] = Math.max(atMs, link.lastArrivalMs[lane]);
     this.#time.at(atMs - this.#time.nowMs, () => {
       // The connection broke while the message was on its way.
       if (this.link(from, to) !== link || !link.isUp || this.#isCut(from, to)) return;
@@ -233,7 +244,8 @@ export class SimulatedTransport implements Transport {
     this.#network.detach(this, reason);
   }
 
-  send(to: NodeName, message: Message): boolean {
+  send(to: NodeName, message: Message, lane?: Lane): boolean {
+    if (lane === 'bulk') this.#network.inBulkLane.add(message);
     return this.handler !== undefined && this.#network.send(this.node, to, message);
   }
 
@@ -249,6 +261,11 @@ export class SimulatedTransport implements Transport {
 
   isUp(node: NodeName): boolean {
     return this.#network.link(this.node, node).isUp;
+  }
+
+  /** To a node, a detour is a new connection with a longer delay. Other faults make those. */
+  detourTo(): undefined {
+    return undefined;
   }
 
   /** The simulated network connects all nodes that run. */

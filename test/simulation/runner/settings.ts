@@ -13,13 +13,15 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
   'lease-reads': { about: 'regions read strong namespaces by lease', share: 0.3 },
   'frequent-repair': { about: 'stores are compared all the time, which can also hide a loss', share: 0.1 },
   'wide-windows': { about: 'streams send 16 rows at once instead of 4', share: 0.2 },
+  'small-is-large': { about: 'small calls take the bulk lane, and small rows travel as deltas', share: 0.3 },
+  'slow-bulk': { about: 'the bulk lane takes longer, so urgent messages overtake it', share: 0.15 },
   'skewed-clocks': { about: 'the clocks differ by up to a second, which counts as right', share: 0.8 },
 };
 
 /** Often, so that records are removed while there are faults. */
 const REMOVE_EVERY_MS = 250;
 const COMPARE_EVERY_MS = 5_000;
-export const WIDE_WINDOWS = { batchRowsMax: 16, batchBytesMax: 8_000, windowBytes: 32_000 };
+export const WIDE_WINDOWS = { batchRowsMax: 16, batchBytesMax: 8_000, windowBytes: 32_000, windowBytesMax: 4_000_000 };
 
 export function layoutWith(has: Run['has']): Layout {
   const sharing = has('cache-faults') ? 3 : 2;
@@ -41,6 +43,8 @@ export function configure(cluster: SimulatedCluster, has: Run['has'], random: Se
   cluster.tombstonesKeptMs = has('missed-registers') ? 250 : random.pick([100, 1_000, 1_000]);
   if (has('frequent-repair')) cluster.compareEveryMs = COMPARE_EVERY_MS;
   if (has('wide-windows')) cluster.streamLimits = WIDE_WINDOWS;
+  if (has('small-is-large')) cluster.linkLimits = { urgentBytesMax: 150, deltasFromBytes: 32 };
+  if (has('slow-bulk')) cluster.network.bulkDelayMs = random.pick([20, 60, 120]);
   if (has('skewed-clocks'))
     for (const member of cluster.members) member.clockOffsetMs = Math.round(random.between(-450, 450));
 }

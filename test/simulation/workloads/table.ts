@@ -1,6 +1,7 @@
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Run, Spec, Workload } from '../runner/parts.ts';
 import { KeyValueWorkload } from './key-values/workload.ts';
+import { LargeValueWorkload } from './large-values.ts';
 import { MixedWorkload } from './mixed/workload.ts';
 import { RaceWorkload } from './races.ts';
 import { StepWorkload } from './steps/workload.ts';
@@ -47,6 +48,16 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     faultsMs: 12_000,
     restMs: 2_000,
     needs: ['wide-windows'],
+  },
+  'large-values': {
+    about: 'large values on thin links, beside small writes',
+    create: (run, random) => new LargeValueWorkload(run, random),
+    share: 0.06,
+    faultsMs: 14_000,
+    restMs: 3_000,
+    needs: ['wide-windows'],
+    // The previous release has one connection, and knows no bandwidth.
+    excludes: ['upgrade'],
   },
   mixed: {
     about: 'all calls of the service and all commands of Redis on the same keys',

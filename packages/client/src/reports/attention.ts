@@ -15,6 +15,7 @@ export interface ClusterStatus {
 export function attentionLines({ health, regions }: ClusterStatus, nowMs: number, style: Style): string[] {
   return [
     ...problemLines({ health, regions }, style),
+    ...linkLines(regions, style),
     ...upgradeLines(health, style),
     ...layoutLines(health, style),
     ...removalLines({ health, regions }, nowMs, style),
@@ -31,6 +32,26 @@ function problemLines({ health, regions }: ClusterStatus, style: Style): string[
   return [...lines, ...nodes.flatMap((node) => problemsOf(node).map((problem) => `${node.name}: ${problem}`))].map(
     (line) => style('red', line),
   );
+}
+
+/** Both ends report a detour, and only the sender a full link. Nodes of 0.4.0 report neither. */
+function linkLines(regions: readonly RegionStatus[], style: Style): string[] {
+  const regionOf = new Map(regions.flatMap(({ name, nodes }) => nodes.map((node) => [node.name, name])));
+  const detours = new Map<string, string>();
+  const fullSeconds = new Map<string, number>();
+  for (const { name, troubledLinks } of regions.flatMap(({ nodes }) => nodes))
+    for (const { to, via, fullForSeconds } of troubledLinks ?? []) {
+      if (via !== null) detours.set([name, to].sort().join(' and '), via);
+      const regionsDiffer = regionOf.get(name) !== regionOf.get(to);
+      const way = [name, to].map((node) => (regionsDiffer && regionOf.get(node)) || node).join(' to ');
+      if (fullForSeconds > 0) fullSeconds.set(way, Math.max(fullForSeconds, fullSeconds.get(way) ?? 0));
+    }
+  return [
+    ...[...detours].map(([pair, via]) => `the link between ${pair} is down, and ${via} carries its traffic`),
+    ...[...fullSeconds].map(
+      ([way, seconds]) => `the link from ${way} has been full for ${durationText(seconds * 1_000)}`,
+    ),
+  ].map((line) => style('yellow', line));
 }
 
 function upgradeLines({ upgrade, version }: Health, style: Style): string[] {

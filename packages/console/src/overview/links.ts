@@ -11,6 +11,10 @@ export interface Link {
   readonly rttMs: number | null;
   /** Whether the demo has cut it. */
   readonly isSplit: boolean;
+  /** Whether bulk data has to wait for it, in either direction. */
+  readonly isFull: boolean;
+  /** The region that carries its traffic while the direct link is down. */
+  readonly via: string | undefined;
 }
 
 /** Whether a node can be reached: by the node that was asked, only by others, or by none that can be asked. */
@@ -42,14 +46,24 @@ export function linksOf(regions: readonly RegionStatus[], here: string, wan?: Wa
       const isSplit = wan?.split.some(isPair) ?? false;
       const seen = away ? (away.reachable ? 'up' : 'cut') : stateBetween(one, other);
       const mayBeDown = !isSplit && (silent.has(one) || silent.has(other));
+      const troubled = [...troubledLinks(one, other), ...troubledLinks(other, one)];
       return {
         ends: [one, other] as const,
         state: seen === 'cut' && mayBeDown ? 'silent' : seen,
         rttMs: away?.rttMs ?? emulatedMs ?? null,
         isSplit,
+        isFull: troubled.some(({ fullForSeconds }) => fullForSeconds > 0),
+        via: regions.find(({ nodes }) => nodes.some(({ name }) => troubled.some(({ via }) => via === name)))?.name,
       };
     }),
   );
+}
+
+/** Nodes of 0.4.0 report none. */
+function troubledLinks(from: RegionStatus, to: RegionStatus): NonNullable<NodeStatus['troubledLinks']> {
+  return from.nodes
+    .flatMap((node) => node.troubledLinks ?? [])
+    .filter((link) => to.nodes.some(({ name }) => name === link.to));
 }
 
 /** As the nodes of both regions report it. Those that cannot be reached may have reported it long ago. */

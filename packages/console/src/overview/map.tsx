@@ -94,10 +94,11 @@ function LinkLine({ link, points: [one, other], all, hasLabel, onToggle }: LinkP
       )}
     </>
   );
+  const look = `link ${link.state}${link.isFull ? ' full' : ''}${link.via ? ' detoured' : ''}`;
   const names = link.ends.map(({ name }) => name).join(' and ');
   if (!onToggle)
     return (
-      <g class={`link ${link.state}`}>
+      <g class={look}>
         <title>{`${names}: ${label}`}</title>
         {drawn}
       </g>
@@ -106,7 +107,7 @@ function LinkLine({ link, points: [one, other], all, hasLabel, onToggle }: LinkP
   return (
     // biome-ignore lint/a11y/useSemanticElements: SVG has no buttons
     <g
-      class={`link ${link.state} active`}
+      class={`${look} active`}
       role="button"
       tabindex={0}
       aria-label={act}
@@ -125,7 +126,8 @@ function LinkLine({ link, points: [one, other], all, hasLabel, onToggle }: LinkP
 
 const LABELS = { cut: 'cut', silent: 'no answer', unknown: '?' } as const;
 
-function labelOf({ state, rttMs }: Link): string {
+function labelOf({ state, rttMs, isFull, via }: Link): string {
   if (state !== 'up') return LABELS[state];
-  return rttMs === null ? '' : durationText(Math.round(rttMs));
+  const way = via ? `via ${via}` : rttMs === null ? '' : durationText(Math.round(rttMs));
+  return isFull ? [way, 'full'].filter(Boolean).join(', ') : way;
 }

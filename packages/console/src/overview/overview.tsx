@@ -155,10 +155,15 @@ function unlessRefused(error: unknown): undefined {
   if (!isRefused(error)) throw error;
 }
 
-/** Healing ends all splits, so the others are made again. */
-function toggled({ ends, isSplit }: Link, { split }: WanStatus): WanChange {
+/** Healing ends all splits and cuts, so the others are made again. */
+function toggled({ ends, isSplit }: Link, { split, cut = [] }: WanStatus): WanChange {
   const pair = [ends[0].name, ends[1].name] as const;
   if (!isSplit) return { split: [pair], everywhere: true };
   const others = split.filter((one) => !pair.every((name) => one.includes(name)));
-  return { heal: true, everywhere: true, ...(others.length > 0 ? { split: others } : {}) };
+  return {
+    heal: true,
+    everywhere: true,
+    ...(others.length > 0 ? { split: others } : {}),
+    ...(cut.length > 0 ? { cut } : {}),
+  };
 }

@@ -1,5 +1,6 @@
-import type { NamespaceId } from '../base/ids.ts';
-import { flag, list, nullable, type Shape, text, tuple, type ValueOf, whole } from '../base/shape.ts';
+import type { NamespaceId, NodeName } from '../base/ids.ts';
+import { bytes, flag, list, nullable, type Shape, text, tuple, type ValueOf, whole } from '../base/shape.ts';
+import type { ProposerId } from '../consensus/paxos/ballot.ts';
 import { detailedEdit } from '../record/edits/edit-fields.ts';
 import { type extraFields, storeName } from './message-fields.ts';
 import { hasExtras, type Message } from './messages.ts';
@@ -103,6 +104,12 @@ export const EXTRA = {
   after: 28,
   /** REQUEST with a WRITE: `Context.inherited`, in the shape `vector`. */
   inherited: 29,
+  /** REQUEST with a REGISTER: the values that the proposer holds, in the shape `knownValues`. Sent only once all nodes know version 13. */
+  known: 30,
+  /** REPLICATION_BATCH: which rows are deltas, in the shape `deltaRows`. Sent only once all nodes know version 13. */
+  deltas: 31,
+  /** PING: the sender's links that are full or go through a third node, in the shape `announcedLinks`. */
+  troubledLinks: 32,
 } as const;
 /**
  * The versions that a node announces. Fields:
@@ -174,6 +181,25 @@ export const isNeverBootstrapped = flag;
  */
 export const sentDetails = tuple(nullable(whole), list(detailedEdit, 16), nullable(flag), flag);
 export type SentDetails = ValueOf<typeof sentDetails>;
+/**
+ * For each question about a large value: its index, the ballot (round and proposer) that the proposer's store has accepted, and for an accept
+ * the whole question as a delta on that ballot's value.
+ */
+export const knownValues = list(tuple(whole, whole, text<ProposerId>(260), nullable(bytes)), 1024);
+export type KnownValues = ValueOf<typeof knownValues>;
+/**
+ * For each row that is a delta: its index, and whether another store of the receiver's region has the row. For a record that such a store
+ * gets whole, the origin's sequence in the record follows, and otherwise 0.
+ */
+export const deltaRows = list(tuple(whole, flag, whole), 100_000);
+export type DeltaRows = ValueOf<typeof deltaRows>;
+export const TROUBLED_LINKS_MAX = 100;
+/** For each link: the peer, for how many seconds it has been full, and the node that carries it. */
+export const announcedLinks = list(
+  tuple(text<NodeName>(255), whole, nullable(text<NodeName>(255))),
+  TROUBLED_LINKS_MAX,
+);
+export type AnnouncedLinks = ValueOf<typeof announcedLinks>;
 export const OTHER_IDS_MAX = 16;
 /** See `ChangeRequest.otherIds`. */
 export const otherRequestIds = list(text(32), OTHER_IDS_MAX);

@@ -29,6 +29,7 @@ import {
   transactionName,
   vector,
 } from './message-fields.ts';
+import { LANES_SINCE, PROTOCOL_VERSION } from './protocol.ts';
 
 /**
  * The kinds of message between nodes. Each message is an array whose first field is its kind. The comments list the other fields
@@ -49,6 +50,11 @@ export const UNFOLLOW = 9;
 export const COMMITTED = 10;
 export const DECIDED = 11;
 export const PUBLISHED = 12;
+export const FRAGMENT = 13;
+export const MARK = 14;
+export const MARK_SEEN = 15;
+export const BACKLOG = 16;
+export const CANCEL = 17;
 
 /**
  * The first message on a connection. Fields: the sender's store name, store id and sequence, whether that store is bootstrapped, and its claims.
@@ -144,6 +150,20 @@ const published = tuple(
   list(tuple(text<NamespaceId>(200), flag, text(1024), list(bytes, 4096)), 4096),
 );
 
+/**
+ * A part of a large message in the bulk lane. Fields: the message's flow, its number, its length, where the part begins, and the part. A
+ * length of 0 says that the rest will not come.
+ */
+const fragment = tuple(only(FRAGMENT), whole, whole, whole, whole, bytes);
+/** Measures the bulk lane. Fields: how many bytes were sent in it before this message, and the time by the sender's clock. */
+const mark = tuple(only(MARK), whole, whole);
+/** The answer to a mark, with the same fields. */
+const markSeen = tuple(only(MARK_SEEN), whole, whole);
+/** Names the flows of the bulk lane in which the sender has data that is late. */
+const backlog = tuple(only(BACKLOG), list(whole, 16));
+/** Says that the sender no longer waits for the answer to the call with this id. */
+const cancel = tuple(only(CANCEL), whole);
+
 const messages = [
   greeting,
   follow,
@@ -158,10 +178,20 @@ const messages = [
   committed,
   decided,
   published,
+  fragment,
+  mark,
+  markSeen,
+  backlog,
+  cancel,
 ] as const;
-export const message = oneOfOrLater(
-  messages.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)),
-);
+
+/** The shape of the messages of a version of the protocol. */
+export function messageIn(version: number): Shape<readonly [number, ...unknown[]]> {
+  const kinds = version < LANES_SINCE ? messages.slice(0, FRAGMENT) : messages;
+  return oneOfOrLater(kinds.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)));
+}
+
+const message = messageIn(PROTOCOL_VERSION);
 export type Message = ValueOf<(typeof messages)[number]>;
 export type Greeting = ValueOf<typeof greeting>;
 export type Follow = ValueOf<typeof follow>;
@@ -180,6 +210,8 @@ export type Unfollow = ValueOf<typeof unfollow>;
 export type Decided = ValueOf<typeof decided>;
 export type Published = ValueOf<typeof published>;
 export type Committed = ValueOf<typeof committed>;
+export type Fragment = ValueOf<typeof fragment>;
+export type MarkSeen = ValueOf<typeof markSeen>;
 export type ChosenBallots = ValueOf<typeof chosen>;
 
 /**

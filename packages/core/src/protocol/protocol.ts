@@ -3,7 +3,8 @@
  * of all messages, and fails when they change without a new version.
  *
  * 12. Release 0.4.0. Messages can end with extra fields, and receivers skip messages of unknown kinds.
- * 13. Values and changes note the life of the key that they belong to, and a value keeps the context of its write.
+ * 13. Values and changes note the life of the key that they belong to, and a value keeps the context of its write. Bulk data has a
+ *     lane of its own, large rows travel as deltas, and a third node can carry a connection.
  */
 export const PROTOCOL_VERSION = 13;
 
@@ -12,3 +13,9 @@ export const PROTOCOL_VERSION_MIN = 12;
 
 /** The first version whose nodes can read records that note the lives of a key, and the contexts of their values. */
 export const LIVES_SINCE = 13;
+
+/** The first version with a bulk lane and with relays. They concern only a connection, so two nodes use them as soon as both can. */
+export const LANES_SINCE = 13;
+
+/** The first version whose nodes can read rows and values that are sent as deltas. */
+export const DELTAS_SINCE = 13;

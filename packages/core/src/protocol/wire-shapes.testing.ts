@@ -31,12 +31,12 @@ import {
   writeResult,
 } from './calls.ts';
 import { announcedVersions, sentDetails } from './extra-fields.ts';
-import { message } from './messages.ts';
+import { messageIn } from './messages.ts';
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
-export function wireShapes(): string {
+export function wireShapes(version: number): string {
   return [
-    message,
+    messageIn(version),
     readResult,
     mergeResult,
     writeResult,

@@ -23,6 +23,7 @@ function nodeStatus(name: string, http: string, more: Partial<NodeStatus> = {}):
     version: null,
     problems: [],
     unreachable: [],
+    troubledLinks: [],
     ...figures,
     ...more,
   };
@@ -268,6 +269,18 @@ describe('wan', () => {
       { rtt: { 'us-east|eu-central': 250 } },
       { loss: 0.05 },
       { heal: true },
+    ]);
+  });
+
+  it('cuts a direct link, and limits its bandwidth in bits but never in bytes', async () => {
+    reportRegions(usEast(), euCentral());
+    const limit = async (rate: string) => (await meridian('wan', 'limit', 'us-east', 'eu-central', rate)).code;
+    expect((await meridian('wan', 'cut', 'us-east', 'eu-central')).code).toBe(0);
+    for (const rate of ['10Mbit', '500kbps', 'none']) expect(await limit(rate)).toBe(0);
+    for (const rate of ['10', '10MB', '10MBps']) expect(await limit(rate)).toBe(2);
+    expect(wanChanges(eu)).toEqual([
+      { cut: [['us-east', 'eu-central']] },
+      ...[10, 0.5, 0].map((mbit) => ({ mbit: { 'us-east|eu-central': mbit } })),
     ]);
   });
 

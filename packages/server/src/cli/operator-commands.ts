@@ -12,6 +12,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
     .option('--watch [SECONDS]', 'refresh every SECONDS (default: 1) until Ctrl-C', seconds)
     .option('--check', 'end with exit code 1 if something is wrong, for cron and scripts')
     .option('--nodes', 'show each node, not only regions')
+    .option('--links', 'show what the node sends to each other node')
     .option('--ring <KEY>', 'show which stores hold the replicas of KEY, and why')
     .addHelpText(
       'after',
@@ -51,6 +52,8 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
       examples(
         'meridian wan split us-east eu-central',
         'meridian wan split ap-northeast',
+        'meridian wan cut us-east ap-northeast',
+        'meridian wan limit us-east eu-central 10Mbit',
         'meridian wan rtt us-east eu-central 250',
         'meridian wan loss 0.05',
         'meridian wan heal',
@@ -62,13 +65,26 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
       'read the addresses of the nodes from this cluster file, not from the endpoint',
     );
 
-  command('split', 'cut the link between two regions, or all links of one region')
+  command('split', 'let nothing pass between two regions, or between one and all others')
     .argument('<REGION>')
     .argument('[OTHER]', 'the region at the other end (default: all)')
     .action(async (one: string, other: string | undefined, flags) =>
       (await import('./commands/wan.ts')).split(one, other, flags, dependencies),
     );
-  command('heal', 'restore all links').action(async (flags) =>
+  command('cut', 'cut only the direct link between two regions, so that a third can carry their traffic')
+    .argument('<REGION>')
+    .argument('<OTHER>')
+    .action(async (one: string, other: string, flags) =>
+      (await import('./commands/wan.ts')).cut(one, other, flags, dependencies),
+    );
+  command('limit', 'limit the bandwidth between two regions')
+    .argument('<REGION>')
+    .argument('<OTHER>')
+    .argument('<RATE>', 'such as 500kbit, 10Mbit or 1Gbit for each second, or "none"', bandwidth)
+    .action(async (one: string, other: string, mbit: number, flags) =>
+      (await import('./commands/wan.ts')).limit(one, other, mbit, flags, dependencies),
+    );
+  command('heal', 'end all splits and cuts').action(async (flags) =>
     (await import('./commands/wan.ts')).heal(flags, dependencies),
   );
   command('rtt', 'set the round-trip time between two regions')
@@ -92,6 +108,18 @@ function number(min: number, max: number): (text: string) => number {
     if (!(value >= min && value <= max)) throw new InvalidArgumentError(`Expected a number from ${min} to ${max}.`);
     return value;
   };
+}
+
+const MBIT_OF = { k: 0.001, m: 1, g: 1_000 };
+const MBIT = { min: 0.1, max: 1_000_000 };
+
+/** In Mbit/s. 0 stands for no limit. A unit is required, because bits and bytes are easy to confuse. */
+function bandwidth(text: string): number {
+  if (text === 'none') return 0;
+  const [, count, prefix] = /^(\d+(?:\.\d+)?) ?([kmg])(?:bit(?:\/s)?|bps)$/.exec(text.toLowerCase()) ?? [];
+  const mbit = Number(count) * MBIT_OF[prefix as keyof typeof MBIT_OF];
+  if (mbit >= MBIT.min && mbit <= MBIT.max && !text.endsWith('Bps')) return mbit;
+  throw new InvalidArgumentError('Expected bits per second from 100kbit to 1000Gbit, such as 10Mbit, or "none".');
 }
 
 const seconds = number(0.1, 3_600);

@@ -67,6 +67,10 @@ export interface ClusterFile {
   readonly regions: readonly ClusterRegion[];
   /** Round trips from the file, in milliseconds, by `linkName`. */
   readonly wanRttMs: ReadonlyMap<string, number>;
+  /** The regions whose nodes may carry connections for others. `undefined`: all. */
+  readonly relayRegions: readonly string[] | undefined;
+  /** The cap on bulk traffic from one node to a node of another region. `undefined`: none. */
+  readonly bulkMbitMax: number | undefined;
   /** `undefined`: the cluster is open, and every client may do everything. */
   readonly access: AccessRules | undefined;
   /** More tokens of `access`. `withTokensOfFiles` adds them to it. */
@@ -101,6 +105,8 @@ export function parseClusterFile(path: string, text: string): ClusterFile {
     secretFile: resolve(folder, written.secretFile),
     regions,
     wanRttMs: byLinkName(written.wan?.rtt ?? {}),
+    relayRegions: written.links?.relayRegions,
+    bulkMbitMax: written.links?.bulkMbitMax,
     access: written.access && accessRulesOf(written.access, folder, complain),
     tokenFiles: (written.access?.tokens ?? []).flatMap(({ name, tokenFile, roles }) =>
       tokenFile === undefined ? [] : [{ name, path: resolve(folder, tokenFile), roles }],

@@ -121,6 +121,9 @@ function distinct(named: readonly { value: string; at: string }[], what: string,
 
 function checkLinks(file: ClusterDocument, complain: Complain): void {
   const names = file.regions.map((region) => region.name);
+  for (const [at, name] of (file.links?.relayRegions ?? []).entries())
+    if (!names.includes(name))
+      throw complain(`links.relayRegions[${at}]`, `there is no region '${name}'${hint(name, names)}`);
   const seen = new Map<string, string>();
   for (const link of Object.keys(file.wan?.rtt ?? {})) {
     const at = `wan.rtt["${link}"]`;

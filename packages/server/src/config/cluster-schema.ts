@@ -153,6 +153,16 @@ const Backup = Type.Object(
 
 const Alerts = Type.Object({ webhook: Type.Optional(Text), heartbeat: Type.Optional(Text) }, closed);
 
+/** Below this, pings alone would take a noticeable share. */
+const BULK_MBIT_MIN = 0.1;
+const Links = Type.Object(
+  {
+    relayRegions: Type.Optional(Type.Array(Name)),
+    bulkMbitMax: Type.Optional(Type.Number({ minimum: BULK_MBIT_MIN })),
+  },
+  closed,
+);
+
 /** The cluster file as written. */
 export const ClusterDocument = Type.Object(
   {
@@ -165,6 +175,7 @@ export const ClusterDocument = Type.Object(
         closed,
       ),
     ),
+    links: Type.Optional(Links),
     access: Type.Optional(Access),
     limits: Type.Optional(Limits),
     backup: Type.Optional(Backup),

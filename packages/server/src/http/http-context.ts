@@ -31,11 +31,14 @@ export interface MetricsSource {
 export interface WanChange {
   readonly split?: readonly (readonly [string, string])[];
   readonly oneWay?: boolean;
+  readonly cut?: readonly (readonly [string, string])[];
   readonly heal?: true;
   /** At the other nodes too. */
   readonly everywhere?: boolean;
   /** Round-trip time in milliseconds, by `region|region`. */
   readonly rtt?: Readonly<Record<string, number>>;
+  /** Bandwidth in Mbit/s, likewise. */
+  readonly mbit?: Readonly<Record<string, number>>;
   /** Share of messages to lose, from 0 to 0.9. */
   readonly loss?: number;
 }

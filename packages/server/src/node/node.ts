@@ -42,11 +42,11 @@ export class MeridianNode {
     this.service = parts.service;
     this.access = parts.access;
     this.requestLimits = parts.context.requestLimits;
-    this.#tasks = backgroundTasks(parts, options.transport);
+    this.#tasks = backgroundTasks(parts);
   }
 
   async start(): Promise<void> {
-    const { store, transport, clock } = this.#options;
+    const { store, clock } = this.#options;
     const { context, identity, purge, peerMessages } = this.#parts;
     const { catalog, bootstrap, lifecycle } = context;
     catalog.listen(
@@ -58,12 +58,12 @@ export class MeridianNode {
     store.onCommit(this.#onCommit);
     await catalog.load(store);
     store.shared?.onRegressed((seen) => identity.takeNewIdIfBehind(seen, true));
-    shareCommits(context, transport);
+    shareCommits(context);
     await context.upgrade.start();
     identity.start();
     await this.#parts.damagedStore.beginBootstrap();
     await bootstrap.start();
-    await transport.start(peerMessages);
+    await context.links.open(peerMessages);
     lifecycle.isStarted = true;
     for (const task of this.#tasks) task.start?.();
     this.#cancelTick = clock.timer(PING_MS, () => this.#tick());
@@ -88,7 +88,7 @@ export class MeridianNode {
       if (stopping) await stopping;
     }
     this.#cancelTick();
-    await this.#options.transport.stop();
+    await context.links.close();
     await this.#options.store.close();
   }
 
@@ -96,6 +96,7 @@ export class MeridianNode {
     const { context, sender, unfinished, chosenFlags } = this.#parts;
     const { rows } = commit;
     context.catalog.onRows(rows);
+    context.localStore.replaced.onCommit(rows);
     context.storeChunks.onChange(rows.map(({ key }) => key));
     const hasRegisters = rows.some(({ record }) => isRegisterBytes(record));
     if (hasRegisters) {

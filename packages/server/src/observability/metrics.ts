@@ -170,6 +170,7 @@ export class Metrics {
       metrics,
       (peer) => peer.lagMs,
     );
+    this.#watchLinks(metrics);
     const sizes = () => metrics().namespaces;
     const quotas = () => metrics().quotas;
     this.#namespaceGauge('namespace_keys', 'Keys with a value in this store', sizes, ({ keys }) => keys);
@@ -225,6 +226,25 @@ export class Metrics {
         if (value === undefined) gauge.remove();
         else gauge.set(value);
       },
+    });
+  }
+
+  #watchLinks(metrics: () => NodeMetricsSnapshot): void {
+    this.#peerGauge('link_full', '1 while bulk data has to wait for the link', metrics, ({ link }) =>
+      Number(link.fullForMs > 0),
+    );
+    this.#peerGauge('link_detour', '1 while a third node carries the connection', metrics, ({ link }) =>
+      Number(link.via !== null),
+    );
+    this.#peerGauge('link_queued_bytes', 'What waits in memory for the link', metrics, ({ link }) => link.queuedBytes);
+    this.#readEach({
+      name: 'link_sent_bytes_total',
+      help: 'Bytes sent to each other node before compression, by the kind of traffic',
+      labels: ['peer', 'peer_region', 'kind'],
+      read: () =>
+        metrics().peers.flatMap(({ node: peer, region: peer_region, link }) =>
+          Object.entries(link.sentBytes).map(([kind, value]) => ({ labels: { peer, peer_region, kind }, value })),
+        ),
     });
   }
 

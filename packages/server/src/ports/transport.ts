@@ -25,6 +25,19 @@ export interface SpokenVersions {
   readonly newest: number;
 }
 
+/** Larger than the largest record (node/runtime/limits.ts) with its key, and much smaller than the largest buffer. */
+export const MESSAGE_BYTES_MAX = 128 * 1024 * 1024;
+
+/** Each lane has a connection of its own, so that neither a full buffer nor a lost packet of bulk data holds up urgent messages. */
+export type Lane = 'urgent' | 'bulk';
+
+/** Turns a message into bytes and back, so that the node can send a large one in fragments. */
+export interface MessageCodec {
+  pack(message: Message): Uint8Array;
+  /** The message may keep views on `bytes`. @throws MalformedBytes */
+  unpack(bytes: Uint8Array): Message;
+}
+
 export interface TransportHandler {
   /**
    * A connection is open, and both ends have proved that they know the cluster's secret. It uses `version`, the newest protocol
@@ -37,7 +50,7 @@ export interface TransportHandler {
   onRefused?(node: NodeName, refusal: Refusal | undefined): void;
   /** A fragment of a large message has arrived. It shows that the peer is alive, because its other messages have to wait. */
   onPartialMessage?(from: NodeName): void;
-  /** Messages of a peer arrive in the order of sending. One may be missing or come twice. The handler may keep its byte arrays. */
+  /** The messages of one lane arrive in the order of sending. One may be missing or come twice. The handler may keep its byte arrays. */
   onMessage(from: NodeName, message: Message): void;
 }
 
@@ -52,10 +65,12 @@ export interface Transport {
   stop(): Promise<void>;
   /**
    * Returns `false` if the peer is not connected, or `bytesBufferedMax` bytes wait for it already. The message is dropped then.
-   * `true` does not promise that it arrives.
+   * `true` does not promise that it arrives. The default lane is `urgent`, and a connection to a node of release 0.4.0 has no other.
    */
-  send(to: NodeName, message: Message): boolean;
+  send(to: NodeName, message: Message, lane?: Lane): boolean;
   isUp(node: NodeName): boolean;
+  /** The third node that carries the connection to this one, while there is no direct link. */
+  detourTo(node: NodeName): NodeName | undefined;
   /**
    * Connects to these nodes from now on, and to no others. This node may be among them, and is ignored. A node that moves to another
    * address may be listed with both: they are tried in turn. A connection that is open stays, whatever its address.

@@ -8,6 +8,7 @@ import { systemClock } from '../adapters/system/system-clock.ts';
 import { systemRandom } from '../adapters/system/system-random.ts';
 import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
 import { splitAddress } from '../adapters/tcp/address.ts';
+import { messageCodec } from '../adapters/tcp/message-codec.ts';
 import { compressionMetric, peerMetrics } from '../adapters/tcp/metrics.ts';
 import { type TcpTransport, tcpTransport } from '../adapters/tcp/tcp-transport.ts';
 import { WanTransport } from '../adapters/wan/wan-transport.ts';
@@ -41,6 +42,7 @@ import { tuneHeap } from './tune-heap.ts';
  * database or disk, which may never answer. Acknowledged writes are on disk before that.
  */
 const CLOSE_MS_MAX = 10_000;
+const BYTES_IN_MBIT = 125_000;
 
 export interface StartOptions extends ServeOptions {
   readonly version: string;
@@ -111,7 +113,7 @@ async function assembleNode(options: NodeStart) {
   const system = { clock: systemClock, random: systemRandom, log };
   const tls = await openTls(settings, system, clusterFile.access?.certificates !== undefined);
   const placement = new PlacementTable(layoutOf(clusterFile), xxh3Hashes.text);
-  const tcp = openTcp(place, placement, clusterFile.cluster, secrets, tls, log);
+  const tcp = openTcp(place, placement, clusterFile, secrets, tls, log);
   const wan = settings.wanLab ? simulateWan(tcp, region, placement, clusterFile) : undefined;
   const { store, storeMetrics } = await openStore(place, placement.allStores().length > 1, settings, system);
   await leaveFormerCluster(store, node, placement.layout);
@@ -129,6 +131,8 @@ async function assembleNode(options: NodeStart) {
     compressor,
     storeName: place.storeName as StoreName,
     transport: wan ?? tcp,
+    messageCodec,
+    linkLimits: { bulkBytesPerSecondMax: (clusterFile.bulkMbitMax ?? Number.POSITIVE_INFINITY) * BYTES_IN_MBIT },
     seal: sealOfSecrets(secrets),
     hashes: xxh3Hashes,
     sha256,
@@ -254,7 +258,7 @@ async function closesInTime(closing: Promise<void>, log: Log, { onStoreLeftOpen 
 function openTcp(
   place: ClusterNode,
   placement: PlacementTable,
-  cluster: string,
+  { cluster, relayRegions }: ClusterFile,
   secrets: ServeOptions['secrets'],
   tls: OpenedTls | undefined,
   log: Log,
@@ -269,7 +273,8 @@ function openTcp(
     secret,
     otherSecrets,
     listen: splitAddress(place.peer),
-    isFar: (peer) => placement.node(peer)?.region !== placement.node(node)?.region,
+    regionOf: (name) => placement.node(name)?.region,
+    relayRegions,
     peers: others.map(({ name, peer }) => ({ node: name, ...splitAddress(peer) })),
     clock: systemClock,
     random: systemRandom,
@@ -295,6 +300,7 @@ function simulateWan(
     regions,
     regionOf,
     rtt,
+    relayRegions: clusterFile.relayRegions,
     rttMs: (one, other) => linkRttMs(clusterFile, one, other),
     clock: systemClock,
     random: systemRandom,

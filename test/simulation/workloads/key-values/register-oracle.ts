@@ -20,6 +20,7 @@ import {
   type RegisterValue,
 } from '@meridian/core/consensus/paxos/register';
 import { REGISTER, type RegisterCall, type RegisterResult } from '@meridian/core/protocol/calls';
+import { EXTRA, extraOf, knownValues } from '@meridian/core/protocol/extra-fields';
 import { ANSWER, type Message, REQUEST } from '@meridian/core/protocol/messages';
 import { floorOf } from '@meridian/server/node/store/register-floors';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
@@ -317,6 +318,8 @@ export class RegisterOracle {
   /** Invariant 8 for replicas: a promise or acceptance is on disk before the reply is sent. */
   inspect(from: Member, to: NodeName, message: Message): void {
     if (message[0] === REQUEST && message[4][0] === REGISTER) {
+      // An accept that travels as a delta cannot be read without its base.
+      if (extraOf(message, EXTRA.known, knownValues)?.some(([, , , delta]) => delta)) return;
       this.#asked.set(`${from.name} ${message[1]}`, message[4]);
       return;
     }

@@ -1,6 +1,8 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
-import { type Message, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { deltaRows, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
+import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import { type Message, REPLICATION_BATCH, type ReplicationBatch, rowsOf } from '@meridian/core/protocol/messages';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
@@ -90,7 +92,7 @@ export class KeyValueWorkload implements Workload {
     if (!origin) return;
     try {
       if (message[0] === REPLICATION_BATCH)
-        for (const [key, bytes] of message[6]) this.#oracle.checkShipped(origin, key, bytes);
+        for (const [key, bytes] of wholeRowsOf(message)) this.#oracle.checkShipped(origin, key, bytes);
       else this.#oracle.registers.inspect(origin, to, message);
     } catch (error) {
       this.#run.fail(error);
@@ -245,4 +247,10 @@ export class KeyValueWorkload implements Workload {
     this.#clients.history.check();
     this.#counters?.check(this.#holdersOf);
   }
+}
+
+/** A delta cannot be read without its base. */
+function wholeRowsOf(batch: ReplicationBatch): RowEntries {
+  const deltas = extraOf(batch, EXTRA.deltas, deltaRows) ?? [];
+  return rowsOf(batch).filter((_row, at) => !deltas.some(([index]) => index === at));
 }

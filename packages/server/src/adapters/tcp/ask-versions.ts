@@ -1,10 +1,10 @@
-import { connect } from 'node:net';
 import type { SpokenVersions } from '../../ports/transport.ts';
 import type { PeerTls } from '../tls/peer-tls.ts';
+import { dial } from './connector.ts';
 import type { TcpPeer } from './dialer.ts';
 import { askingHandshake, type HandshakeSelf } from './handshake.ts';
 import { noFigures } from './metrics.ts';
-import { type ConnectionParts, PeerConnection } from './peer-connection.ts';
+import type { ConnectionParts } from './peer-connection.ts';
 
 /** The start of a node waits this long for a peer that does not answer. It leaves time for TLS with the farthest region. */
 const ANSWER_MS_MAX = 2_000;
@@ -20,16 +20,8 @@ export function askVersions(
   tls: PeerTls | undefined,
 ): Promise<SpokenVersions | undefined> {
   return new Promise((resolve) => {
-    const { node, host, port } = address;
-    const handshake = askingHandshake(self, node, resolve);
-    const socket = tls
-      ? tls.connect(address, {
-          onSecure: () => connection.sendFrame(handshake.opening),
-          onFailure: (reason) => connection.close(reason),
-        })
-      : connect({ host, port });
     const never = (): void => {};
-    const connection = new PeerConnection(socket, `${host}:${port}`, handshake, {
+    const parts = {
       clock,
       limits: { ...limits, handshakeMs: ANSWER_MS_MAX },
       figures: noFigures(),
@@ -42,8 +34,9 @@ export function askVersions(
         onPartialMessage: never,
         onMessage: never,
         onTooLarge: never,
+        onRelay: never,
       },
-    });
-    if (!tls) connection.sendFrame(handshake.opening);
+    };
+    dial(address, askingHandshake(self, address.node, resolve), parts, tls);
   });
 }

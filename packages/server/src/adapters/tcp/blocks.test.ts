@@ -16,8 +16,8 @@ afterEach(() => transports.stop());
 const start: TestTransports['start'] = (...options) => transports.start(...options);
 
 it('compresses what it sends to another region, also messages larger than a block', async () => {
-  const b = await start(B, { isFar: () => true });
-  const a = await start(A, { isFar: () => true });
+  const b = await start(B, { regionOf: (node) => node as string as RegionName });
+  const a = await start(A, { regionOf: (node) => node as string as RegionName });
   await until(() => a.transport.isUp(B) && b.transport.isUp(A));
   const json = Buffer.from(JSON.stringify(Array.from({ length: 40_000 }, (_, at) => ({ order: at, state: 'paid' }))));
   for (let id = 0; id < 20; id++)
@@ -92,7 +92,7 @@ it('closes the connection if a compressed message is damaged, or expands to more
 
 it('sends no blocks to a node that has not said that it can read them', async () => {
   const b = await start(B);
-  const a = await start(A, { isFar: () => true });
+  const a = await start(A, { regionOf: (node) => node as string as RegionName });
   await until(() => a.transport.isUp(B) && b.transport.isUp(A));
   expect(a.transport.send(B, carrying(1, new Uint8Array(100_000)))).toBe(true);
   await until(() => b.listener.messages.length === 1);

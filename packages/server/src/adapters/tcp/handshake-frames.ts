@@ -36,11 +36,25 @@ export interface Hello {
   readonly offersTls: boolean;
 }
 
+const PURPOSES = ['main', 'bulk', 'relay'] as const;
+
+/** What a connection is for. From version 13 on, the dialer says so with its proof. */
+export interface Purpose {
+  /** `relay` asks the listener to pass all further bytes on to the node `other`. */
+  readonly kind: (typeof PURPOSES)[number];
+  /** A random id of the dialer's process. By it the listener tells a new connection of its peer from a second node with that name. */
+  readonly session: string;
+  /** Of two main connections of a process, the one with the higher number stays. A bulk connection has the number of its main one. */
+  readonly number: number;
+  /** For a main connection, the node that carries it. It is empty if there is none. */
+  readonly other: string;
+}
+
 export type HandshakeFrame =
   | ({ readonly kind: 'hello' } & Hello)
   /** A hello of a node without a common version. Only its version can be read. */
   | { readonly kind: 'foreign-hello'; readonly version: number }
-  | { readonly kind: 'proof'; readonly proof: Uint8Array }
+  | { readonly kind: 'proof'; readonly proof: Uint8Array; readonly purpose?: Purpose }
   | { readonly kind: 'refusal'; readonly version: number; readonly code: number };
 
 /**
@@ -86,10 +100,23 @@ const TLS_SEPARATOR = '+';
 const NEWEST_DIGITS = 3;
 const NONCE_FIELD = /^([0-9A-Za-z]{39})([~+])(\d{3})$/;
 
-export function encodeProof(proof: Uint8Array): Uint8Array {
+export function encodeProof(proof: Uint8Array, purpose?: Purpose): Uint8Array {
   const writer = begin(PROOF);
   writer.blob(proof);
+  if (purpose) writePurpose(writer, purpose);
   return writer.take();
+}
+
+export function writePurpose(writer: ByteWriter, { kind, session, number, other }: Purpose): void {
+  writer.uint8(PURPOSES.indexOf(kind));
+  writer.shortText(session);
+  writer.varint(number);
+  writer.shortText(other);
+}
+
+function readPurpose(reader: ByteReader): Purpose | undefined {
+  const kind = PURPOSES[reader.uint8()];
+  return kind && { kind, session: reader.shortText(), number: reader.varint(), other: reader.shortText() };
 }
 
 export function encodeRefusal(version: number, reason: RefusalReason): Uint8Array {
@@ -129,7 +156,10 @@ function decodeBody(reader: ByteReader, own: SpokenVersions): HandshakeFrame | u
     }
     case PROOF: {
       const proof = reader.blob();
-      return proof.length === PROOF_BYTES ? { kind: 'proof', proof } : undefined;
+      if (proof.length !== PROOF_BYTES) return undefined;
+      if (reader.isAtEnd) return { kind: 'proof', proof };
+      const purpose = readPurpose(reader);
+      return purpose && { kind: 'proof', proof, purpose };
     }
     case REFUSAL:
       return { kind: 'refusal', version: reader.varint(), code: reader.uint8() };

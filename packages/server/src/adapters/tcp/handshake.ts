@@ -1,7 +1,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ByteWriter } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { LANES_SINCE, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { SpokenVersions } from '../../ports/transport.ts';
 import {
   decodeHandshakeFrame,
@@ -10,8 +10,10 @@ import {
   encodeRefusal,
   type HandshakeFrame,
   type Hello,
+  type Purpose,
   REFUSAL_CODES,
   type RefusalReason,
+  writePurpose,
 } from './handshake-frames.ts';
 import type { Rejection } from './metrics.ts';
 
@@ -36,7 +38,13 @@ export interface HandshakeSelf {
 export type HandshakeStep =
   | { readonly kind: 'continue'; readonly reply: Uint8Array }
   /** Both sides have proved that they know the secret. `version` is the newest protocol version that both can use. */
-  | { readonly kind: 'proved'; readonly peer: NodeName; readonly version: number; readonly reply?: Uint8Array }
+  | {
+      readonly kind: 'proved';
+      readonly peer: NodeName;
+      readonly version: number;
+      readonly purpose?: Purpose | undefined;
+      readonly reply?: Uint8Array;
+    }
   /** The other side takes connections with TLS, as this one does, but this connection has none. */
   | { readonly kind: 'needs-tls' }
   /** The connection is refused. `reply` tells the other side why, if it may know. */
@@ -52,7 +60,14 @@ export interface DialerHandshake extends Handshake {
   readonly opening: Uint8Array;
 }
 
-/** The node with the smaller name connects to the other, so that each pair of nodes has one connection. */
+/** Why a dialer connects. */
+export interface Intent {
+  readonly purpose: Purpose;
+  /** Asked just before the proof, after which the listener would give up its present connection. */
+  readonly mayProve?: ((version: number) => boolean) | undefined;
+}
+
+/** The node with the smaller name connects to the other, so that each pair of nodes has one main connection. */
 export function isDialer(self: string, other: string): boolean {
   return self < other;
 }
@@ -60,8 +75,8 @@ export function isDialer(self: string, other: string): boolean {
 /**
  * The handshake has four frames: the dialer's hello, the listener's hello, the dialer's proof, the listener's proof.
  *
- * A proof is an HMAC with the cluster's key over the sender's role and both hellos. So it is only valid for these two
- * names, this cluster and version, and these two nonces. An old proof is useless, because the other side's nonce is
+ * A proof is an HMAC with the cluster's key over the sender's role, both hellos and the connection's purpose. So it is only valid for
+ * these two names, this cluster and version, and these two nonces. An old proof is useless, because the other side's nonce is
  * new. A node's own proof sent back to it is useless too, because the roles differ. The dialer proves itself first:
  * before that, an unknown client can learn the listener's name and nothing else.
  *
@@ -69,10 +84,11 @@ export function isDialer(self: string, other: string): boolean {
  * whole handshake takes place inside. Somebody between the nodes cannot make them go without: if the hello was changed,
  * the proofs do not fit, because they cover it.
  */
-export function dialerHandshake(self: HandshakeSelf, to: NodeName): DialerHandshake {
+export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Intent): DialerHandshake {
   const opening = helloTo(to, self);
   let answer: Uint8Array | undefined;
   let version = 0;
+  let purpose: Purpose | undefined;
   return {
     opening,
     take: (bytes) => {
@@ -87,12 +103,14 @@ export function dialerHandshake(self: HandshakeSelf, to: NodeName): DialerHandsh
         if (frame.offersTls && self.tls === 'accept') return { kind: 'needs-tls' };
         answer = Uint8Array.from(bytes);
         version = newestOfBoth(self, frame);
-        return { kind: 'continue', reply: encodeProof(proofOf(self.key, 'dialer', opening, answer)) };
+        if (intent?.mayProve?.(version) === false) return failed('version', 'the connection is not wanted');
+        purpose = version >= LANES_SINCE ? intent?.purpose : undefined;
+        return { kind: 'continue', reply: encodeProof(proofOf(self.key, 'dialer', opening, answer, purpose), purpose) };
       }
       if (frame?.kind !== 'proof') return unexpected(frame, self);
       if (!timingSafeEqual(frame.proof, proofOf(self.key, 'listener', opening, answer)))
         return failed('secret', `${quoted(to)} does not know the cluster's secret`);
-      return { kind: 'proved', peer: to, version };
+      return { kind: 'proved', peer: to, version, purpose };
     },
   };
 }
@@ -118,9 +136,9 @@ export function listenerHandshake(self: HandshakeSelf): Handshake {
       if (self.tls === 'require')
         return refusing(self, 'tls', `${quoted(hello.from)} does not use TLS, which this node requires`);
       const hellos = [opening, answer] as const;
-      const key = keyOf(frame.proof, self, hellos);
+      const key = keyOf(frame.proof, self, [...hellos, frame.purpose]);
       if (!key) return refusing(self, 'secret', `${quoted(hello.from)} does not know the cluster's secret`);
-      return admit(self, hello, () => encodeProof(proofOf(key, 'listener', ...hellos)));
+      return admit(self, hello, frame.purpose, () => encodeProof(proofOf(key, 'listener', ...hellos)));
     },
   };
 }
@@ -129,13 +147,18 @@ export function listenerHandshake(self: HandshakeSelf): Handshake {
 function keyOf(
   proof: Uint8Array,
   { key, otherKeys = [] }: HandshakeSelf,
-  hellos: readonly [Uint8Array, Uint8Array],
+  covered: readonly [Uint8Array, Uint8Array, Purpose | undefined],
 ): Uint8Array | undefined {
-  return [key, ...otherKeys].find((one) => timingSafeEqual(proof, proofOf(one, 'dialer', ...hellos)));
+  return [key, ...otherKeys].find((one) => timingSafeEqual(proof, proofOf(one, 'dialer', ...covered)));
 }
 
 /** Checks names after the proof, so that nobody without the secret learns which nodes exist. */
-function admit(self: HandshakeSelf, hello: Hello, proof: () => Uint8Array): HandshakeStep {
+function admit(
+  self: HandshakeSelf,
+  hello: Hello,
+  purpose: Purpose | undefined,
+  proof: () => Uint8Array,
+): HandshakeStep {
   if (hello.to !== self.node)
     return refusing(
       self,
@@ -145,7 +168,8 @@ function admit(self: HandshakeSelf, hello: Hello, proof: () => Uint8Array): Hand
   if (!self.isKnown(hello.from))
     return refusing(self, 'unknown-node', `this cluster has no node ${quoted(hello.from)}`);
   const peer = hello.from as NodeName;
-  if (isDialer(peer, self.node)) return { kind: 'proved', peer, version: newestOfBoth(self, hello), reply: proof() };
+  if (isDialer(peer, self.node) || purpose?.kind === 'relay')
+    return { kind: 'proved', peer, version: newestOfBoth(self, hello), purpose, reply: proof() };
   // This is a probe (`Dialer.isProbe`), which no node sends while it is connected.
   const former = self.connectedAt?.(peer);
   if (former !== undefined) return secondNode(self, peer, former);
@@ -183,11 +207,18 @@ function newestOfBoth(self: HandshakeSelf, hello: Hello): number {
   return Math.min(self.versions.newest, hello.versions.newest);
 }
 
-function proofOf(key: Uint8Array, role: 'dialer' | 'listener', opening: Uint8Array, answer: Uint8Array): Uint8Array {
+function proofOf(
+  key: Uint8Array,
+  role: 'dialer' | 'listener',
+  opening: Uint8Array,
+  answer: Uint8Array,
+  purpose?: Purpose,
+): Uint8Array {
   const writer = new ByteWriter();
   writer.shortText(role);
   writer.blob(opening);
   writer.blob(answer);
+  if (purpose) writePurpose(writer, purpose);
   return createHmac('sha256', key).update(writer.take()).digest();
 }
 

@@ -1,3 +1,5 @@
+import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
+
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
@@ -7,7 +9,7 @@ export interface TcpLimits {
   readonly frameBytesMax: number;
   /** The largest frame before the proof. A hello with the longest names takes less than 1 KiB. */
   readonly handshakeFrameBytesMax: number;
-  /** How much may wait for one peer. Checked before a message is added, so one frame can exceed it. */
+  /** How much may wait for one connection. Checked before a message is added, so one frame can exceed it. */
   readonly bytesBufferedMax: number;
   /** Time from the connection's start until both sides have proved themselves. */
   readonly handshakeMs: number;
@@ -19,6 +21,10 @@ export interface TcpLimits {
    * apart, and so stay silent after the network is back. A new connection works at once.
    */
   readonly silentMs: number;
+  /** Already after this much silence, a second connection is made. It replaces the first unless that has brought something by then. */
+  readonly redialMs: number;
+  /** How many connections this node carries for others. Each pair of nodes needs two. */
+  readonly relayedMax: number;
   /**
    * If a peer connects again, and its former connection brings nothing for this time, the new one replaces it. Otherwise there are two
    * nodes of one name, and the second is refused. Peers send pings twice a second.
@@ -48,16 +54,17 @@ export interface TcpLimits {
   readonly settledMs: number;
 }
 
-/** Larger than the largest record (node/runtime/limits.ts) with its key, and much smaller than the largest buffer. */
-export const FRAME_BYTES_MAX = 128 * MIB;
+export const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 10_000 };
 
 export const TCP_LIMITS: TcpLimits = {
-  frameBytesMax: FRAME_BYTES_MAX,
+  frameBytesMax: MESSAGE_BYTES_MAX,
   handshakeFrameBytesMax: 4 * KIB,
   bytesBufferedMax: 64 * MIB,
   handshakeMs: 5_000,
   stallMs: 30_000,
   silentMs: 15_000,
+  redialMs: 2_000,
+  relayedMax: 512,
   quietMs: 2_000,
   secondMs: 10_000,
   lingerMs: 1_000,

@@ -1,7 +1,9 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { checkMessage, type Message } from '@meridian/core/protocol/messages';
 import { Packr, RESERVE_START_SPACE, RESET_BUFFER_MODE, Unpackr } from 'msgpackr';
+import type { MessageCodec } from '../../ports/transport.ts';
 import { isPlainMessage } from './message-scan.ts';
+import { messageBytesAtMost } from './message-size.ts';
 
 /** Each frame begins with its length in four bytes, big-endian. */
 export const FRAME_HEADER_BYTES = 4;
@@ -57,3 +59,8 @@ export function unpackMessage(bytes: Uint8Array, from: number, to: number, isOwn
   }
   return checkMessage(value);
 }
+
+export const messageCodec: MessageCodec = {
+  pack: (message) => packLarge(message, messageBytesAtMost(message)).subarray(FRAME_HEADER_BYTES),
+  unpack: (bytes) => unpackMessage(bytes, 0, bytes.length, true),
+};

@@ -37,6 +37,7 @@ export function noFigures() {
     framesOut: 0,
     bytesIn: 0,
     bytesOut: 0,
+    bytesRelayed: 0,
     links: new Map<NodeName, LinkMetrics>(),
     // Successful connections. All but the first of each peer are also counted as reconnects.
     connects: 0,
@@ -58,6 +59,7 @@ const COUNTERS: Readonly<Record<Counted, readonly [gauge: string, counter: strin
   framesOut: ['peer_frames_out', 'peer_sent_frames_total', 'Messages sent to other nodes'],
   bytesIn: ['peer_bytes_in', 'peer_received_bytes_total', 'Bytes received from other nodes, as they came'],
   bytesOut: ['peer_bytes_out', 'peer_sent_bytes_total', 'Bytes sent to other nodes, before compression'],
+  bytesRelayed: ['peer_bytes_relayed', 'peer_relayed_bytes_total', 'Bytes passed on between two other nodes'],
   connects: ['peer_connects', 'peer_connections_total', 'Connections made with other nodes'],
   reconnects: [
     'peer_reconnects',

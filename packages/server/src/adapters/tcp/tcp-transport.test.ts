@@ -358,7 +358,7 @@ describe('the tcp transport', () => {
 
   it('delivers what was sent before a stop', async () => {
     const a = await start(A, { limits: { lingerMs: 60_000 } });
-    const b = await start(B);
+    const b = await start(B, { limits: { lingerMs: 60_000 } });
     await until(() => a.transport.isUp(B) && b.transport.isUp(A));
     for (let id = 0; id < 1_000; id++) a.transport.send(B, carrying(id, new Uint8Array(10_000)));
     await a.transport.stop();
@@ -619,13 +619,15 @@ describe('the tcp transport', () => {
     const b = await start(B);
     const a = await start(A);
     await until(() => a.transport.isUp(B) && b.transport.isUp(A));
-    for (let id = 0; id < 100; id++) a.transport.send(B, carrying(id, new Uint8Array(id * 500)));
+    for (let id = 0; id < 100; id++)
+      a.transport.send(B, carrying(id, new Uint8Array(id * 500)), id % 2 ? 'bulk' : 'urgent');
     await until(() => b.listener.messages.length === 100);
     expect(a.transport.send('c' as NodeName, carrying(1))).toBe(false);
     const [sent, got] = [a.transport.metrics(), b.transport.metrics()];
     expect(sent.framesOut).toBe(100);
     expect(got.bytesIn).toBe(sent.bytesOut);
-    expect(got.framesIn).toBe(sent.framesOut + 2);
+    // Each of the two connections begins with a hello and a proof.
+    expect(got.framesIn).toBe(sent.framesOut + 4);
     expect(sent.sendsRefused).toBe(1);
   });
 });

@@ -1,16 +1,25 @@
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
+import { mayRelay } from '@meridian/core/cluster/placement/relays';
 import type { Message } from '@meridian/core/protocol/messages';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { LANES_SINCE, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
-import type { Refusal, SpokenVersions, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
+import type {
+  Lane,
+  Refusal,
+  SpokenVersions,
+  Transport,
+  TransportHandler,
+  TransportNode,
+} from '../../ports/transport.ts';
 import { deriveKey } from '../system/derive-key.ts';
 import type { PeerTls } from '../tls/peer-tls.ts';
 import { type Address, splitAddress } from './address.ts';
 import { askVersions } from './ask-versions.ts';
+import { Connector, dial, type Stop } from './connector.ts';
 import { Dialer, isSameList, isSamePlace, refusalOf, type TcpPeer } from './dialer.ts';
 import {
   dialerHandshake,
@@ -20,12 +29,15 @@ import {
   listenerHandshake,
   secondNode,
 } from './handshake.ts';
-import { checkName, NONCE_CHARS } from './handshake-frames.ts';
-import { TCP_LIMITS, type TcpLimits } from './limits.ts';
+import { checkName, NONCE_CHARS, type Purpose } from './handshake-frames.ts';
+import { SOCKET_OPTIONS, TCP_LIMITS, type TcpLimits } from './limits.ts';
 import { noFigures, type Rejection, type TcpMetrics } from './metrics.ts';
 import { addressIn, oldestOfMost } from './oldest-of-most.ts';
+import { OtherWays } from './other-ways.ts';
 import { type ConnectionParts, PeerConnection } from './peer-connection.ts';
+import { PeerLink } from './peer-link.ts';
 import { RateLimitedLog } from './rate-limited-log.ts';
+import { Relays } from './relays.ts';
 
 export interface TcpOptions {
   readonly cluster: string;
@@ -41,8 +53,10 @@ export interface TcpOptions {
   readonly random: Random;
   readonly log: Log;
   readonly limits?: Partial<TcpLimits>;
-  /** Whether this node is in another region, so that traffic to it should be compressed. Not asked any more once `follow` has told the regions. */
-  readonly isFar?: (node: NodeName) => boolean;
+  /** Traffic to another region is compressed. Not asked any more once `follow` has told the regions. Without it, all are in one. */
+  readonly regionOf?: (node: NodeName) => RegionName | undefined;
+  /** The regions whose nodes may carry connections for others. Default: all. */
+  readonly relayRegions?: readonly string[] | undefined;
   /** Without it, this node neither offers nor uses TLS. */
   readonly tls?: PeerTls | undefined;
 }
@@ -56,16 +70,17 @@ export interface TcpTransport extends Transport {
  * Sends messages over TCP, in frames of msgpack. Both ends prove that they know the cluster's secret (handshake.ts).
  * Without TLS, the messages are neither encrypted nor signed, so a network that others can reach needs a tunnel.
  *
- * Each pair of nodes has one connection, which the node with the smaller name makes. If a peer connects again while its old
- * connection still looks open, the new one replaces it, unless the old one is alive: then a second node has the name of the
- * peer, and is refused. `start` rejects if it cannot listen on its address. Handlers must not throw.
+ * Each pair of nodes has a main connection and one for bulk data, which the node with the smaller name makes. If a peer connects again
+ * while its old connection still looks open, the new one replaces it, unless the old one is alive and belongs to another process: then a
+ * second node has the name of the peer, and is refused.
+ *
+ * `start` rejects if it cannot listen on its address. Handlers must not throw.
  */
 export function tcpTransport(options: TcpOptions): TcpTransport {
   return new TcpNode(options);
 }
 
-const KEEPALIVE_MS = 10_000;
-const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS };
+const SESSION_CHARS = 16;
 
 class TcpNode implements TcpTransport {
   readonly newestVersion = PROTOCOL_VERSION;
@@ -77,7 +92,13 @@ class TcpNode implements TcpTransport {
   readonly #parts: ConnectionParts;
   readonly #limitedLog: RateLimitedLog;
   readonly #dialers = new Map<NodeName, Dialer>();
-  readonly #live = new Map<NodeName, PeerConnection>();
+  readonly #live = new Map<NodeName, PeerLink>();
+  readonly #connector: Connector;
+  readonly #otherWays: OtherWays;
+  readonly #relays: Relays;
+  /** See `Purpose`. */
+  readonly #session: string;
+  #lastNumber = 0;
   readonly #wasUp = new Set<NodeName>();
   /** Incoming connections without a proof, oldest first. */
   readonly #unproved = new Set<PeerConnection>();
@@ -102,10 +123,11 @@ class TcpNode implements TcpTransport {
       clock: options.clock,
       limits: this.#limits,
       figures: this.#figures,
-      isFar: (node) => this.#isFar(node),
+      isFar: (node) => this.#regionOf(node) !== this.#regionOf(options.node),
       owner: {
         onClaimed: (connection, peer, decide) => this.#claimed(connection, peer, decide),
         onProved: (connection, peer, version) => this.#proved(connection, peer, version),
+        onRelay: (connection, socket) => this.#carry(connection, socket),
         onTlsNeeded: (connection) => this.#dialWithTls(connection),
         onPartialMessage: (connection) => this.#handler?.onPartialMessage?.(connection.peer as NodeName),
         onMessage: (connection, message) => this.#handler?.onMessage(connection.peer as NodeName, message),
@@ -113,6 +135,17 @@ class TcpNode implements TcpTransport {
         onClosed: (connection, reason, rejection) => this.#closed(connection, reason, rejection),
       },
     };
+    this.#session = options.random.id(SESSION_CHARS);
+    this.#connector = new Connector(this.#parts, (isSecure) => this.#self(isSecure), options.tls);
+    this.#relays = new Relays(this.#limits, this.#figures);
+    this.#otherWays = new OtherWays({
+      clock: options.clock,
+      limits: this.#limits,
+      dialers: () => this.#dialers.values(),
+      linkTo: (node) => this.#live.get(node),
+      relaysTo: (node) => this.#relaysTo(node),
+      connect: (...attempt) => this.#connectAnew(...attempt),
+    });
     this.#connectTo(options.peers);
   }
 
@@ -136,6 +169,7 @@ class TcpNode implements TcpTransport {
       });
     });
     this.#isListening = true;
+    this.#otherWays.start();
     for (const dialer of this.#dialers.values()) this.#begin(dialer);
   }
 
@@ -147,9 +181,8 @@ class TcpNode implements TcpTransport {
     this.#connectTo(places);
   }
 
-  #isFar(node: NodeName): boolean {
-    const [own, region] = [this.#regions.get(this.#options.node), this.#regions.get(node)];
-    return own && region ? region !== own : (this.#options.isFar?.(node) ?? false);
+  #regionOf(node: NodeName): RegionName {
+    return this.#regions.get(node) ?? this.#options.regionOf?.(node) ?? ('' as RegionName);
   }
 
   #connectTo(peers: readonly TcpPeer[]): void {
@@ -157,8 +190,7 @@ class TcpNode implements TcpTransport {
     const others = Map.groupBy(peers, ({ node }) => node);
     others.delete(self);
     for (const [node, dialer] of this.#dialers) if (!others.has(node)) this.#forget(dialer);
-    for (const [node, connection] of this.#live)
-      if (!others.has(node)) connection.finish('it is not in the layout any more');
+    for (const [node, { main }] of this.#live) if (!others.has(node)) main.finish('it is not in the layout any more');
     for (const [node, addresses] of others) {
       const dialer = this.#dialers.get(node);
       if (dialer) this.#moveTo(dialer, addresses);
@@ -199,6 +231,7 @@ class TcpNode implements TcpTransport {
   async stop(): Promise<void> {
     this.#isStopping = true;
     for (const dialer of this.#dialers.values()) dialer.cancelRetry?.();
+    for (const part of [this.#otherWays, this.#connector, this.#relays]) part.stop();
     const server = this.#server;
     const serverClosed = server?.listening ? new Promise((done) => server.close(done)) : undefined;
     this.#options.tls?.port.closeUnfinished();
@@ -209,8 +242,8 @@ class TcpNode implements TcpTransport {
     await serverClosed;
   }
 
-  send(to: NodeName, message: Message): boolean {
-    const isTaken = this.#live.get(to)?.send(message) ?? false;
+  send(to: NodeName, message: Message, lane: Lane = 'urgent'): boolean {
+    const isTaken = this.#live.get(to)?.send(message, lane) ?? false;
     if (!isTaken) this.#figures.sendsRefused++;
     return isTaken;
   }
@@ -219,9 +252,13 @@ class TcpNode implements TcpTransport {
     return this.#live.has(node);
   }
 
+  detourTo(node: NodeName): NodeName | undefined {
+    return this.#live.get(node)?.via;
+  }
+
   requireVersion(version: number): void {
     this.#oldestVersion = Math.max(this.#oldestVersion, version);
-    for (const connection of [...this.#live.values()])
+    for (const { main: connection } of [...this.#live.values()])
       if (connection.version < this.#oldestVersion)
         connection.close(`it uses protocol version ${connection.version}, but the cluster needs ${version}`, 'version');
   }
@@ -262,7 +299,7 @@ class TcpNode implements TcpTransport {
   #connectedAt(node: NodeName): string | undefined {
     const sinceMs = this.#dialers.get(node)?.provedAtMs ?? Number.POSITIVE_INFINITY;
     const isOld = this.#options.clock.monotonicMs() - sinceMs >= this.#limits.handshakeMs;
-    return isOld ? this.#live.get(node)?.remote : undefined;
+    return isOld ? this.#live.get(node)?.main.remote : undefined;
   }
 
   #accept(socket: Socket): void {
@@ -282,24 +319,102 @@ class TcpNode implements TcpTransport {
   }
 
   #dial(dialer: Dialer): void {
-    if (this.#isStopping || (dialer.isProbe && (dialer.connection || this.#live.has(dialer.node)))) return;
-    const [address] = dialer.addresses as [TcpPeer];
-    const { node, host, port } = address;
+    if (this.#isStopping || this.#live.has(dialer.node) || (dialer.isProbe && dialer.connection)) return;
     const { tls } = this.#options;
     const usesTls = tls !== undefined && (tls.mode === 'require' || dialer.offersTls);
     dialer.offersTls = false;
-    const handshake = dialerHandshake(this.#self(usesTls), node);
-    const socket = usesTls
-      ? tls.connect(address, {
-          onSecure: () => connection.sendFrame(handshake.opening),
-          onFailure: (reason) => connection.close(`there is no TLS connection: ${reason}`, 'tls'),
-        })
-      : connect({ host, port, ...SOCKET_OPTIONS });
-    const connection = new PeerConnection(socket, `${host}:${port}`, handshake, this.#parts);
-    dialer.connection = connection;
+    const handshake = dialerHandshake(this.#self(usesTls), dialer.node, { purpose: this.#nextMain(undefined) });
+    dialer.connection = dial(dialer.addresses[0] as TcpPeer, handshake, this.#parts, usesTls ? tls : undefined);
     dialer.provedAtMs = undefined;
-    this.#open.add(connection);
-    if (!usesTls) connection.sendFrame(handshake.opening);
+    this.#open.add(dialer.connection);
+  }
+
+  #nextMain(via: NodeName | undefined): Purpose {
+    return { kind: 'main', session: this.#session, number: ++this.#lastNumber, other: via ?? '' };
+  }
+
+  /** Where a further connection to the node goes. `undefined` if it has left the layout. */
+  #stopAt(node: NodeName): Stop | undefined {
+    const address = this.#dialers.get(node)?.addresses[0];
+    return address && { address, usesTls: this.#live.get(node)?.main.isSecure ?? false };
+  }
+
+  #connectAnew(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void {
+    this.#connector.connect({
+      ...(this.#stopAt(dialer.node) as Stop),
+      relay: via && this.#stopAt(via),
+      intent: { purpose: this.#nextMain(via), mayProve: (version) => version >= LANES_SINCE && isNeeded() },
+      onFailed: onEnd,
+      onProved: (connection, version) => {
+        onEnd();
+        this.#open.add(connection);
+        if (this.#dialers.get(dialer.node) !== dialer || this.#isOutdated(connection, dialer.node)) {
+          connection.close('it is not needed any more');
+          return;
+        }
+        dialer.connection?.close('it is replaced by a new one');
+        dialer.cancelRetry?.();
+        dialer.connection = connection;
+        this.#proved(connection, dialer.node, version);
+      },
+    });
+  }
+
+  #connectBulk(peer: NodeName, link: PeerLink, purpose: Purpose): void {
+    const [stop, relay] = [this.#stopAt(peer), link.via && this.#stopAt(link.via)];
+    const onFailed = (reason: string): void => link.main.close(`its connection for bulk data has failed: ${reason}`);
+    if (!stop) return;
+    this.#connector.connect({
+      ...stop,
+      relay,
+      intent: { purpose: { ...purpose, kind: 'bulk' }, mayProve: () => !link.main.isClosed },
+      onFailed,
+      onProved: (connection) => {
+        this.#open.add(connection);
+        if (link.main.isClosed) connection.close('its main connection has ended');
+        else link.attach(connection);
+      },
+    });
+  }
+
+  /** The nodes that may carry a connection to this one. Those of a third region come first: the others likely share the link that is down. */
+  #relaysTo(node: NodeName): readonly NodeName[] {
+    const ends = [this.#regionOf(this.#options.node), this.#regionOf(node)] as const;
+    const isAtEnd = (relay: NodeName): number => Number(ends.includes(this.#regionOf(relay)));
+    return [...this.#live.keys()]
+      .filter((relay) => relay !== node && this.#isDirect(relay) && this.#mayRelay(relay, node))
+      .sort((one, other) => isAtEnd(one) - isAtEnd(other));
+  }
+
+  /** Whether the node has just been heard on a direct connection, so that this one can be a leg of a detour. */
+  #isDirect(node: NodeName): boolean {
+    const link = this.#live.get(node);
+    if (!link || link.via || link.main.version < LANES_SINCE) return false;
+    const { isAwaitingData, heardAtMs } = link.main;
+    return !isAwaitingData || this.#options.clock.monotonicMs() - heardAtMs < this.#limits.redialMs;
+  }
+
+  #mayCarry(from: NodeName, to: NodeName): boolean {
+    return this.#relays.hasRoom && this.#isDirect(to) && this.#mayRelay(this.#options.node, from, to);
+  }
+
+  /** Both ends and the relay check this, so the strictest of their cluster files holds. */
+  #mayRelay(relay: NodeName, one: NodeName, other = this.#options.node): boolean {
+    return mayRelay(this.#regionOf(relay), [this.#regionOf(one), this.#regionOf(other)], this.#options.relayRegions);
+  }
+
+  #carry(connection: PeerConnection, socket: Socket): void {
+    this.#unproved.delete(connection);
+    this.#open.delete(connection);
+    const stop = this.#stopAt(connection.purpose?.other as NodeName);
+    if (stop) this.#relays.carry(socket, stop.address);
+    else socket.destroy();
+  }
+
+  /** Two attempts can succeed at once. Both ends then keep the same one. */
+  #isOutdated({ purpose }: PeerConnection, peer: NodeName): boolean {
+    const present = this.#live.get(peer)?.main.purpose;
+    return purpose !== undefined && present?.session === purpose.session && present.number > purpose.number;
   }
 
   /** Connects again at once, because the peer can use TLS. */
@@ -314,23 +429,36 @@ class TcpNode implements TcpTransport {
 
   /** A node that has restarted or moved may have left a dead connection behind. One that is alive belongs to another node. */
   #claimed(connection: PeerConnection, peer: NodeName, decide: (refusal?: HandshakeStep) => void): void {
-    const former = this.#live.get(peer);
-    if (!former || this.#dialerOf(connection)) {
-      decide();
-      return;
-    }
-    former.askForLife((isAlive) => {
-      if (connection.isClosed) return;
-      if (isAlive) decide(secondNode(this.#self(false), peer, former.remote));
-      else {
-        former.close('the peer has connected again');
-        this.#claimed(connection, peer, decide);
-      }
-    });
+    const { purpose } = connection;
+    const link = this.#live.get(peer);
+    const former = link?.main;
+    const isOfFormer = purpose !== undefined && purpose.session === former?.purpose?.session;
+    const isWanted = {
+      main: () =>
+        !this.#isOutdated(connection, peer) && (!purpose?.other || this.#mayRelay(purpose.other as NodeName, peer)),
+      bulk: () => link?.awaits(purpose as Purpose),
+      relay: () => this.#mayCarry(peer, purpose?.other as NodeName),
+    }[purpose?.kind ?? 'main']();
+    if (!isWanted) connection.close('it is not wanted');
+    else if (!former || isOfFormer || purpose?.kind === 'relay' || this.#dialerOf(connection)) decide();
+    else
+      former.askForLife((isAlive) => {
+        if (connection.isClosed) return;
+        if (isAlive) decide(secondNode(this.#self(false), peer, former.remote));
+        else {
+          former.close('the peer has connected again');
+          this.#claimed(connection, peer, decide);
+        }
+      });
   }
 
   #proved(connection: PeerConnection, peer: NodeName, version: number): void {
     this.#unproved.delete(connection);
+    const { purpose } = connection;
+    if (purpose?.kind === 'bulk') {
+      this.#live.get(peer)?.attach(connection);
+      return;
+    }
     const dialer = this.#dialers.get(peer);
     if (dialer) {
       if (!dialer.isProbe) dialer.provedAtMs = this.#options.clock.monotonicMs();
@@ -338,13 +466,15 @@ class TcpNode implements TcpTransport {
       this.#noteRefusal(dialer, undefined);
       dialer.loggedReasons.clear();
     }
-    this.#live.get(peer)?.close('the peer has connected again');
+    this.#live.get(peer)?.main.close('the peer has connected again');
     if (connection.isClosed) return;
-    this.#live.set(peer, connection);
+    const link = new PeerLink(connection, this.#limits.bytesBufferedMax);
+    this.#live.set(peer, link);
+    if (purpose?.session === this.#session) this.#connectBulk(peer, link, purpose);
     this.#figures.connects++;
     if (this.#wasUp.has(peer)) this.#figures.reconnects++;
     this.#wasUp.add(peer);
-    this.#options.log.info({ peer, remote: connection.remote }, 'peer is up');
+    this.#options.log.info({ peer, remote: connection.remote, ...(link.via && { via: link.via }) }, 'peer is up');
     this.#handler?.onUp(peer, version);
   }
 
@@ -362,14 +492,20 @@ class TcpNode implements TcpTransport {
     void connection.closed().then(() => this.#open.delete(connection));
     const dialer = this.#dialerOf(connection);
     const { peer, remote } = connection;
+    const link = peer && this.#live.get(peer);
+    if (peer && connection.purpose?.kind === 'bulk') {
+      if (link?.bulk === connection) link.main.finishSoon(reason, blamed);
+      return;
+    }
     // A probe that ends for its direction has found nothing wrong. Nor is a timeout of a connection that this node made the peer's fault.
     const isFine = blamed === 'wrong-direction' || (dialer?.isProbe === true && this.#live.has(dialer.node));
     const rejection = isFine || (dialer && blamed === 'timeout') ? undefined : blamed;
     if (rejection) this.#figures.rejected[rejection]++;
     else if (blamed === 'wrong-direction' && !dialer) this.#figures.rejected[blamed]++;
-    const wasUp = peer !== undefined && this.#live.get(peer) === connection;
+    const wasUp = peer !== undefined && link?.main === connection;
     if (wasUp) {
       this.#live.delete(peer);
+      link.bulk?.finish(reason);
       const fields = { peer, remote, ...(rejection ? { rejection } : {}) };
       if (rejection) this.#options.log.warn(fields, `peer is down: ${reason}`);
       else this.#options.log.info(fields, `peer is down: ${reason}`);

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
 import type { NodeName } from '@meridian/core/base/ids';
+import { PONG } from '@meridian/core/protocol/messages';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { KeptLog, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
 import { Authority, type Certificate } from '../../../../../test/support/certificates.ts';
@@ -57,7 +58,14 @@ async function startBoth(here: (log: KeptLog) => PeerTls | undefined, there: (lo
   return { a, b, logs, network };
 }
 
-const isUp = (a: TcpTransport, b: TcpTransport) => expect.poll(() => a.isUp(B) && b.isUp(A));
+/** Whether both connections are open. Bulk messages wait until theirs is. */
+function isUp(a: TcpTransport, b: TcpTransport) {
+  let isSent = false;
+  return expect.poll(() => {
+    isSent ||= a.send(B, [PONG, 0], 'bulk');
+    return isSent && a.bufferedBytes(B) === 0 && a.isUp(B) && b.isUp(A);
+  });
+}
 
 afterEach(async () => {
   await Promise.all(started.splice(0).map((one) => one.stop()));
@@ -81,7 +89,7 @@ describe('nodes with these settings of --peer-tls', () => {
       return tls && { ...tls, connect: (...to) => tls.connect(...to).once('secureConnect', () => secure++) };
     }, mode(there));
     await isUp(a, b).toBe(true);
-    expect(secure).toBe(hasTls ? 1 : 0);
+    expect(secure).toBe(hasTls ? 2 : 0);
     expect([...logs.a.warnings(), ...logs.b.warnings()]).toEqual([]);
   });
 

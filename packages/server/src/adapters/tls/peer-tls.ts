@@ -1,4 +1,4 @@
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect, type TLSSocket } from 'node:tls';
 import type { CertificateFiles } from './certificate-files.ts';
 import type { TlsPort } from './tls-port.ts';
@@ -9,8 +9,8 @@ export interface PeerTls {
   readonly mode: 'accept' | 'require';
   /** For the connections that other nodes make. */
   readonly port: TlsPort;
-  /** Connects to another node. */
-  connect(peer: PeerAddress, events: ConnectEvents): TLSSocket;
+  /** Connects to another node, or begins TLS with it `through` the connection to a relay. */
+  connect(peer: PeerAddress, events: ConnectEvents, through?: Socket): TLSSocket;
 }
 
 interface PeerAddress {
@@ -37,10 +37,11 @@ export function peerTls(mode: PeerTls['mode'], port: TlsPort, files: Certificate
   return {
     mode,
     port,
-    connect: ({ node, host, port: remotePort }, events) => {
+    connect: ({ node, host, port: remotePort }, events, through) => {
       const socket = connect({
         host,
         port: remotePort,
+        ...(through && { socket: through }),
         // Gateways choose the node by this name. It cannot be an IP address (RFC 6066, 3).
         servername: isIP(host) === 0 ? host : '',
         secureContext: files.current.context,

@@ -7,27 +7,40 @@ export interface WanStatus {
   readonly region: RegionName;
   readonly regions: readonly RegionName[];
   readonly rtt: RttTable;
-  /** Pairs that are cut in both directions. */
+  /** Pairs between which nothing passes, by any way. */
   readonly split: readonly (readonly [RegionName, RegionName])[];
   /** Pairs that are cut from the first region to the second only. */
   readonly oneWay: readonly (readonly [RegionName, RegionName])[];
+  /** Pairs whose direct link is down. A third region may carry their traffic. */
+  readonly cut: readonly (readonly [RegionName, RegionName])[];
+  /** The bandwidth of the links that have a limit, in Mbit/s. */
+  readonly mbit: Readonly<Record<string, number>>;
   /** The share of messages that are delayed as if TCP had lost and repeated them, from 0 to 1. */
   readonly loss: number;
 }
 
 type Pair = readonly [RegionName, RegionName];
 
+type ByLink = readonly (readonly [string, number])[];
+
 interface WanChange {
   readonly isHeal: boolean;
   readonly isOneWay: boolean;
   readonly split: readonly Pair[];
-  readonly rtt: readonly (readonly [string, number])[];
+  readonly cut: readonly Pair[];
+  readonly rtt: ByLink;
+  readonly mbit: ByLink;
   readonly loss: number | undefined;
 }
 
-const FIELDS = ['split', 'oneWay', 'heal', 'rtt', 'loss'];
+const FIELDS = ['split', 'oneWay', 'cut', 'heal', 'rtt', 'mbit', 'loss'];
 /** A minute: far more than any place on Earth needs. */
 const RTT_MS_MAX = 60_000;
+/** The figures that a change can set for each link. A bandwidth of 0 ends the limit. */
+const FIGURES = {
+  rtt: { what: 'round trip', units: 'milliseconds', unit: 'ms', example: 120, max: RTT_MS_MAX },
+  mbit: { what: 'bandwidth', units: 'Mbit/s', unit: 'Mbit/s', example: 10, max: 1_000_000 },
+};
 /** With more loss, a link is as good as cut: use `split` instead. */
 const LOSS_MAX = 0.9;
 
@@ -38,6 +51,8 @@ export class WanNetwork {
   readonly #rttMs = new Map<string, number>();
   readonly #split = new Map<string, Pair>();
   readonly #oneWay = new Map<string, Pair>();
+  readonly #cut = new Map<string, Pair>();
+  readonly #mbit = new Map<string, number>();
   #loss = 0;
 
   /** Ignores entries of `rtt` for other regions, so that all clusters can use one table. */
@@ -53,9 +68,10 @@ export class WanNetwork {
   /** The cluster has these regions from now on. Links between others keep their state. */
   follow(regions: readonly RegionName[], rttMs: (one: RegionName, other: RegionName) => number): void {
     const isGone = (pair: Pair): boolean => pair.some((region) => !regions.includes(region));
-    for (const links of [this.#split, this.#oneWay])
+    for (const links of [this.#split, this.#oneWay, this.#cut])
       for (const [name, pair] of links) if (isGone(pair)) links.delete(name);
-    for (const name of this.#rttMs.keys()) if (isGone(name.split('|') as unknown as Pair)) this.#rttMs.delete(name);
+    for (const figures of [this.#rttMs, this.#mbit])
+      for (const name of figures.keys()) if (isGone(name.split('|') as unknown as Pair)) figures.delete(name);
     for (const region of regions.filter((name) => !this.#regions.includes(name)))
       for (const other of regions)
         if (other !== region) this.#rttMs.set(bothWays([region, other]), rttMs(region, other));
@@ -66,15 +82,31 @@ export class WanNetwork {
     return this.#loss;
   }
 
-  rttMs(other: RegionName): number {
-    return this.#rttMs.get(bothWays([this.region, other])) ?? 0;
+  rttMs(other: RegionName, from = this.region): number {
+    return this.#rttMs.get(bothWays([from, other])) ?? 0;
+  }
+
+  mbit(other: RegionName, from = this.region): number {
+    return this.#mbit.get(bothWays([from, other])) ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Whether the direct link between two regions works in both directions. */
+  isWhole(one: RegionName, other: RegionName): boolean {
+    const name = bothWays([one, other]);
+    return (
+      !this.#split.has(name) && !this.#cut.has(name) && !this.isCutOneWay(one, other) && !this.isCutOneWay(other, one)
+    );
+  }
+
+  isLinkCut(other: RegionName): boolean {
+    return this.#cut.has(bothWays([this.region, other]));
   }
 
   isSplit(other: RegionName): boolean {
     return this.#split.has(bothWays([this.region, other]));
   }
 
-  isCut(from: RegionName, to: RegionName): boolean {
+  isCutOneWay(from: RegionName, to: RegionName): boolean {
     return this.#oneWay.has(oneWay([from, to]));
   }
 
@@ -85,6 +117,8 @@ export class WanNetwork {
       rtt: Object.fromEntries(this.#rttMs),
       split: [...this.#split.values()],
       oneWay: [...this.#oneWay.values()],
+      cut: [...this.#cut.values()],
+      mbit: Object.fromEntries(this.#mbit),
       loss: this.#loss,
     };
   }
@@ -96,12 +130,18 @@ export class WanNetwork {
     if (read.isHeal) {
       this.#split.clear();
       this.#oneWay.clear();
+      this.#cut.clear();
     }
     for (const pair of read.split) {
       if (read.isOneWay) this.#oneWay.set(oneWay(pair), pair);
       else this.#split.set(bothWays(pair), pair);
     }
     for (const [key, ms] of read.rtt) this.#rttMs.set(key, ms);
+    for (const pair of read.cut) this.#cut.set(bothWays(pair), pair);
+    for (const [key, mbit] of read.mbit) {
+      if (mbit === 0) this.#mbit.delete(key);
+      else this.#mbit.set(key, mbit);
+    }
     this.#loss = read.loss ?? this.#loss;
     return undefined;
   }
@@ -110,20 +150,24 @@ export class WanNetwork {
     if (!isObject(change)) return 'The change must be an object.';
     const unknown = Object.keys(change).find((field) => !FIELDS.includes(field));
     if (unknown !== undefined) return `The field ${JSON.stringify(unknown)} is unknown. Use ${FIELDS.join(', ')}.`;
-    const { heal = false, oneWay: isOneWay = false, loss, split = [], rtt = {} } = change;
+    const { heal = false, oneWay: isOneWay = false, loss, split = [], cut = [], rtt = {}, mbit = {} } = change;
     if (typeof heal !== 'boolean') return 'The field "heal" must be true or false.';
     if (typeof isOneWay !== 'boolean') return 'The field "oneWay" must be true or false.';
     if (loss !== undefined && !isWithin(loss, LOSS_MAX))
       return `The field "loss" must be a share from 0 to ${LOSS_MAX}.`;
-    const pairs = this.#readSplit(split);
+    const pairs = this.#readPairs('split', split);
     if (typeof pairs === 'string') return pairs;
-    const rttMs = this.#readRtt(rtt);
+    const cutPairs = this.#readPairs('cut', cut);
+    if (typeof cutPairs === 'string') return cutPairs;
+    const limits = this.#readFigures('mbit', mbit);
+    if (typeof limits === 'string') return limits;
+    const rttMs = this.#readFigures('rtt', rtt);
     if (typeof rttMs === 'string') return rttMs;
-    return { isHeal: heal, isOneWay, split: pairs, rtt: rttMs, loss };
+    return { isHeal: heal, isOneWay, split: pairs, cut: cutPairs, rtt: rttMs, mbit: limits, loss };
   }
 
-  #readSplit(split: unknown): readonly Pair[] | string {
-    const problem = 'The field "split" must be a list of pairs of regions, such as [["us-east","eu-central"]].';
+  #readPairs(field: 'split' | 'cut', split: unknown): readonly Pair[] | string {
+    const problem = `The field "${field}" must be a list of pairs of regions, such as [["us-east","eu-central"]].`;
     if (!Array.isArray(split)) return problem;
     const pairs: Pair[] = [];
     for (const names of split as readonly unknown[]) {
@@ -131,17 +175,18 @@ export class WanNetwork {
       const [from, to] = names as readonly unknown[];
       const unknown = this.#unknownOf(from, to);
       if (unknown) return unknown;
-      if (from === to) return `A split needs two different regions, not ${JSON.stringify(from)} twice.`;
+      if (from === to) return `A ${field} needs two different regions, not ${JSON.stringify(from)} twice.`;
       pairs.push([from as RegionName, to as RegionName]);
     }
     return pairs;
   }
 
-  #readRtt(rtt: unknown): readonly (readonly [string, number])[] | string {
-    if (!isObject(rtt))
-      return 'The field "rtt" must contain milliseconds for pairs of regions, such as {"us-east|eu-central": 120}.';
+  #readFigures(field: keyof typeof FIGURES, figures: unknown): ByLink | string {
+    const { what, units, unit, example, max } = FIGURES[field];
+    if (!isObject(figures))
+      return `The field "${field}" must contain ${units} for pairs of regions, such as {"us-east|eu-central": ${example}}.`;
     const entries: (readonly [string, number])[] = [];
-    for (const [key, ms] of Object.entries(rtt)) {
+    for (const [key, figure] of Object.entries(figures)) {
       const pair = this.#pairIn(key);
       if (!pair) {
         const [from, to, ...more] = key.split('|');
@@ -149,9 +194,9 @@ export class WanNetwork {
           return `${JSON.stringify(key)} is not a pair of regions. Write it as "a|b".`;
         return this.#unknownOf(from, to) as string;
       }
-      if (!isWithin(ms, RTT_MS_MAX))
-        return `The round trip of ${JSON.stringify(key)} must be a number from 0 to ${RTT_MS_MAX} ms.`;
-      entries.push([bothWays(pair), ms]);
+      if (!isWithin(figure, max))
+        return `The ${what} of ${JSON.stringify(key)} must be a number from 0 to ${max} ${unit}.`;
+      entries.push([bothWays(pair), figure]);
     }
     return entries;
   }

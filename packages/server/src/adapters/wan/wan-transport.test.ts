@@ -71,6 +71,7 @@ class Below implements Transport {
     return this.up.has(node);
   }
   follow(): void {}
+  detourTo(): undefined {}
   readonly newestVersion = 10;
   requireVersion(): void {}
   askVersions(): ReturnType<Transport['askVersions']> {
@@ -132,6 +133,26 @@ describe('the wan transport', () => {
     expect(below.sent).toEqual([{ to: EU, id: 1, atMs: 1_045 }]);
     clock.pass(35);
     expect(below.sent[1]).toEqual({ to: AP, id: 2, atMs: 1_080 });
+  });
+
+  it('queues messages for a link with a limit', () => {
+    wan.apply({ mbit: { 'eu|us': 8 } });
+    for (const id of [1, 2]) wan.send(EU, carrying(id, new Uint8Array(100_000)));
+    clock.pass(240);
+    expect(ids()).toEqual([1]);
+    clock.pass(10);
+    expect(ids()).toEqual([1, 2]);
+  });
+
+  it('goes around a cut link with the delay of the detour, but not around a split', () => {
+    wan.apply({ cut: [['us', 'ap']] });
+    send(AP, 1);
+    clock.pass(160);
+    expect([wan.detourTo(AP), below.sent]).toEqual([EU, [{ to: AP, id: 1, atMs: 1_160 }]]);
+    wan.apply({ split: [['us', 'ap']] });
+    expect(wan.isUp(AP)).toBe(false);
+    wan.apply({ heal: true });
+    expect([wan.isUp(AP), wan.detourTo(AP)]).toEqual([true, undefined]);
   });
 
   it('passes messages within a region at once, and delays no incoming message', () => {
@@ -326,6 +347,8 @@ describe('the wan transport', () => {
     wan.apply({ split: [['eu', 'ap']], oneWay: true });
     expect(wan.status()).toEqual({
       region: 'us',
+      cut: [],
+      mbit: {},
       regions: ['us', 'eu', 'ap'],
       rtt: { 'eu|us': 90, 'ap|us': 160, 'ap|eu': 200 },
       split: [['us', 'eu']],
@@ -338,7 +361,7 @@ describe('the wan transport', () => {
     [null, /change must be an object/],
     [[], /change must be an object/],
     ['split', /change must be an object/],
-    [{ splits: [] }, /field "splits" is unknown. Use split, oneWay, heal, rtt, loss/],
+    [{ splits: [] }, /field "splits" is unknown. Use split, oneWay, cut, heal, rtt, mbit, loss/],
     [{ split: 'us' }, /"split" must be a list of pairs/],
     [{ split: [['us']] }, /"split" must be a list of pairs/],
     [{ split: [['us', 'eu', 'ap']] }, /"split" must be a list of pairs/],

@@ -1,9 +1,11 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
+import { mayRelay } from '@meridian/core/cluster/placement/relays';
 import { changedLinks, EXTRA, extraOf, withExtras } from '@meridian/core/protocol/extra-fields';
+import { messageBytes } from '@meridian/core/protocol/message-bytes';
 import { type Message, PONG, type Pong } from '@meridian/core/protocol/messages';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
-import type { Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
+import type { Lane, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
 import { WanLink } from './wan-link.ts';
 import { type RttTable, WanNetwork, type WanStatus } from './wan-network.ts';
 
@@ -19,10 +21,13 @@ export interface WanOptions {
   readonly rttMs?: (one: RegionName, other: RegionName) => number;
   readonly clock: Clock;
   readonly random: Random;
+  /** The regions whose nodes may carry connections for others. Default: all. */
+  readonly relayRegions?: readonly string[] | undefined;
   /** How much may be on its way to one peer. */
   readonly bytesMax?: number;
 }
 
+const BYTES_PER_MS_OF_MBIT = 125;
 const BYTES_MAX = 64 * 1024 * 1024;
 /**
  * The shortest time after which TCP repeats what was not acknowledged. RFC 6298 says a second, but Linux uses 200 ms.
@@ -37,7 +42,10 @@ const RETRANSMISSION_MS = 200;
  *   fails silently. If the connection is lost meanwhile, the peer stays down until the link is healed, because nobody
  *   can connect over half a link. If it is not lost, the peer is reported as down and up again after the healing, as if
  *   TCP had reconnected.
- * - *Loss.* TCP repeats lost packets, and delays what follows them. So a "lost" message and all behind it on its link
+ * - *Cut.* Only the direct link is down. If a third node reaches both ends and may relay, the peer is reported as down and at once as up
+ *   again, with the delays and limits of that detour. The bytes do not really pass through the third node.
+ * - *Bandwidth.* All that this node sends to a region shares one queue, as at a router. Compression is not taken into account.
+ * - *Loss.* TCP repeats lost packets, and delays what follows them. So a "lost" message and all behind it in its lane
  *   are late by 200 ms and a round trip. The order stays.
  *
  * Messages within a region pass at once, unless it has a round trip of its own. When the transport stops, messages on
@@ -47,7 +55,11 @@ export class WanTransport implements Transport {
   readonly #inner: Transport;
   readonly #options: WanOptions;
   readonly #network: WanNetwork;
-  readonly #links = new Map<NodeName, WanLink>();
+  readonly #links = new Map<NodeName, Record<Lane, WanLink>>();
+  /** When the link to each region has sent all that waits for it. */
+  readonly #freeAtMs = new Map<RegionName, number>();
+  /** The relay of each peer that is reported as up although its link is cut. */
+  readonly #detours = new Map<NodeName, NodeName>();
   /** Where nodes are that have joined. */
   readonly #joined = new Map<NodeName, RegionName>();
   /** The protocol version of each peer that the inner transport reports as up. */
@@ -67,11 +79,12 @@ export class WanTransport implements Transport {
     return this.#inner.start({
       onUp: (node, version) => {
         this.#connected.set(node, version);
-        if (this.#isOpen(node)) this.#reportUp(node);
+        this.#findWays();
       },
       onDown: (node, reason) => {
         this.#connected.delete(node);
         this.#reportDown(node, reason);
+        this.#findWays();
       },
       onRefused: (node, refusal) => handler.onRefused?.(node, refusal),
       onPartialMessage: (from) => {
@@ -86,17 +99,21 @@ export class WanTransport implements Transport {
   }
 
   stop(): Promise<void> {
-    for (const link of this.#links.values()) link.clear();
+    for (const node of this.#links.keys()) this.#clear(node);
     return this.#inner.stop();
   }
 
-  send(to: NodeName, message: Message): boolean {
+  send(to: NodeName, message: Message, lane: Lane = 'urgent'): boolean {
     if (!this.#reportedUp.has(to)) return false;
     const region = this.#regionOf(to);
-    if (this.#network.isCut(this.#network.region, region)) return true;
-    const link = this.#linkTo(to);
-    const delayMs = this.#delayMs(region);
-    return delayMs === 0 && link.bytes === 0 ? this.#inner.send(to, message) : link.send(message, delayMs);
+    if (this.#network.isCutOneWay(this.#network.region, region)) return true;
+    const link = this.#linkTo(to)[lane];
+    const delayMs = this.#delayMs(to, message);
+    return delayMs === 0 && link.bytes === 0 ? this.#inner.send(to, message, lane) : link.send(message, delayMs);
+  }
+
+  detourTo(node: NodeName): NodeName | undefined {
+    return this.#detours.get(node) ?? this.#inner.detourTo(node);
   }
 
   isUp(node: NodeName): boolean {
@@ -104,7 +121,8 @@ export class WanTransport implements Transport {
   }
 
   bufferedBytes(node: NodeName): number {
-    return (this.#links.get(node)?.bytes ?? 0) + this.#inner.bufferedBytes(node);
+    const link = this.#links.get(node);
+    return (link ? link.urgent.bytes + link.bulk.bytes : 0) + this.#inner.bufferedBytes(node);
   }
 
   follow(nodes: readonly TransportNode[]): void {
@@ -131,9 +149,9 @@ export class WanTransport implements Transport {
   }
 
   /**
-   * Takes the body of `POST /admin/wan`: `{"split": [["a","b"]], "oneWay"?: true}`, `{"heal": true}`, `{"rtt": {"a|b":
-   * 120}}`, `{"loss": 0.01}`, or several of them. Makes the whole change, or returns what is wrong with it. With `"everywhere":
-   * true`, the other nodes make it too, also those behind a link that is cut.
+   * Takes the body of `POST /admin/wan`: `{"split": [["a","b"]], "oneWay"?: true}`, `{"cut": [["a","b"]]}`, `{"heal": true}`,
+   * `{"rtt": {"a|b": 120}}`, `{"mbit": {"a|b": 10}}`, `{"loss": 0.01}`, or several of them. Makes the whole change, or returns what is wrong
+   * with it. With `"everywhere": true`, the other nodes make it too, also those behind a link that is cut.
    */
   apply(change: unknown): string | undefined {
     const { everywhere = false, ...links } = Object(change) as { readonly everywhere?: unknown };
@@ -154,16 +172,52 @@ export class WanTransport implements Transport {
       const isSplit = this.#network.isSplit(this.#regionOf(node));
       if (isSplit) this.#reportDown(node, 'split');
       else if (cutBefore.has(node) && !this.#isCutOneWay(node)) this.#reportDown(node, 'the link was cut one way');
-      if (this.#isOpen(node)) this.#reportUp(node);
     }
+    this.#findWays();
     return undefined;
   }
 
-  #delayMs(region: RegionName): number {
-    const rttMs = this.#network.rttMs(region);
+  /** Reports each connected peer as up that has a way, and as down first if its way has changed. */
+  #findWays(): void {
+    for (const node of [...this.#connected.keys()]) {
+      const isCut = this.#network.isLinkCut(this.#regionOf(node));
+      const via = isCut ? this.#relayTo(node) : undefined;
+      if (via !== this.#detours.get(node) || (isCut && !via))
+        this.#reportDown(node, isCut ? 'the link is cut' : 'the link is back');
+      if (!this.#isOpen(node) || (isCut && !via)) continue;
+      if (via) this.#detours.set(node, via);
+      this.#reportUp(node);
+    }
+  }
+
+  /** Both ends choose the same one, as far as they reach the same nodes. */
+  #relayTo(node: NodeName): NodeName | undefined {
+    const ends = [this.#network.region, this.#regionOf(node)] as const;
+    return [...this.#connected.keys()].sort().find((relay) => {
+      const region = this.#regionOf(relay);
+      const reachesBoth = !ends.includes(region) && ends.every((end) => this.#network.isWhole(end, region));
+      return reachesBoth && mayRelay(region, ends, this.#options.relayRegions);
+    });
+  }
+
+  #delayMs(to: NodeName, message: Message): number {
+    const [region, via] = [this.#regionOf(to), this.#detours.get(to)];
+    const next = via ? this.#regionOf(via) : region;
+    const rttMs = this.#network.rttMs(next) + (via ? this.#network.rttMs(region, next) : 0);
+    const mbit = Math.min(this.#network.mbit(next), via ? this.#network.mbit(region, next) : Number.POSITIVE_INFINITY);
     const { loss } = this.#network;
     const isLost = loss > 0 && region !== this.#network.region && this.#options.random.uint32() / 2 ** 32 < loss;
-    return rttMs / 2 + (isLost ? RETRANSMISSION_MS + rttMs : 0);
+    return this.#queueMs(next, mbit, message) + rttMs / 2 + (isLost ? RETRANSMISSION_MS + rttMs : 0);
+  }
+
+  /** How long it takes until the last byte of the message has left. */
+  #queueMs(next: RegionName, mbit: number, message: Message): number {
+    if (mbit === Number.POSITIVE_INFINITY) return 0;
+    const nowMs = this.#options.clock.monotonicMs();
+    const freeAtMs =
+      Math.max(nowMs, this.#freeAtMs.get(next) ?? nowMs) + messageBytes(message) / (mbit * BYTES_PER_MS_OF_MBIT);
+    this.#freeAtMs.set(next, freeAtMs);
+    return freeAtMs - nowMs;
   }
 
   #isOpen(node: NodeName): boolean {
@@ -171,12 +225,14 @@ export class WanTransport implements Transport {
   }
 
   #canReceiveFrom(node: NodeName): boolean {
-    return this.#reportedUp.has(node) && !this.#network.isCut(this.#regionOf(node), this.#network.region);
+    return this.#reportedUp.has(node) && !this.#network.isCutOneWay(this.#regionOf(node), this.#network.region);
   }
 
   #isCutOneWay(node: NodeName): boolean {
     const region = this.#regionOf(node);
-    return this.#network.isCut(this.#network.region, region) || this.#network.isCut(region, this.#network.region);
+    return (
+      this.#network.isCutOneWay(this.#network.region, region) || this.#network.isCutOneWay(region, this.#network.region)
+    );
   }
 
   #reportUp(node: NodeName): void {
@@ -187,16 +243,21 @@ export class WanTransport implements Transport {
   }
 
   #reportDown(node: NodeName, reason: string): void {
-    this.#links.get(node)?.clear();
+    this.#clear(node);
+    this.#detours.delete(node);
     if (this.#reportedUp.delete(node)) this.#handler?.onDown(node, reason);
   }
 
-  #linkTo(node: NodeName): WanLink {
+  #clear(node: NodeName): void {
+    for (const link of Object.values(this.#links.get(node) ?? {})) link.clear();
+  }
+
+  #linkTo(node: NodeName): Record<Lane, WanLink> {
     const known = this.#links.get(node);
     if (known) return known;
-    const link = new WanLink(this.#options.clock, this.#options.bytesMax ?? BYTES_MAX, (message) =>
-      this.#pass(node, message),
-    );
+    const { clock, bytesMax = BYTES_MAX } = this.#options;
+    const of = (lane: Lane): WanLink => new WanLink(clock, bytesMax, (message) => this.#pass(node, message, lane));
+    const link = { urgent: of('urgent'), bulk: of('bulk') };
     this.#links.set(node, link);
     return link;
   }
@@ -204,8 +265,8 @@ export class WanTransport implements Transport {
   /**
    * Whether the message is done with. If it is refused although nothing waits, it would be refused forever, so it is dropped.
    */
-  #pass(node: NodeName, message: Message): boolean {
-    return this.#inner.send(node, message) || !this.#inner.isUp(node) || this.#inner.bufferedBytes(node) === 0;
+  #pass(node: NodeName, message: Message, lane: Lane): boolean {
+    return this.#inner.send(node, message, lane) || !this.#inner.isUp(node) || this.#inner.bufferedBytes(node) === 0;
   }
 
   #regionOf(node: NodeName): RegionName {

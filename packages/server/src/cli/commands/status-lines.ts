@@ -27,7 +27,7 @@ const REGION_COLUMNS: readonly Column[] = [
 export function statusLines(
   { health, regions, backups }: ClusterStatus,
   endpoint: string,
-  flags: { nodes?: boolean },
+  flags: { nodes?: boolean; links?: boolean },
   style: Style,
   nowMs = Date.now(),
 ): string[] {
@@ -40,6 +40,7 @@ export function statusLines(
     '',
     ...table(REGION_COLUMNS, rows, style),
     '',
+    ...(flags.links ? [...linkLines(health, style), ''] : []),
     ...attentionLines({ health, regions }, nowMs, style),
     ...(backups ? worstBackupLines(backups, nowMs, style) : backupLines(health, style)),
     ...leaseLines(health, style),
@@ -50,6 +51,34 @@ export function statusLines(
     ...namespaceLines(health, style),
     `${regionsText(regions, style)}${style('dim', ` · ${health.node} ${health.status}, up ${durationText(health.uptimeSeconds * 1_000)}, version ${health.version}`)}`,
   ];
+}
+
+const LINK_COLUMNS: readonly Column[] = [
+  { title: '  TO' },
+  { title: 'NOW', align: 'right' },
+  { title: 'WAITING', align: 'right' },
+  { title: 'SENT SINCE THE START' },
+];
+const KINDS_SHOWN = 2;
+
+/** What the node sends to each of its peers, with the largest kinds of traffic. */
+function linkLines({ peers, node }: Health, style: Style): string[] {
+  const rows = peers.flatMap(({ node: peer, reachable, link }) => {
+    // A node of 0.4.0 does not report its links.
+    if (!link) return [];
+    const kinds = Object.entries(link.sentBytes).filter(([, bytes]) => bytes > 0);
+    const largest = kinds.sort(([, one], [, other]) => other - one).slice(0, KINDS_SHOWN);
+    const isWell = link.fullForMs === 0 && link.via === null;
+    return [
+      [
+        `${!reachable ? style('red', '○') : isWell ? style('green', '●') : style('yellow', '◐')} ${peer}`,
+        `${bytesText(link.bytesPerSecond)}/s`,
+        bytesText(link.queuedBytes),
+        largest.map(([kind, bytes]) => `${kind} ${bytesText(bytes)}`).join(', '),
+      ],
+    ];
+  });
+  return rows.length === 0 ? [style('dim', `${node} reports no links`)] : table(LINK_COLUMNS, rows, style);
 }
 
 function leaseLines({ localReads }: Health, style: Style): string[] {

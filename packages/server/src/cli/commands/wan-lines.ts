@@ -27,7 +27,9 @@ const COLUMNS: readonly Column[] = [
 export function wanLines(reports: readonly NodeLinks[], nodeCount: number, style: Style): string[] {
   const links = linksOf(reports);
   const rows = links.map((link) => linkRow(link, style));
-  const open = links.filter((link) => cutAt(link, 'there').length + cutAt(link, 'back').length === 0).length;
+  const open = links.filter(
+    (link) => cutAt(link, 'there').length + cutAt(link, 'back').length === 0 && !isDown(link),
+  ).length;
   const summary =
     open === links.length
       ? style('green', links.length === 1 ? 'the link is open' : `all ${open} links are open`)
@@ -64,14 +66,26 @@ function cutAt({ one, other, ends }: Link, way: 'there' | 'back'): readonly stri
     .map(({ node }) => node);
 }
 
+/** Whether the direct link is cut, although traffic may go around it. */
+function isDown({ one, other, ends }: Link): boolean {
+  return ends.some(({ links }) => links.cut?.some((pair) => pair.includes(one) && pair.includes(other)));
+}
+
+function limitText(link: Link): string {
+  const { one, other } = link;
+  const limits = values(link, ({ mbit }) => mbit?.[`${one}|${other}`] ?? mbit?.[`${other}|${one}`] ?? 0);
+  return limits.some((mbit) => mbit > 0) ? `, ${limits.map((mbit) => mbit || '∞').join(' / ')} Mbit/s` : '';
+}
+
 function linkRow(link: Link, style: Style): string[] {
   const there = cutAt(link, 'there');
   const back = cutAt(link, 'back');
   const isOpen = there.length + back.length === 0;
   const isSplit = there.length > 0 && back.length > 0;
-  const dot = isOpen ? style('green', '●') : isSplit ? style('red', '○') : style('yellow', '◐');
+  const dot = isOpen && !isDown(link) ? style('green', '●') : isSplit ? style('red', '○') : style('yellow', '◐');
   const arrow = isOpen ? '↔' : isSplit ? style('red', '╳') : style('yellow', back.length > 0 ? '→' : '←');
-  const state = isOpen ? 'open' : style(isSplit ? 'red' : 'yellow', isSplit ? 'split' : 'one way');
+  const openState = isDown(link) ? style('yellow', 'direct link cut') : 'open';
+  const state = isOpen ? openState : style(isSplit ? 'red' : 'yellow', isSplit ? 'split' : 'one way');
   const losses = values(link, ({ loss }) => loss);
   const lossText = losses.map(percentText).join(' / ');
   return [
@@ -80,7 +94,7 @@ function linkRow(link: Link, style: Style): string[] {
       .map(durationText)
       .join(' / '),
     losses.some((loss) => loss > 0) ? style('yellow', lossText) : lossText,
-    state + cutByText(link, new Set([...there, ...back]), style),
+    state + cutByText(link, new Set([...there, ...back]), style) + limitText(link),
   ];
 }
 

@@ -44,6 +44,26 @@ export async function split(
   await changeAll(nodes, { split: links }, done, flags, dependencies);
 }
 
+export async function cut(one: string, other: string, flags: WanFlags, dependencies: Dependencies): Promise<void> {
+  const nodes = await nodesOf(flags, dependencies);
+  checkLink(one, other, regionsOf(nodes));
+  await changeAll(nodes, { cut: [[one, other]] }, `no direct link between ${one} and ${other}`, flags, dependencies);
+}
+
+/** `mbit` is 0 to end the limit. */
+export async function limit(
+  one: string,
+  other: string,
+  mbit: number,
+  flags: WanFlags,
+  dependencies: Dependencies,
+): Promise<void> {
+  const nodes = await nodesOf(flags, dependencies);
+  checkLink(one, other, regionsOf(nodes));
+  const done = `${one} ↔ ${other} ${mbit === 0 ? 'without a limit' : `${mbit} Mbit/s`}`;
+  await changeAll(nodes, { mbit: { [`${one}|${other}`]: mbit } }, done, flags, dependencies);
+}
+
 export async function heal(flags: WanFlags, dependencies: Dependencies): Promise<void> {
   await changeAll(await nodesOf(flags, dependencies), { heal: true }, 'no link is split', flags, dependencies);
 }

@@ -12,7 +12,13 @@ const WanBody = strictModel('LinkChange', {
   split: Type.Optional(
     Type.Array(Type.Array(Type.String(), { minItems: 2, maxItems: 2 }), {
       maxItems: 1000,
-      description: 'Pairs of regions to disconnect from each other.',
+      description: 'Pairs of regions between which nothing is to pass, by any way.',
+    }),
+  ),
+  cut: Type.Optional(
+    Type.Array(Type.Array(Type.String(), { minItems: 2, maxItems: 2 }), {
+      maxItems: 1000,
+      description: 'Pairs of regions whose direct link is to go down. A third region may carry their traffic.',
     }),
   ),
   oneWay: Type.Optional(
@@ -21,12 +27,20 @@ const WanBody = strictModel('LinkChange', {
     }),
   ),
   heal: Type.Optional(
-    Type.Literal(true, { description: 'Ends all splits. Loss and round-trip times stay as they are.' }),
+    Type.Literal(true, {
+      description: 'Ends all splits and cuts. Loss, bandwidth and round-trip times stay as they are.',
+    }),
   ),
   rtt: Type.Optional(
     mapOf(Type.Number({ minimum: 0, maximum: 60_000 }), {
       title: 'RoundTripTimes',
       description: 'Round-trip time in milliseconds, by `region|region`.',
+    }),
+  ),
+  mbit: Type.Optional(
+    mapOf(Type.Number({ minimum: 0, maximum: 1_000_000 }), {
+      title: 'Bandwidths',
+      description: 'Bandwidth in Mbit/s, by `region|region`. 0 ends the limit.',
     }),
   ),
   loss: Type.Optional(Type.Number({ minimum: 0, maximum: 0.9, description: 'Share of messages to lose.' })),
@@ -91,9 +105,12 @@ function wanFor(http: HttpContext, service: Service, caller: Caller, act?: strin
 /** @throws INVALID_BODY */
 function checkWan(http: HttpContext, change: WanChange): void {
   if (Object.keys(change).length === 0)
-    throw new MeridianError('INVALID_BODY', 'The body has no change. Send "split", "heal", "rtt" or "loss".');
-  for (const pair of change.split ?? []) checkPair(http, pair);
-  for (const pair of Object.keys(change.rtt ?? {})) checkPair(http, pair.split('|'));
+    throw new MeridianError(
+      'INVALID_BODY',
+      'The body has no change. Send "split", "cut", "heal", "rtt", "mbit" or "loss".',
+    );
+  for (const pair of [...(change.split ?? []), ...(change.cut ?? [])]) checkPair(http, pair);
+  for (const pair of Object.keys({ ...change.rtt, ...change.mbit })) checkPair(http, pair.split('|'));
 }
 
 function checkPair(http: HttpContext, pair: readonly string[]): void {

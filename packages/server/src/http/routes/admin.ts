@@ -18,6 +18,15 @@ const RegionNode = model('NodeStatus', {
   bytes: Figure,
   problems: Problems,
   unreachable: nullable(Type.Array(Type.String(), { description: 'The stores that this node cannot reach itself.' })),
+  troubledLinks: Type.Array(
+    model('TroubledLink', {
+      to: Type.String(),
+      fullForSeconds: Type.Integer({ description: 'For how long bulk data has had to wait for the link, or 0.' }),
+      via: nullable(
+        Type.String({ description: 'The node that carries the connection while the direct link is down.' }),
+      ),
+    }),
+  ),
 });
 const Region = model('RegionStatus', {
   name: Type.String(),

@@ -5,7 +5,7 @@ import { headerLine } from '../response/send.ts';
 import { UpgradeFields } from './admin-upgrade.ts';
 import { ChangeFields } from './layout-schemas.ts';
 import { jsonAnswer, responses } from './responses.ts';
-import { Figure, model, NoQuery, nullable, oneOf, Problems } from './schemas.ts';
+import { Figure, mapOf, model, NoQuery, nullable, oneOf, Problems } from './schemas.ts';
 
 const Liveness = model('HealthCheck', { status: oneOf(['ok', 'unavailable']) });
 const HealthBody = model('Health', {
@@ -46,6 +46,19 @@ const HealthBody = model('Health', {
       reachable: Type.Boolean(),
       rttMs: Figure,
       lagMs: Figure,
+      link: model('LinkStatus', {
+        sentBytes: mapOf(Type.Integer(), {
+          title: 'BytesByKind',
+          description:
+            'What this node has sent to the peer since its start, before compression, by the kind of traffic.',
+        }),
+        bytesPerSecond: Type.Integer({ description: 'Over the last few seconds.' }),
+        queuedBytes: Type.Integer({ description: "What waits in this node's memory for the link." }),
+        fullForMs: Type.Integer({ description: 'For how long bulk data has had to wait for the link, or 0.' }),
+        via: nullable(
+          Type.String({ description: 'The node that carries the connection while the direct link is down.' }),
+        ),
+      }),
     }),
   ),
   upgrade: model('UpgradeHealth', UpgradeFields),

@@ -27,7 +27,14 @@ describe('health', () => {
         store: { id: cluster.storeId('us-1'), name: 'us-1', engine: 'simulated', keys: 1, isFilled: true },
       });
       expect(health.store.sequence).toBe(cluster.member('us-1').process?.store.sequence);
-      expect(health.peers).toEqual([
+      expect(health.peers[0]?.link).toMatchObject({
+        fullForMs: 0,
+        queuedBytes: 0,
+        via: null,
+        sentBytes: { watches: 0 },
+      });
+      expect(health.peers[0]?.link.sentBytes.heartbeat).toBeGreaterThan(0);
+      expect(health.peers).toMatchObject([
         { node: 'eu-1', region: 'eu', reachable: true, rttMs: expect.any(Number), lagMs: 0, version: 'simulated' },
         { node: 'ap-1', region: 'ap', reachable: true, rttMs: expect.any(Number), lagMs: 0, version: 'simulated' },
       ]);

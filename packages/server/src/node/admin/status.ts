@@ -6,6 +6,7 @@ import { STATUS, statusResult } from '@meridian/core/protocol/calls';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { StoreMetrics } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
+import { troubledLinks } from '../cluster/troubled-links.ts';
 import type { LayoutAgreement } from '../layout/layout-agreement.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { StreamSender } from '../replication/sender.ts';
@@ -29,7 +30,7 @@ import type {
 import type { NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity.ts';
 import { problemsOf } from '../store/problems.ts';
-import { isDamaged, whyOutside } from '../store/readiness.ts';
+import { isDamaged, stepsAside, whyOutside } from '../store/readiness.ts';
 import type { WriteGate } from '../store/write-gate.ts';
 import type { WriteProbe } from '../store/write-probe.ts';
 import { ringOf } from './ring.ts';
@@ -48,6 +49,7 @@ type Dependencies = Pick<
   | 'lostKeys'
   | 'metrics'
   | 'valueCompressor'
+  | 'links'
   | 'peers'
   | 'placement'
   | 'quotas'
@@ -111,6 +113,7 @@ export class Status implements StatusService {
       reachable: peers.isLive(peer),
       rttMs: peer.rttMs === undefined ? null : roundMs(peer.rttMs),
       lagMs: this.#lagMs(peer),
+      link: this.#context.links.statusOf(peer.node),
     }));
   }
 
@@ -134,9 +137,7 @@ export class Status implements StatusService {
     const { gate, identity } = this.#parts;
     const isServing = lifecycle.isStarted && !lifecycle.isLeaving && gate.isReady && !store.damagedFiles;
     const isAccepted = this.isMember() && !refusals.isRefused;
-    return (
-      isServing && isAccepted && identity.hasMetOthers && this.#isBootstrappedOrLate() && !this.#isCutOffFromDatabase()
-    );
+    return isServing && isAccepted && identity.hasMetOthers && this.#isBootstrappedOrLate() && !this.#isOutdone();
   }
 
   isClusterWell(): boolean {
@@ -160,9 +161,13 @@ export class Status implements StatusService {
     return bootstrap.isBootstrapped() || clock.monotonicMs() - this.#startedAtMs >= BOOTSTRAP_WAIT_MS_MAX;
   }
 
-  /** Whether this node has lost its database while other nodes of the same store still reach it. Clients should then use those nodes. */
-  #isCutOffFromDatabase(): boolean {
+  /**
+   * Whether clients should use other nodes: this one has lost its database while other nodes of the same store still reach it, or its disk
+   * is stalled.
+   */
+  #isOutdone(): boolean {
     const { store, peers } = this.#context;
+    if (stepsAside(this.#context)) return true;
     if (store.shared?.isAnswering !== false) return false;
     return peers.sharingStore().some((peer) => peers.isLive(peer) && peer.isServing);
   }
@@ -291,6 +296,7 @@ export class Status implements StatusService {
     const peer = peers.get(node.name);
     const isSelf = node.name === self.node;
     const reachable = isSelf || (peer !== undefined && peers.isLive(peer));
+    const troubled = isSelf ? troubledLinks(this.#context) : (reachable && peer?.troubledLinks) || [];
     const held = reachable ? await this.#holdings(node).catch(() => undefined) : undefined;
     return {
       name: node.name,
@@ -304,6 +310,7 @@ export class Status implements StatusService {
       bytes: held?.bytes ?? null,
       problems: isSelf ? problemsOf(this.#context) : (reachable && peer?.problems) || [],
       unreachable: isSelf ? peers.unreachableStores() : (peer?.layout?.unreachable ?? null),
+      troubledLinks: troubled.map(([to, fullForSeconds, via]) => ({ to, fullForSeconds, via })),
     };
   }
 

@@ -14,15 +14,16 @@ function setUp(handler: CallHandler = () => Promise.resolve([1, 2, 3])) {
   const time = new VirtualTime();
   const sent: Message[] = [];
   const state = { isUp: true, takes: (_message: Message) => true };
-  const transport = {
-    send: (_to: NodeName, message: Message) => {
+  const links = {
+    hasLanes: () => false,
+    transfer: (_to: NodeName, message: Message) => {
       const isTaken = state.isUp && state.takes(message);
       if (isTaken) sent.push(message);
-      return isTaken;
+      return isTaken ? { isMoving: false, cancel: () => false } : undefined;
     },
     isUp: () => state.isUp,
   };
-  const calls = new Calls(transport as never, new ProcessClock(time, 0), 100, handler, () => 0);
+  const calls = new Calls(links as never, new ProcessClock(time, 0), 100, handler, () => 0);
   const call = () => calls.call(PEER, 'r', 1_000, [STATUS], statusResult);
   return { calls, call, sent, state, time };
 }

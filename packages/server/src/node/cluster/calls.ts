@@ -3,10 +3,13 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { ensure, type Shape } from '@meridian/core/base/shape';
 import { type Call, CHANGE, LATEST, MERGE, STATUS, TRANSACT, WRITE, WRITE_MANY } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
-import { ANSWER, type Answer, type Failure, REQUEST, type Request } from '@meridian/core/protocol/messages';
+import { ANSWER, type Answer, CANCEL, type Failure, REQUEST, type Request } from '@meridian/core/protocol/messages';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
-import type { Transport } from '../../ports/transport.ts';
+import type { Transfer } from '../links/bulk-sender.ts';
+import type { Links } from '../links/links.ts';
+import { FLOW, trafficOfCall } from '../links/traffic.ts';
 import { CALLS_PENDING_MAX } from '../runtime/limits.ts';
+import type { Traffic } from '../service/status.ts';
 
 /** A call to a peer got no answer. `wasSent` is false only if the peer cannot have received the call, and so did not execute it. */
 export class CallFailed extends Error {
@@ -19,21 +22,38 @@ export class CallFailed extends Error {
   }
 }
 
+/**
+ * A timeout that starts anew while the call or its answer may still be crossing the link. With a fixed one, whatever takes longer to send
+ * would be sent again and again, and never arrive in time.
+ */
+export interface Patience {
+  readonly timeoutMs: number;
+  /** Once this is false, the call is dropped unless it has begun to cross. */
+  readonly isWanted?: () => boolean;
+}
+
+/** Even a call that makes progress ends after this time. The largest record takes 13 minutes at 1 Mbit/s. */
+const PATIENCE_MS_MAX = 15 * 60_000;
+
 interface Pending {
   readonly to: NodeName;
   readonly sentAtMs: number;
+  readonly timeout: number | Patience;
+  transfer: Transfer | undefined;
+  /** Whether the request was on its way when the present timeout began. */
+  wasMoving: boolean;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: Error) => void;
-  readonly cancelTimer: CancelTimer;
+  cancelTimer: CancelTimer;
 }
 
 /** How many call ids are remembered per peer to detect duplicates. It is more than a peer can have pending at once. */
 const REMEMBERED_MAX = 2 * CALLS_PENDING_MAX;
 
-/** The delay before retrying an answer that did not fit into the transport's send buffer. */
+/** The delay before retrying an answer that did not fit into the link's queue. */
 const RESEND_MS = 50;
 /**
- * The calls whose answers are sent again if the transport's send buffer is full. Their answers are small, and a caller must not believe
+ * The calls whose answers are sent again if the link's queue is full. Their answers are small, and a caller must not believe
  * that a completed write was lost. Any other call gets the error `NO_ROOM` instead of its answer.
  */
 const ANSWERS_RESENT: ReadonlySet<Call[0]> = new Set([MERGE, WRITE, WRITE_MANY, CHANGE, STATUS, LATEST, TRANSACT]);
@@ -54,10 +74,11 @@ export type CallHandler = (from: NodeName, request: Request) => Promise<unknown>
  *
  * Invariants:
  * - Every outgoing call ends exactly once: with a result, with the peer's error, or with `CallFailed`. It is never retried here.
+ * - What has not crossed the link when a call ends is not sent: neither of the call, nor of its answer.
  * - A duplicate of a forwarded write is recognized by its id and is not executed again.
  */
 export class Calls {
-  readonly #transport: Transport;
+  readonly #links: Links;
   readonly #clock: Clock;
   readonly #handler: CallHandler;
   readonly #epoch: () => number;
@@ -66,6 +87,8 @@ export class Calls {
   readonly #pendingCounts = new Map<NodeName, number>();
   /** For each peer, the ids of its calls that must not be executed twice. */
   readonly #executed = new Map<NodeName, Set<number>>();
+  /** The large answers that are on their way, by peer and id of the call, oldest first. */
+  readonly #answers = new Map<string, Transfer>();
   #lastId: number;
   /** The number of calls from peers that this node is executing. */
   #executing = 0;
@@ -74,8 +97,8 @@ export class Calls {
    * `firstId` is random, so that late answers to calls from before a restart match no new call. `epoch` returns the number of the current
    * phase of the layout, or 0 if the layout was never changed online. Each call carries it, because the peer may be in another phase.
    */
-  constructor(transport: Transport, clock: Clock, firstId: number, handler: CallHandler, epoch: () => number) {
-    this.#transport = transport;
+  constructor(links: Links, clock: Clock, firstId: number, handler: CallHandler, epoch: () => number) {
+    this.#links = links;
     this.#clock = clock;
     this.#lastId = firstId;
     this.#handler = handler;
@@ -92,13 +115,13 @@ export class Calls {
   }
 
   /**
-   * Sends a call to a peer, and resolves with the peer's result.
+   * Sends a call to a peer, and resolves with the peer's result. A number as `timeout` is a limit in ms for all of it.
    * @throws CallFailed if no answer came; MeridianError if the peer answered with an error
    */
   async call<Result>(
     to: NodeName,
     requestId: string,
-    timeoutMs: number,
+    timeout: number | Patience,
     call: Call,
     result: Shape<Result>,
     extras: Extras = [],
@@ -107,17 +130,53 @@ export class Calls {
     if (waiting >= CALLS_PENDING_MAX) throw new CallFailed(`too many calls wait for ${to}`, false);
     this.#pendingCounts.set(to, waiting + 1);
     const id = ++this.#lastId;
-    const answered = new Promise<unknown>((resolve, reject) => {
-      const cancelTimer = this.#clock.timer(timeoutMs, () => this.#fail(id, `no answer within ${timeoutMs} ms`));
-      this.#pending.set(id, { to, sentAtMs: this.#clock.monotonicMs(), resolve, reject, cancelTimer });
-    });
+    const timeoutMs = typeof timeout === 'number' ? timeout : timeout.timeoutMs;
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+    const cancelTimer = this.#clock.timer(timeoutMs, () => this.#onTimeout(id, timeoutMs));
+    const sentAtMs = this.#clock.monotonicMs();
+    const pending: Pending = {
+      to,
+      sentAtMs,
+      timeout,
+      transfer: undefined,
+      wasMoving: false,
+      resolve,
+      reject,
+      cancelTimer,
+    };
+    this.#pending.set(id, pending);
     const request: Request = [REQUEST, id, requestId, Math.max(0, Math.floor(timeoutMs)), call];
     const epoch = this.#epoch();
     const fields: Extras = epoch === 0 ? extras : [...extras, [EXTRA.epoch, epoch]];
-    if (!this.#transport.send(to, fields.length === 0 ? request : withExtras(request, fields))) {
-      this.#settle(id)?.reject(new CallFailed(`${to} is not connected`, false));
+    pending.transfer = this.#links.transfer(
+      to,
+      fields.length === 0 ? request : withExtras(request, fields),
+      trafficOfCall(call),
+    );
+    pending.wasMoving = pending.transfer?.isMoving ?? false;
+    if (!pending.transfer) {
+      const reason = this.#links.isUp(to) ? `too much waits for the link to ${to}` : `${to} is not connected`;
+      this.#settle(id)?.reject(new CallFailed(reason, false));
     }
-    return ensure(result, await answered);
+    return ensure(result, await promise);
+  }
+
+  #onTimeout(id: number, timeoutMs: number): void {
+    const pending = this.#pending.get(id) as Pending;
+    if (this.#mayStillCome(pending)) {
+      pending.wasMoving = pending.transfer?.isMoving ?? false;
+      pending.cancelTimer = this.#clock.timer(timeoutMs, () => this.#onTimeout(id, timeoutMs));
+      return;
+    }
+    this.#fail(id, `no answer within ${timeoutMs} ms`);
+    if (this.#links.hasLanes(pending.to)) this.#links.send(pending.to, [CANCEL, id]);
+  }
+
+  #mayStillCome({ to, sentAtMs, timeout, transfer, wasMoving }: Pending): boolean {
+    if (typeof timeout === 'number' || this.#clock.monotonicMs() - sentAtMs >= PATIENCE_MS_MAX) return false;
+    const isWanted = timeout.isWanted?.() ?? true;
+    if (wasMoving && (isWanted || transfer?.hasBegun)) return true;
+    return isWanted && this.#links.isArriving(to, FLOW.answers);
   }
 
   #settle(id: number): Pending | undefined {
@@ -130,7 +189,8 @@ export class Calls {
   }
 
   #fail(id: number, reason: string): void {
-    this.#settle(id)?.reject(new CallFailed(reason, true));
+    const pending = this.#settle(id);
+    pending?.reject(new CallFailed(reason, !pending.transfer?.cancel()));
   }
 
   onDown(node: NodeName): void {
@@ -173,25 +233,42 @@ export class Calls {
     // Ignore a duplicate of a forwarded write. Executing it again would overwrite whatever was written in between.
     if (isForwardedWrite(call) && this.#isRepeat(from, id)) return;
     const untilMs = this.#clock.monotonicMs() + timeoutMs;
+    const traffic = trafficOfCall(call);
     this.#executing++;
     this.#handler(from, request).then(
       (result) => {
         this.#executing--;
         const answer: Answer = [ANSWER, id, null, result];
-        if (ANSWERS_RESENT.has(call[0])) this.#sendAnswer(from, answer, untilMs);
-        else if (!this.#transport.send(from, answer)) this.#sendAnswer(from, [ANSWER, id, NO_ROOM, null], untilMs);
+        if (ANSWERS_RESENT.has(call[0])) this.#sendAnswer(from, answer, traffic, untilMs);
+        else if (!this.#offer(from, answer, traffic))
+          this.#sendAnswer(from, [ANSWER, id, NO_ROOM, null], traffic, untilMs);
       },
       (error: unknown) => {
         this.#executing--;
-        this.#sendAnswer(from, [ANSWER, id, failureOf(error), null], untilMs);
+        this.#sendAnswer(from, [ANSWER, id, failureOf(error), null], traffic, untilMs);
       },
     );
   }
 
-  /** Sends an answer, and retries until the transport accepts it, the peer disconnects, or the call has timed out. */
-  #sendAnswer(to: NodeName, answer: Answer, untilMs: number): void {
-    if (this.#transport.send(to, answer) || !this.#transport.isUp(to) || this.#clock.monotonicMs() >= untilMs) return;
-    this.#clock.timer(RESEND_MS, () => this.#sendAnswer(to, answer, untilMs));
+  /** The caller has given up. */
+  onCancel(from: NodeName, id: number): void {
+    this.#answers.get(`${from} ${id}`)?.cancel();
+  }
+
+  #offer(to: NodeName, answer: Answer, traffic: Traffic): boolean {
+    const transfer = this.#links.transfer(to, answer, traffic);
+    if (transfer?.isMoving) this.#answers.set(`${to} ${answer[1]}`, transfer);
+    return transfer !== undefined;
+  }
+
+  onTick(): void {
+    for (const [name, { isMoving }] of this.#answers) if (!isMoving) this.#answers.delete(name);
+  }
+
+  /** Sends an answer, and retries until the link takes it, the peer disconnects, or the call has timed out. */
+  #sendAnswer(to: NodeName, answer: Answer, traffic: Traffic, untilMs: number): void {
+    if (this.#offer(to, answer, traffic) || !this.#links.isUp(to) || this.#clock.monotonicMs() >= untilMs) return;
+    this.#clock.timer(RESEND_MS, () => this.#sendAnswer(to, answer, traffic, untilMs));
   }
 }
 

@@ -8,6 +8,7 @@ import {
 } from '@meridian/core/base/ids';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import { NOTHING, type Size } from '@meridian/core/cluster/placement/plan/placement-groups';
+import type { AnnouncedLinks } from '@meridian/core/protocol/extra-fields';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Report } from '@meridian/core/replication/gc';
 import type { Refusal } from '../../ports/transport.ts';
@@ -21,6 +22,7 @@ export class Peer {
   isUp = false;
   /** The problems that the peer reports for operators, as `problemsOf` words them. */
   problems: readonly string[] = [];
+  troubledLinks: AnnouncedLinks = [];
   /** The reason why the peer refuses connections from this node, if it does. */
   refusal: Refusal | undefined;
   lastMessageAtMs = Number.NEGATIVE_INFINITY;
@@ -39,7 +41,7 @@ export class Peer {
   neverFilledAs: StoreId | undefined;
   /** How often the peer has reported that its store is being bootstrapped. */
   unfilledReports = 0;
-  /** Whether the peer can reach its own store. A node of a shared store may be up but cut off from the database. */
+  /** Whether the peer can reach its own store. A node may be up, but cut off from its database or waiting for a stalled disk. */
   isServing = true;
   applied: VersionVector = EMPTY_VECTOR;
   /**

@@ -3,7 +3,7 @@ import { announcedVersions, EXTRA, extraOf } from '@meridian/core/protocol/extra
 import { GREETING, type Message, PING } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Log } from '../../ports/log.ts';
-import type { Refusal, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
+import type { Lane, Refusal, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
 
 const UNFINISHED: Refusal = {
   reason:
@@ -76,8 +76,12 @@ export class VersionGate implements Transport {
     }
   }
 
-  send(to: NodeName, message: Message): boolean {
-    return !this.#waiting.has(to) && this.#inner.send(to, message);
+  send(to: NodeName, message: Message, lane?: Lane): boolean {
+    return !this.#waiting.has(to) && this.#inner.send(to, message, lane);
+  }
+
+  detourTo(node: NodeName): NodeName | undefined {
+    return this.#inner.detourTo(node);
   }
 
   isUp(node: NodeName): boolean {

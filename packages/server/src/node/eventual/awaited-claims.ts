@@ -2,12 +2,22 @@ import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Peer } from '../cluster/peer.ts';
+import { FLOW } from '../links/traffic.ts';
 import { liveReplicas, patienceFor } from '../routing/peer-reads.ts';
 import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'calls' | 'catalog' | 'clock' | 'bootstrap' | 'layoutFingerprint' | 'peers' | 'self' | 'sharedCalls' | 'store'
+  | 'calls'
+  | 'catalog'
+  | 'clock'
+  | 'bootstrap'
+  | 'layoutFingerprint'
+  | 'links'
+  | 'peers'
+  | 'self'
+  | 'sharedCalls'
+  | 'store'
 >;
 
 /** What a write needs of the streams that carry this store's changes. */
@@ -23,6 +33,8 @@ export interface ClaimedWrite {
   readonly key: RecordKey;
   readonly store: StoreId;
   readonly sequence: Sequence;
+  /** The size of its record. */
+  readonly bytes: number;
   readonly replicas: readonly Replica[];
   /** How many of the other replicas must have it. */
   readonly needed: number;
@@ -33,13 +45,15 @@ interface Waiter {
   readonly write: ClaimedWrite;
   readonly epoch: number;
   readonly confirmed: Peer[];
-  readonly cancelTimer: CancelTimer;
+  cancelTimer: CancelTimer;
   /** `undefined` once it was called. */
   end: ((peers: readonly Peer[] | undefined) => void) | undefined;
 }
 
 /** A write waits for claims only if calls could still be tried this many times afterwards. */
 const TRIES_LEFT_MIN = 3;
+/** A record up to this size is cheap to send twice. */
+const LARGE_BYTES = 32 * 1024;
 
 /**
  * Lets a write learn from the streams that other replicas have it. The stream carries the record anyway, and the follower's claim says that
@@ -58,13 +72,21 @@ export class AwaitedClaims {
 
   /** Resolves with enough peers that have the write on disk. With `undefined`, at once or later, the record must be sent by calls. */
   wait(write: ClaimedWrite): Promise<readonly Peer[] | undefined> | undefined {
-    const { catalog, store, bootstrap, clock } = this.#context;
+    const { catalog, store, bootstrap, clock, links } = this.#context;
     if (catalog.change || store.shared || write.store !== store.id || !bootstrap.isBootstrapped()) return undefined;
     const peers = liveReplicas(this.#context, write.key).filter((peer) => this.#canConfirm(peer, write));
     const farthest = peers[write.needed - 1];
     if (!farthest || write.leftMs < (1 + TRIES_LEFT_MIN) * patienceFor(farthest)) return undefined;
     return new Promise((end) => {
-      const cancelTimer = clock.timer(patienceFor(farthest), () => finish(waiter, undefined));
+      const endsAtMs = clock.monotonicMs() + write.leftMs;
+      const onTimeout = (): void => {
+        const leftMs = Math.min(patienceFor(farthest), endsAtMs - clock.monotonicMs());
+        const isMoving = write.bytes > LARGE_BYTES && peers.some(({ node }) => links.isSending(node, FLOW.stream));
+        // A call would send the record a second time, and only slow down the first.
+        if (isMoving && leftMs > 0) waiter.cancelTimer = clock.timer(leftMs, onTimeout);
+        else finish(waiter, undefined);
+      };
+      const cancelTimer = clock.timer(patienceFor(farthest), onTimeout);
       const waiter: Waiter = { write, epoch: catalog.layout.epoch, confirmed: [], cancelTimer, end };
       for (const [at, peer] of peers.entries()) {
         const waiters = this.#waiters.get(peer) ?? [];
@@ -77,7 +99,10 @@ export class AwaitedClaims {
     });
   }
 
-  #canConfirm(peer: Peer, { replicas, sequence }: ClaimedWrite): boolean {
+  #canConfirm(peer: Peer, write: ClaimedWrite): boolean {
+    const { replicas, sequence } = write;
+    // A call passes what waits for the link.
+    if (write.bytes <= LARGE_BYTES && this.#context.links.queuedBytes(peer.node, FLOW.stream) > 0) return false;
     const { epoch } = this.#context.catalog.layout;
     if (!peer.isFilled || peer.progress.epoch !== epoch) return false;
     // Until the first online change, each node places keys by its own cluster file.

@@ -102,7 +102,7 @@ export async function replicateStored(
 /** Waits for the streams to bring the write to a quorum. `undefined` if they cannot, or take too long. */
 function byClaims(
   claims: AwaitedClaims,
-  { key, stored: { store, sequence }, served, request: { deadline } }: StoredWrite,
+  { key, stored: { store, sequence, bytes }, served, request: { deadline } }: StoredWrite,
   replicas: readonly Replica[],
   quorum: Quorum,
 ): Promise<Served | undefined> | undefined {
@@ -112,6 +112,7 @@ function byClaims(
     key,
     store,
     sequence,
+    bytes: bytes?.length ?? 0,
     replicas,
     needed: quorum.required - 1,
     leftMs: deadline.timeoutMs - startedAtMs,

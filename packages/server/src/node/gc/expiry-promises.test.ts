@@ -1,7 +1,7 @@
 import { namespaceIdOf } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
-import { PING } from '@meridian/core/protocol/messages';
+import { PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -106,6 +106,9 @@ describe('the promise not to prolong expired values', () => {
       await put(cluster, 'us-1', 'session', 5);
       await cluster.time.sleep(MINUTE_MS);
       cluster.wipe('ap-1');
+      // The new disk reads eu-1 first, which still has the record.
+      cluster.passes = (from, _to, [kind]) =>
+        from !== 'us-1' || kind !== REPLICATION_BATCH || holding(cluster, 'session').includes('ap-1');
       await cluster.start('ap-1');
       while (!cluster.node('ap-1').metrics().isFilled) await cluster.time.sleep(1);
       await restartAloneWithSlowClock(cluster, 'ap-1');

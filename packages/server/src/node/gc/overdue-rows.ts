@@ -65,7 +65,10 @@ async function mayBeChangedAt(
   const keys = rows.map(({ key }) => key);
   const peer = peers.ofStore(store);
   const answer =
-    peer && (await calls.call(peer.node, 'removal', TIMEOUT_MS, [FETCH, keys], fetchResult).catch(() => undefined));
+    peer &&
+    (await calls
+      .call(peer.node, 'removal', { timeoutMs: TIMEOUT_MS }, [FETCH, keys], fetchResult)
+      .catch(() => undefined));
   if (!answer) return keys;
   const held = new Map(answer);
   const isChanged = ({ key, vector }: RemovableRow): boolean => {

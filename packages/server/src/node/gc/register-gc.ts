@@ -21,6 +21,7 @@ import { removableProposal } from '@meridian/core/consensus/paxos/removal';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { StoredRow, UpdateDecision, UpdateView } from '../../ports/store.ts';
+import { FLOW } from '../links/traffic.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import type { NodeContext } from '../store/context.ts';
 import { countedRemoval, floorOfNamespace, raisedFloor } from '../store/register-floors.ts';
@@ -33,12 +34,31 @@ import type { TombstoneQuestions } from './tombstone-questions.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'peers' | 'self' | 'store' | 'storeChunks'
+  'catalog' | 'clock' | 'clusterClock' | 'links' | 'localStore' | 'peers' | 'self' | 'store' | 'storeChunks'
 >;
 
 const READ_TIMEOUT_MS = 5_000;
 /** How many registers are read or removed in one batch. It is small enough that client requests do not wait long behind a batch. */
 const AT_ONCE = 256;
+/** While large requests arrive, a row with only a promise stays for this long. The accept may take minutes on a thin link. */
+const PROMISES_KEPT_MS_MAX = 15 * 60_000;
+
+/** Knows which rows were written at least `keptMs` ago. */
+class OldRows {
+  upTo = NO_SEQUENCE;
+  readonly #keptMs: number;
+  #next: { readonly atMs: number; readonly sequence: Sequence } | undefined;
+
+  constructor(keptMs: number) {
+    this.#keptMs = keptMs;
+  }
+
+  note(atMs: number, sequence: Sequence): void {
+    if (this.#next && atMs - this.#next.atMs < this.#keptMs) return;
+    this.upTo = this.#next?.sequence ?? NO_SEQUENCE;
+    this.#next = { atMs, sequence };
+  }
+}
 
 interface Tombstone {
   readonly row: StoredRow;
@@ -76,18 +96,21 @@ interface RegisterGcParts {
 export class RegisterGc {
   readonly #context: Dependencies;
   readonly #parts: RegisterGcParts;
-  /** Rows up to this sequence were written at least `keptMs` ago, and so are old enough to be removed. */
-  #oldUpTo = NO_SEQUENCE;
-  #next: { readonly atMs: number; readonly sequence: Sequence } | undefined;
+  readonly #old: OldRows;
+  readonly #veryOld = new OldRows(PROMISES_KEPT_MS_MAX);
 
   constructor(context: Dependencies, parts: RegisterGcParts) {
     this.#context = context;
     this.#parts = parts;
+    this.#old = new OldRows(parts.keptMs);
   }
 
   /** Removes those of `rows` that may be removed, and returns the rest. Each row must be a register without a live value. */
   async removeFrom(rows: readonly StoredRow[], mayRemove: () => boolean): Promise<Outcome> {
-    this.#noteTime();
+    const { clock, store, links } = this.#context;
+    for (const old of [this.#old, this.#veryOld]) old.note(clock.monotonicMs(), store.sequence);
+    // Without its row, a promise could give way to a higher floor, and the store would refuse the value that is on its way.
+    const promisesUpTo = (links.isArrivingFromAny(FLOW.requests) ? this.#veryOld : this.#old).upTo;
     const left: WaitingRow[] = [];
     const groups = new Map<string, Group>();
     const expired: RecordKey[] = [];
@@ -98,7 +121,9 @@ export class RegisterGc {
       const state = this.#context.localStore.addChosen(row.key, decodeRegister(row.record));
       const tombstone = removableProposal(state);
       if (state.accepted?.value?.body) expired.push(row.key);
-      const isEarly = row.sequence > this.#oldUpTo || (tombstone?.value && this.#isRemembering(tombstone.value));
+      const isEarly =
+        row.sequence > (state.accepted ? this.#old.upTo : promisesUpTo) ||
+        (tombstone?.value && this.#isRemembering(tombstone.value));
       if (isEarly || (state.accepted && !tombstone)) left.push({ ...row, waitsFor: [] });
       else addTo(groups, this.#storesOf(row.key), { row, state, ballot: tombstone?.ballot });
     }
@@ -108,14 +133,6 @@ export class RegisterGc {
       left: [...left, ...outcomes.flatMap((outcome) => outcome.left)],
       removed: outcomes.reduce((sum, { removed }) => sum + removed, 0),
     };
-  }
-
-  #noteTime(): void {
-    const { clock, store } = this.#context;
-    const atMs = clock.monotonicMs();
-    if (this.#next && atMs - this.#next.atMs < this.#parts.keptMs) return;
-    this.#oldUpTo = this.#next?.sequence ?? NO_SEQUENCE;
-    this.#next = { atMs, sequence: store.sequence };
   }
 
   #isRemembering(value: RegisterValue): boolean {

@@ -169,7 +169,13 @@ async function lackingAt(
     const peer = peers.ofStore(name);
     const held = keys.filter((key) => lacking.has(key) && catalog.isHeldBy(name, key));
     if (!peer?.isFilled || !peers.isStoreServing(name) || held.length === 0) continue;
-    const [, claims, areAbsent] = await calls.call(peer.node, 'fill', TIMEOUT_MS, [ABSENT, held], absentResult);
+    const [, claims, areAbsent] = await calls.call(
+      peer.node,
+      'fill',
+      { timeoutMs: TIMEOUT_MS },
+      [ABSENT, held],
+      absentResult,
+    );
     held.forEach((key, at) => {
       if (areAbsent[at] !== true) lacking.delete(key);
       else if (claims.length > 0) lacking.get(key)?.add(name);

@@ -5,12 +5,13 @@ import { vectorEntries } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
-import type { Transport } from '../../ports/transport.ts';
+import type { Links } from '../links/links.ts';
+import { FLOW } from '../links/traffic.ts';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import type { Channel } from '../service/channels.ts';
 import { append, isContinued, RUN_BYTES, type Run } from './run.ts';
 
-/** The interval at which a busy link is polled, because the transport does not signal when its buffer has room again. */
+/** The interval at which a busy link is polled. */
 const RETRY_MS = 5;
 const ORIGIN_LENGTH = 12;
 
@@ -33,14 +34,14 @@ interface Queue {
 }
 
 /**
- * Sends published messages to other nodes, in batches. Messages share each link with replication. While a link is busy, they are queued
- * here instead of in the transport, so that they do not delay replication. Messages that wait too long are dropped, and none is ever
- * resent. Namespaces take turns, and a full queue drops only the messages of those that have their share of it.
+ * Sends published messages to other nodes, in batches. While a link is busy, they are queued here. Messages that wait too long are dropped,
+ * and none is ever resent.
+ * Namespaces take turns, and a full queue drops only the messages of those that have their share of it.
  */
 export class Relay {
   /** The number of dropped messages. A message is counted once for each node that it could not be sent to. */
   dropped = 0;
-  readonly #transport: Transport;
+  readonly #links: Links;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #queues = new Map<NodeName, Queue>();
@@ -50,8 +51,8 @@ export class Relay {
   #origin: string | undefined;
   #lastNumber = 0;
 
-  constructor(transport: Transport, clock: Clock, random: Random) {
-    this.#transport = transport;
+  constructor(links: Links, clock: Clock, random: Random) {
+    this.#links = links;
     this.#clock = clock;
     this.#random = random;
   }
@@ -84,7 +85,7 @@ export class Relay {
   }
 
   #drain(to: NodeName, queue: Queue): void {
-    while (queue.lanes.size > 0 && this.#transport.bufferedBytes(to) < CHANNEL_LIMITS.linkBytesMax)
+    while (queue.lanes.size > 0 && this.#links.queuedBytes(to, FLOW.channels) < CHANNEL_LIMITS.linkBytesMax)
       this.#sendBatch(to, nextBatch(queue));
     const oldestMs = this.#clock.monotonicMs() - CHANNEL_LIMITS.waitingMsMax;
     for (const namespace of queue.lanes.keys())
@@ -101,7 +102,7 @@ export class Relay {
     );
     const message: Published = [PUBLISHED, this.#origin, ++this.#lastNumber, runs];
     const after = batch.reduce((all, run) => join(all, run.after), EMPTY_VECTOR);
-    if (this.#transport.send(to, after.size > 0 ? withExtras(message, [[EXTRA.after, vectorEntries(after)]]) : message))
+    if (this.#links.send(to, after.size > 0 ? withExtras(message, [[EXTRA.after, vectorEntries(after)]]) : message))
       return;
     for (const { bodies } of batch) this.dropped += bodies.length;
   }

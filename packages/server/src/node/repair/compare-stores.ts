@@ -184,7 +184,7 @@ export class StoreComparison implements ComparisonService {
     const to = range.upTo === endOfNamespace(namespaceIdOf(range.after)) ? range.upTo : above(range.upTo);
     for (let from: RecordKey | undefined = above(range.after); from !== undefined; ) {
       const call = [SCAN, from, to, PAGE.rowsMax, PAGE.bytesMax, null, true] as const;
-      const [, theirRows, theirsComplete] = await calls.call(run.peer.node, requestId, timeoutMs, call, scanResult);
+      const [, theirRows, theirsComplete] = await calls.call(run.peer.node, requestId, { timeoutMs }, call, scanResult);
       const mine = await store.scan(from, to, PAGE).catch(asMeridianError);
       const boundary = least(
         mine.isComplete ? undefined : mine.rows.at(-1)?.key,
@@ -243,7 +243,7 @@ export class StoreComparison implements ComparisonService {
     for (const key of [...toSend, ...toFetch]) counts.different.add(partitionOf(hashes.text, key));
     if (toFetch.length > 0) {
       const { requestId, timeoutMs } = options;
-      const rows = await calls.call(peer.node, requestId, timeoutMs, [FETCH, toFetch], fetchResult);
+      const rows = await calls.call(peer.node, requestId, { timeoutMs }, [FETCH, toFetch], fetchResult);
       const { changed } = await localStore.merge(rows.map(([key, bytes]) => ({ key, bytes })));
       counts.received += changed.length;
     }

@@ -88,7 +88,7 @@ export class DamagedRecords {
     for (const { store } of others) {
       const peer = peers.ofStore(store);
       if (!peer?.isFilled || !peers.isLive(peer)) return undefined;
-      const found = await calls.call(peer.node, 'scrub', FETCH_TIMEOUT_MS, [FETCH, [key]], fetchResult);
+      const found = await calls.call(peer.node, 'scrub', { timeoutMs: FETCH_TIMEOUT_MS }, [FETCH, [key]], fetchResult);
       rows.push(...found.map(([, bytes]) => ({ key, bytes })));
     }
     // If the key has no other replica, keep the damaged record, because there is nothing to replace it with.

@@ -82,7 +82,7 @@ async function* compare(
   const pair = pairWith(context, peer.storeName);
   for (let begun = after; begun !== upTo; ) {
     const call = [DIGESTS, begun, upTo, keys] as const;
-    const [, answeredUpTo, bytes] = await calls.call(peer.node, requestId, timeoutMs, call, digestsResult);
+    const [, answeredUpTo, bytes] = await calls.call(peer.node, requestId, { timeoutMs }, call, digestsResult);
     await store.shared?.refresh().catch(asMeridianError);
     const { chunks } = await readChunks(context, { after: begun, upTo: answeredUpTo }, Number.POSITIVE_INFINITY, pair);
     yield* differingRanges({ after: begun, upTo: answeredUpTo }, chunks, decodeRanges(bytes), pair);

@@ -20,19 +20,21 @@ import {
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { START_POSITION } from '@meridian/core/replication/change-stream';
 import { inheritedClaims } from '@meridian/core/replication/inherited-claims';
-import type { Transport } from '../../ports/transport.ts';
 import type { Peer } from '../cluster/peer.ts';
+import { FLOW } from '../links/traffic.ts';
 import { STREAM_STALL_MS, type StreamLimits } from '../runtime/limits.ts';
 import { inBackground } from '../runtime/timing.ts';
 import { noteSource, readAgain, wasReadUnfilled } from '../store/bootstrap/sources.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { RowToMerge } from '../store/merge-rows.ts';
+import { type ExpandDependencies, hasDeltas, RowExpander } from './expand-rows.ts';
 import { learnNamespaces } from './learn-namespaces.ts';
 import type { LinkOwner } from './link-owner.ts';
 import { type MergedChanges, mergeChanges } from './merge-changes.ts';
 
 type Dependencies = Pick<
   NodeContext,
+  | 'links'
   | 'calls'
   | 'catalog'
   | 'clock'
@@ -44,7 +46,8 @@ type Dependencies = Pick<
   | 'peers'
   | 'placement'
   | 'store'
->;
+> &
+  ExpandDependencies;
 
 /** Another store from which this node replicates, and the state of the stream from one of its nodes. */
 interface Origin {
@@ -73,7 +76,6 @@ interface Origin {
 }
 
 interface ReceiverParts {
-  readonly transport: Transport;
   readonly limits: StreamLimits;
   readonly linkOwner: LinkOwner;
   /** Whether this node may start to replicate from an origin now. If not, the next tick asks again. */
@@ -102,6 +104,7 @@ export class StreamReceiver {
   readonly #origins = new Map<NodeName, Origin>();
   /** Origins whose cursor is being reset on disk, so that they are read again from the beginning. */
   readonly #beingReset = new Set<StoreId>();
+  readonly #expander: RowExpander;
   #wasBootstrapped = false;
   #lastStream: number;
   #isStopped = false;
@@ -115,6 +118,7 @@ export class StreamReceiver {
   constructor(context: Dependencies, firstStream: number, parts: ReceiverParts) {
     this.#context = context;
     this.#parts = parts;
+    this.#expander = new RowExpander(context);
     this.#lastStream = firstStream;
   }
 
@@ -173,7 +177,7 @@ export class StreamReceiver {
     const origin = this.#origins.get(node);
     if (!origin) return;
     this.#origins.delete(node);
-    this.#parts.transport.send(node, [UNFOLLOW, origin.storeId, this.#context.store.id, origin.stream]);
+    this.#context.links.send(node, [UNFOLLOW, origin.storeId, this.#context.store.id, origin.stream]);
   }
 
   /**
@@ -229,7 +233,7 @@ export class StreamReceiver {
     const send = () => {
       const follow: Follow = [FOLLOW, storeId, store.id, from, applied, isBootstrap, stream];
       const { epoch } = catalog.layout;
-      this.#parts.transport.send(node, epoch === 0 ? follow : withExtras(follow, [[EXTRA.epoch, epoch]]));
+      this.#context.links.send(node, epoch === 0 ? follow : withExtras(follow, [[EXTRA.epoch, epoch]]));
     };
     const isSourceBootstrapped = peers.get(node)?.isFilled ?? false;
     const noted =
@@ -287,8 +291,9 @@ export class StreamReceiver {
    * Recovers from a lost batch that no later batch reveals. If a peer has newer writes and has sent none for `STREAM_STALL_MS`, its stream
    * is requested again.
    *
-   * A batch that is merely slow must not count as lost, or it would be requested again and again, and dropped each time it arrives. So the
-   * silence is measured only up to the peer's last answer to a ping, which queues behind any batch still on the link.
+   * A batch that is merely slow must not count as lost, or it would be requested again and again, and dropped each time it arrives. So a
+   * stream moves as long as its sender says that batches are on their way. A node of release 0.4.0 does not say so, but its answer to a ping
+   * queues behind them, and the silence is measured only up to its last answer.
    */
   onTick(): void {
     this.#updateOrigins();
@@ -296,6 +301,8 @@ export class StreamReceiver {
       const peer = this.#context.peers.get(origin.node);
       if (!peer?.isUp || peer.storeId !== origin.storeId || origin.isMerging) continue;
       this.#readAgainAfterBootstrap(origin, peer);
+      if (this.#context.links.isArriving(origin.node, FLOW.stream))
+        origin.movedAtMs = this.#context.clock.monotonicMs();
       const position = this.#context.store.positions.get(origin.storeId) ?? START_POSITION;
       const isBehind =
         position.applied < peer.sequence || (!position.isFilled && !this.#context.bootstrap.isBootstrapped());
@@ -307,12 +314,12 @@ export class StreamReceiver {
     const [, originId, followerId, , , , , stream] = changes;
     const origin = this.#origins.get(node);
     // This node no longer replicates from the sender, so the sender must have missed the `UNFOLLOW` message. Send it again.
-    if (!origin) this.#parts.transport.send(node, [UNFOLLOW, originId, followerId, stream]);
+    if (!origin) this.#context.links.send(node, [UNFOLLOW, originId, followerId, stream]);
     if (!origin || originId !== origin.storeId || followerId !== this.#context.store.id || stream !== origin.stream)
       return;
     // An origin never exceeds its flow-control window, so an inbox this large holds duplicates. Dropping a batch is safe, because it can be
     // requested again.
-    if (origin.inboxBytes > 2 * this.#parts.limits.windowBytes) return;
+    if (origin.inboxBytes > 2 * this.#parts.limits.windowBytesMax) return;
     origin.inbox.push(changes);
     origin.inboxBytes += bytesOfRows(rowsOf(changes));
     if (!origin.isMerging) this.#startMerging(origin);
@@ -347,9 +354,14 @@ export class StreamReceiver {
 
   async #mergeInbox(origin: Origin): Promise<void> {
     while (origin.inbox.length > 0 && this.#isFollowed(origin)) {
+      const count = batchesInCommit(origin.inbox, this.#parts.limits.batchRowsMax);
+      if (origin.inbox.some((batch, at) => at < count && hasDeltas(batch))) {
+        await this.#expandInbox(origin);
+        continue;
+      }
       // Read the stream's state before the first await. If the stream is requested again meanwhile, these fields describe the new one.
       const { stream, mergedTo, isBootstrap } = origin;
-      const batches = takeBatches(origin.inbox, this.#parts.limits.batchRowsMax);
+      const batches = origin.inbox.splice(0, count);
       for (const batch of batches) origin.inboxBytes -= bytesOfRows(rowsOf(batch));
       const rows = batches.flatMap((batch) => rowsOf(batch).map(([key, bytes]): RowToMerge => ({ key, bytes })));
       await learnNamespaces(this.#context, origin.node, rows, () => this.#isFollowed(origin));
@@ -373,6 +385,23 @@ export class StreamReceiver {
       this.#context.metrics.conflicts += merged.newConflicts;
       this.#afterMerge(origin, stream, merged);
     }
+  }
+
+  /** Expands all waiting batches at once, so that rows which have to be fetched share one round trip. */
+  async #expandInbox(origin: Origin): Promise<void> {
+    const { node, storeId, stream } = origin;
+    // A stream that began as a bootstrap goes on as an ordinary one.
+    const isBootstrap = origin.isBootstrap && !this.#context.store.positions.get(storeId)?.isFilled;
+    const isCurrent = (): boolean => this.#isFollowed(origin) && origin.stream === stream;
+    const sent = [...origin.inbox];
+    const whole = await this.#expander.expand({ node, storeId, isBootstrap, isCurrent }, sent);
+    if (!isCurrent()) return;
+    if (!whole) {
+      this.#ask(origin);
+      return;
+    }
+    origin.inbox = [...whole, ...origin.inbox.slice(sent.length)];
+    origin.inboxBytes = origin.inbox.reduce((sum, batch) => sum + bytesOfRows(rowsOf(batch)), 0);
   }
 
   /**
@@ -399,7 +428,7 @@ export class StreamReceiver {
     }
     origin.movedAtMs = this.#context.clock.monotonicMs();
     this.#rowsMerged += rows;
-    this.#parts.transport.send(origin.node, [
+    this.#context.links.send(origin.node, [
       APPLIED,
       origin.storeId,
       this.#context.store.id,
@@ -420,13 +449,13 @@ function allReadTo({ isBootstrap, mergedTo }: Origin): Sequence {
   return isBootstrap ? mergedTo : NO_SEQUENCE;
 }
 
-/** Removes from the front of the inbox as many batches as fit into one commit, and at least one. */
-function takeBatches(inbox: ReplicationBatch[], rowsMax: number): ReplicationBatch[] {
+/** How many batches from the front of the inbox fit into one commit. It is at least one. */
+function batchesInCommit(inbox: readonly ReplicationBatch[], rowsMax: number): number {
   let rows = 0;
   let count = 0;
   while (count < inbox.length && (count === 0 || rows + rowsOf(inbox[count] as ReplicationBatch).length <= rowsMax)) {
     rows += rowsOf(inbox[count] as ReplicationBatch).length;
     count += 1;
   }
-  return inbox.splice(0, count);
+  return count;
 }

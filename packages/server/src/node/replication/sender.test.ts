@@ -4,14 +4,13 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import type { ChangesPage, StoredRow } from '../../ports/store.ts';
-import type { Transport } from '../../ports/transport.ts';
 import type { NodeContext } from '../store/context.ts';
 import { StreamSender } from './sender.ts';
 
 const ORIGIN = 'eu-1.here' as StoreId;
 const FOLLOWER = 'us-1.there' as StoreId;
 const US = 'us-1' as NodeName;
-const LIMITS = { batchRowsMax: 2, batchBytesMax: 1_000_000, windowBytes: 1_000_000 };
+const LIMITS = { batchRowsMax: 2, batchBytesMax: 1_000_000, windowBytes: 1_000_000, windowBytesMax: 1_000_000 };
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
 function row(sequence: number): StoredRow {
@@ -38,8 +37,9 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
     },
   };
   const batches: ReplicationBatch[] = [];
-  const transport = {
+  const links = {
     isUp: () => true,
+    queuedBytes: () => 0,
     send: (_to: NodeName, message: Message): boolean => {
       if (message[0] === REPLICATION_BATCH) batches.push(message);
       return true;
@@ -47,9 +47,15 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
   };
   const catalog = { isHeldBy: () => true, layout: { isRetired: () => false } };
   const sender = new StreamSender(
-    { store, catalog, clock: new ProcessClock(time, 0), log: silent } as unknown as NodeContext,
     {
-      transport: transport as unknown as Transport,
+      store,
+      catalog,
+      links,
+      peers: new Map(),
+      clock: new ProcessClock(time, 0),
+      log: silent,
+    } as unknown as NodeContext,
+    {
       limits: LIMITS,
       maySend: () => true,
       onOwnWriteMissing: () => undefined,
@@ -66,7 +72,7 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
   };
   const follow = (): void =>
     sender.onFollow(US, 'us-1' as StoreName, [FOLLOW, ORIGIN, FOLLOWER, 0 as Sequence, 0 as Sequence, false, 1]);
-  return { store, transport, sender, batches, run, follow };
+  return { store, links, sender, batches, run, follow };
 }
 
 describe('sending from a store that other nodes write to', () => {
@@ -109,7 +115,7 @@ describe('sending from a store that other nodes write to', () => {
 
   it('skips no row if the transport refuses a batch while the next page is being read', async () => {
     const rows = [row(1)];
-    const { store, transport, sender, batches, run, follow } = shipping(1, rows);
+    const { store, links, sender, batches, run, follow } = shipping(1, rows);
     follow();
     await run(1);
     // Row 2 is held back for the pace. Another node writes row 3, which must be read from the database.
@@ -117,11 +123,11 @@ describe('sending from a store that other nodes write to', () => {
     store.sequence = 2 as Sequence;
     sender.onCommit({ from: 1 as Sequence, upTo: 2 as Sequence, rows: [row(2)], isWhole: true });
     store.sequence = 3 as Sequence;
-    const [{ changes }, { send }] = [store, transport];
+    const [{ changes }, { send }] = [store, links];
     store.changes = (after, limits) => {
-      transport.send = () => false;
+      links.send = () => false;
       sender.hurry({ node: US });
-      transport.send = send;
+      links.send = send;
       store.changes = changes;
       return changes(after, limits);
     };
@@ -135,15 +141,15 @@ describe('sending from a store that other nodes write to', () => {
 
 describe('sending over a full transport', () => {
   it('waits for the next tick before it reads on', async () => {
-    const { store, transport, sender, batches, run, follow } = shipping(5, [row(1), row(2), row(3), row(4), row(5)]);
+    const { store, links, sender, batches, run, follow } = shipping(5, [row(1), row(2), row(3), row(4), row(5)]);
     const { changes } = store;
-    const { send } = transport;
+    const { send } = links;
     let reads = 0;
     store.changes = (after, limits) => {
       reads += 1;
       return changes(after, limits);
     };
-    transport.send = () => false;
+    links.send = () => false;
     follow();
     await run(100);
     expect(reads).toBe(1);
@@ -152,7 +158,7 @@ describe('sending over a full transport', () => {
       await run(100);
     }
     expect(reads).toBe(4);
-    transport.send = send;
+    links.send = send;
     sender.onTick();
     await run(100);
     expect(batches.map(([, , , from, upTo, isWhole]) => [from, upTo, isWhole])).toEqual([

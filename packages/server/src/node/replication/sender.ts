@@ -8,19 +8,29 @@ import {
 } from '@meridian/core/base/ids';
 import { decodeBallots, isRegisterBytes, isSettledRegister } from '@meridian/core/consensus/codec/register-codec';
 import { proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
+import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
 import { bytesOfRows, type RowEntries } from '@meridian/core/protocol/message-fields';
-import { APPLIED, type Applied, type Follow, REPLICATION_BATCH, type Unfollow } from '@meridian/core/protocol/messages';
+import {
+  APPLIED,
+  type Applied,
+  type Follow,
+  REPLICATION_BATCH,
+  type ReplicationBatch,
+  type Unfollow,
+} from '@meridian/core/protocol/messages';
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
-import { isWanted, type StreamBatch } from '@meridian/core/replication/change-stream';
+import { isWanted } from '@meridian/core/replication/change-stream';
 import type { Commit, StoredRow } from '../../ports/store.ts';
-import type { Transport } from '../../ports/transport.ts';
 import type { Peer } from '../cluster/peer.ts';
+import { FLOW } from '../links/traffic.ts';
 import type { StreamLimits } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 import { heldAtStart } from '../store/disk-notes.ts';
 import { CommitTimes } from './commit-times.ts';
+import { SendAhead } from './send-ahead.ts';
+import { type ShortenDependencies, shortenRows } from './shorten-rows.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'peers' | 'store'>;
+type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'log'> & ShortenDependencies;
 
 /**
  * The longest silence towards a follower while this store scans its index of changes and finds nothing to send. After this time the
@@ -31,6 +41,9 @@ const SILENCE_MS_MAX = 500;
 
 /** Under load, a follower that no write waits for gets one batch in this time, and so syncs its disk once for all of it. */
 const PACE_MS = 5;
+
+/** A follower that reads from the index of changes and lags by more than this has a backlog. */
+const BACKLOG_MS = 500;
 
 /** What this node knows of a follower: a node that reads this store's changes for its own store. */
 interface Follower {
@@ -76,7 +89,6 @@ interface Follower {
 }
 
 interface SenderParts {
-  readonly transport: Transport;
   readonly limits: StreamLimits;
   /** Whether this store may send changes now. It is checked before each batch; if not, the next tick tries again. */
   readonly maySend: () => boolean;
@@ -94,7 +106,7 @@ interface SenderParts {
  * Invariants:
  * - Only durable commits are sent.
  * - Each batch begins where the previous one ended, so the follower can detect a gap.
- * - No batch is sent while a full window of bytes is unacknowledged.
+ * - No batch is sent while a full window of bytes is unacknowledged, or while a whole batch waits for the link.
  * - No changes are queued for a follower that is away, because the index has everything that it will need.
  */
 export class StreamSender {
@@ -107,6 +119,7 @@ export class StreamSender {
    */
   readonly #served = new Set<StoreName>();
   readonly #times: CommitTimes;
+  readonly #ahead: SendAhead;
   readonly #startSequence: Sequence;
   #isStopped = false;
   #rowsSent = 0;
@@ -116,6 +129,7 @@ export class StreamSender {
     const { store, clock } = context;
     this.#context = context;
     this.#parts = parts;
+    this.#ahead = new SendAhead(context);
     this.#startSequence = store.shared ? store.sequence : heldAtStart(store);
     this.#times = new CommitTimes(store.sequence, clock.monotonicMs());
   }
@@ -292,6 +306,11 @@ export class StreamSender {
   onCommit(commit: Commit): void {
     this.#times.add(commit.upTo, this.#context.clock.monotonicMs());
     for (const follower of this.#followers.values()) {
+      if (this.#hasBacklog(follower))
+        this.#ahead.offer(
+          follower.node,
+          commit.rows.filter((row) => this.#isWantedBy(follower, row)),
+        );
       if (follower.isReading) continue;
       if (follower.readTo === commit.from && this.#knowsEnd(follower) && this.#hasRoom(follower)) {
         this.#hold(follower, commit.rows, commit.upTo, commit.isWhole);
@@ -305,11 +324,27 @@ export class StreamSender {
     }
   }
 
+  #hasBacklog({ node, isBootstrap, isWhole }: Follower): boolean {
+    const { links, catalog, bootstrap } = this.#context;
+    const isBehind = links.queuedBytes(node, FLOW.stream) > 0 || (!isWhole && (this.lagMs(node) ?? 0) > BACKLOG_MS);
+    // While keys are being copied, only streams know which rows a store may take.
+    return (
+      isBehind && !isBootstrap && !catalog.layout.isChanging && bootstrap.isBootstrapped() && this.#parts.maySend()
+    );
+  }
+
+  /** Called when the link to this node has taken some of the stream. */
+  onRoom(node: NodeName): void {
+    const follower = this.#followers.get(node);
+    if (follower) this.#pump(follower);
+  }
+
   /**
    * Resumes paused streams. It also sends an empty batch to a follower that needs none of the latest writes, so that the follower's claim
    * still advances. Requests with a session token may be waiting there for that claim.
    */
   onTick(): void {
+    this.#ahead.onTick();
     for (const follower of this.#followers.values()) {
       this.#pump(follower);
       this.#finishView(follower);
@@ -323,11 +358,13 @@ export class StreamSender {
     this.#send(follower, isAtEnd);
   }
 
-  #hasRoom(follower: Follower): boolean {
+  #hasRoom({ node, inFlightBytes }: Follower): boolean {
+    const { links } = this.#context;
+    const { windowBytes, windowBytesMax, batchBytesMax } = this.#parts.limits;
+    const isInWindow =
+      inFlightBytes < windowBytes || inFlightBytes < Math.min(windowBytesMax, 2 * links.measuredBytes(node));
     return (
-      this.#parts.maySend() &&
-      this.#parts.transport.isUp(follower.node) &&
-      follower.inFlightBytes < this.#parts.limits.windowBytes
+      isInWindow && this.#parts.maySend() && links.isUp(node) && links.queuedBytes(node, FLOW.stream) < batchBytesMax
     );
   }
 
@@ -443,18 +480,21 @@ export class StreamSender {
     const { held: rows, heldBytes: bytes, readTo: upTo } = follower;
     follower.held = [];
     follower.heldBytes = 0;
-    const batch: StreamBatch = { from: follower.sentTo, upTo, isWhole };
-    const isSent = this.#parts.transport.send(follower.node, [
+    const { links, peers, store } = this.#context;
+    const { node, storeId, sentTo, stream } = follower;
+    const peer = peers.get(node);
+    const short = peer && shortenRows(this.#context, peer, follower.isBootstrap, rows);
+    const batch: ReplicationBatch = [
       REPLICATION_BATCH,
-      this.#context.store.id,
-      follower.storeId,
-      batch.from,
+      store.id,
+      storeId,
+      sentTo,
       upTo,
       isWhole,
-      rows,
-      follower.stream,
-    ]);
-    if (!isSent) {
+      short?.rows ?? rows,
+      stream,
+    ];
+    if (!links.send(node, short ? withExtras(batch, [[EXTRA.deltas, short.deltas]]) : batch)) {
       // The transport refused the batch, so rewind. Nothing is lost: pings tell the follower this store's sequence, and it requests the
       // stream again from its cursor.
       follower.readTo = follower.sentTo;

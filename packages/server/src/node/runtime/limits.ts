@@ -37,17 +37,35 @@ export interface StreamLimits {
   readonly batchRowsMax: number;
   readonly batchBytesMax: number;
   /**
-   * The maximum unacknowledged bytes in flight to one receiver. For scale: sending 20,000 records of 200 bytes a second over a round trip
-   * of 250 ms needs a window of 1 MiB.
+   * How many bytes one receiver may have been sent and not have on its disk. On a link that carries more than half of this in a round trip,
+   * the window is twice what the link carries, up to `windowBytesMax`.
    */
   readonly windowBytes: number;
+  readonly windowBytesMax: number;
 }
 
 export const STREAM_LIMITS: StreamLimits = {
   batchRowsMax: 256,
   batchBytesMax: 512 * 1024,
   windowBytes: 4 * 1024 * 1024,
+  windowBytesMax: 32 * 1024 * 1024,
 };
+
+/** How messages between regions are sent. The simulator lowers the sizes, so that small values take the paths of large ones. */
+export interface LinkLimits {
+  /** Calls and answers up to this size are urgent. At 1 Mbit/s, one of them holds up the others for 30 ms. */
+  readonly urgentBytesMax: number;
+  /** From this size on, a row or value is left out or sent as a delta if the receiver should have one like it. */
+  readonly deltasFromBytes: number;
+  /** The cap on bulk traffic from this node to each node of another region, if the operator has set one. */
+  readonly bulkBytesPerSecondMax?: number;
+}
+
+export const LINK_LIMITS: LinkLimits = {
+  urgentBytesMax: 4 * 1024,
+  deltasFromBytes: 512,
+};
+
 /**
  * If a replication stream makes no progress for this long although its sender is alive, the receiver requests it again from its position.
  */
@@ -183,7 +201,7 @@ export const CHANNEL_LIMITS = {
   patternBytesMax: 256 * 1024,
   /** The channels that one node counts or lists at once. They are sent in one message. */
   countedMax: 10_000,
-  /** Messages are handed to a link only while less than this waits in it, so that replication never has more of them ahead. */
+  /** Messages are handed to a link only while less than this of them waits there, where they can no longer be dropped. */
   linkBytesMax: 1024 * 1024,
   /** Messages that wait for a busy link, or for the check of a subscriber's token. Further ones are dropped. */
   waitingBytesMax: 32 * 1024 * 1024,

@@ -154,6 +154,25 @@ export interface PeerHealth {
   readonly rttMs: number | null;
   /** Age of the oldest change of this node that the peer has not applied. 0 if it has all. */
   readonly lagMs: number | null;
+  readonly link: LinkStatus;
+}
+
+/** The kinds of traffic between nodes. `scans` are listings, repair, and keys that move. `requests` are those forwarded for clients. */
+export const TRAFFIC = ['replication', 'consensus', 'requests', 'scans', 'watches', 'channels', 'heartbeat'] as const;
+export type Traffic = (typeof TRAFFIC)[number];
+
+/** What this node sends to one peer. Bytes are counted before compression. */
+export interface LinkStatus {
+  /** Since this node started. */
+  readonly sentBytes: Readonly<Record<Traffic, number>>;
+  /** Over the last few seconds. */
+  readonly bytesPerSecond: number;
+  /** What waits in this node's memory for the link. */
+  readonly queuedBytes: number;
+  /** For how long bulk data has had to wait for the link, or 0 if the link keeps up. */
+  readonly fullForMs: number;
+  /** The third node that carries the connection while the direct link is down. */
+  readonly via: NodeName | null;
 }
 
 export interface LayoutHealth extends LayoutChangeStatus {
@@ -224,6 +243,12 @@ export interface RegionStatus {
     readonly problems: readonly string[];
     /** The stores that the node cannot reach, by its last report. `null` if it has sent no report. */
     readonly unreachable: readonly StoreName[] | null;
+    /** The node's links that are full, or that a third node carries. */
+    readonly troubledLinks: readonly {
+      readonly to: NodeName;
+      readonly fullForSeconds: number;
+      readonly via: NodeName | null;
+    }[];
   }[];
   readonly reachable: boolean;
   readonly rttMs: number | null;

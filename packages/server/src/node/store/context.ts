@@ -13,6 +13,7 @@ import type { Peers } from '../cluster/peers.ts';
 import type { Refusals } from '../cluster/refusals.ts';
 import type { sharedCallsOf } from '../cluster/shared-calls.ts';
 import type { Upgrade } from '../cluster/upgrade.ts';
+import type { Links } from '../links/links.ts';
 import type { RequestLimits } from '../rate-limits/request-limits.ts';
 import type { Bootstrap } from './bootstrap/bootstrap.ts';
 import type { Catalog } from './catalog.ts';
@@ -86,6 +87,7 @@ export interface NodeContext {
   readonly bootstrap: Bootstrap;
   readonly peers: Peers;
   readonly refusals: Refusals;
+  readonly links: Links;
   readonly calls: Calls;
   readonly sharedCalls: ReturnType<typeof sharedCallsOf>;
   /** Tracks a rolling upgrade, and says whether features that the previous release lacks may be used yet. */

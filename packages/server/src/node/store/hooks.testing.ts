@@ -3,6 +3,7 @@ import type { LocalStoreHooks } from './local-store.ts';
 /** For a local store that is tested without a node around it. */
 export const HOOKS_OF_LONE_STORE: LocalStoreHooks = {
   isSurelyBootstrapped: () => true,
+  deltasFromBytes: Number.POSITIVE_INFINITY,
   mayWriteNotes: () => true,
   onConflicts: () => undefined,
   readyToMerge: () => undefined,

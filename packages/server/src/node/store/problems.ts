@@ -68,6 +68,7 @@ function lostKeysProblem({ lostKeys }: Dependencies): readonly string[] {
 function storeProblem({ store, localStore }: Dependencies): readonly string[] {
   if (store.damagedFiles) return [`files of its store are damaged${named(store.damagedFiles)}, so it answers nothing`];
   if (store.shared?.isAnswering === false) return ['its database does not answer'];
+  if (localStore.isStalled) return ['its disk takes seconds for each sync'];
   if (localStore.failure === undefined) return [];
   return [
     localStore.isFull ? 'its disk is full, so it takes no writes' : 'its store takes no writes, and its log says why',

@@ -82,3 +82,13 @@ export function storeWithin<Result>(
 ): Promise<Result> {
   return store.shared ? within(clock, timeoutMs, work, storeTooSlow) : work;
 }
+
+/**
+ * Whether other nodes and load balancers should avoid this node because its disk is stalled. They should not if the other stores are no
+ * majority, because a slow answer is better than none.
+ */
+export function stepsAside({ localStore, peers }: Pick<NodeContext, 'localStore' | 'peers'>): boolean {
+  if (!localStore.isStalled) return false;
+  const others = peers.otherStores();
+  return 2 * others.filter(([name]) => peers.isStoreServing(name)).length > others.length + 1;
+}

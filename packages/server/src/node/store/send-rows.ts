@@ -27,7 +27,7 @@ export async function sendRows(
   let concurrent = 0;
   for (const chunk of chunksOf(rows)) {
     const entries: RowEntries = chunk.map(({ key, bytes }) => [key, bytes] as const);
-    const [, changed, conflicts] = await calls.call(to, requestId, timeoutMs, [MERGE, entries], mergeResult);
+    const [, changed, conflicts] = await calls.call(to, requestId, { timeoutMs }, [MERGE, entries], mergeResult);
     applied += changed;
     concurrent += conflicts;
   }

@@ -3,11 +3,10 @@ import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import { LATEST, type LatestResult, latestResult } from '@meridian/core/protocol/calls';
 import { COMMITTED, type Committed } from '@meridian/core/protocol/messages';
 import type { CommitNotice, StoredRow, TransactionRef } from '../../ports/store.ts';
-import type { Transport } from '../../ports/transport.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from './context.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'coverage' | 'peers' | 'store'>;
+type Dependencies = Pick<NodeContext, 'links' | 'calls' | 'clock' | 'coverage' | 'peers' | 'store'>;
 
 /**
  * The timeout and the number of attempts for asking another node of this shared store for the latest transaction that it knows. Both are
@@ -20,9 +19,9 @@ const ASKS_MAX = 3;
  * Makes the nodes that share a store send each other their commits. Each node thus learns of a commit at once, and can replicate it to
  * other stores and serve the sessions that wait for it. If a message is lost, the node finds the commit in the database a moment later.
  */
-export function shareCommits(context: Dependencies, transport: Transport): void {
+export function shareCommits(context: Dependencies): void {
   const { shared } = context.store;
-  shared?.onChange((notice) => sendCommit(context, transport, notice));
+  shared?.onChange((notice) => sendCommit(context, notice));
   shared?.onReconnected(() => askForLatest(context));
 }
 
@@ -56,17 +55,13 @@ export async function answerLatest(context: Dependencies): Promise<LatestResult>
   return [latest.id, latest.version, latest.transaction];
 }
 
-function sendCommit(
-  context: Dependencies,
-  transport: Transport,
-  { store, from, upTo, rows, changesState, transaction }: CommitNotice,
-): void {
+function sendCommit(context: Dependencies, { store, from, upTo, rows, changesState, transaction }: CommitNotice): void {
   const others = context.peers.sharingStore();
   if (others.length === 0) return;
   const entries = rows?.map(({ key, sequence, record }) => [key, sequence, record] as const) ?? null;
   const { version, name, before } = transaction;
   const message: Committed = [COMMITTED, store, from, upTo, entries, changesState, version, name, before];
-  for (const { node, isUp } of others) if (isUp) transport.send(node, message);
+  for (const { node, isUp } of others) if (isUp) context.links.send(node, message);
 }
 
 export function onCommitted(

@@ -6,19 +6,21 @@ type Dependencies = Pick<NodeContext, 'clock' | 'localStore' | 'log' | 'store'>;
 /** How often a test write is made to a store that refused one, so that it recovers without waiting for a client. */
 const TRY_AGAIN_MS = 2_000;
 
-/** Notices when this node's store stops taking writes, and probes it until it takes them again. The log reports both. */
+/** Notices when this node's store stops taking writes, or takes seconds for each, and probes it until it takes them again. The log reports both. */
 export class WriteProbe {
   readonly #context: Dependencies;
   /** When the store was first seen to take no writes. */
   #brokenAtMs: number | undefined;
   #triedAtMs = 0;
+  #isTrying = false;
 
   constructor(context: Dependencies) {
     this.#context = context;
   }
 
   get isWritable(): boolean {
-    return this.#context.localStore.failure === undefined && this.#isAnswering;
+    const { failure, isStalled } = this.#context.localStore;
+    return failure === undefined && !isStalled && this.#isAnswering;
   }
 
   /** Whether the database of a shared store answers, which its adapter checks continuously. Always true for an embedded store. */
@@ -29,6 +31,7 @@ export class WriteProbe {
   onTick(): void {
     const { clock, log, localStore } = this.#context;
     const nowMs = clock.monotonicMs();
+    localStore.stalls.onTick();
     if (this.isWritable) {
       if (this.#brokenAtMs === undefined) return;
       log.info({ afterMs: Math.round(nowMs - this.#brokenAtMs) }, 'the store takes writes again');
@@ -37,10 +40,17 @@ export class WriteProbe {
     }
     if (this.#brokenAtMs === undefined) {
       this.#brokenAtMs = nowMs;
-      log.warn({ reason: localStore.failure ?? 'the database does not answer' }, 'the store takes no writes');
+      const reason =
+        localStore.failure ?? (localStore.isStalled ? 'the disk is stalled' : 'the database does not answer');
+      log.warn({ reason }, 'the store takes no writes');
     }
-    if (!this.#isAnswering || nowMs - this.#triedAtMs < TRY_AGAIN_MS) return;
+    const isDue = localStore.isStalled ? !this.#isTrying : nowMs - this.#triedAtMs >= TRY_AGAIN_MS;
+    if (!this.#isAnswering || !isDue) return;
     this.#triedAtMs = nowMs;
-    inBackground(log, 'making a test write', localStore.tryWriting());
+    this.#isTrying = true;
+    const tried = localStore.tryWriting().finally(() => {
+      this.#isTrying = false;
+    });
+    inBackground(log, 'making a test write', tried);
   }
 }

@@ -1,4 +1,5 @@
-import type { Transport } from '../../ports/transport.ts';
+import type { NodeName } from '@meridian/core/base/ids';
+import { FLOW } from '../links/traffic.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { inBackground, sleep } from '../runtime/timing.ts';
 import type { NodeParts } from './connect-parts.ts';
@@ -15,7 +16,7 @@ export interface BackgroundTask {
 }
 
 /** The tasks of a node, in the order in which they start and tick. They stop in the opposite order. */
-export function backgroundTasks(parts: NodeParts, transport: Transport): readonly BackgroundTask[] {
+export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
   const { context, purge, identity } = parts;
   const { catalog, bootstrap, upgrade, requestLimits, log } = context;
   return [
@@ -27,6 +28,7 @@ export function backgroundTasks(parts: NodeParts, transport: Transport): readonl
     },
     { start: () => inBackground(log, 'removing leftover bytes', parts.leftoverBytes.remove()) },
     context.peers,
+    context.links,
     parts.catalogWatch,
     parts.service.drops,
     parts.writeProbe,
@@ -59,7 +61,7 @@ export function backgroundTasks(parts: NodeParts, transport: Transport): readonl
     parts.grants,
     // Tasks stop from the bottom of this list up. The tasks below stop before this flush, because they would begin new work. The tasks
     // above stop after it, because they send the last writes and replies.
-    { stop: () => flush(parts, transport) },
+    { stop: () => flush(parts) },
     parts.watches,
     parts.channels,
     parts.heldLeases,
@@ -70,17 +72,22 @@ export function backgroundTasks(parts: NodeParts, transport: Transport): readonl
   ];
 }
 
-async function flush({ context, sender, chosenFlags, heartbeat }: NodeParts, transport: Transport): Promise<void> {
-  const { clock, calls, peers } = context;
+async function flush({ context, sender, chosenFlags, heartbeat }: NodeParts): Promise<void> {
+  const { clock, calls, links, peers } = context;
   const deadline = new Deadline(clock, FLUSH_MS);
   chosenFlags.hurry();
+  // The end of the main connection could overtake what is still on its way in the bulk lane.
+  const isOwed = (node: NodeName): boolean =>
+    links.queuedBytes(node) > 0 ||
+    links.isSending(node, FLOW.answers) ||
+    links.isSending(node, FLOW.channels) ||
+    (sender.lagMs(node) ?? 0) > 0;
   const isAwaited = (): boolean =>
     !heartbeat.hasLeft ||
     calls.isWorking ||
+    links.isArrivingFromAny(FLOW.requests) ||
     chosenFlags.count > 0 ||
-    [...peers.all()].some(
-      ({ node }) => transport.isUp(node) && (transport.bufferedBytes(node) > 0 || (sender.lagMs(node) ?? 0) > 0),
-    );
+    [...peers.all()].some(({ node }) => links.isUp(node) && isOwed(node));
   while (isAwaited() && !deadline.isOver) {
     await sleep(clock, 10);
   }

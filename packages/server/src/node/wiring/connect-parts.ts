@@ -2,6 +2,8 @@ import { Calls } from '../cluster/calls.ts';
 import { ClockWatch } from '../cluster/clock-watch.ts';
 import type { Unstreamed } from '../cluster/peer.ts';
 import { CurrentPlacement } from '../layout/current-placement.ts';
+import { Links } from '../links/links.ts';
+import { LINK_LIMITS } from '../runtime/limits.ts';
 import { WriteGate } from '../store/write-gate.ts';
 import { buildContext } from './context.ts';
 import { connectLayout } from './layout.ts';
@@ -18,18 +20,26 @@ import { connectUpkeep } from './upkeep.ts';
  * may refer to a part that is built further down.
  */
 export function connectParts(options: NodeOptions) {
-  const { transport, clock, random } = options;
+  const { transport, clock, random, log } = options;
   const placement = new CurrentPlacement(options.placement, options.hashes.text);
   const gate = new WriteGate();
-  const calls = new Calls(
+  const links: Links = new Links({
     transport,
+    clock,
+    log,
+    codec: options.messageCodec,
+    limits: { ...LINK_LIMITS, ...options.linkLimits },
+    isFar: (node) => placement.node(node)?.region !== options.region,
+  });
+  const calls = new Calls(
+    links,
     clock,
     random.uint32() * 2 ** 16,
     (...call) => peerCalls.onCall(...call),
     () => context.catalog.layout.epoch,
   );
   const adapterProblems = () => [...(options.adapterProblems?.() ?? []), ...upkeep.backups.problems()];
-  const context = buildContext({ ...options, placement, adapterProblems }, calls, gate, {
+  const context = buildContext({ ...options, placement, adapterProblems }, { links, calls }, gate, {
     addChosen: (key, state) => registers.chosenFlags.withChosen(key, state),
     onOwnWriteMissing: (sequence) => streams.identity.takeNewIdIfBehind(sequence),
     onDamaged: (key) => upkeep.damagedRecords.onDamaged(key),

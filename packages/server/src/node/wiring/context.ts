@@ -2,7 +2,6 @@ import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import { LIVES_SINCE } from '@meridian/core/protocol/protocol';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import type { Calls } from '../cluster/calls.ts';
 import { ClusterClock } from '../cluster/cluster-clock.ts';
 import { Peers } from '../cluster/peers.ts';
 import { Refusals } from '../cluster/refusals.ts';
@@ -36,7 +35,12 @@ export interface LaterParts extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWr
 }
 
 /** Builds the `NodeContext`: the store, peers, catalog and clocks that nearly every part of the node uses. */
-export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate, later: LaterParts): NodeContext {
+export function buildContext(
+  options: NodeOptions,
+  { links, calls }: Pick<NodeContext, 'links' | 'calls'>,
+  gate: WriteGate,
+  later: LaterParts,
+): NodeContext {
   const { node, region, storeName, placement, clock, seal, hashes, log } = options;
   const layoutNodes = placement.layout.regions.flatMap(({ nodes }) => nodes);
   const peers = new Peers(layoutNodes, node, clock, (id) => catalog.layout.isRetired(id));
@@ -78,6 +82,7 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
     addChosen: later.addChosen,
     onOwnWriteMissing: later.onOwnWriteMissing,
     onDamaged: later.onDamaged,
+    deltasFromBytes: links.limits.deltasFromBytes,
     pause: (ms) => sleep(clock, ms),
     onGrowth: (growth) => storeChunks.onGrowth(growth),
     onBrokenInvariant: ({ message }) => log.error({ reason: message }, 'a write was stopped before it stored anything'),
@@ -104,6 +109,7 @@ export function buildContext(options: NodeOptions, calls: Calls, gate: WriteGate
     bootstrap,
     peers,
     refusals: new Refusals(peers),
+    links,
     calls,
     sharedCalls: sharedCallsOf(calls, clock),
     upgrade,

@@ -13,9 +13,9 @@ import {
 } from '@meridian/core/protocol/extra-fields';
 import { GREETING, type Greeting, PING, type Ping, PONG, type Pong } from '@meridian/core/protocol/messages';
 import { vectorEntries } from '@meridian/core/protocol/vector-entries';
-import type { Transport } from '../../ports/transport.ts';
 import { ClaimExchange } from '../cluster/claim-exchange.ts';
 import type { Peer } from '../cluster/peer.ts';
+import { troubledLinks } from '../cluster/troubled-links.ts';
 import { copiedHere } from '../layout/rebalance/copied-data.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -23,10 +23,12 @@ import type { StoreIdentity } from '../store/identity.ts';
 import { layoutProgress } from '../store/layout-notes.ts';
 import { problemsOf } from '../store/problems.ts';
 import { notedPromise } from '../store/promise-note.ts';
+import { stepsAside } from '../store/readiness.ts';
 import { reportOthersProgress } from '../store/shared-store-nodes.ts';
 
 type Dependencies = Pick<
   NodeContext,
+  | 'links'
   | 'adapterProblems'
   | 'alertNews'
   | 'calls'
@@ -69,7 +71,6 @@ export interface HeartbeatEvents {
  */
 export class Heartbeat {
   readonly #context: Dependencies;
-  readonly #transport: Transport;
   readonly #identity: StoreIdentity;
   readonly #events: HeartbeatEvents;
   readonly #claims = new ClaimExchange();
@@ -84,9 +85,8 @@ export class Heartbeat {
   /** For each peer, the wall time in the ping that announced this node's shutdown. It identifies the pong to wait for. */
   readonly #farewells = new Map<Peer, number>();
 
-  constructor(context: Dependencies, transport: Transport, identity: StoreIdentity, events: HeartbeatEvents) {
+  constructor(context: Dependencies, identity: StoreIdentity, events: HeartbeatEvents) {
     this.#context = context;
-    this.#transport = transport;
     this.#identity = identity;
     this.#events = events;
   }
@@ -115,7 +115,7 @@ export class Heartbeat {
     if (!this.#mayTell(peer)) return;
     const { self, store, bootstrap, coverage } = this.#context;
     const claims = vectorEntries(coverage.claims());
-    this.#transport.send(peer.node, [
+    this.#context.links.send(peer.node, [
       GREETING,
       self.store,
       store.id,
@@ -169,8 +169,8 @@ export class Heartbeat {
   }
 
   /**
-   * Whether every connected peer has answered the ping that announced this node's shutdown. Messages arrive in order, so this node has then
-   * received every request that the peers sent before they knew of the shutdown.
+   * Whether every connected peer has answered the ping that announced this node's shutdown. Urgent messages arrive in order, so this node has
+   * then received every small request that the peers sent before they knew of the shutdown.
    */
   get hasLeft(): boolean {
     return [...this.#farewells].every(([{ node, isUp }, wallMs]) => !isUp || !this.#pingsSent.get(node)?.has(wallMs));
@@ -209,9 +209,12 @@ export class Heartbeat {
       bootstrap.isBootstrapped(),
       all,
       catalog.fingerprint,
-      !this.#isLeaving && (store.shared?.isAnswering ?? true),
+      !this.#isLeaving && !stepsAside(this.#context) && (store.shared?.isAnswering ?? true),
     ];
-    this.#transport.send(peer.node, withExtras(ping, [[EXTRA.claims, [number, since, changes]], ...state, ...more]));
+    this.#context.links.send(
+      peer.node,
+      withExtras(ping, [[EXTRA.claims, [number, since, changes]], ...state, ...more]),
+    );
     return wallMs;
   }
 
@@ -225,12 +228,14 @@ export class Heartbeat {
       .slice(0, PROBLEMS_MAX)
       .map((problem) => problem.slice(0, PROBLEM_LENGTH_MAX));
     const { records, registers } = this.#context.unstreamed();
+    const troubled = troubledLinks(this.#context);
     const always: Extras = [
       [EXTRA.versions, upgrade.announced()],
       [EXTRA.neededByAll, upgrade.neededByAll],
       [EXTRA.promise, notedPromise(store).pastMs],
       [EXTRA.layout, layout],
       ...(problems.length === 0 ? [] : [[EXTRA.problems, problems] as const]),
+      ...(troubled.length === 0 ? [] : [[EXTRA.troubledLinks, troubled] as const]),
       ...(peers.hasUntold ? [[EXTRA.untold, true] as const] : []),
       ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
       ...(isBackWithNewDisk ? [[EXTRA.neverFilled, true] as const] : []),
@@ -261,7 +266,7 @@ export class Heartbeat {
   onPing(peer: Peer, ping: Ping): void {
     const { peers, coverage, clusterClock, requestLimits, quotas, alertNews } = this.#context;
     const claims = this.#claims.onPing(peer, ping);
-    this.#transport.send(peer.node, withExtras<Pong>([PONG, ping[1]], this.#claims.confirmation(peer)));
+    this.#context.links.send(peer.node, withExtras<Pong>([PONG, ping[1]], this.#claims.confirmation(peer)));
     if (!claims) return;
     const usage = requestLimits && extraOf(ping, EXTRA.usage, reportedUsage);
     if (usage) requestLimits.onReport(usage);

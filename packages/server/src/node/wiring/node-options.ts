@@ -13,9 +13,9 @@ import type { Meter } from '../../ports/meter.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Seal } from '../../ports/seal.ts';
 import type { Store } from '../../ports/store.ts';
-import type { Transport } from '../../ports/transport.ts';
+import type { MessageCodec, Transport } from '../../ports/transport.ts';
 import type { BackupOptions } from '../backup/backups.ts';
-import type { StreamLimits, WatchLimits } from '../runtime/limits.ts';
+import type { LinkLimits, StreamLimits, WatchLimits } from '../runtime/limits.ts';
 
 /** What a node is built from. `serve/assemble-node.ts` chooses the adapters; the simulator passes its own. */
 export interface NodeOptions extends BackupOptions {
@@ -25,6 +25,7 @@ export interface NodeOptions extends BackupOptions {
   readonly placement: PlacementTable;
   readonly store: Store;
   readonly transport: Transport;
+  readonly messageCodec: MessageCodec;
   readonly clock: Clock;
   readonly random: Random;
   readonly seal: Seal;
@@ -61,6 +62,8 @@ export interface NodeOptions extends BackupOptions {
   readonly watchLimits?: Partial<WatchLimits>;
   /** The batch and window sizes of replication streams. Default: `STREAM_LIMITS`. */
   readonly streamLimits?: StreamLimits;
+  /** Default: `LINK_LIMITS`. */
+  readonly linkLimits?: Partial<LinkLimits>;
   /** The average number of keys that one anti-entropy digest covers. It must be the same on all nodes. Default: `CHUNK_KEYS`. */
   readonly chunkKeys?: number;
 }

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import * as asked from '@meridian/core/protocol/calls';
-import { EXTRA, extraOf, requestEpoch } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, extraOf, knownValues, requestEpoch } from '@meridian/core/protocol/extra-fields';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import type * as wire from '@meridian/core/protocol/messages';
 import { isReadable } from '@meridian/core/replication/stored-record';
@@ -40,6 +40,7 @@ type Dependencies = Pick<
   | 'coverage'
   | 'hashes'
   | 'lifecycle'
+  | 'links'
   | 'localStore'
   | 'lostKeys'
   | 'peers'
@@ -231,7 +232,7 @@ export class PeerCalls {
       case asked.FETCH:
         return this.#onFetch(call[1]);
       case asked.REGISTER:
-        return acceptor.onCall(from, call, deadline.leftMs);
+        return acceptor.onCall(from, call, deadline.leftMs, extraOf(request, EXTRA.known, knownValues));
       case asked.CHANGE:
         return registerRequests.onChange(request, call, deadline);
       case asked.CONSULT:

@@ -18,7 +18,7 @@ import type { Heartbeat } from './heartbeat.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'calls' | 'clock' | 'coverage' | 'lifecycle' | 'log' | 'peers' | 'refusals' | 'store'
+  'calls' | 'clock' | 'coverage' | 'lifecycle' | 'links' | 'log' | 'peers' | 'refusals' | 'store'
 >;
 
 const LEARN_MS = 2_000;
@@ -152,6 +152,9 @@ export class PeerMessages implements TransportHandler {
         break;
       case wire.ANSWER:
         calls.onAnswer(from, message);
+        break;
+      case wire.CANCEL:
+        calls.onCancel(from, message[1]);
         break;
       case wire.CHOSEN:
         notices.onChosen(peer, message);

@@ -25,7 +25,7 @@ import type { NodeOptions } from './node-options.ts';
 import { connectTransactions } from './transactions.ts';
 
 /** Builds the parts that read records of eventual namespaces, and those that run consensus and leases for strong namespaces. */
-export function connectRegisters(context: NodeContext, { transport, random }: NodeOptions) {
+export function connectRegisters(context: NodeContext, { random }: NodeOptions) {
   const { store, peers, catalog, clock, log } = context;
   const absentRecords = new AbsentRecords(context);
   const recordReads = new RecordReads(context, absentRecords, (key, bytes) => view.ofBytes(key, bytes));
@@ -56,7 +56,7 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
   );
   const promptFlags = new PromptFlags(chosenFlags, acceptor, clock);
   const view = new VisibleRegister(chosenFlags, (key) => floorOf(store, key).round);
-  const notices = new ChosenNotices(context, transport, chosenFlags);
+  const notices = new ChosenNotices(context, chosenFlags);
   const registers = new Registers(context, acceptor, knownStores, notices, new LeaseEnds(context, grants), random);
   const unfinished = new UnfinishedProposals(context, registers, random, () => chosenFlags);
   const reads = new LeasedReads(context, registers, acceptor, heldLeases);
@@ -82,7 +82,7 @@ export function connectRegisters(context: NodeContext, { transport, random }: No
     tracedReads,
     ...connectTransactions(
       context,
-      { transport, random },
+      { random },
       { intentProposer, decisions, statusCache, tracedReads, acceptor, unfinished },
     ),
   };

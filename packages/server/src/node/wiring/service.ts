@@ -96,7 +96,7 @@ export function connectService(
     { namespaces, keyValues, promptFlags, chosenFlags, unfinished, traceSweep, tokens },
     watchLimits,
   );
-  const channels = new Channels(context, namespaces, new Relay(options.transport, context.clock, options.random));
+  const channels = new Channels(context, namespaces, new Relay(context.links, context.clock, options.random));
   const writeProbe = new WriteProbe(context);
   const service = {
     node: context.self.node,

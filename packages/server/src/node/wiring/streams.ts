@@ -15,24 +15,23 @@ import type { NodeOptions } from './node-options.ts';
 /** Builds the replication streams, the heartbeat, and the check of this store's id, on which both depend. */
 export function connectStreams(
   context: NodeContext,
-  { transport, random, streamLimits: limits = STREAM_LIMITS }: NodeOptions,
+  { random, streamLimits: limits = STREAM_LIMITS }: NodeOptions,
   gate: WriteGate,
   knownStores: KnownStores,
   onStoreReplaced: (peer: Peer, formerId: StoreId) => void,
 ) {
   const { store } = context;
   const sender = new StreamSender(context, {
-    transport,
     limits,
     maySend: () => identity.maySend(),
     onOwnWriteMissing: (seen, isSurelyBehind) => identity.takeNewIdIfBehind(seen, isSurelyBehind),
     learn: (id) => knownStores.learn(id),
     onClaim: (...claim) => awaitedClaims.onClaim(...claim),
   });
+  context.links.onStreamMoved = (node) => sender.onRoom(node);
   const awaitedClaims: AwaitedClaims = new AwaitedClaims(context, sender);
   const linkOwner = new LinkOwner(context);
   const receiver = new StreamReceiver(context, random.uint32() * 2 ** 16, {
-    transport,
     limits,
     linkOwner,
     // A shared database may have been restored from a backup, and have lost writes. It follows its peers only after that is ruled out
@@ -46,7 +45,7 @@ export function connectStreams(
     greet: (peer) => heartbeat.greet(peer),
     followAllAgain: () => receiver.followAllAgain(),
   });
-  const heartbeat = new Heartbeat(context, transport, identity, {
+  const heartbeat = new Heartbeat(context, identity, {
     onGreeted: (peer) => receiver.follow(peer),
     onStoreReplaced,
   });

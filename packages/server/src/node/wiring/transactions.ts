@@ -13,10 +13,10 @@ import type { NodeOptions } from './node-options.ts';
 /** Builds the parts that run transactions, and those that remove their traces. */
 export function connectTransactions(
   context: NodeContext,
-  { transport, random }: Pick<NodeOptions, 'transport' | 'random'>,
+  { random }: Pick<NodeOptions, 'random'>,
   parts: IntentParts & { readonly unfinished: UnfinishedProposals },
 ) {
-  const statusNotices = new StatusNotices(context, transport, parts);
+  const statusNotices = new StatusNotices(context, parts);
   const hotKeys = new HotKeys(context, statusNotices);
   const intentResolver = new IntentResolver(context, parts, statusNotices);
   const traceSweep = new TraceSweep(context, parts, intentResolver, () => parts.unfinished.scanAgain());

@@ -42,7 +42,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'page',
     forMs: MINUTE,
     label: 'node',
-    summary: '{} takes no writes: its disk is full or fails, or its database does not answer',
+    summary: '{} takes no writes: its disk is full, fails or stalls, or its database does not answer',
     find: ofNode(({ node }) => !node.isWritable),
   },
   {
@@ -105,6 +105,22 @@ export const ALERT_RULES: readonly AlertRule[] = [
     summary: '{} is more than a minute behind',
     find: ({ node: { peers } }) =>
       peers.filter(({ reachable, lagMs }) => reachable && (lagMs ?? 0) > MINUTE).map(({ node }) => node),
+  },
+  {
+    name: 'MeridianLinkFull',
+    severity: 'ticket',
+    forMs: 15 * MINUTE,
+    label: 'peer_region',
+    summary: 'a link to {} is full',
+    find: ({ node: { peers } }) => regionsOf(peers.filter(({ link }) => link.fullForMs > 0)),
+  },
+  {
+    name: 'MeridianLinkDetoured',
+    severity: 'ticket',
+    forMs: 5 * MINUTE,
+    label: 'peer_region',
+    summary: 'a link to {} is down, and a third node carries its traffic',
+    find: ({ node: { peers } }) => regionsOf(peers.filter(({ link }) => link.via !== null)),
   },
   {
     name: 'MeridianClockOff',
@@ -181,6 +197,10 @@ export const ALERT_RULES: readonly AlertRule[] = [
     find: ofNode(({ hasRisen }) => hasRisen('internalErrors', 15 * MINUTE)),
   },
 ];
+
+function regionsOf(peers: readonly { readonly region: string }[]): readonly string[] {
+  return [...new Set(peers.map(({ region }) => region))];
+}
 
 function regionsAway({ node: { peers }, self }: FiguresSeen): readonly string[] {
   const regions = Map.groupBy(peers, ({ region }) => region);

@@ -134,7 +134,7 @@ describe('the alerts of a cluster', () => {
       cluster.disk('us-1').isFull = true;
       await cluster.put('us-1', 'key', 'value').catch(ignore);
       await cluster.time.sleep(2 * MINUTE);
-      const text = 'shop: us-1 takes no writes: its disk is full or fails, or its database does not answer';
+      const text = 'shop: us-1 takes no writes: its disk is full, fails or stalls, or its database does not answer';
       expect(receivers.texts).toContain(text);
       const before = receivers.texts.length;
       cluster.crash('us-1');

@@ -192,6 +192,9 @@ describe('a listing of a strong namespace', () => {
 
   it('that runs out of time returns what it has, and its cursors lead to the rest', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
+      // The window of a new link is too small to carry a page in one round trip.
+      for (const node of ['eu-1', 'ap-1']) await cluster.put(node, 'large', Buffer.from(new SeededRandom(1).bytes(1_000_000)).toString('hex'));
+      await cluster.settle();
       cluster.passes = (_from, _to, message) => !isChosenNotice(message);
       await forEach(1_000, (at) => clients.put('us-1', nameOf(at), `${at}`));
       cluster.crash('us-1');

@@ -185,7 +185,13 @@ export class Arrivals {
 
   async #fetch({ node }: Peer, keys: readonly RecordKey[]): Promise<void> {
     const { calls, localStore } = this.#context;
-    const rows = await calls.call(node, OPTIONS.requestId, OPTIONS.timeoutMs, [FETCH, keys], fetchResult);
+    const rows = await calls.call(
+      node,
+      OPTIONS.requestId,
+      { timeoutMs: OPTIONS.timeoutMs },
+      [FETCH, keys],
+      fetchResult,
+    );
     // For Paxos registers, merge only values that are known to be chosen. Values that were merely accepted reach this store later, when the
     // phase `rewriting` proposes them again.
     await localStore.merge(rows.flatMap(([key, bytes]) => withoutPromises({ key, bytes }) ?? []));

@@ -19,6 +19,7 @@ import { withReaders } from '@meridian/core/consensus/paxos/readers';
 import { EMPTY_REGISTER, type RegisterState, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { assertFollows } from '@meridian/core/consensus/paxos/register-invariants';
 import type { FencedRegisterResult, RegisterCall } from '@meridian/core/protocol/calls';
+import type { KnownValues } from '@meridian/core/protocol/extra-fields';
 import type { RecordWrite, UpdateView } from '../../../ports/store.ts';
 import { Deadline } from '../../runtime/deadline.ts';
 import { notReady } from '../../runtime/errors.ts';
@@ -30,10 +31,21 @@ import { floorOf } from '../../store/register-floors.ts';
 import { asMeridianError } from '../../store/store-errors.ts';
 import { CommitWatch } from './commit-watch.ts';
 import type { KnownStores } from './known-stores.ts';
+import { expanded, withoutKnownValues } from './known-values.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'catalog' | 'clock' | 'clusterClock' | 'bootstrap' | 'localStore' | 'log' | 'peers' | 'store' | 'writesBlocked'
+  | 'catalog'
+  | 'clock'
+  | 'clusterClock'
+  | 'bootstrap'
+  | 'hashes'
+  | 'links'
+  | 'localStore'
+  | 'log'
+  | 'peers'
+  | 'store'
+  | 'writesBlocked'
 >;
 
 /** A proposer's message that an acceptor can answer only after a write to its disk. */
@@ -73,7 +85,13 @@ export class DurableAcceptor {
     this.#addChosen = addChosen;
   }
 
-  async onCall(from: NodeName, [, keys, bytes]: RegisterCall, timeoutMs: number): Promise<FencedRegisterResult> {
+  /** `known` names the values that the proposer holds (`known-values.ts`). */
+  async onCall(
+    from: NodeName,
+    [, keys, bytes]: RegisterCall,
+    timeoutMs: number,
+    known?: KnownValues,
+  ): Promise<FencedRegisterResult> {
     // Refuse a peer until its handshake has arrived, because the handshake may reveal that this store's disk has lost writes. A store
     // that has lost writes may have lost promises too, and must not vote.
     if (this.#context.peers.get(from)?.storeId === undefined)
@@ -81,8 +99,11 @@ export class DurableAcceptor {
         'REPLICA_UNAVAILABLE',
         'The asking node has not greeted this one yet. Try again in a moment.',
       );
-    const questions = decodeQuestions(bytes, keys.length);
-    const replies = await this.answer(keys, questions, timeoutMs);
+    const sent = decodeQuestions(bytes, keys.length);
+    const meant = known?.some(([, , , delta]) => delta) ? await expanded(this.#context, keys, sent, known) : sent;
+    const questions = meant === sent ? sent : meant.map((question, at) => question ?? (sent[at] as Question));
+    const replies = await this.answer(keys, meant, timeoutMs);
+    if (known) withoutKnownValues(replies, known);
     const result = [this.#context.store.id, encodeReplies(questions, withoutOversize(replies))] as const;
     const named: [number, readonly StoreId[]][] = [];
     replies.forEach((reply, at) => {
@@ -99,9 +120,9 @@ export class DurableAcceptor {
    */
   async answer(
     keys: readonly RecordKey[],
-    questions: readonly Question[],
+    questions: readonly (Question | undefined)[],
     timeoutMs: number,
-  ): Promise<readonly (Reply | undefined)[]> {
+  ): Promise<(Reply | undefined)[]> {
     const { catalog } = this.#context;
     if (this.#context.writesBlocked())
       await untilReady(this.#context, new Deadline(this.#context.clock, timeoutMs), notReady);
@@ -113,7 +134,7 @@ export class DurableAcceptor {
     const singly: number[] = [];
     questions.forEach((question, at) => {
       const key = keys[at] as RecordKey;
-      if (!catalog.isHeldHere(key) || this.#isWithRetired(key, question)) return;
+      if (!question || !catalog.isHeldHere(key) || this.#isWithRetired(key, question)) return;
       if (question.kind === 'accept' && !this.#mayAccept(key, question.value)) return;
       // Two kinds of message are answered outside the batched commit: queries, because they write nothing, and further messages for a
       // key that is already in the batch, because one commit can write a key only once.

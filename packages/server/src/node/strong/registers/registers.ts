@@ -49,7 +49,10 @@ type Dependencies = Pick<
   | 'clock'
   | 'clusterClock'
   | 'bootstrap'
+  | 'hashes'
+  | 'links'
   | 'localStore'
+  | 'upgrade'
   | 'valueCompressor'
   | 'peers'
   | 'self'
@@ -181,11 +184,12 @@ export class Registers {
   ): Promise<Found['queries']> {
     const { members } = queries;
     const open = members.filter(({ name }, at) => stores.includes(name) && !replyAt(queries, at));
+    const patience = { timeoutMs: LEASE_HELD_MS };
+    const batch = { keys: [key], questions: [{ kind: 'query', members }], requestId, patience } as const;
     let replies = queries;
     await Promise.all(
       open.map(async ({ name, id }) => {
-        const [reply] =
-          (await this.#askReplicas.ask(name, [key], [{ kind: 'query', members }], requestId, LEASE_HELD_MS)) ?? [];
+        const [reply] = (await this.#askReplicas.ask(name, batch)) ?? [];
         if (reply?.kind === 'held') replies = addReply(replies, id, reply);
       }),
     );

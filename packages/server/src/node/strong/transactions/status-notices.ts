@@ -1,11 +1,10 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
 import { DECIDED, type Decided } from '@meridian/core/protocol/messages';
-import type { Transport } from '../../../ports/transport.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { IntentParts } from './parts.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'peers' | 'self'>;
+type Dependencies = Pick<NodeContext, 'links' | 'clock' | 'peers' | 'self'>;
 
 /** Notices are collected for this long, and then sent together. */
 const TELL_MS = 2;
@@ -25,7 +24,6 @@ export class StatusNotices {
   /** The round-trip time to a majority that each node, including this one, has last reported. */
   readonly roundMs = new Map<NodeName, number>();
   readonly #context: Dependencies;
-  readonly #transport: Transport;
   readonly #parts: IntentParts;
   readonly #pending = new PendingBatch<Notice>({
     create: () => ({ committed: [], resolved: [] }),
@@ -33,9 +31,8 @@ export class StatusNotices {
     send: (notice) => this.#send(notice),
   });
 
-  constructor(context: Dependencies, transport: Transport, parts: IntentParts) {
+  constructor(context: Dependencies, parts: IntentParts) {
     this.#context = context;
-    this.#transport = transport;
     this.#parts = parts;
   }
 
@@ -59,7 +56,7 @@ export class StatusNotices {
     const { peers, self } = this.#context;
     const roundMs = this.roundMs.get(self.node) as number;
     for (const { node, isUp } of peers.all())
-      if (isUp) this.#transport.send(node, [DECIDED, committed, resolved, roundMs]);
+      if (isUp) this.#context.links.send(node, [DECIDED, committed, resolved, roundMs]);
   }
 
   onDecided(from: NodeName, [, committed, resolved, roundMs]: Decided): void {

@@ -2,12 +2,11 @@ import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
 import { type Ballot, type ProposerId, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
 import { CHOSEN, type ChosenBallots } from '@meridian/core/protocol/messages';
-import type { Transport } from '../../../../ports/transport.ts';
 import type { Peer } from '../../../cluster/peer.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'store'>;
+type Dependencies = Pick<NodeContext, 'links' | 'catalog' | 'clock' | 'peers' | 'store'>;
 
 /** Messages that tell other replicas which ballots are chosen are collected for this long, and then sent in one batch. */
 const TELL_MS = 5;
@@ -25,7 +24,6 @@ interface Entries {
  */
 export class ChosenNotices {
   readonly #context: Dependencies;
-  readonly #transport: Transport;
   readonly #flags: ChosenFlags;
   readonly #pending = new PendingBatch<Map<NodeName, Map<ProposerId, Entries>>>({
     create: () => new Map(),
@@ -37,9 +35,8 @@ export class ChosenNotices {
   /** Called for each ballot that other nodes report as chosen. */
   onOthers: (key: RecordKey, ballot: Ballot) => void = () => {};
 
-  constructor(context: Dependencies, transport: Transport, flags: ChosenFlags) {
+  constructor(context: Dependencies, flags: ChosenFlags) {
     this.#context = context;
-    this.#transport = transport;
     this.#flags = flags;
   }
 
@@ -107,7 +104,7 @@ export class ChosenNotices {
 
   #send(node: NodeName, byProposer: ReadonlyMap<ProposerId, Entries>): void {
     for (const [proposer, { keys, rounds }] of byProposer)
-      if (!this.#transport.send(node, [CHOSEN, proposer, keys, rounds])) {
+      if (!this.#context.links.send(node, [CHOSEN, proposer, keys, rounds])) {
         this.#flags.onNoticeMissed();
         this.#context.peers.onUntold();
       }

@@ -1,3 +1,4 @@
+import { backoffMs } from '@meridian/core/base/backoff';
 import type { RecordKey } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
@@ -5,6 +6,7 @@ import { type Ballot, sameBallot } from '@meridian/core/consensus/paxos/ballot';
 import type { CancelTimer } from '../../../../ports/clock.ts';
 import type { Random } from '../../../../ports/random.ts';
 import type { StoredRow } from '../../../../ports/store.ts';
+import { FLOW } from '../../../links/traffic.ts';
 import { Deadline } from '../../../runtime/deadline.ts';
 import { yieldToOthers } from '../../../runtime/timing.ts';
 import type { NodeContext } from '../../../store/context.ts';
@@ -12,7 +14,7 @@ import { pagesOf } from '../../../store/pages.ts';
 import type { Registers } from '../registers.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'bootstrap' | 'log' | 'store'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'bootstrap' | 'links' | 'log' | 'store'>;
 
 /**
  * If a proposal was accepted this long ago and is still not known to be chosen, this node finishes it, because its proposer may have
@@ -25,7 +27,10 @@ const AT_ONCE = 64;
 /** How many unfinished proposals are tracked in memory. Any beyond that are found later, by a scan of the store. */
 const KEYS_MAX = 20_000;
 const PAGE = { rowsMax: 512, bytesMax: 1024 * 1024 };
-const READ_TIMEOUT_MS = 5_000;
+/** The time for finishing a proposal doubles whenever it was not enough, because a large value may have to cross a thin link. */
+const TIMEOUT_MS = { min: 5_000, max: 320_000 };
+/** How long a value that this store has missed is not fetched while large requests arrive, one of which probably brings it. */
+const ARRIVAL_MS_MAX = 60_000;
 
 interface Unsettled {
   readonly ballot: Ballot;
@@ -35,6 +40,8 @@ interface Unsettled {
    */
   readonly isMissed: boolean;
   readonly seenAtMs: number;
+  /** How often finishing it has run out of time. */
+  readonly timeouts: number;
 }
 
 /**
@@ -108,12 +115,12 @@ export class UnfinishedProposals {
     return this.#unsettled.has(key) || this.#hasMore;
   }
 
-  note(key: RecordKey, ballot: Ballot, isMissed = false): void {
+  note(key: RecordKey, ballot: Ballot, isMissed = false, timeouts = 0): void {
     const before = this.#unsettled.get(key);
     if (sameBallot(before?.ballot, ballot) && before?.isMissed === isMissed) return;
     if (before) this.#unsettled.delete(key);
     if (this.#unsettled.size >= KEYS_MAX) this.#hasMore = true;
-    else this.#unsettled.set(key, { ballot, isMissed, seenAtMs: this.#context.clock.monotonicMs() });
+    else this.#unsettled.set(key, { ballot, isMissed, timeouts, seenAtMs: this.#context.clock.monotonicMs() });
   }
 
   /**
@@ -152,14 +159,16 @@ export class UnfinishedProposals {
 
   #settleDue(): void {
     const dueMs = this.#context.clock.monotonicMs() - UNSETTLED_MS;
+    const isArriving = this.#unsettled.size > 0 && this.#context.links.isArrivingFromAny(FLOW.requests);
     for (const [key, unsettled] of this.#unsettled) {
       if (unsettled.seenAtMs > dueMs || this.#running.size >= AT_ONCE || this.#isStopped) break;
+      if (isArriving && unsettled.isMissed && unsettled.seenAtMs > dueMs - ARRIVAL_MS_MAX) continue;
       this.#unsettled.delete(key);
       this.#settle(key, unsettled);
     }
   }
 
-  #settle(key: RecordKey, { ballot, isMissed }: Unsettled): void {
+  #settle(key: RecordKey, { ballot, isMissed, timeouts }: Unsettled): void {
     const { catalog } = this.#context;
     if (!catalog.isReplicaHere(key)) {
       // This store is not a replica of the key, so it cannot resolve the proposal. But a layout change may be about to make it one, if it
@@ -169,14 +178,15 @@ export class UnfinishedProposals {
     }
     const running = { key };
     this.#running.add(running);
+    const deadline = new Deadline(this.#context.clock, backoffMs(timeouts, TIMEOUT_MS.min, TIMEOUT_MS.max));
     this.#registers
-      .settle(key, ballot, 'settle', new Deadline(this.#context.clock, READ_TIMEOUT_MS))
+      .settle(key, ballot, 'settle', deadline)
       .then(
         (missed) => {
           if (missed) this.note(key, missed, true);
         },
         // If no majority answers, the proposal is tracked again and retried later.
-        () => this.note(key, ballot, isMissed),
+        () => this.note(key, ballot, isMissed, deadline.isOver ? timeouts + 1 : 0),
       )
       .finally(() => {
         this.#running.delete(running);

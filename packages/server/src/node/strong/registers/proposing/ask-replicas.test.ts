@@ -34,7 +34,7 @@ class Bench {
       this.calls.push({ to, asked: questions.map(({ kind }, at) => `${kind} ${keys[at]?.split('\0')[1]}`) });
       return questions.map((question, at) => (keys[at] === key('lost') ? undefined : replyTo(question)));
     };
-    const call = async (to: NodeName, _requestId: string, _timeoutMs: number, [, keys, bytes]: Call & { 0: 6 }) => {
+    const call = async (to: NodeName, _requestId: string, _patience: unknown, [, keys, bytes]: Call & { 0: 6 }) => {
       const questions = decodeQuestions(bytes, keys.length);
       const replies = take(to, keys, questions);
       if (this.isAway) throw new CallFailed('away', true);
@@ -58,7 +58,12 @@ class Bench {
   async ask(to: StoreName, ...asked: readonly (readonly [RecordKey, Question])[]) {
     const keys = asked.map(([of]) => of);
     const questions = asked.map(([, question]) => question);
-    const replies = await this.askReplicas.ask(to, keys, questions, 'request', 100);
+    const replies = await this.askReplicas.ask(to, {
+      keys,
+      questions,
+      requestId: 'request',
+      patience: { timeoutMs: 100 },
+    });
     return replies?.map((reply) => reply?.kind);
   }
 }

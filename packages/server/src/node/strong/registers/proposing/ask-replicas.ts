@@ -4,13 +4,33 @@ import { decodeReplies } from '@meridian/core/consensus/codec/register-reply-cod
 import type { Question, Reply } from '@meridian/core/consensus/paxos/messages';
 import { withReaders } from '@meridian/core/consensus/paxos/readers';
 import { fencedRegisterResult, REGISTER, type RegisterCall } from '@meridian/core/protocol/calls';
+import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
+import { DELTAS_SINCE } from '@meridian/core/protocol/protocol';
+import type { Patience } from '../../../cluster/calls.ts';
 import type { Peer } from '../../../cluster/peer.ts';
 import { CALLS_PENDING_MAX } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { storeWithin } from '../../../store/readiness.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
+import { bytesOf, type Shortened, shortened, withKnownValue } from '../known-values.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'peers' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'self' | 'store' | 'upgrade'
+>;
+
+type Replies = readonly (Reply | undefined)[];
+
+/** A value of this size can take longer to send than a round trip does. */
+const LARGE_BYTES = 64 * 1024;
+
+/** One batch of questions, which may go to several replicas. */
+export interface Batch {
+  readonly keys: readonly RecordKey[];
+  readonly questions: readonly Question[];
+  readonly requestId: string;
+  readonly patience: Patience;
+}
 
 /**
  * Sends a proposer's questions (prepare, accept or query) to the acceptor of a replica: by a direct call for this store, and over the
@@ -21,39 +41,38 @@ export class AskReplicas {
   readonly #acceptor: DurableAcceptor;
   /** How many Paxos messages to other nodes are unanswered, counting one for each key. */
   #pending = 0;
-  /** Caches the encoding of a batch of questions, because the same batch goes to several replicas. */
+  /** These cache the forms of a batch of questions, because the same batch goes to several replicas. */
   readonly #bytesOf = new WeakMap<readonly Question[], Uint8Array>();
+  #lastShortened: { readonly of: readonly Question[]; readonly short: Shortened | undefined } | undefined;
+  /** The accepts of large values that are on their way, by key and replica. */
+  readonly #moving = new Map<RecordKey, Map<StoreName, Promise<unknown>>>();
 
   constructor(context: Dependencies, acceptor: DurableAcceptor) {
     this.#context = context;
     this.#acceptor = acceptor;
   }
 
+  /** Whether this question may have to wait for the link, and so must not share a batch with others. */
+  isSlow(key: RecordKey, question: Question): boolean {
+    return isLarge(question) || (this.#moving.size > 0 && this.#moving.has(key));
+  }
+
   /**
    * Sends one replica a question for each key, in one call. Returns the replies in the same order, or `undefined` if the call failed.
    * Does not throw.
    */
-  async ask(
-    to: StoreName,
-    keys: readonly RecordKey[],
-    questions: readonly Question[],
-    requestId: string,
-    timeoutMs: number,
-  ): Promise<readonly (Reply | undefined)[] | undefined> {
-    const { self, peers, calls } = this.#context;
+  async ask(to: StoreName, batch: Batch): Promise<Replies | undefined> {
+    const { keys, questions, patience } = batch;
+    const { timeoutMs } = patience;
     try {
       // The local call has a timeout too, because a shared store's database can be down. The round then continues without this replica.
-      if (to === self.store)
+      if (to === this.#context.self.store)
         return await storeWithin(this.#context, timeoutMs, this.#acceptor.answer(keys, questions, timeoutMs));
       if (this.#pending >= CALLS_PENDING_MAX) return undefined;
       this.#pending += keys.length;
       try {
-        const call: RegisterCall = [REGISTER, keys, this.#encoded(questions)];
-        const { node } = peers.ofStore(to) as Peer;
-        const [, bytes, named] = await calls.call(node, requestId, timeoutMs, call, fencedRegisterResult);
-        const replies = decodeReplies(bytes, questions);
-        const readers = named && new Map(named);
-        return readers ? replies.map((reply, at) => withReaders(reply, readers.get(at))) : replies;
+        const isSlow = keys.length === 1 && this.isSlow(keys[0] as RecordKey, questions[0] as Question);
+        return await (isSlow ? this.#askInTurn(to, batch) : this.#askPeer(to, batch, this.#shortenedFor(to, batch)));
       } finally {
         this.#pending -= keys.length;
       }
@@ -62,9 +81,63 @@ export class AskReplicas {
     }
   }
 
+  /**
+   * Asks only after a large value of the key has arrived. A question that overtook it would find the replica without the value, and have
+   * the value sent again, or make the replica refuse it.
+   */
+  async #askInTurn(to: StoreName, batch: Batch): Promise<Replies | undefined> {
+    const key = batch.keys[0] as RecordKey;
+    const short = this.#shortenedFor(to, batch);
+    for (let earlier = this.#moving.get(key)?.get(to); earlier; earlier = this.#moving.get(key)?.get(to)) {
+      await earlier;
+      if (batch.patience.isWanted?.() === false) return undefined;
+    }
+    const asking = this.#askPeer(to, batch, short);
+    if (!isLarge(batch.questions[0] as Question)) return asking;
+    const byReplica = this.#moving.get(key) ?? new Map<StoreName, Promise<unknown>>();
+    const end = (): void => {
+      if (byReplica.delete(to) && byReplica.size === 0) this.#moving.delete(key);
+    };
+    this.#moving.set(key, byReplica.set(to, asking.then(end, end)));
+    return asking;
+  }
+
+  #shortenedFor(to: StoreName, { keys, questions }: Batch): Shortened | undefined {
+    const { peers, self, upgrade } = this.#context;
+    if (peers.ofStore(to)?.region === self.region || !upgrade.isOn(DELTAS_SINCE)) return undefined;
+    if (this.#lastShortened?.of !== questions)
+      this.#lastShortened = { of: questions, short: shortened(this.#context, keys, questions) };
+    return this.#lastShortened.short;
+  }
+
+  async #askPeer(to: StoreName, batch: Batch, short: Shortened | undefined): Promise<Replies> {
+    const { keys, questions, requestId, patience } = batch;
+    const { peers, calls } = this.#context;
+    const call: RegisterCall = [REGISTER, keys, this.#encoded(short?.questions ?? questions)];
+    const extras: Extras | undefined = short && [[EXTRA.known, short.known]];
+    const { node } = peers.ofStore(to) as Peer;
+    const [, bytes, named] = await calls.call(node, requestId, patience, call, fencedRegisterResult, extras);
+    let replies = decodeReplies(bytes, questions);
+    const readers = named && new Map(named);
+    if (readers) replies = replies.map((reply, at) => withReaders(reply, readers.get(at)));
+    if (!short) return replies;
+    const all = replies.map((reply, at) => withKnownValue(reply, short.bases.get(at)));
+    const lacking = short.known.flatMap(([at, , , delta]) => (delta && !all[at] ? at : []));
+    if (lacking.length === 0) return all;
+    const pick = <Item>(items: readonly Item[]): Item[] => lacking.map((at) => items[at] as Item);
+    const whole = { ...batch, keys: pick(keys), questions: pick(questions) };
+    const more = await this.#askPeer(to, whole, undefined).catch((): Replies => []);
+    for (const [index, at] of lacking.entries()) all[at] = more[index];
+    return all;
+  }
+
   #encoded(questions: readonly Question[]): Uint8Array {
     const bytes = this.#bytesOf.get(questions) ?? encodeQuestions(questions);
     this.#bytesOf.set(questions, bytes);
     return bytes;
   }
+}
+
+function isLarge(question: Question): boolean {
+  return question.kind === 'accept' && bytesOf(question).length >= LARGE_BYTES;
 }

@@ -111,7 +111,7 @@ export class ReplicaSet {
     return { round: this.#identity.rounds.above(aboveRound), wallMs, members: this.#now().members };
   }
 
-  /** How long a round waits for answers. */
+  /** How long a round waits for answers, besides the time that its values take to cross the links. */
   patienceMs(): number {
     return PATIENCE_MS + 3 * this.#distances.slowestMs(this.replicas);
   }

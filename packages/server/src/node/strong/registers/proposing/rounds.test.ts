@@ -10,7 +10,7 @@ import { Deadline } from '../../../runtime/deadline.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { StatusCache } from '../intents/status-cache.ts';
 import { writtenValue } from '../registers.testing.ts';
-import type { AskReplicas } from './ask-replicas.ts';
+import type { AskReplicas, Batch } from './ask-replicas.ts';
 import type { Distances } from './distances.ts';
 import { OperationRun, type RunContext } from './operation-run.ts';
 import type { ProposerIdentity } from './proposer-identity.ts';
@@ -124,7 +124,8 @@ class Bench {
       () => true,
     );
     const askReplicas = {
-      ask: async (name: string, keys: readonly RecordKey[], questions: readonly Question[]) => {
+      isSlow: () => false,
+      ask: async (name: string, { keys, questions }: Batch) => {
         this.asked.push(`${name}: ${questions[0]?.kind} ${keys.map((one) => one.split('\0')[1]).join()}`);
         if (this.away.has(name)) return undefined;
         await new Promise(this.silent.has(name) ? () => {} : setImmediate);

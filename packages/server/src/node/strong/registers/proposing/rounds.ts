@@ -1,4 +1,4 @@
-import type { RecordKey, StoreName } from '@meridian/core/base/ids';
+import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import { withBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
 import type { Answer, Member, Members, Question, Reply } from '@meridian/core/consensus/paxos/messages';
@@ -7,6 +7,8 @@ import type { Outgoing } from '@meridian/core/consensus/paxos/operation';
 import { REGISTERS_MAX } from '@meridian/core/protocol/calls';
 import type { CancelTimer, Clock } from '../../../../ports/clock.ts';
 import type { Deadline } from '../../../runtime/deadline.ts';
+import { LINK_LIMITS } from '../../../runtime/limits.ts';
+import { bytesOf } from '../known-values.ts';
 import type { AskReplicas } from './ask-replicas.ts';
 import type { ReplicaSet } from './replica-set.ts';
 
@@ -88,9 +90,10 @@ export class Rounds {
     if (this.#next.size === 0) clock.soon(() => this.#beginAll());
     const rounds = this.#next.get(replicas) ?? [];
     this.#next.set(replicas, rounds);
-    let round = rounds.find((one) => one.takes(outgoing));
+    const isAlone = this.#context.askReplicas.isSlow(participant.key, question);
+    let round = isAlone ? undefined : rounds.find((one) => one.takes(participant.key, outgoing, question));
     if (!round) {
-      round = new Round(this, this.#context, replicas, outgoing);
+      round = new Round(this, this.#context, replicas, outgoing, isAlone);
       rounds.push(round);
     }
     round.add({ participant, outgoing }, question);
@@ -134,6 +137,7 @@ class Round {
   readonly #hasNotes: boolean;
   readonly #to: Members;
   readonly #repliesNeeded: number;
+  readonly #isAlone: boolean;
   /** The replicas that this round asks. For a query this may be only a quorum of `#to` (see `begin`). */
   #asked: Members;
   readonly #entries: Entry[] = [];
@@ -141,6 +145,8 @@ class Round {
   readonly #questions: Question[] = [];
   readonly #answers: GroupAnswer[] = [];
   #bytes = 0;
+  /** The namespace of all values so far, or `null` if they have several. */
+  #namespace: NamespaceId | null | undefined;
   #sentAtMs = 0;
   /**
    * Whether the first replies have been passed on to the operations. Replies are held back until there are enough to decide, too many
@@ -149,7 +155,14 @@ class Round {
   #isHandedOver = false;
   #cancelTimer: CancelTimer = () => {};
 
-  constructor(rounds: Rounds, context: RoundContext, replicas: ReplicaSet, { message, to, repliesNeeded }: Outgoing) {
+  constructor(
+    rounds: Rounds,
+    context: RoundContext,
+    replicas: ReplicaSet,
+    { message, to, repliesNeeded }: Outgoing,
+    isAlone: boolean,
+  ) {
+    this.#isAlone = isAlone;
     this.#rounds = rounds;
     this.#asked = to;
     this.#context = context;
@@ -160,10 +173,13 @@ class Round {
     this.#repliesNeeded = repliesNeeded;
   }
 
-  takes({ message, to, repliesNeeded }: Outgoing): boolean {
-    if (message.kind !== this.#kind || repliesNeeded !== this.#repliesNeeded) return false;
+  takes(key: RecordKey, { message, to, repliesNeeded }: Outgoing, question: Question): boolean {
+    if (this.#isAlone || message.kind !== this.#kind || repliesNeeded !== this.#repliesNeeded) return false;
     if (acceptsNotes(message) !== this.#hasNotes && this.#context.hasHolds?.()) return false;
     if (this.#keys.length >= REGISTERS_MAX || this.#bytes >= BYTES_MAX) return false;
+    // A large batch takes the bulk lane. The import of one namespace must not take the locks of another along.
+    const isLarge = question.kind === 'accept' && this.#bytes + bytesOf(question).length > LINK_LIMITS.urgentBytesMax;
+    if (isLarge && namespaceIdOf(key) !== this.#namespace) return false;
     return to === this.#to || (to.length === this.#to.length && to.every((member, at) => member === this.#to[at]));
   }
 
@@ -171,7 +187,10 @@ class Round {
     this.#entries.push(entry);
     this.#keys.push(entry.participant.key);
     this.#questions.push(question);
-    if (question.kind === 'accept') this.#bytes += question.value?.body?.length ?? 0;
+    if (question.kind !== 'accept') return;
+    this.#bytes += bytesOf(question).length;
+    const namespace = namespaceIdOf(entry.participant.key);
+    this.#namespace = this.#namespace === undefined || this.#namespace === namespace ? namespace : null;
   }
 
   /**
@@ -187,9 +206,16 @@ class Round {
     const patienceMs = this.#replicas.patienceMs();
     this.#sentAtMs = clock.monotonicMs();
     const needed = this.#kind === 'accept' ? this.#replicas.enoughOf(this.#to) : this.#asked;
+    const isWanted = (): boolean => this.#entries.some(({ participant }) => !participant.isOver);
+    const batch = {
+      keys: this.#keys,
+      questions: this.#questions,
+      requestId,
+      patience: { timeoutMs: patienceMs, isWanted },
+    };
     for (const member of this.#asked) {
       const ask = (): void => {
-        const asking = askReplicas.ask(member.name, this.#keys, this.#questions, requestId, patienceMs);
+        const asking = askReplicas.ask(member.name, batch);
         void asking.then((replies) => this.#onAnswer({ member, replies, ms: clock.monotonicMs() - this.#sentAtMs }));
       };
       if (needed.includes(member) || this.#isOwn(member)) ask();

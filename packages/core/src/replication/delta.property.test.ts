@@ -1,0 +1,52 @@
+import { createHash } from 'node:crypto';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { applyDelta, deltaOf } from './delta.ts';
+
+const hash = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest().readBigUInt64BE();
+const noise = (seed: number, outputLength: number) =>
+  new Uint8Array(createHash('shake256', { outputLength }).update(`${seed}`).digest());
+const BYTES_MAX = 1_000_000;
+
+/** A value, and the same after a few small insertions and removals. */
+const edited = fc
+  .tuple(
+    fc.nat(),
+    fc.integer({ min: 2_000, max: 40_000 }),
+    fc.array(fc.tuple(fc.nat(), fc.nat(20), fc.uint8Array({ maxLength: 20 })), { maxLength: 4 }),
+  )
+  .map(([seed, length, edits]) => {
+    const base = noise(seed, length);
+    const target = [...base];
+    for (const [at, removed, added] of edits) target.splice(at % target.length, removed, ...added);
+    return { base, target: Uint8Array.from(target) };
+  });
+
+describe('a delta', () => {
+  it('brings back the target, and takes little more than the changes', () => {
+    fc.assert(
+      fc.property(edited, ({ base, target }) => {
+        const delta = deltaOf(base, target, hash) as Uint8Array;
+        expect(delta.length).toBeLessThan(600);
+        expect(hash(applyDelta(base, delta, hash, BYTES_MAX) as Uint8Array)).toBe(hash(target));
+      }),
+    );
+  });
+
+  it('never gives other bytes if it or its base is damaged', () => {
+    fc.assert(
+      fc.property(edited, fc.boolean(), fc.nat(), fc.nat(255), ({ base, target }, isInBase, at, byte) => {
+        const [delta, held] = [deltaOf(base, target, hash) as Uint8Array, base.slice()];
+        const damaged = isInBase ? held : delta;
+        damaged[at % damaged.length] = byte;
+        expect(hash(applyDelta(held, delta, hash, BYTES_MAX) ?? target)).toBe(hash(target));
+      }),
+    );
+  });
+
+  it('is not made for unrelated values, and not applied beyond the limit', () => {
+    const base = noise(1, 5_000);
+    expect(deltaOf(base, noise(2, 5_000), hash)).toBeUndefined();
+    expect(applyDelta(base, deltaOf(base, base, hash) as Uint8Array, hash, 4_999)).toBeUndefined();
+  });
+});

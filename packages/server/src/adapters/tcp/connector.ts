@@ -1,0 +1,106 @@
+import { connect, type Socket } from 'node:net';
+import type { PeerTls } from '../tls/peer-tls.ts';
+import type { TcpPeer } from './dialer.ts';
+import { type DialerHandshake, dialerHandshake, type HandshakeSelf, type Intent } from './handshake.ts';
+import { SOCKET_OPTIONS } from './limits.ts';
+import { type ConnectionOwner, type ConnectionParts, PeerConnection } from './peer-connection.ts';
+
+/** A node to connect to. */
+export interface Stop {
+  readonly address: TcpPeer;
+  readonly usesTls: boolean;
+}
+
+export interface Attempt extends Stop {
+  /** The node that is to carry the connection. */
+  readonly relay?: Stop | undefined;
+  readonly intent: Intent;
+  onProved(connection: PeerConnection, version: number): void;
+  onFailed(reason: string): void;
+}
+
+/** Opens a socket, or takes that of a relay, and begins the handshake on it. */
+export function dial(
+  address: TcpPeer,
+  handshake: DialerHandshake,
+  parts: ConnectionParts,
+  tls: PeerTls | undefined,
+  through?: Socket,
+): PeerConnection {
+  const { host, port } = address;
+  const events = {
+    onSecure: () => connection.sendFrame(handshake.opening),
+    onFailure: (reason: string) => connection.close(`there is no TLS connection: ${reason}`, 'tls'),
+  };
+  const socket = tls ? tls.connect(address, events, through) : (through ?? connect({ host, port, ...SOCKET_OPTIONS }));
+  const connection = new PeerConnection(socket, `${host}:${port}`, handshake, parts);
+  if (!tls) connection.sendFrame(handshake.opening);
+  return connection;
+}
+
+/**
+ * Makes the connections that a node has besides its regular one to a peer: for bulk data, in place of a silent one, and through a relay. A
+ * failure here is not reported to operators, because the regular attempts find the same cause. Once a connection is proved, it belongs to
+ * the transport like any other.
+ */
+export class Connector {
+  readonly #parts: ConnectionParts;
+  readonly #self: (isSecure: boolean) => HandshakeSelf;
+  readonly #tls: PeerTls | undefined;
+  readonly #unproved = new Set<PeerConnection>();
+  #isStopped = false;
+
+  constructor(parts: ConnectionParts, self: (isSecure: boolean) => HandshakeSelf, tls: PeerTls | undefined) {
+    this.#parts = parts;
+    this.#self = self;
+    this.#tls = tls;
+  }
+
+  /** Calls one of the attempt's functions once, unless it is stopped first. */
+  connect(attempt: Attempt): void {
+    const { relay, address, intent } = attempt;
+    if (!relay) {
+      this.#connect(attempt, attempt, intent);
+      return;
+    }
+    const purpose = { ...intent.purpose, kind: 'relay', other: address.node } as const;
+    this.#connect(attempt, relay, { purpose, mayProve: intent.mayProve });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const connection of this.#unproved) connection.close('this node is stopping');
+  }
+
+  #connect(attempt: Attempt, { address, usesTls }: Stop, intent: Intent, through?: Socket): void {
+    if (this.#isStopped) return;
+    const usual = this.#parts.owner;
+    let isHandedOver = false;
+    const owner: ConnectionOwner = {
+      ...usual,
+      onClaimed: (_connection, _peer, decide) => decide(),
+      onProved: (connection, _peer, version) => {
+        isHandedOver = this.#unproved.delete(connection);
+        attempt.onProved(connection, version);
+      },
+      onRelay: (connection, socket) => {
+        this.#unproved.delete(connection);
+        this.#connect(attempt, attempt, attempt.intent, socket);
+      },
+      onTlsNeeded: (connection) => {
+        this.#unproved.delete(connection);
+        connection.close('it is replaced by one with TLS');
+
+        if (intent.purpose.kind === 'relay') attempt.onFailed('the relay has begun to use TLS');
+        else this.connect({ ...attempt, usesTls: true });
+      },
+      onClosed: (connection, reason, rejection) => {
+        if (isHandedOver) usual.onClosed(connection, reason, rejection);
+        else if (this.#unproved.delete(connection) && !this.#isStopped) attempt.onFailed(reason);
+      },
+    };
+    const tls = usesTls || this.#tls?.mode === 'require' ? this.#tls : undefined;
+    const handshake = dialerHandshake(this.#self(tls !== undefined), address.node, intent);
+    this.#unproved.add(dial(address, handshake, { ...this.#parts, owner }, tls, through));
+  }
+}

@@ -1,0 +1,125 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { NodeName, RegionName } from '@meridian/core/base/ids';
+import { PONG } from '@meridian/core/protocol/messages';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { A, B, C, carrying, idOf, Listener, realTime } from '../../../../../test/conformance/transport.ts';
+import { KeptLog, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
+import { Authority } from '../../../../../test/support/certificates.ts';
+import type { Lane } from '../../ports/transport.ts';
+import { openPeerTls } from '../tls/peer-tls.testing.ts';
+import type { TcpOptions } from './tcp-transport.ts';
+
+const { until, pause } = realTime;
+const REDIAL_MS = 200;
+
+/** Stands between `a` and `b`, and drops what it is told to without a word. */
+async function firewallBefore(port: number) {
+  const sockets: Socket[] = [];
+  let isClosed = false;
+  const server = createServer((near) => {
+    sockets.push(near.on('error', () => {}));
+    if (isClosed) return;
+    const far = connect(port, '127.0.0.1').on('error', () => near.destroy());
+    sockets.push(far);
+    near.pipe(far).pipe(near);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const forget = () => {
+    for (const socket of sockets) socket.unpipe().resume();
+  };
+  const open = () => {
+    isClosed = false;
+    for (const socket of sockets) socket.destroy();
+  };
+  onTestFinished(() => {
+    open();
+    server.close();
+  });
+  const close = () => {
+    isClosed = true;
+    forget();
+  };
+  return { port: (server.address() as AddressInfo).port, forget, open, close };
+}
+
+/** Three nodes in three regions, which ping each other. */
+async function start(optionsOf: (node: NodeName) => Partial<TcpOptions> = () => ({})) {
+  const network = await TcpNetwork.open();
+  const firewall = await firewallBefore(network.ports.get(B) as number);
+  const open = async (self: NodeName) => {
+    const transport = network.make(self, {
+      peers: [...network.ports].map(([node, port]) => ({
+        node,
+        host: '127.0.0.1',
+        port: self === A && node === B ? firewall.port : port,
+      })),
+      regionOf: (node) => node as string as RegionName,
+      // Only the ways under test can replace a silent connection in time.
+      limits: { redialMs: REDIAL_MS, silentMs: 600_000 },
+      ...optionsOf(self),
+    });
+    const listener = new Listener();
+    await transport.start(listener);
+    const pings = setInterval(() => {
+      for (const node of [A, B, C]) transport.send(node, [PONG, 0]);
+    }, REDIAL_MS / 10);
+    onTestFinished(() => {
+      clearInterval(pings);
+      return transport.stop();
+    });
+    return { transport, listener };
+  };
+  const [c, b, a] = [await open(C), await open(B), await open(A)];
+  let lastId = 0;
+  const passes = (lane: Lane) => {
+    const id = ++lastId;
+    return until(() => {
+      a.transport.send(B, carrying(id), lane);
+      return b.listener.messages.some(({ from, message }) => from === A && idOf(message) === id);
+    });
+  };
+  await passes('bulk');
+  await until(() => c.transport.isUp(A) && c.transport.isUp(B));
+  return { a, b, c, firewall, passes };
+}
+
+function withTls() {
+  const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const authority = new Authority(folder);
+  return (node: NodeName) => {
+    const paths = { ...authority.issue(node, `DNS:${node}`), ca: authority.rootCertificate };
+    return { tls: openPeerTls('require', { paths, log: new KeptLog() }) };
+  };
+}
+
+describe('a node whose connection goes silent', () => {
+  it('dials again while the old one is still open', async () => {
+    const { a, firewall, passes } = await start(() => ({ relayRegions: [] }));
+    firewall.forget();
+    await Promise.all([passes('urgent'), passes('bulk')]);
+    expect(a.listener.events).toContain('down b');
+  });
+
+  it.each(['without', 'with'])('goes through a third node %s TLS, until the link is back', async (tls) => {
+    const { a, b, firewall, passes } = await start(tls === 'with' ? withTls() : undefined);
+    const detours = () => [a.transport.detourTo(B), b.transport.detourTo(A)];
+    firewall.close();
+    await Promise.all([passes('urgent'), passes('bulk')]);
+    await expect.poll(detours).toEqual([C, C]);
+    firewall.open();
+    await expect.poll(detours).toEqual([undefined, undefined]);
+    await passes('bulk');
+  });
+
+  it.each([A, B, C])('takes no detour that the cluster file of %s forbids', async (strict) => {
+    const { a, b, firewall } = await start((node) => (node === strict ? { relayRegions: ['a', 'b'] } : {}));
+    firewall.close();
+    await pause(5 * REDIAL_MS);
+    expect([a.transport.detourTo(B), b.transport.detourTo(A)]).toEqual([undefined, undefined]);
+  });
+});

@@ -1,0 +1,103 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { LANES_SINCE } from '@meridian/core/protocol/protocol';
+import type { CancelTimer, Clock } from '../../ports/clock.ts';
+import type { Dialer } from './dialer.ts';
+import type { TcpLimits } from './limits.ts';
+import type { PeerLink } from './peer-link.ts';
+
+/** Time is counted in looks, so that a process that was paused does not blame its peers. There are so many in `redialMs`. */
+const LOOKS = 4;
+/** A relay is tried after so many looks without a sign of life. By then a new direct connection would have been made. */
+const RELAY_AFTER_LOOKS = 7;
+/** The pauses after an attempt. A relay that cannot help says so at once, and the next one may. */
+const PAUSE_LOOKS = { direct: 4, relay: 1, afterAllRelays: 6 };
+
+export interface OtherWaysParts {
+  readonly clock: Clock;
+  readonly limits: TcpLimits;
+  dialers(): Iterable<Dialer>;
+  linkTo(node: NodeName): PeerLink | undefined;
+  /** The nodes that may carry a connection to this one, the best first. */
+  relaysTo(node: NodeName): readonly NodeName[];
+  /** Makes a new main connection in place of the present one, unless `isNeeded` says no by then. Calls `onEnd` in either case. */
+  connect(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void;
+}
+
+interface Way {
+  /** Looks until the next attempt. It is infinite while one is under way. */
+  pause: number;
+}
+
+interface Trouble {
+  /** For how many looks the peer has been silent or down. */
+  looks: number;
+  heard: number | undefined;
+  relaysTried: number;
+  readonly direct: Way;
+  readonly relayed: Way;
+}
+
+/**
+ * Finds another way to a peer that this node is to connect to:
+ * - If its connection is silent, it dials again while the old one is still open. A firewall may have forgotten that one.
+ * - If that does not help, or there is no connection, it asks a third node to carry one.
+ * - While a third node does, it tries the direct link again and again.
+ */
+export class OtherWays {
+  readonly #parts: OtherWaysParts;
+  readonly #troubles = new WeakMap<Dialer, Trouble>();
+  #cancelTimer: CancelTimer = () => {};
+
+  constructor(parts: OtherWaysParts) {
+    this.#parts = parts;
+  }
+
+  start(): void {
+    this.#cancelTimer = this.#parts.clock.timer(this.#parts.limits.redialMs / LOOKS, () => {
+      this.start();
+      for (const dialer of this.#parts.dialers()) if (!dialer.isProbe) this.#look(dialer);
+    });
+  }
+
+  stop(): void {
+    this.#cancelTimer();
+  }
+
+  #look(dialer: Dialer): void {
+    const link = this.#parts.linkTo(dialer.node);
+    const trouble = this.#troubleOf(dialer);
+    const heard = link?.main.heardAtMs;
+    const isWell = link && (heard !== trouble.heard || !link.main.isAwaitingData);
+    trouble.looks = isWell ? 0 : trouble.looks + 1;
+    trouble.heard = heard;
+    for (const way of [trouble.direct, trouble.relayed]) way.pause -= 1;
+    // A node of release 0.4.0 would take a second connection for a second node of this name. And a refusal is the same on every way.
+    if ((link && link.main.version < LANES_SINCE) || dialer.refusal !== undefined) return;
+    const isUnchanged = (): boolean => this.#parts.linkTo(dialer.node)?.main.heardAtMs === heard;
+    // Without a connection, the dialer itself tries the direct way.
+    if (link && (link.via || trouble.looks >= LOOKS) && trouble.direct.pause <= 0)
+      this.#try(dialer, trouble.direct, undefined, PAUSE_LOOKS.direct, link.via ? () => true : isUnchanged);
+    if (trouble.looks < RELAY_AFTER_LOOKS || trouble.relayed.pause > 0) return;
+    const relays = this.#parts.relaysTo(dialer.node);
+    if (relays.length === 0) return;
+    const via = relays[trouble.relaysTried++ % relays.length];
+    const pause = trouble.relaysTried % relays.length === 0 ? PAUSE_LOOKS.afterAllRelays : PAUSE_LOOKS.relay;
+    this.#try(dialer, trouble.relayed, via, pause, () => isUnchanged() || !this.#parts.linkTo(dialer.node));
+  }
+
+  #try(dialer: Dialer, way: Way, via: NodeName | undefined, pause: number, isNeeded: () => boolean): void {
+    way.pause = Number.POSITIVE_INFINITY;
+    this.#parts.connect(dialer, via, isNeeded, () => {
+      way.pause = pause;
+    });
+  }
+
+  #troubleOf(dialer: Dialer): Trouble {
+    let trouble = this.#troubles.get(dialer);
+    if (!trouble) {
+      trouble = { looks: 0, heard: undefined, relaysTried: 0, direct: { pause: 0 }, relayed: { pause: 0 } };
+      this.#troubles.set(dialer, trouble);
+    }
+    return trouble;
+  }
+}

@@ -1,0 +1,13 @@
+import { type AnnouncedLinks, TROUBLED_LINKS_MAX } from '@meridian/core/protocol/extra-fields';
+import type { Links } from '../links/links.ts';
+import type { Peers } from './peers.ts';
+
+/** The links of this node that are full or go through a third node. Pings carry them, so that every node can show all of the cluster. */
+export function troubledLinks({ links, peers }: { readonly links: Links; readonly peers: Peers }): AnnouncedLinks {
+  const troubled: AnnouncedLinks[number][] = [];
+  for (const { node, isUp } of peers.all()) {
+    const { fullForMs, via } = links.troubleOf(node);
+    if (isUp && (fullForMs > 0 || via)) troubled.push([node, Math.round(fullForMs / 1_000), via]);
+  }
+  return troubled.slice(0, TROUBLED_LINKS_MAX);
+}

@@ -1,0 +1,70 @@
+import type { Fragment } from '@meridian/core/protocol/messages';
+import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
+import { FLOWS, type Flow } from './traffic.ts';
+
+/** A flow counts as arriving for so many ticks after a sign of it. Its sender gives one with each tick. */
+const ARRIVING_TICKS = 3;
+/** After so many ticks without a sign, the unfinished messages of a flow are dropped: their last fragments were lost. */
+const ABANDONED_TICKS = 20;
+/** The most memory for the unfinished messages of one peer. */
+const BYTES_MAX = 3 * MESSAGE_BYTES_MAX;
+
+interface Unfinished {
+  readonly flow: number;
+  readonly bytes: Uint8Array;
+  filled: number;
+}
+
+/** The receiving end of the bulk lane of one connection. It puts fragments together, and knows in which flows more is to come. */
+export class BulkReceiver {
+  readonly #unfinished = new Map<number, Unfinished>();
+  #bytes = 0;
+  /** Ticks are counted instead of time, so that a process that was paused does not give up on data that it has yet to read. */
+  readonly #quietTicks = FLOWS.map(() => ABANDONED_TICKS);
+
+  /** Whether the peer has data of this flow on its way, or waiting for the link. */
+  isArriving(flow: Flow): boolean {
+    return (this.#quietTicks[flow] as number) < ARRIVING_TICKS;
+  }
+
+  onSignOf(flow: number): void {
+    if (flow < FLOWS.length) this.#quietTicks[flow] = 0;
+  }
+
+  /** Returns the bytes of a message once its last fragment has arrived. */
+  onFragment([, flow, number, length, from, part]: Fragment): Uint8Array | undefined {
+    this.onSignOf(flow);
+    const message = this.#unfinished.get(number) ?? (from === 0 ? this.#begin(flow, number, length) : undefined);
+    if (!message || (length > 0 && from < message.filled)) return undefined;
+    // A fragment without a length cancels its message. After a gap, the message is lost too.
+    if (length !== message.bytes.length || from > message.filled || from + part.length > length) {
+      this.#drop(number);
+      return undefined;
+    }
+    message.bytes.set(part, from);
+    message.filled += part.length;
+    if (message.filled < length) return undefined;
+    this.#drop(number);
+    return message.bytes;
+  }
+
+  onTick(): void {
+    for (const flow of FLOWS) this.#quietTicks[flow] = (this.#quietTicks[flow] as number) + 1;
+    for (const [number, { flow }] of this.#unfinished)
+      if ((this.#quietTicks[flow] ?? ABANDONED_TICKS) >= ABANDONED_TICKS) this.#drop(number);
+  }
+
+  #begin(flow: number, number: number, length: number): Unfinished | undefined {
+    if (length === 0 || length > MESSAGE_BYTES_MAX) return undefined;
+    for (const oldest of this.#unfinished.keys()) if (this.#bytes + length > BYTES_MAX) this.#drop(oldest);
+    const message = { flow, bytes: new Uint8Array(length), filled: 0 };
+    this.#unfinished.set(number, message);
+    this.#bytes += length;
+    return message;
+  }
+
+  #drop(number: number): void {
+    this.#bytes -= this.#unfinished.get(number)?.bytes.length ?? 0;
+    this.#unfinished.delete(number);
+  }
+}

@@ -1,0 +1,269 @@
+import { BACKLOG, FRAGMENT, MARK, type MarkSeen, type Message } from '@meridian/core/protocol/messages';
+import type { CancelTimer, Clock } from '../../ports/clock.ts';
+import type { Lane, MessageCodec } from '../../ports/transport.ts';
+import type { Traffic } from '../service/status.ts';
+import { SendWindow } from './send-window.ts';
+import { FLOW, FLOWS, type Flow } from './traffic.ts';
+
+const KIB = 1024;
+/** How much may wait in one flow. It is checked before a message is added, so one message can exceed it. */
+const FLOW_BYTES_MAX = 64 * KIB * KIB;
+/** Within a region, links are taken to be wide. A longer round trip there means a busy node, which a smaller window would not help. */
+const NEAR_WINDOW_BYTES = 8 * KIB * KIB;
+/** A window has about so many fragments, and as many marks. */
+const FRAGMENTS_IN_WINDOW = 8;
+const FRAGMENT_BYTES_MAX = 1024 * KIB;
+/** Calls of about the same size wait in one queue. These are the bounds between the queues. */
+const SIZE_CLASSES = [32 * KIB, 256 * KIB, 2048 * KIB];
+/** An idle lane carries a mark after so many ticks, so that the transport notices if its connection has died. */
+const IDLE_TICKS = 10;
+/** Under a cap, so much time that was not used can be made up for. */
+const BURST_MS = 50;
+
+/** A message in the bulk lane. */
+export interface Transfer {
+  /** Whether some of it was sent. */
+  readonly hasBegun: boolean;
+  /** Whether it still waits, or is on its way. */
+  readonly isMoving: boolean;
+  /** Drops what was not sent yet. Returns whether there was any, because the peer then gets nothing of the message. */
+  cancel(): boolean;
+}
+
+export interface BulkParts {
+  readonly clock: Clock;
+  readonly codec: MessageCodec;
+  readonly isFar: boolean;
+  /** The cap that the operator has set. */
+  readonly bytesPerMsMax: number;
+  send(message: Message, lane: Lane, traffic: Traffic, bytes?: number): void;
+  /** Called when less of the stream waits than before. */
+  onStreamMoved(): void;
+}
+
+interface Queued {
+  readonly number: number;
+  readonly flow: Flow;
+  readonly traffic: Traffic;
+  /** What it counts for while it waits. */
+  readonly bytes: number;
+  /** Becomes its bytes once it is split, and `undefined` once it is sent or cancelled. */
+  content: Message | Uint8Array | undefined;
+  sentBytes: number;
+  /** The lane's count of sent bytes after its last fragment. */
+  endsAt: number;
+}
+
+/**
+ * The sending end of the bulk lane of one connection. It hands the transport only what the window allows, so the rest waits here, where
+ * flows take turns and a message can still be dropped. Large messages are split into fragments, so that none holds up the others.
+ *
+ * Marks measure the lane: the peer echoes each, which shows that everything before it has left the link. Nothing is ever sent again, so a
+ * message whose fragment is lost is lost like any other.
+ */
+export class BulkSender {
+  readonly #parts: BulkParts;
+  readonly #window: SendWindow | undefined;
+  readonly #beganAtMs: number;
+  /** In the order of their turns. None is empty. */
+  readonly #queues = new Map<number, Queued[]>();
+  readonly #queuedBytes = FLOWS.map(() => 0);
+  /** For each flow, `#sentBytes` after its latest fragment: now, and as of the last tick. */
+  readonly #endsAt = FLOWS.map(() => 0);
+  #endsAtLastTick = FLOWS.map(() => 0);
+  #sentBytes = 0;
+  #markedBytes = 0;
+  #receivedBytes = 0;
+  #lastNumber = 0;
+  /** The first tick measures the round trip. */
+  #idleTicks = IDLE_TICKS;
+  #capFreeAtMs = Number.NEGATIVE_INFINITY;
+  #cancelCapTimer: CancelTimer | undefined;
+  #hasWaited = false;
+  /** For how many ticks in a row data had to wait for the link. */
+  fullTicks = 0;
+
+  constructor(parts: BulkParts) {
+    this.#parts = parts;
+    this.#window = parts.isFar ? new SendWindow() : undefined;
+    this.#beganAtMs = parts.clock.monotonicMs();
+  }
+
+  get measuredBytes(): number | undefined {
+    return this.#window?.bytes;
+  }
+
+  get #windowBytes(): number {
+    return this.measuredBytes ?? NEAR_WINDOW_BYTES;
+  }
+
+  /** What waits here, in one flow or in all. */
+  queuedBytes(flow?: Flow): number {
+    return flow === undefined
+      ? this.#queuedBytes.reduce((sum, bytes) => sum + bytes)
+      : (this.#queuedBytes[flow] as number);
+  }
+
+  isSending(flow: Flow): boolean {
+    return this.queuedBytes(flow) > 0 || (this.#endsAt[flow] as number) > this.#receivedBytes;
+  }
+
+  /** Whether messages of the flow wait, or have been on their way since before the last tick. */
+  #hasBacklog(flow: Flow): boolean {
+    return this.queuedBytes(flow) > 0 || (this.#endsAtLastTick[flow] as number) > this.#receivedBytes;
+  }
+
+  /** Returns `undefined` if too much waits already. */
+  add(message: Message, bytes: number, flow: Flow, traffic: Traffic): Transfer | undefined {
+    const sizeClass = flow < FLOW.requests ? 0 : SIZE_CLASSES.filter((bound) => bytes > bound).length;
+    // Long calls must not take all room from short ones.
+    if (this.queuedBytes(flow) >= (sizeClass === 0 && flow >= FLOW.requests ? 1.5 : 1) * FLOW_BYTES_MAX)
+      return undefined;
+    const queued: Queued = {
+      number: ++this.#lastNumber,
+      flow,
+      traffic,
+      bytes,
+      content: message,
+      sentBytes: 0,
+      endsAt: 0,
+    };
+    const id = flow + FLOWS.length * sizeClass;
+    const queue = this.#queues.get(id);
+    if (queue) queue.push(queued);
+    else this.#queues.set(id, [queued]);
+    this.#count(queued, bytes);
+    this.#pump();
+    const isMoving = (): boolean => queued.content !== undefined || queued.endsAt > this.#receivedBytes;
+    return {
+      get hasBegun() {
+        return queued.sentBytes > 0;
+      },
+      get isMoving() {
+        return isMoving();
+      },
+      cancel: () => this.#cancel(id, queued),
+    };
+  }
+
+  #cancel(id: number, queued: Queued): boolean {
+    const queue = this.#queues.get(id);
+    if (queued.content === undefined || !queue) return false;
+    queue.splice(queue.indexOf(queued), 1);
+    if (queue.length === 0) this.#queues.delete(id);
+    this.#end(queued);
+    if (queued.sentBytes > 0)
+      this.#parts.send([FRAGMENT, queued.flow, queued.number, 0, 0, NO_BYTES], 'bulk', 'heartbeat');
+    return true;
+  }
+
+  onMarkSeen([, receivedBytes, sentAtMs]: MarkSeen): void {
+    if (receivedBytes < this.#receivedBytes || receivedBytes > this.#sentBytes) return;
+    this.#receivedBytes = receivedBytes;
+    this.#window?.onSample({ sentAtMs, arrivedAtMs: this.#ageMs(), receivedBytes });
+    this.#pumpAndTell();
+  }
+
+  /** Marks what is unconfirmed, which also makes up for a lost mark, and tells the peer in which flows it has to expect more. */
+  onTick(): void {
+    const flows = FLOWS.filter((flow) => this.#hasBacklog(flow));
+    if (flows.length > 0) this.#parts.send([BACKLOG, flows], 'urgent', 'heartbeat');
+    this.#endsAtLastTick = [...this.#endsAt];
+    this.fullTicks = this.#hasWaited ? this.fullTicks + 1 : 0;
+    this.#hasWaited = this.#queues.size > 0;
+    if (this.#sentBytes > this.#receivedBytes || ++this.#idleTicks >= IDLE_TICKS) this.#mark();
+  }
+
+  /** Drops everything, because the connection has ended. */
+  stop(): void {
+    this.#cancelCapTimer?.();
+    for (const queue of this.#queues.values()) for (const queued of queue) this.#end(queued);
+    this.#queues.clear();
+    this.#receivedBytes = this.#sentBytes;
+  }
+
+  #pumpAndTell(): void {
+    const before = this.queuedBytes(FLOW.stream);
+    this.#pump();
+    if (this.queuedBytes(FLOW.stream) < before) this.#parts.onStreamMoved();
+  }
+
+  #pump(): void {
+    for (const [id, queue] of this.#queues) {
+      if (this.#sentBytes - this.#receivedBytes >= this.#windowBytes || this.#isCapped()) {
+        this.#hasWaited = true;
+        return;
+      }
+      const queued = queue[0] as Queued;
+      this.#sendPart(queued);
+      if (queued.content === undefined) queue.shift();
+      // The loop meets the queue again, after all others.
+      this.#queues.delete(id);
+      if (queue.length > 0) this.#queues.set(id, queue);
+    }
+  }
+
+  #isCapped(): boolean {
+    const { clock, bytesPerMsMax } = this.#parts;
+    if (bytesPerMsMax === Number.POSITIVE_INFINITY) return false;
+    const waitMs = this.#capFreeAtMs - clock.monotonicMs();
+    if (waitMs <= 0) return false;
+    this.#cancelCapTimer ??= clock.timer(Math.ceil(waitMs), () => {
+      this.#cancelCapTimer = undefined;
+      this.#pumpAndTell();
+    });
+    return true;
+  }
+
+  /** Sends a whole message if it is small, and otherwise its next fragment. */
+  #sendPart(queued: Queued): void {
+    const { codec, bytesPerMsMax } = this.#parts;
+    const windowBytes = Math.min(this.#windowBytes, FRAGMENTS_IN_WINDOW * Math.max(KIB, bytesPerMsMax * BURST_MS));
+    const partBytes = Math.min(FRAGMENT_BYTES_MAX, Math.ceil(windowBytes / FRAGMENTS_IN_WINDOW));
+    const content = queued.content as Message | Uint8Array;
+    if (!(content instanceof Uint8Array) && queued.bytes <= partBytes) {
+      this.#send(queued, content, queued.bytes, partBytes);
+      this.#end(queued);
+      return;
+    }
+    const whole = content instanceof Uint8Array ? content : codec.pack(content);
+    const { flow, number, sentBytes: from } = queued;
+    const part = whole.subarray(from, from + partBytes);
+    queued.content = whole;
+    this.#send(queued, [FRAGMENT, flow, number, whole.length, from, part], part.length, partBytes);
+    if (queued.sentBytes === whole.length) this.#end(queued);
+  }
+
+  #send(queued: Queued, message: Message, bytes: number, markBytes: number): void {
+    const { clock, bytesPerMsMax } = this.#parts;
+    this.#parts.send(message, 'bulk', queued.traffic, bytes);
+    queued.sentBytes += bytes;
+    this.#sentBytes += bytes;
+    queued.endsAt = this.#sentBytes;
+    this.#endsAt[queued.flow] = this.#sentBytes;
+    this.#window?.onSent(this.#sentBytes - this.#receivedBytes);
+    this.#capFreeAtMs = Math.max(this.#capFreeAtMs, clock.monotonicMs() - BURST_MS) + bytes / bytesPerMsMax;
+    if (this.#sentBytes - this.#markedBytes >= markBytes) this.#mark();
+  }
+
+  #end(queued: Queued): void {
+    queued.content = undefined;
+    this.#count(queued, -queued.bytes);
+  }
+
+  #count({ flow }: Queued, bytes: number): void {
+    this.#queuedBytes[flow] = this.queuedBytes(flow) + bytes;
+  }
+
+  #mark(): void {
+    this.#idleTicks = 0;
+    this.#markedBytes = this.#sentBytes;
+    this.#parts.send([MARK, this.#sentBytes, this.#ageMs()], 'bulk', 'heartbeat');
+  }
+
+  #ageMs(): number {
+    return Math.floor(this.#parts.clock.monotonicMs() - this.#beganAtMs);
+  }
+}
+
+const NO_BYTES = new Uint8Array(0);

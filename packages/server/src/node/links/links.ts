@@ -1,0 +1,255 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { messageBytes } from '@meridian/core/protocol/message-bytes';
+import { BACKLOG, FRAGMENT, type Fragment, MARK, MARK_SEEN, type Message } from '@meridian/core/protocol/messages';
+import { LANES_SINCE } from '@meridian/core/protocol/protocol';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import {
+  type Lane,
+  MESSAGE_BYTES_MAX,
+  type MessageCodec,
+  type Transport,
+  type TransportHandler,
+} from '../../ports/transport.ts';
+import { type LinkLimits, PING_MS } from '../runtime/limits.ts';
+import { type LinkStatus, TRAFFIC, type Traffic } from '../service/status.ts';
+import { BulkReceiver } from './bulk-receiver.ts';
+import { BulkSender, type Transfer } from './bulk-sender.ts';
+import { type Flow, flowOf, trafficOf } from './traffic.ts';
+
+/** Within a region, calls up to this size are urgent. They take no time to send there, and the bulk lane costs processor time. */
+const NEAR_URGENT_BYTES_MAX = 64 * 1024;
+/** A link counts as full once data has waited for it for so many ticks in a row. */
+const FULL_TICKS = 6;
+/** The weight of the last tick in the average rate, which so covers a few seconds. */
+const RATE_SMOOTHING = 0.25;
+
+/** What an urgent message is: gone as soon as it is sent. */
+const AT_ONCE: Transfer = { hasBegun: true, isMoving: false, cancel: () => false };
+
+export interface LinkParts {
+  readonly transport: Transport;
+  readonly codec: MessageCodec;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly limits: LinkLimits;
+  /** Whether the node is in another region. */
+  readonly isFar: (node: NodeName) => boolean;
+}
+
+/** What has gone to one peer since this node started. */
+interface Counts {
+  readonly sentBytes: Record<Traffic, number>;
+  bytesThisTick: number;
+  bytesPerSecond: number;
+}
+
+/** The bulk lane of an open connection. A connection to a node of release 0.4.0 has none. */
+interface Bulk {
+  readonly sender: BulkSender;
+  readonly receiver: BulkReceiver;
+  readonly urgentBytesMax: number;
+}
+
+/**
+ * Everything that this node sends to its peers goes through here (docs/internals/links.md). Urgent messages go to the transport at once.
+ * Streams, published messages and large calls take the bulk lane, which never fills the link.
+ *
+ * So an urgent message can overtake a bulk message that was sent before it. Nothing may conclude from a ping that earlier bulk data has
+ * arrived: ask `isArriving` instead.
+ */
+export class Links {
+  readonly #parts: LinkParts;
+  readonly #counts = new Map<NodeName, Counts>();
+  readonly #bulk = new Map<NodeName, Bulk>();
+  /** Called when less of the stream waits for this peer than before. */
+  onStreamMoved: (node: NodeName) => void = () => {};
+
+  constructor(parts: LinkParts) {
+    this.#parts = parts;
+  }
+
+  get limits(): LinkLimits {
+    return this.#parts.limits;
+  }
+
+  /** Starts the transport. The handler gets whole messages, and none of those that only serve the lanes. */
+  open(handler: TransportHandler): Promise<void> {
+    return this.#parts.transport.start({
+      onUp: (node, version) => {
+        if (version >= LANES_SINCE) this.#bulk.set(node, this.#newBulk(node));
+        handler.onUp(node, version);
+      },
+      onDown: (node, reason) => {
+        this.#bulk.get(node)?.sender.stop();
+        this.#bulk.delete(node);
+        handler.onDown(node, reason);
+      },
+      onRefused: (node, refusal) => handler.onRefused?.(node, refusal),
+      onPartialMessage: (from) => handler.onPartialMessage?.(from),
+      onMessage: (from, message) => this.#onMessage(from, message, handler),
+    });
+  }
+
+  close(): Promise<void> {
+    for (const { sender } of this.#bulk.values()) sender.stop();
+    this.#bulk.clear();
+    return this.#parts.transport.stop();
+  }
+
+  /** Returns `false` if the peer is not connected, or too much waits for it. `true` does not promise that the message arrives. */
+  send(to: NodeName, message: Message): boolean {
+    return this.transfer(to, message, trafficOf(message)) !== undefined;
+  }
+
+  /** Like `send`, for a sender that wants to follow its message, or to take it back. */
+  transfer(to: NodeName, message: Message, traffic: Traffic): Transfer | undefined {
+    const bytes = messageBytes(message);
+    const bulk = this.#bulk.get(to);
+    const flow = bulk && flowOf(message, bytes > bulk.urgentBytesMax);
+    if (!bulk || flow === undefined) return this.#sendNow(to, message, 'urgent', traffic, bytes) ? AT_ONCE : undefined;
+    if (bytes <= MESSAGE_BYTES_MAX) return bulk.sender.add(message, bytes, flow, traffic);
+    this.#parts.log.warn(
+      { peer: to, bytes, bytesMax: MESSAGE_BYTES_MAX },
+      'a message was not sent, because it is too large',
+    );
+    return undefined;
+  }
+
+  isUp(node: NodeName): boolean {
+    return this.#parts.transport.isUp(node);
+  }
+
+  /** The bytes that wait in this node for the link to the peer: of one flow, or all. */
+  queuedBytes(node: NodeName, flow?: Flow): number {
+    const sender = this.#bulk.get(node)?.sender;
+    if (sender && flow !== undefined) return sender.queuedBytes(flow);
+    return (sender?.queuedBytes() ?? 0) + this.#parts.transport.bufferedBytes(node);
+  }
+
+  /** Whether the connection to the peer is open, and has a bulk lane. */
+  hasLanes(node: NodeName): boolean {
+    return this.#bulk.has(node);
+  }
+
+  /** About what the link to a peer in another region carries in one round trip, or 0 if that is not measured. */
+  measuredBytes(node: NodeName): number {
+    return this.#bulk.get(node)?.sender.measuredBytes ?? 0;
+  }
+
+  /** Whether messages of this flow wait for the link to the peer, or are not known to have crossed it. */
+  isSending(node: NodeName, flow: Flow): boolean {
+    return this.#bulk.get(node)?.sender.isSending(flow) ?? false;
+  }
+
+  /** Whether messages of this flow are late from the peer because of the link. They are not lost, so they must not be asked for again. */
+  isArriving(node: NodeName, flow: Flow): boolean {
+    return this.#bulk.get(node)?.receiver.isArriving(flow) ?? false;
+  }
+
+  isArrivingFromAny(flow: Flow): boolean {
+    return [...this.#bulk.values()].some(({ receiver }) => receiver.isArriving(flow));
+  }
+
+  statusOf(node: NodeName): LinkStatus {
+    const { sentBytes, bytesPerSecond } = this.#countsOf(node);
+    return {
+      sentBytes: { ...sentBytes },
+      bytesPerSecond: Math.round(bytesPerSecond),
+      queuedBytes: this.queuedBytes(node),
+      ...this.troubleOf(node),
+    };
+  }
+
+  troubleOf(node: NodeName): Pick<LinkStatus, 'fullForMs' | 'via'> {
+    const fullTicks = this.#bulk.get(node)?.sender.fullTicks ?? 0;
+    return {
+      fullForMs: fullTicks >= FULL_TICKS ? fullTicks * PING_MS : 0,
+      via: this.#parts.transport.detourTo(node) ?? null,
+    };
+  }
+
+  onTick(): void {
+    for (const { sender, receiver } of this.#bulk.values()) {
+      sender.onTick();
+      receiver.onTick();
+    }
+    for (const counts of this.#counts.values()) {
+      counts.bytesPerSecond += ((counts.bytesThisTick * 1_000) / PING_MS - counts.bytesPerSecond) * RATE_SMOOTHING;
+      counts.bytesThisTick = 0;
+    }
+  }
+
+  #newBulk(node: NodeName): Bulk {
+    const { clock, codec, limits } = this.#parts;
+    const isFar = this.#parts.isFar(node);
+    const sender = new BulkSender({
+      clock,
+      codec,
+      isFar,
+      bytesPerMsMax:
+        isFar && limits.bulkBytesPerSecondMax ? limits.bulkBytesPerSecondMax / 1_000 : Number.POSITIVE_INFINITY,
+      send: (message, lane, traffic, bytes = messageBytes(message)) =>
+        this.#sendNow(node, message, lane, traffic, bytes),
+      onStreamMoved: () => this.onStreamMoved(node),
+    });
+    return {
+      sender,
+      receiver: new BulkReceiver(),
+      urgentBytesMax: isFar ? limits.urgentBytesMax : NEAR_URGENT_BYTES_MAX,
+    };
+  }
+
+  #sendNow(to: NodeName, message: Message, lane: Lane, traffic: Traffic, bytes: number): boolean {
+    if (!this.#parts.transport.send(to, message, lane)) return false;
+    const counts = this.#countsOf(to);
+    counts.sentBytes[traffic] += bytes;
+    counts.bytesThisTick += bytes;
+    return true;
+  }
+
+  #countsOf(node: NodeName): Counts {
+    let counts = this.#counts.get(node);
+    if (!counts) {
+      const sentBytes = Object.fromEntries(TRAFFIC.map((traffic) => [traffic, 0])) as Counts['sentBytes'];
+      counts = { sentBytes, bytesThisTick: 0, bytesPerSecond: 0 };
+      this.#counts.set(node, counts);
+    }
+    return counts;
+  }
+
+  #onMessage(from: NodeName, message: Message, handler: TransportHandler): void {
+    switch (message[0]) {
+      case FRAGMENT:
+        this.#onFragment(from, message, handler);
+        break;
+      case MARK:
+        this.send(from, [MARK_SEEN, message[1], message[2]]);
+        break;
+      case MARK_SEEN:
+        this.#bulk.get(from)?.sender.onMarkSeen(message);
+        break;
+      case BACKLOG:
+        for (const flow of message[1]) this.#bulk.get(from)?.receiver.onSignOf(flow);
+        break;
+      default:
+        handler.onMessage(from, message);
+    }
+  }
+
+  #onFragment(from: NodeName, fragment: Fragment, handler: TransportHandler): void {
+    const bytes = this.#bulk.get(from)?.receiver.onFragment(fragment);
+    const message = bytes && this.#unpacked(from, bytes);
+    if (message) handler.onMessage(from, message);
+    else handler.onPartialMessage?.(from);
+  }
+
+  #unpacked(from: NodeName, bytes: Uint8Array): Message | undefined {
+    try {
+      return this.#parts.codec.unpack(bytes);
+    } catch (error) {
+      this.#parts.log.warn({ peer: from, reason: (error as Error).message }, 'a peer has sent an invalid message');
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,70 @@
+import * as asked from '@meridian/core/protocol/calls';
+import * as wire from '@meridian/core/protocol/messages';
+import type { Traffic } from '../service/status.ts';
+
+/** What a call and its answer count as. */
+export function trafficOfCall(call: asked.Call): Traffic {
+  switch (call[0]) {
+    case asked.MERGE:
+      return 'replication';
+    case asked.REGISTER:
+    case asked.LEASE:
+    case asked.END_LEASE:
+    case asked.TOMBSTONES:
+    case asked.INSPECT:
+    case asked.RESOLVE:
+      return 'consensus';
+    case asked.SCAN:
+    case asked.SCAN_BACK:
+    case asked.FETCH:
+    case asked.DIGESTS:
+    case asked.ABSENT:
+    case asked.REMOVED:
+      return 'scans';
+    case asked.WATCH:
+      return 'watches';
+    default:
+      return 'requests';
+  }
+}
+
+/** What a message counts as. An answer does not say to which call it belongs, so its sender should. */
+export function trafficOf(message: wire.Message): Traffic {
+  switch (message[0]) {
+    case wire.REQUEST:
+      return trafficOfCall(message[4]);
+    case wire.ANSWER:
+    case wire.CANCEL:
+      return 'requests';
+    case wire.FOLLOW:
+    case wire.UNFOLLOW:
+    case wire.REPLICATION_BATCH:
+    case wire.APPLIED:
+    case wire.COMMITTED:
+      return 'replication';
+    case wire.CHOSEN:
+    case wire.DECIDED:
+      return 'consensus';
+    case wire.PUBLISHED:
+      return 'channels';
+    default:
+      return 'heartbeat';
+  }
+}
+
+/**
+ * The flows that share the bulk lane. Messages of the stream keep their order, and so do those of channels. A short request or answer may
+ * pass a long one.
+ */
+export const FLOW = { stream: 0, channels: 1, requests: 2, answers: 3 } as const;
+export type Flow = (typeof FLOW)[keyof typeof FLOW];
+export const FLOWS: readonly Flow[] = Object.values(FLOW);
+
+/** The flow of a message in the bulk lane, or `undefined` if it is urgent. */
+export function flowOf([kind]: wire.Message, isLarge: boolean): Flow | undefined {
+  if (kind === wire.REPLICATION_BATCH) return FLOW.stream;
+  if (kind === wire.PUBLISHED) return FLOW.channels;
+  if (!isLarge) return undefined;
+  if (kind === wire.REQUEST) return FLOW.requests;
+  return kind === wire.ANSWER ? FLOW.answers : undefined;
+}

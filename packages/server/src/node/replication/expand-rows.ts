@@ -1,0 +1,210 @@
+import { backoffMs } from '@meridian/core/base/backoff';
+import {
+  type NodeName,
+  namespaceIdOf,
+  type RecordKey,
+  type Sequence,
+  type StoreId,
+  storeNameOf,
+} from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
+import { deltaRows, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
+import { type ReplicationBatch, rowsOf } from '@meridian/core/protocol/messages';
+import { sequenceIn } from '@meridian/core/record/causality/version-vector';
+import { decodeVector } from '@meridian/core/record/codec/record-codec';
+import { applyDelta, lengthAfter } from '@meridian/core/replication/delta';
+import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
+import type { Peer } from '../cluster/peer.ts';
+import { FLOW } from '../links/traffic.ts';
+import { STREAM_STALL_MS } from '../runtime/limits.ts';
+import { sleep } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { baseIn, gatewayOf } from './row-sources.ts';
+
+export type ExpandDependencies = Pick<
+  NodeContext,
+  'bootstrap' | 'calls' | 'catalog' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'self'
+>;
+
+/** How long a base that should be on its way is waited for while no other arrives. Then the whole row is fetched. */
+const WAIT_MS_MAX = 15_000;
+/** The pauses between two looks. A neighbour usually has a row one sync after this node has heard of it. */
+const PAUSE_MS = { min: 2, max: 250 };
+/** A neighbour that has not brought a row in time is not waited for again for this long. Its disk may be full. */
+const DISTRUST_MS = 60_000;
+/** The limits of one call for rows. */
+const FETCH_MAX = { keys: 1_000, bytes: 1024 * 1024 };
+
+/** The stream that the batches belong to. */
+export interface Source {
+  readonly node: NodeName;
+  readonly storeId: StoreId;
+  readonly isBootstrap: boolean;
+  isCurrent(): boolean;
+}
+
+/** A row of a batch. */
+interface Row {
+  readonly key: RecordKey;
+  /** The end of its batch. */
+  readonly upTo: Sequence;
+  readonly sent: Uint8Array;
+  /** The row of the same key that came before it. */
+  readonly earlier: Row | undefined;
+  /** See `deltaRows`. */
+  readonly isAtNeighbour: boolean;
+  readonly sequence: number;
+  whole: Uint8Array | undefined;
+}
+
+export function hasDeltas(batch: ReplicationBatch): boolean {
+  return extraOf(batch, EXTRA.deltas, deltaRows) !== undefined;
+}
+
+/**
+ * Makes rows whole again that `shorten-rows.ts` has sent as deltas. It looks for a base in the earlier batches, in this store, and at a
+ * neighbour. The hash in a delta proves that the result is the very row that the origin meant, so nothing that is merged depends on a guess.
+ * Where no base fits, it fetches the origin's present row, which has all writes of the one that was meant.
+ */
+export class RowExpander {
+  readonly #context: ExpandDependencies;
+  readonly #distrustedUntilMs = new WeakMap<Peer, number>();
+
+  constructor(context: ExpandDependencies) {
+    this.#context = context;
+  }
+
+  /**
+   * Returns the same batches with whole rows, or `undefined` if the origin has removed one of them since. The stream must then be requested
+   * again. @throws CallFailed, MeridianError
+   */
+  async expand(source: Source, batches: readonly ReplicationBatch[]): Promise<ReplicationBatch[] | undefined> {
+    const latest = new Map<RecordKey, Row>();
+    const byBatch = batches.map((batch) => rowsIn(batch, latest));
+    const rows = byBatch.flat();
+    await this.#findNearby(source, rows.filter(isOpen));
+    if (!source.isCurrent()) return undefined;
+    const open = rows.filter(isOpen);
+    const fetched = await this.#fetch(source.node, open);
+    for (const row of open) row.whole = fetched.get(row.key);
+    if (open.some(isOpen)) return undefined;
+    return batches.map(([kind, origin, follower, from, upTo, isWhole, , stream], at) => {
+      const entries = (byBatch[at] as Row[]).map(({ key, whole }) => [key, whole as Uint8Array] as const);
+      return [kind, origin, follower, from, upTo, isWhole, entries, stream];
+    });
+  }
+
+  async #findNearby(source: Source, all: readonly Row[]): Promise<void> {
+    const { clock } = this.#context;
+    let movedAtMs = clock.monotonicMs();
+    for (let [open, looks] = [all, 0]; open.length > 0 && source.isCurrent(); looks++) {
+      const { rows, neighbours } = await this.#look(source, open);
+      if (rows.length < open.length) [movedAtMs, looks] = [clock.monotonicMs(), 0];
+      if (clock.monotonicMs() - movedAtMs >= WAIT_MS_MAX) {
+        for (const peer of neighbours) this.#distrustedUntilMs.set(peer, clock.monotonicMs() + DISTRUST_MS);
+        return;
+      }
+      open = rows;
+      if (open.length > 0) await sleep(clock, backoffMs(looks, PAUSE_MS.min, PAUSE_MS.max));
+    }
+  }
+
+  /** Tries the bases that there are now. Returns the rows for which one may still come, and the neighbours that they wait for. */
+  async #look(source: Source, open: readonly Row[]): Promise<{ rows: readonly Row[]; neighbours: readonly Peer[] }> {
+    const { localStore, links, catalog } = this.#context;
+    const isAcceptArriving = links.isArriving(source.node, FLOW.requests);
+    const own = await localStore.readAllBytes(open.map(({ key }) => key));
+    for (const [at, row] of open.entries()) this.#apply(row, row.earlier?.whole, own[at]);
+    const left = open.filter(isOpen);
+    const byNeighbour = Map.groupBy(left, (row) => this.#neighbourFor(row));
+    const awaited = new Set(
+      left.filter(({ key, isAtNeighbour }) => isAcceptArriving && !isAtNeighbour && isStrong(catalog, key)),
+    );
+    const neighbours: Peer[] = [];
+    for (const [peer, rows] of byNeighbour) {
+      if (!peer) continue;
+      const mayGet = rows.filter((row) => this.#mayGet(peer, source, row));
+      const theirs = await this.#fetch(peer.node, rows).catch(() => undefined);
+      if (!theirs) continue;
+      for (const row of rows) this.#apply(row, row.earlier?.whole, theirs.get(row.key));
+      const late = mayGet.filter((row) => isOpen(row) && isBefore(theirs.get(row.key), source.storeId, row));
+      for (const row of late) awaited.add(row);
+      if (late.length > 0) neighbours.push(peer);
+    }
+    // A row may build on the one before it, which a neighbour has only now supplied, or is still waited for.
+    for (const row of left) {
+      this.#apply(row, row.earlier?.whole);
+      if (row.earlier && awaited.has(row.earlier)) awaited.add(row);
+    }
+    return { rows: left.filter((row) => isOpen(row) && awaited.has(row)), neighbours };
+  }
+
+  #apply(row: Row, ...candidates: readonly (Uint8Array | undefined)[]): void {
+    for (const candidate of candidates) {
+      const base = candidate && isOpen(row) && baseIn(candidate);
+      if (base) row.whole = applyDelta(base, row.sent, this.#context.hashes.bytes, MESSAGE_BYTES_MAX);
+    }
+  }
+
+  #neighbourFor({ key, isAtNeighbour }: Row): Peer | undefined {
+    const { peers, self } = this.#context;
+    const gateway = isAtNeighbour ? gatewayOf(this.#context, key, self.region) : undefined;
+    return gateway === undefined || gateway === self.store ? undefined : peers.ofStore(gateway);
+  }
+
+  /** Whether the origin's stream to the neighbour may still bring it the row. */
+  #mayGet(neighbour: Peer, { storeId, isBootstrap }: Source, { upTo }: Row): boolean {
+    const isTrusted = (this.#distrustedUntilMs.get(neighbour) ?? 0) <= this.#context.clock.monotonicMs();
+    const isCutOff = neighbour.layout?.unreachable.includes(storeNameOf(storeId));
+    return (
+      isTrusted && !isCutOff && !(isBootstrap && neighbour.isFilled) && sequenceIn(neighbour.applied, storeId) < upTo
+    );
+  }
+
+  async #fetch(node: NodeName, rows: readonly Row[]): Promise<ReadonlyMap<RecordKey, Uint8Array>> {
+    const patience = { timeoutMs: STREAM_STALL_MS + (this.#context.peers.get(node)?.rttMs ?? 0) };
+    const calls = [...chunksOf(rows)].map((keys) =>
+      this.#context.calls.call(node, 'stream', patience, [FETCH, keys], fetchResult),
+    );
+    return new Map((await Promise.all(calls)).flat());
+  }
+}
+
+function isStrong(catalog: NodeContext['catalog'], key: RecordKey): boolean {
+  const namespace = catalog.byId(namespaceIdOf(key));
+  return typeof namespace === 'object' && namespace.mode === 'strong';
+}
+
+function isOpen({ whole }: Row): boolean {
+  return whole === undefined;
+}
+
+function rowsIn(batch: ReplicationBatch, latest: Map<RecordKey, Row>): Row[] {
+  const deltas = new Map((extraOf(batch, EXTRA.deltas, deltaRows) ?? []).map((delta) => [delta[0], delta]));
+  return rowsOf(batch).map(([key, sent], at) => {
+    const [, isAtNeighbour = false, sequence = 0] = deltas.get(at) ?? [];
+    const whole = deltas.has(at) ? undefined : sent;
+    const row = { key, upTo: batch[4], sent, earlier: latest.get(key), isAtNeighbour, sequence, whole };
+    latest.set(key, row);
+    return row;
+  });
+}
+
+/** Whether a neighbour's row is older than the one that was meant. If it is newer, waiting for it would be in vain. */
+function isBefore(theirs: Uint8Array | undefined, origin: StoreId, { sequence }: Row): boolean {
+  return theirs === undefined || (!isRegisterBytes(theirs) && sequenceIn(decodeVector(theirs), origin) < sequence);
+}
+
+/** Each key once. */
+function* chunksOf(rows: readonly Row[]): Generator<readonly RecordKey[]> {
+  let [keys, bytes]: [RecordKey[], number] = [[], 0];
+  for (const [key, delta] of new Map(rows.map(({ key, sent }) => [key, sent]))) {
+    keys.push(key);
+    bytes += lengthAfter(delta);
+    if (keys.length < FETCH_MAX.keys && bytes < FETCH_MAX.bytes) continue;
+    yield keys;
+    [keys, bytes] = [[], 0];
+  }
+  if (keys.length > 0) yield keys;
+}

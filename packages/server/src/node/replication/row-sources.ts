@@ -1,0 +1,38 @@
+// What both ends of a stream must agree on when a row is sent as a delta.
+
+import { compareKeys, type RecordKey, type RegionName, type StoreName } from '@meridian/core/base/ids';
+import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import type { NodeContext } from '../store/context.ts';
+import { bytesOf } from '../strong/registers/known-values.ts';
+
+type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'peers' | 'self'>;
+
+/**
+ * The part of a row that a delta builds on. Of a register that is the accepted value, because the ballots around it differ between replicas.
+ * It is `undefined` if the row has none, or is damaged.
+ */
+export function baseIn(row: Uint8Array): Uint8Array | undefined {
+  if (!isRegisterBytes(row)) return row;
+  try {
+    const { accepted } = decodeRegister(row);
+    return accepted && bytesOf(accepted);
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * The replica of a region that gets a key's rows whole from other regions, and from which its neighbours fetch them. The order is the same
+ * for all keys. Otherwise two neighbours could each wait for a row in a batch that the other has yet to merge.
+ */
+export function gatewayOf(context: Dependencies, key: RecordKey, region: RegionName): StoreName | undefined {
+  const { catalog, peers, self, bootstrap } = context;
+  const replicas = catalog.replicasInRegion(key, region);
+  if (replicas.length < 2 || catalog.layout.isChanging) return undefined;
+  const isFilled = (store: StoreName): boolean =>
+    store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isFilled === true;
+  return replicas
+    .map(({ store }) => store)
+    .filter((store) => store === self.store || peers.isStoreServing(store))
+    .sort((one, other) => Number(isFilled(other)) - Number(isFilled(one)) || compareKeys(one, other))[0];
+}

@@ -1,0 +1,50 @@
+import { type NamespaceId, type NodeName, namespaceIdOf } from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
+import type { StoredRow } from '../../ports/store.ts';
+import { STREAM_STALL_MS } from '../runtime/limits.ts';
+import type { NodeContext } from '../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'calls' | 'links'>;
+
+/** What one namespace may send ahead to one follower in a tick. A namespace that writes more is the cause of the backlog, or part of it. */
+const NAMESPACE_BYTES_MAX = 8 * 1024;
+/** All namespaces together may send this share of what the link carries in a round trip. */
+const WINDOW_SHARE_MAX = 0.5;
+
+/**
+ * Sends fresh small writes past the backlog of a stream to another region, so that an import into one namespace does not hold back the others. The stream still
+ * brings each of them later, and only it moves the follower's claim. Merging a record twice does no harm, and neither does losing it here.
+ */
+export class SendAhead {
+  readonly #context: Dependencies;
+  /** What was sent to each follower in this tick. */
+  #spent = new Map<NodeName, { bytes: number; readonly byNamespace: Map<NamespaceId, number> }>();
+
+  constructor(context: Dependencies) {
+    this.#context = context;
+  }
+
+  /** Takes the rows of one commit. Those of a namespace go together or not at all, because they may belong to one atomic write. */
+  offer(node: NodeName, rows: readonly StoredRow[]): void {
+    const { calls, links } = this.#context;
+    const spent = this.#spent.get(node) ?? { bytes: 0, byNamespace: new Map<NamespaceId, number>() };
+    this.#spent.set(node, spent);
+    // Consensus itself brings registers to their replicas.
+    const records = rows.filter(({ record }) => !isRegisterBytes(record));
+    for (const [namespace, ofNamespace] of Map.groupBy(records, ({ key }) => namespaceIdOf(key))) {
+      const bytes = ofNamespace.reduce((sum, { key, record }) => sum + key.length + record.length, 0);
+      const namespaceBytes = (spent.byNamespace.get(namespace) ?? 0) + bytes;
+      if (namespaceBytes > NAMESPACE_BYTES_MAX || spent.bytes + bytes > WINDOW_SHARE_MAX * links.measuredBytes(node))
+        continue;
+      spent.byNamespace.set(namespace, namespaceBytes);
+      spent.bytes += bytes;
+      const entries = ofNamespace.map(({ key, record }) => [key, record] as const);
+      calls.call(node, 'ahead', { timeoutMs: STREAM_STALL_MS }, [MERGE, entries], mergeResult).catch(() => undefined);
+    }
+  }
+
+  onTick(): void {
+    if (this.#spent.size > 0) this.#spent = new Map();
+  }
+}

@@ -1,0 +1,177 @@
+// Links between regions that are thin, full, and paid by the byte.
+
+import { deepStrictEqual, ok } from 'node:assert';
+import { sameBytes } from '@meridian/core/base/bytes';
+import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
+import type { Level } from '@meridian/server/node/service/request';
+import {
+  onCluster,
+  optionsOf,
+  type Regions,
+  type TestCluster,
+  THREE_REGIONS,
+} from '../../../packages/server/src/node/cluster.testing.ts';
+import { SeededRandom } from '../ports/seeded-random.ts';
+import { createLocks, createNamespace, LOCKS, unlessRefused } from './staging.testing.ts';
+
+const MB = 1_000_000;
+
+function onLinks(
+  mbit: number,
+  regions: Regions,
+  play: (cluster: TestCluster) => Promise<void>,
+  bulkBytesPerSecondMax = Number.POSITIVE_INFINITY,
+): Promise<void> {
+  return onCluster(regions, play, ({ simulated }) => {
+    simulated.streamLimits = STREAM_LIMITS;
+    simulated.linkLimits = { bulkBytesPerSecondMax };
+    simulated.network.wires.mbit = mbit;
+  });
+}
+
+function putBytes(cluster: TestCluster, namespace: string, key: string, body: Uint8Array, timeoutMs = 20_000) {
+  const options = optionsOf({ level: namespace === LOCKS.in ? 'strong' : 'eventual', timeoutMs });
+  const value = { body, contentType: 'application/octet-stream' };
+  return unlessRefused(cluster.node('us-1').service.keyValues.put(namespace, key, value, undefined, options));
+}
+
+async function shows(
+  cluster: TestCluster,
+  node: string,
+  namespace: string,
+  key: string,
+  body: Uint8Array,
+  level: Level = 'eventual',
+) {
+  const { values } = await cluster.node(node).service.keyValues.get(namespace, key, optionsOf({ level }));
+  return values.some((value) => sameBytes(value.body, body));
+}
+
+/** The bytes that cross for some work and its consequences, beyond those of an idle cluster. */
+async function bytesOf(cluster: TestCluster, work: () => Promise<unknown>): Promise<number> {
+  const { wires } = cluster.simulated.network;
+  const [before, beganAtMs] = [wires.bytes, cluster.time.nowMs];
+  await work();
+  await cluster.settle();
+  const after = wires.bytes;
+  await cluster.time.sleep(cluster.time.nowMs - beganAtMs);
+  return after - before - (wires.bytes - after);
+}
+
+async function importInto(cluster: TestCluster, namespace: string, bytes: number): Promise<Uint8Array> {
+  const body = new SeededRandom(1).bytes(bytes / 20);
+  for (let at = 19; at >= 0; at--) await putBytes(cluster, namespace, `part-${at}`, body);
+  return body;
+}
+
+/** A strong value takes four seconds to cross, far longer than a round waits for an answer. */
+export function largeStrongValueCrossesOnce(): Promise<void> {
+  return onLinks(2, THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    const body = new SeededRandom(1).bytes(MB);
+    const bytes = await bytesOf(cluster, async () =>
+      ok(await putBytes(cluster, LOCKS.in, 'file', body), 'the write has failed'),
+    );
+    ok(bytes < 2.2 * MB, `${bytes} bytes have crossed for two copies of ${MB}`);
+    ok(await shows(cluster, 'ap-1', LOCKS.in, 'file', body), 'a replica lacks the value');
+  });
+}
+
+/** The same, but its client gives up after a second. */
+export function abandonedValueLeavesLinksAlone(): Promise<void> {
+  return onLinks(2, THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    const { wires } = cluster.simulated.network;
+    await putBytes(cluster, LOCKS.in, 'file', new SeededRandom(1).bytes(MB), 1_000);
+    await cluster.time.sleep(40_000);
+    ok(wires.bytes < 3 * MB, `${wires.bytes} bytes have crossed for two copies of ${MB}`);
+  });
+}
+
+/** An import needs the links for twelve seconds. */
+export function importHoldsUpNobodyElse(): Promise<void> {
+  return onLinks(2, THREE_REGIONS, async (cluster) => {
+    const { time } = cluster;
+    await createLocks(cluster);
+    await createNamespace(cluster, 'bulk', {});
+    const msOfLock = async (key: string): Promise<number> => {
+      const beganAtMs = time.nowMs;
+      ok(await unlessRefused(cluster.put('us-1', key, 'mine', LOCKS)), 'a small strong write has failed');
+      return time.nowMs - beganAtMs;
+    };
+    const isFull = async () =>
+      (await cluster.node('us-1').service.status.health()).peers.map(({ link }) => link.fullForMs > 0);
+    const usualMs = await msOfLock('before');
+    const body = await importInto(cluster, 'bulk', 3 * MB);
+    await cluster.put('us-1', 'flag', 'on');
+    await time.sleep(2_000);
+    deepStrictEqual(await cluster.get('ap-1', 'flag'), ['on'], 'a flag waits behind the import');
+    for (let at = 0; at < 30; at++) ok((await msOfLock(`during-${at}`)) < 2 * usualMs, 'a strong write is held up');
+    deepStrictEqual(await isFull(), [true, true]);
+    await time.sleep(12_000);
+    ok(await shows(cluster, 'ap-1', 'bulk', 'part-0', body), 'the import does not use the link');
+    deepStrictEqual(await isFull(), [false, false]);
+  });
+}
+
+export function bulkTrafficStaysUnderItsCap(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const body = await importInto(cluster, 'default', MB);
+    await cluster.time.sleep(4_000);
+    ok(!(await shows(cluster, 'eu-1', 'default', 'part-0', body)), 'the cap is exceeded');
+    await cluster.time.sleep(2_000);
+    ok(await shows(cluster, 'eu-1', 'default', 'part-0', body), 'the cap is not used');
+  };
+  return onLinks(1_000, THREE_REGIONS, play, MB / 5);
+}
+
+export function smallChangeOfLargeValueCostsLittle(): Promise<void> {
+  return onLinks(1_000, THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    for (const namespace of ['default', LOCKS.in]) {
+      const body = new SeededRandom(1).bytes(100_000);
+      await putBytes(cluster, namespace, 'file', body);
+      await cluster.settle();
+      const changed = body.slice().fill(7, 500, 520);
+      const bytes = await bytesOf(cluster, async () => {
+        await putBytes(cluster, namespace, 'file', changed);
+        await cluster.time.sleep(1_000);
+        const level = namespace === LOCKS.in ? 'strong' : 'eventual';
+        ok(await shows(cluster, 'ap-1', namespace, 'file', changed, level), 'a replica lacks the change');
+      });
+      ok(bytes < 5_000, `${bytes} bytes have crossed for a change of 20 in ${namespace}`);
+    }
+  });
+}
+
+/** A region has three replicas, and then one of them gets a new disk. */
+export function dataCrossesOnceToARegion(): Promise<void> {
+  return onLinks(1_000, { us: 1, eu: 3 }, async (cluster) => {
+    await createNamespace(cluster, 'safe', { placement: { us: 1, eu: 3 } });
+    let body: Uint8Array = new Uint8Array();
+    const written = await bytesOf(cluster, async () => (body = await importInto(cluster, 'safe', MB)));
+    ok(written < 1.1 * MB, `${written} bytes have crossed for ${MB}`);
+    cluster.wipe('eu-1');
+    const copied = await bytesOf(cluster, () => cluster.start('eu-1'));
+    ok(copied < 0.1 * MB, `${copied} bytes have crossed for a new disk`);
+    for (const node of ['eu-1', 'eu-2', 'eu-3'])
+      ok(await shows(cluster, node, 'safe', 'part-0', body), `${node} lacks a value`);
+  });
+}
+
+/** A node answers pings, but its syncs take many seconds. */
+export function stalledDiskIsAvoidedUntilItRecovers(): Promise<void> {
+  return onCluster({ us: 2, eu: 1, ap: 1 }, async (cluster) => {
+    const putAll = () =>
+      Promise.all(Array.from({ length: 12 }, (_none, at) => unlessRefused(cluster.put('us-1', `key-${at}`, 'value'))));
+    const problems = async () => (await cluster.node('us-2').service.status.health()).problems.join();
+    cluster.disk('us-2').slowness = 8_000;
+    await putAll();
+    await cluster.time.sleep(2_000);
+    ok((await putAll()).every(Boolean), 'writes at its neighbour fail');
+    ok((await problems()).includes('its disk takes seconds'), 'the node does not report its disk');
+    cluster.disk('us-2').slowness = 1;
+    await cluster.time.sleep(60_000);
+    deepStrictEqual(await problems(), '');
+  });
+}
