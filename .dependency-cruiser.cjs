@@ -34,7 +34,7 @@ const LAYERS = {
       ...['kv', 'admin', 'watch', 'pubsub', 'wiring'],
     ],
   ],
-  strong: [`${S}/node/strong`, ['registers', 'transactions']],
+  strong: [`${S}/node/strong`, ['busy-keys', 'registers', 'transactions']],
 };
 const inLayers = ([name, [root, folders]]) => [
   ...folders

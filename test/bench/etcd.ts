@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { openSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { delayingProxy } from './etcd-links.ts';
 import { HttpClient } from './http-client.ts';
 import { freeBasePort } from './ports.ts';
 import type { Server } from './servers.ts';
@@ -24,12 +25,20 @@ export interface Etcd {
   stop(): Promise<void>;
 }
 
-/** Starts a cluster on this machine, by default of three members. */
-export async function startEtcd(session: Session, size = MEMBERS): Promise<Etcd> {
-  const port = await freeBasePort(size);
+/** Starts a cluster on this machine, by default of three members. With `oneWayMs`, their links have delays, and the first member leads. */
+export async function startEtcd(
+  session: Session,
+  size = MEMBERS,
+  oneWayMs?: (from: number, to: number) => number,
+): Promise<Etcd> {
+  const port = await freeBasePort(2 * size);
   const clientUrl = (at: number): string => `http://127.0.0.1:${port + at}`;
   const peerUrl = (at: number): string => `http://127.0.0.1:${port + 1_000 + at}`;
   const members = Array.from({ length: size }, (_none, at) => at);
+  const listenPort = (at: number): number => port + 1_000 + (oneWayMs ? size : 0) + at;
+  const proxies = oneWayMs
+    ? members.map((at) => delayingProxy(port + 1_000 + at, listenPort(at), (from) => oneWayMs(from - port - 1_000, at)))
+    : [];
   const cluster = members.map((at) => `m${at}=${peerUrl(at)}`).join(',');
   const log = openSync(join(session.folder, 'etcd.log'), 'a');
   const children = members.map((at) =>
@@ -45,7 +54,7 @@ export async function startEtcd(session: Session, size = MEMBERS): Promise<Etcd>
         '--advertise-client-urls',
         clientUrl(at),
         '--listen-peer-urls',
-        peerUrl(at),
+        `http://127.0.0.1:${listenPort(at)}`,
         '--initial-advertise-peer-urls',
         peerUrl(at),
         '--initial-cluster',
@@ -59,12 +68,27 @@ export async function startEtcd(session: Session, size = MEMBERS): Promise<Etcd>
     ),
   );
   await waitUntilReady(members.map(clientUrl));
+  if (oneWayMs) await letFirstLead(members.map(clientUrl));
   return {
     members: members.map((at) => ({ url: clientUrl(at), pid: children[at]?.pid ?? 0 })),
     stop: async () => {
       await Promise.all(children.map((child) => session.stop(child)));
+      for (const proxy of proxies) proxy.close();
     },
   };
+}
+
+interface Status {
+  readonly header: { readonly member_id: string };
+  readonly leader: string;
+}
+
+async function letFirstLead(urls: readonly string[]): Promise<void> {
+  const http = new HttpClient(1);
+  const all = await Promise.all(urls.map((url) => http.json<Status>('POST', `${url}/v3/maintenance/status`, {})));
+  const leading = urls[all.findIndex(({ header, leader }) => header.member_id === leader)];
+  await http.json('POST', `${leading}/v3/maintenance/transfer-leadership`, { targetID: all[0]?.header.member_id });
+  http.close();
 }
 
 async function waitUntilReady(urls: readonly string[]): Promise<void> {

@@ -3,7 +3,10 @@ import { JSON_DEPTH_MAX } from '@meridian/core/base/json/scanner';
 import { REPLICAS_PER_REGION_MAX } from '@meridian/core/cluster/placement/layout';
 import { PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { REQUEST_KEEP_MS, REQUESTS_MAX } from '@meridian/core/consensus/paxos/applied-requests';
-import { IDEMPOTENCY_RECORD_BYTES_MAX } from '@meridian/core/consensus/transactions/evaluate';
+import {
+  IDEMPOTENCY_RECORD_BYTES_MAX,
+  READ_VALUES_KEPT_BYTES_MAX,
+} from '@meridian/core/consensus/transactions/evaluate';
 import * as transaction from '@meridian/core/consensus/transactions/transaction';
 import * as ledger from '@meridian/core/record/causality/ledger';
 import { SIBLINGS_MAX } from '@meridian/core/record/causality/update';
@@ -56,6 +59,7 @@ const constants = new Map([
     ...ledger,
     ...transaction,
     IDEMPOTENCY_RECORD_BYTES_MAX,
+    READ_VALUES_KEPT_BYTES_MAX,
     TRANSACTIONS_WAITING_MAX,
     AMOUNT_DIGITS_MAX,
     AMOUNT_PLACES,

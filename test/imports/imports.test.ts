@@ -18,7 +18,7 @@ const LAYERS = [
     NODE,
     'service runtime rate-limits links cluster store routing eventual strong namespaces access replication backup gc repair layout kv admin watch pubsub wiring',
   ],
-  ['strong', `${NODE}/strong`, 'registers transactions'],
+  ['strong', `${NODE}/strong`, 'busy-keys registers transactions'],
 ].map(([name, parent, folders]) => ({ name, parent, folders: folders!.split(' ') }));
 
 /** One violation of each rule, and the file that makes it. */

@@ -81,8 +81,8 @@ export class MeridianClient extends ClusterClient {
   readonly #requests: Requests;
   readonly #mirrors: Mirrors;
   readonly #transactions: TransactionRequests;
-  /** What was rounded when the keys at these paths were read, the latest last. */
   readonly #retries = new RetryQueue();
+  /** What was rounded when the keys at these paths were read, the latest last. */
   readonly #digits = new BoundedMap<string, Digits>(KEYS_WITH_DIGITS_MAX);
 
   constructor(options: ClientOptions | ClusterOptions) {
@@ -176,7 +176,14 @@ export class MeridianClient extends ClusterClient {
     given?: UpdateOptions<Value>,
   ): Promise<Api.Updated<Value>> {
     const options = optionsOf('update', given, Accepted.UPDATE);
-    return update(this, this.#retries, key, change, options);
+    const giveTurnBack = (turn: RequestOptions) => this.#waitInLine(key, 0, turn);
+    return update(
+      { read: this.read.bind(this), put: this.put.bind(this), giveTurnBack },
+      this.#retries,
+      key,
+      change,
+      options,
+    );
   }
 
   /**
@@ -434,8 +441,8 @@ export class MeridianClient extends ClusterClient {
   }
 
   /**
-   * Waits for a lock, does `work` while it renews the lock, and releases it. It needs a namespace of mode strong. Waiters get the lock in no
-   * particular order, and a holder that asks for it again waits for itself.
+   * Waits for a lock, does `work` while it renews the lock, and releases it. It needs a namespace of mode strong. Waiters get the lock in the
+   * order of their arrival, and a holder that asks for it again waits for itself.
    * @throws MeridianRequestError LOCK_BUSY after `waitMs`; LOCK_LOST if the lock was lost before the work ended; what `work` throws
    */
   lock<Result>(key: string, options: LockOptions, work: (lock: HeldLock) => Result | Promise<Result>): Promise<Result>;
@@ -454,15 +461,15 @@ export class MeridianClient extends ClusterClient {
       read: (options) => this.get(key, { ...options, ...strong }),
       touch: (ttlSeconds, options) => this.touch(key, ttlSeconds, { ...options, ...strong }),
       delete: (options) => this.delete(key, { ...options, ...strong }),
-      untilFree: async (holdMs, options) => {
-        const query = { wait: `${Math.max(0, Math.ceil(holdMs))}ms` };
-        const request = { path: this.#keyPath(key, strong), query, headers: { 'if-none-match': '*' }, holdMs };
-        return (
-          unlessNotFound(await this.#requests.answer({ method: 'GET', ...request }, { ...options, ...strong })) ===
-          undefined
-        );
-      },
+      untilTurn: (holdMs, options) => this.#waitInLine(key, holdMs, { ...options, namespace }),
     };
+  }
+
+  /** With no time to wait, it gives the turn back. The answer decides nothing, so the nearest replica may give it. */
+  async #waitInLine(key: string, holdMs: number, options: RequestOptions): Promise<void> {
+    const query = { wait: `${Math.max(0, Math.ceil(holdMs))}ms` };
+    const request = { path: this.#keyPath(key, options), query, headers: { 'if-none-match': '*' }, holdMs };
+    unlessNotFound(await this.#requests.answer({ method: 'GET', ...request }, { ...options, consistency: 'eventual' }));
   }
 
   /** Lists the values of a key that lost a last-writer-wins conflict, latest first. */

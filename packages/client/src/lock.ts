@@ -5,6 +5,7 @@ import type { RequestOptions, WriteOptions } from './options.ts';
 import { pause } from './patience.ts';
 import { mayBeApplied } from './retries.ts';
 import { randomHex } from './runtimes.ts';
+import { TURN, type WithTurn } from './turn.ts';
 import type { ReadEntry, Written } from './types.ts';
 import type { HeldLock, LockOptions } from './watch/types.ts';
 
@@ -30,8 +31,8 @@ export interface LockedKey {
   readonly key: string;
   create(value: unknown, options: WriteOptions): Promise<Written>;
   read(options: RequestOptions): Promise<ReadEntry | undefined>;
-  /** Resolves when the key has no value, or after `holdMs`, with whether it has none. */
-  untilFree(holdMs: number, options: RequestOptions): Promise<boolean>;
+  /** Resolves when it is this caller's turn to take the lock, or after `holdMs`. */
+  untilTurn(holdMs: number, options: RequestOptions): Promise<void>;
   touch(ttlSeconds: number, options: WriteOptions): Promise<Written | undefined>;
   delete(options: WriteOptions): Promise<unknown>;
 }
@@ -145,14 +146,16 @@ class Lock {
   async acquire(waitMs: number, signal: AbortSignal | undefined): Promise<number> {
     const waited = stopwatch();
     let failing: (() => number) | undefined;
+    let turn: WithTurn = {};
     for (let hasAnswered = false; ; ) {
       try {
         signal?.throwIfAborted();
-        const fence = await this.#take(signal);
+        const fence = await this.#take(signal, turn);
         if (fence !== undefined) return fence;
         [hasAnswered, failing] = [true, undefined];
-        do if (waited() >= waitMs) throw this.#error('LOCK_BUSY', 'Somebody else holds the lock.');
-        while (!(await this.#key.untilFree(Math.min(HOLD_MS, waitMs - waited()), this.#optionsOfRequest(signal))));
+        if (waited() >= waitMs) throw this.#error('LOCK_BUSY', 'Somebody else holds the lock.');
+        turn = { [TURN]: this.#holder };
+        await this.#key.untilTurn(Math.min(HOLD_MS, waitMs - waited()), { ...this.#optionsOfRequest(signal), ...turn });
       } catch (error) {
         hasAnswered ||= error instanceof MeridianRequestError || this.#age !== undefined;
         if (!isPassing(error) || !hasAnswered || waited() >= waitMs) throw error;
@@ -163,7 +166,7 @@ class Lock {
     }
   }
 
-  async #take(signal: AbortSignal | undefined): Promise<number | undefined> {
+  async #take(signal: AbortSignal | undefined, turn: WithTurn): Promise<number | undefined> {
     const [age, wasInDoubt] = [stopwatch(), this.#age !== undefined];
     let head: Written['head'] | undefined;
     try {
@@ -172,6 +175,7 @@ class Lock {
         ifNoneMatch: '*',
         ttlSeconds: this.#ttlSeconds,
         ...this.#optionsOfRequest(undefined),
+        ...turn,
       } as const;
       ({ head } = await this.#key.create({ holder: this.#holder }, conditions));
       this.#age = age;

@@ -11,6 +11,7 @@ import { DEFAULT_NAMESPACE } from './paths.ts';
 import { withPatience } from './patience.ts';
 import { Session } from './session.ts';
 import { withToken } from './token.ts';
+import { TURN, type WithTurn } from './turn.ts';
 
 const TIMEOUT_MS_DEFAULT = 10_000;
 export const JSON_BODY = { 'content-type': 'application/json' };
@@ -63,7 +64,7 @@ export class Requests {
   }
 
   /** Updates the session whatever the status is, because the session must also remember that a key was not found. */
-  async answer(request: HttpRequest, options: RequestOptions): Promise<HttpAnswer> {
+  async answer(request: HttpRequest, options: RequestOptions & WithTurn): Promise<HttpAnswer> {
     const { receipt: wanted = false } = this.options;
     const session = this.session.text;
     const consistency = request.isAlwaysStrong ? undefined : (options.consistency ?? this.options.consistency);
@@ -73,6 +74,7 @@ export class Requests {
       headers: {
         ...request.headers,
         'meridian-session': session,
+        'meridian-turn': options[TURN],
         'meridian-receipt': wanted === false ? undefined : '1',
       },
       timeoutMs: options.timeoutMs,

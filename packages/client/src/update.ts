@@ -3,17 +3,22 @@ import { MeridianRequestError } from './errors.ts';
 import type { PutOptions, RequestOptions, UpdateOptions } from './options.ts';
 import { pause } from './patience.ts';
 import type { RetryQueue } from './retry-queue.ts';
+import { randomHex } from './runtimes.ts';
+import { TURN, type WithTurn } from './turn.ts';
 import type { Finding, ReadEntry, Updated, Written } from './types.ts';
 import { contextOfWinner } from './values.ts';
 
 /** How long an update competes with others. */
 const COMPETE_MS_MAX = 30_000;
+/** A turn ends by itself after this time. */
+const GIVE_BACK_MS_MAX = 1_000;
 const PAUSE_MS_MIN = 5;
 const PAUSE_MS_MAX = 500;
 
 interface ReadsAndWrites {
   read<Value>(key: string, options: RequestOptions): Promise<Finding<Value>>;
   put(key: string, value: unknown, options: PutOptions): Promise<Written>;
+  giveTurnBack(options: RequestOptions): Promise<void>;
 }
 
 /** See `MeridianClient.update`. */
@@ -28,16 +33,24 @@ export async function update<Value>(
   const { namespace, consistency, timeoutMs, signal } = options;
   // A condition of the caller's own would fail again and again.
   const mayRepeat = !('ifMatch' in options || 'ifNoneMatch' in options);
+  /** In a strong namespace, each try after a conflict waits for a turn. Otherwise a distant region would lose every time. */
+  let turn: WithTurn | undefined;
   /** Returns the refusal if it is worth another try. */
   const attempt = async (): Promise<Updated<Value> | MeridianRequestError> => {
-    const { entry, context } = await client.read<Value>(key, { namespace, consistency, timeoutMs, signal });
+    const { entry, context } = await client.read<Value>(key, { namespace, consistency, timeoutMs, signal, ...turn });
     const values = entry?.siblings?.map((sibling) => sibling.value);
     const isMerged = merge !== undefined && values !== undefined;
     const value = await change(isMerged ? merged(await merge(values), key) : entry?.value);
     const seen = isMerged ? context : (contextOfWinner(entry) ?? context);
     const overlap = seen === undefined ? undefined : 'refuse';
     try {
-      const written = await client.put(key, value, { ...formOf(entry, isMerged), ...options, context: seen, overlap });
+      const written = await client.put(key, value, {
+        ...formOf(entry, isMerged),
+        ...options,
+        ...turn,
+        context: seen,
+        overlap,
+      });
       return { ...written, value };
     } catch (error) {
       if (!(error instanceof MeridianRequestError) || !mayRepeat) throw error;
@@ -50,9 +63,14 @@ export async function update<Value>(
   };
   const first = await attempt();
   if (!(first instanceof MeridianRequestError)) return first;
+  turn = { [TURN]: randomHex(16) };
+  const giveUp = (error: unknown): never => {
+    client.giveTurnBack({ namespace, timeoutMs: GIVE_BACK_MS_MAX, ...turn }).catch(() => undefined);
+    throw error;
+  };
   return retries.run(`${namespace ?? ''}/${key}`, giveUpMs - performance.now(), signal, async () => {
     for (let tries = 1; ; tries++) {
-      const outcome = await attempt();
+      const outcome = await attempt().catch(giveUp);
       if (!(outcome instanceof MeridianRequestError)) return outcome;
       if (performance.now() > giveUpMs) throw alwaysOvertaken(key);
       await pause(Math.random() * backoffMs(tries, PAUSE_MS_MIN, PAUSE_MS_MAX), signal);

@@ -109,6 +109,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   'quorum-put': { nodes: 3, waves: 4, ...puts('', KEYS, QUORUM) },
   'strong-put-alone': { waves: 6, ...puts(STRONG, ACCOUNTS) },
   'strong-put': { nodes: 3, waves: 4, ...puts(STRONG, ACCOUNTS) },
+  'strong-first-put': { nodes: 3, waves: 4, ...puts(STRONG, Number.MAX_SAFE_INTEGER) },
   transfer: {
     nodes: 3,
     waves: 1,

@@ -1,3 +1,5 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Etcd, etcdVersion, startEtcd } from '../etcd.ts';
 import { type Figure, figure } from '../figure.ts';
 import { HttpClient } from '../http-client.ts';
 import { type Demo, REGIONS, type Region, startDemo } from '../servers.ts';
@@ -9,26 +11,34 @@ import type { Part, PartContext } from './part.ts';
 /** How much longer operations may take than the round trips that the protocol needs. */
 const TARGET = { atMost: 1.1 };
 const SAMPLES_PER_ROUND = 8;
+/** Until all replicas know of a write. */
+const SETTLE_MS = 1_000;
 
 /**
  * Measures strong operations in each region with the demo's delays. The reference is what the protocol needs: one round
- * trip to the nearest majority, or two for the first write of a key.
+ * trip to the nearest majority. A new key is also written to etcd, if it is installed, behind the same delays and with its leader in the best place.
  */
 export const roundsPart: Part = async (context) => {
   const demo = await startDemo(context.session, true);
   const http = new HttpClient(1);
+  let etcd: Etcd | undefined;
   try {
     const wan = await Wan.of(http, demo);
+    if (etcdVersion())
+      etcd = await startEtcd(context.session, REGIONS.length, (from, to) =>
+        wan.oneWayMs(REGIONS[from] as Region, REGIONS[to] as Region),
+      );
+    else context.say('etcd is not installed, so it is left out');
     await http.json('PUT', `${demo.url[REGIONS[0]]}/namespaces/${STRONG_NAMESPACE}`, { mode: 'strong' });
     const figures: Figure[] = [];
     for (const region of REGIONS) {
       context.say(`strong operations in ${region}`);
-      figures.push(...(await regionFigures(context, http, demo, wan, region)));
+      figures.push(...(await regionFigures(context, http, demo, wan, region, etcd)));
     }
     return figures;
   } finally {
     http.close();
-    await demo.stop();
+    await Promise.all([demo.stop(), etcd?.stop()]);
   }
 };
 
@@ -38,25 +48,39 @@ async function regionFigures(
   demo: Demo,
   wan: Wan,
   region: Region,
+  etcd: Etcd | undefined,
 ): Promise<readonly Figure[]> {
   const samples = options.rounds * SAMPLES_PER_ROUND;
-  const keyUrl = (key: string): string => `${demo.url[region]}/namespaces/${STRONG_NAMESPACE}/kv/${region}-${key}`;
-  const put = (key: string) => () => http.json('PUT', keyUrl(key), { value: VALUE });
-  const roundTripMs = nearestMs(wan, region);
-  await put('warm-up')();
-  const first = await timesMs(samples, (at) => put(`first-${at}`)());
-  const again = await timesMs(samples, put('warm-up'));
-  const read = await timesMs(samples, () => http.json('GET', keyUrl('warm-up')));
-  const line = (what: string, measured: readonly number[], rounds: number): Figure =>
+  const other = REGIONS.find((one) => one !== region) as Region;
+  const keyUrl = (key: string, at = region): string =>
+    `${demo.url[at]}/namespaces/${STRONG_NAMESPACE}/kv/${region}-${key}`;
+  const put = (key: string, at = region) => http.json('PUT', keyUrl(key, at), { value: VALUE });
+  for (let at = 0; at < samples; at++) await put(`theirs-${at}`, other);
+  await put('own');
+  await sleep(SETTLE_MS);
+  const line = async (what: string, work: (at: number) => Promise<unknown>): Promise<Figure> =>
     figure({
       part: 'rounds',
       what: `${region}: ${what}`,
       unit: 'ms',
-      measured: median(measured),
-      beside: { what: rounds === 1 ? 'one round trip' : `${rounds} round trips`, value: roundTripMs * rounds },
+      measured: median(await timesMs(samples, work)),
+      beside: { what: 'one round trip', value: nearestMs(wan, region) },
       target: TARGET,
     });
-  return [line('strong read', read, 1), line('write again', again, 1), line('first write', first, 2)];
+  const first = await line('a new key', (at) => put(`first-${at}`));
+  const figures = [
+    first,
+    await line('a key of another region', (at) => put(`theirs-${at}`)),
+    await line('the same key again', () => put('own')),
+    await line('a new lifetime', () => http.json('PATCH', keyUrl('own'), { ttl: 600 })),
+    await line('strong read', () => http.json('GET', keyUrl('own'))),
+  ];
+  const member = etcd?.members[REGIONS.indexOf(region)];
+  if (!member) return figures;
+  const putThere = (at: number) =>
+    http.json('POST', `${member.url}/v3/kv/put`, { key: btoa(`${region}-${at}`), value: btoa(VALUE) });
+  const beside = { what: etcdVersion() as string, value: median(await timesMs(samples, putThere)) };
+  return [...figures, figure({ ...first, beside, target: undefined })];
 }
 
 /** With three regions, the nearest other region completes the majority. */

@@ -15,8 +15,8 @@ const SAMPLES_PER_ROUND = 4;
 const SETTLE_MS = 5_000;
 /** What a model of the protocol takes with the demo's delays, without time for disks. */
 const MODEL_MS = {
-  'us-east': { own: 96, others: 191, withRead: 194, snapshot: 97, leased: 3 },
-  'ap-northeast': { own: 166, others: 331, withRead: 334, snapshot: 167, leased: 3 },
+  'us-east': { own: 96, others: 98, withRead: 194, snapshot: 97, leased: 3 },
+  'ap-northeast': { own: 166, others: 168, withRead: 334, snapshot: 167, leased: 3 },
 } as const;
 const TIME_TARGET = { atMost: 1.1 };
 const HOT_CLIENTS_PER_REGION = 4;

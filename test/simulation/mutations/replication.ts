@@ -227,8 +227,8 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/cluster/calls.ts',
-        find: 'if (ids.has(id)) return true;',
-        replacement: 'if (ids.has(id)) return false;',
+        find: 'ids?.earlier?.has(id)) return true;',
+        replacement: 'ids?.earlier?.has(id)) return false;',
       },
     ],
     foundBy: seeds('eventual+two-stores+bad-network+plain'),

@@ -6,6 +6,7 @@ import { LEASE_MUTATIONS } from './leases.ts';
 import { LINK_MUTATIONS } from './links.ts';
 import { MIXED_MUTATIONS } from './mixed.ts';
 import type { Mutation } from './mutation.ts';
+import { OFFER_MUTATIONS } from './offers.ts';
 import { REGISTER_MUTATIONS } from './registers.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
 import { SHARING_MUTATIONS } from './sharing.ts';
@@ -27,4 +28,5 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...REGISTER_MUTATIONS,
   ...REPLICATION_MUTATIONS,
   ...LINK_MUTATIONS,
+  ...OFFER_MUTATIONS,
 };

@@ -18,8 +18,8 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/transactions/coordinator.ts',
-        find: '!areChosen.includes(false) ||',
-        replacement: 'areChosen[0] ||',
+        find: "!ends.includes('unknown') ||",
+        replacement: "ends[0] === 'chosen' ||",
       },
     ],
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
@@ -162,7 +162,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/transactions/evaluate.ts',
-        find: 'if (earlier) return earlier;',
+        find: 'if (earlier) return withUnchangedValues(earlier, transaction, valueOfKey);',
         replacement: '',
       },
     ],

@@ -21,7 +21,7 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
 /** Often, so that records are removed while there are faults. */
 const REMOVE_EVERY_MS = 250;
 const COMPARE_EVERY_MS = 5_000;
-export const WIDE_WINDOWS = { batchRowsMax: 16, batchBytesMax: 8_000, windowBytes: 32_000, windowBytesMax: 4_000_000 };
+export const WIDE_WINDOWS = { batchRowsMax: 16, batchBytesMax: 8_000, windowBytes: 32_000, windowBytesMax: 32_000 };
 
 export function layoutWith(has: Run['has']): Layout {
   const sharing = has('cache-faults') ? 3 : 2;
@@ -43,6 +43,7 @@ export function configure(cluster: SimulatedCluster, has: Run['has'], random: Se
   cluster.tombstonesKeptMs = has('missed-registers') ? 250 : random.pick([100, 1_000, 1_000]);
   if (has('frequent-repair')) cluster.compareEveryMs = COMPARE_EVERY_MS;
   if (has('wide-windows')) cluster.streamLimits = WIDE_WINDOWS;
+  if (has('large-values')) cluster.streamLimits = { ...WIDE_WINDOWS, windowBytesMax: 4_000_000 };
   if (has('small-is-large')) cluster.linkLimits = { urgentBytesMax: 150, deltasFromBytes: 32 };
   if (has('slow-bulk')) cluster.network.bulkDelayMs = random.pick([20, 60, 120]);
   if (has('skewed-clocks'))

@@ -7,6 +7,7 @@ import { codeOf, optionsOf } from '../../../packages/server/src/node/cluster.tes
 import {
   isAccept,
   isChosenNotice,
+  isPrepare,
 } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import {
   add,
@@ -41,6 +42,8 @@ export function intentAtOneReplica(): Promise<void> {
     const { cluster, a, b } = stage;
     await stage.open('eu-1');
     const hasIntent = async (node: string, key: string) => (await stage.accepted(node, key))?.traces?.intent;
+    // Without a promise of us-2, the intent is not offered to the others first.
+    stage.lose(({ from, to, message }) => from === 'us-1' && to === 'us-2' && isPrepare(message));
     stage.lose(({ from, to, message }) => from === 'us-1' && to !== 'us-2' && isAccept(message) && isAbout(message, b));
     transact(cluster, 'us-1', [put(a, 2), put(b, 2)], PATIENT).catch(() => undefined);
     await stage.until('the intents are there', async () => (await hasIntent('ap-1', a)) && hasIntent('us-2', b));

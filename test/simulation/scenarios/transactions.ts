@@ -19,7 +19,7 @@ export function incrementOvertakesHalfOfTransfer(): Promise<void> {
     await stage.open('eu-1');
     const late = stage.holdUp(({ from, message }) => from === 'us-1' && isAccept(message) && isAbout(message, b));
     const transfer = transact(cluster, 'us-1', [add(a, -10), add(b, 10)], PATIENT);
-    await stage.until('a has the intent', async () => (await stage.accepted('eu-1', a))?.traces?.intent);
+    await stage.until('a has the intent', async () => (await stage.accepted('us-1', a))?.traces?.intent);
     const options = optionsOf({ level: 'strong', ...PATIENT });
     await cluster.node('eu-1').service.keyValues.edit('bank', a, { kind: 'increment', by: 100 }, options);
     late.end();

@@ -11,6 +11,7 @@ import {
   THREE_REGIONS,
 } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
+import { SeededRandom } from '../ports/seeded-random.ts';
 import { EPOCH_MS } from '../ports/virtual-time.ts';
 
 /** A watcher of all keys. It keeps its state and its cursor from one node to the next. */
@@ -160,7 +161,9 @@ export function rewriteMeetsExpiry(): Promise<void> {
     // The value that is accepted takes the row out of the index of dead rows, and is never chosen.
     cluster.passes = (from, _to, message) => from !== 'us-1' || !isAccept(message);
     await cluster.time.sleep(expiresAtMs - EPOCH_MS - cluster.time.nowMs - 1);
-    cluster.put('us-1', 'key', 'undecided', { in: 'exact' }).catch(() => undefined);
+    // It is too large for an offer, so us-1 accepts it without the others.
+    const undecided = Buffer.from(new SeededRandom(1).bytes(70_000)).toString('base64');
+    cluster.put('us-1', 'key', undecided, { in: 'exact' }).catch(() => undefined);
     await cluster.time.sleep(1_500);
     deepStrictEqual([...follower.keys], []);
   });

@@ -36,6 +36,8 @@ const WAYS: Readonly<Record<string, Way>> = {
   put: readAndPut,
   'put unless it overlaps': (service, namespace, key, field, options) =>
     readAndPut(service, namespace, key, field, { ...options, refusesOverlap: true }),
+  'put in its turn': (service, namespace, key, field, options) =>
+    readAndPut(service, namespace, key, field, { ...options, turn: field }),
   update: ({ keyValues }, namespace, key, field, options) => {
     const decide = (read: ReadAnswer) =>
       ({ result: true, mutation: { kind: 'put', value: jsonOf({ ...fieldsIn(read), [field]: true }) } }) as const;
@@ -57,7 +59,7 @@ interface Raced {
 
 /**
  * Several clients add fields to one object at the same time, at any nodes. However they overlap, the key ends up with every field whose
- * write was acknowledged, and with none whose write was refused. A strong key never has siblings.
+ * write was acknowledged, and with none whose write was refused. A strong key never has siblings, and without faults no client starves.
  */
 export class RaceWorkload implements Workload {
   readonly namespaces: readonly [SimulatedNamespace];
@@ -78,9 +80,10 @@ export class RaceWorkload implements Workload {
   }
 
   async #race(random: SeededRandom): Promise<void> {
-    const { cluster, isOver, has } = this.#run;
+    const { cluster, isOver, has, isCalm } = this.#run;
     // A write below level quorum may be lost with its store.
     const losesStores = ['lost-disks', 'damaged-disks', 'layout-changes', 'retirements'].some(has);
+    const isHealthy = isCalm && !has('large-values') && !has('slow-bulk');
     // As the Redis port needs it, `update` reads only the winner and replaces all siblings.
     const ways = Object.entries(WAYS).filter(([name]) => name !== 'update' || this.namespaces[0].mode === 'strong');
     for (; !isOver(); await cluster.time.sleep(random.between(1, 200))) {
@@ -93,6 +96,9 @@ export class RaceWorkload implements Workload {
         way(service, name, raced.key, field, this.#requests.options(level)),
       );
       raced.story.push(`${sent}: ${kind} at ${Math.round(cluster.time.nowMs)}`);
+      // These ways have no condition, or retry by themselves.
+      if (isHealthy && kind !== 'answered' && (wayName === 'update' || wayName === 'merge'))
+        throw new InvariantBroken(21, `${member.name} starves on ${raced.key} of ${name}`, raced.story);
       if (kind !== 'unknown') raced[kind === 'answered' ? 'acknowledged' : 'refused'].add(field);
     }
   }

@@ -2,7 +2,7 @@ import type { NamespaceId, NodeName } from '../base/ids.ts';
 import { bytes, flag, list, nullable, type Shape, text, tuple, type ValueOf, whole } from '../base/shape.ts';
 import type { ProposerId } from '../consensus/paxos/ballot.ts';
 import { detailedEdit } from '../record/edits/edit-fields.ts';
-import { type extraFields, storeName } from './message-fields.ts';
+import { type extraFields, recordKey, storeName } from './message-fields.ts';
 import { hasExtras, type Message } from './messages.ts';
 
 /**
@@ -110,6 +110,10 @@ export const EXTRA = {
   deltas: 31,
   /** PING: the sender's links that are full or go through a third node, in the shape `announcedLinks`. */
   troubledLinks: 32,
+  /** REQUEST with a CONSULT or a CHANGE of a hot key, in the shape `sentTurn`. */
+  turn: 33,
+  /** DECIDED: keys on which requests conflict, in the shape `toldHotKeys`. */
+  hotKeys: 34,
 } as const;
 /**
  * The versions that a node announces. Fields:
@@ -200,6 +204,15 @@ export const announcedLinks = list(
   TROUBLED_LINKS_MAX,
 );
 export type AnnouncedLinks = ValueOf<typeof announcedLinks>;
+/**
+ * Fields: whether the receiver is the meeting node, which forwards nothing; the caller's name for its turn; and for a waiter of a lock, how
+ * many milliseconds it waits. The answer to a waiter has no value.
+ */
+export const sentTurn = tuple(flag, nullable(text(64)), nullable(whole));
+export type SentTurn = ValueOf<typeof sentTurn>;
+export const HOT_KEYS_TOLD_MAX = 64;
+/** Each key, and whether it is being changed or only read. */
+export const toldHotKeys = list(tuple(recordKey, flag), HOT_KEYS_TOLD_MAX);
 export const OTHER_IDS_MAX = 16;
 /** See `ChangeRequest.otherIds`. */
 export const otherRequestIds = list(text(32), OTHER_IDS_MAX);

@@ -4,7 +4,7 @@
  *
  * 12. Release 0.4.0. Messages can end with extra fields, and receivers skip messages of unknown kinds.
  * 13. Values and changes note the life of the key that they belong to, and a value keeps the context of its write. Bulk data has a
- *     lane of its own, large rows travel as deltas, and a third node can carry a connection.
+ *     lane of its own, large rows travel as deltas, and a third node can carry a connection. A replica can promise and accept in one step.
  */
 export const PROTOCOL_VERSION = 13;
 
@@ -19,3 +19,6 @@ export const LANES_SINCE = 13;
 
 /** The first version whose nodes can read rows and values that are sent as deltas. */
 export const DELTAS_SINCE = 13;
+
+/** The first version whose replicas take offers, and whose nodes give turns on single keys. */
+export const OFFERS_SINCE = 13;

@@ -2,6 +2,7 @@
 // functions answer questions about a row of either kind.
 
 import { MalformedBytes } from '../base/bytes.ts';
+import type { RecordKey } from '../base/ids.ts';
 import {
   decodeRegister,
   intendedInRegister,
@@ -10,6 +11,7 @@ import {
   registerRemembersUntilMs,
 } from '../consensus/codec/register-codec.ts';
 import { registerRecord } from '../consensus/paxos/register.ts';
+import { isIdempotencyRecordKey } from '../consensus/transactions/idempotency-records.ts';
 import type { Sibling, VersionedRecord } from '../record/causality/record.ts';
 import { plainBytesOf } from '../record/codec/compressed-value.ts';
 import { decodeInFull, decodeRecord, mayHaveKinds, recordDeadFromMs } from '../record/codec/record-codec.ts';
@@ -54,6 +56,12 @@ export function deadFromMs(bytes: Uint8Array): number | undefined {
   return ofReadable(() => registerRemembersUntilMs(bytes));
 }
 
+/** Until when a row counts for the quota of its namespace. The idempotency record of a transaction does, although no reader sees it. */
+export function countedUntilMs(key: RecordKey, bytes: Uint8Array): number {
+  const untilMs = unseenFromMs(bytes) ?? Number.POSITIVE_INFINITY;
+  return untilMs === 0 && isIdempotencyRecordKey(key) ? (deadFromMs(bytes) ?? 0) : untilMs;
+}
+
 /** The length that a stored row would have if none of its values were compressed. */
 export function plainLengthOf(bytes: Uint8Array): number {
   const saved = ofReadable(() =>
@@ -72,7 +80,12 @@ const REGISTER_BYTES = 100;
 export function transactedLengthOf(bytes: Uint8Array): number | undefined {
   return ofReadable(() => {
     const value = isRegisterBytes(bytes) ? intendedInRegister(bytes) : undefined;
-    return value ? (value.body ? REGISTER_BYTES + plainBytesOf(value) : 0) : undefined;
+    if (!value) return undefined;
+    if (value.body) return REGISTER_BYTES + plainBytesOf(value);
+    // An idempotency record has no value, but keeps the answer of its transaction.
+    const stored = decodeRegister(bytes).accepted?.value;
+    const { requests = [] } = stored?.traces?.intent?.next ?? stored ?? {};
+    return requests.reduce((sum, { answer }) => sum + (answer ? REGISTER_BYTES + answer.length : 0), 0);
   });
 }
 

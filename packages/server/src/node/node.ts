@@ -100,6 +100,8 @@ export class MeridianNode {
     context.storeChunks.onChange(rows.map(({ key }) => key));
     const hasRegisters = rows.some(({ record }) => isRegisterBytes(record));
     if (hasRegisters) {
+      const { recent } = context.localStore;
+      if (recent) for (const { key, record } of rows) if (isRegisterBytes(record)) recent.note(key, record);
       unfinished.onRows(rows);
       this.#parts.traceSweep.onRows(rows);
     }

@@ -4,6 +4,7 @@ import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { decodeRegister, isRegisterBytes, registerDeadFromMs } from '@meridian/core/consensus/codec/register-codec';
 import { decodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import { decodeReplies } from '@meridian/core/consensus/codec/register-reply-codec';
+import { CHANGES_TOGETHER_MAX } from '@meridian/core/consensus/paxos/applied-requests';
 import {
   type Ballot,
   ballotText,
@@ -14,6 +15,7 @@ import {
 import { type Floor, floorBallot } from '@meridian/core/consensus/paxos/floor';
 import type { Reply } from '@meridian/core/consensus/paxos/messages';
 import {
+  type AppliedRequest,
   EMPTY_REGISTER,
   type Proposal,
   type RegisterState,
@@ -274,7 +276,10 @@ export class RegisterOracle {
   /** An acknowledged change was chosen, or a chosen value is based on it and lists its request. */
   checkAcknowledged(key: RecordKey, version: number, body: string | undefined, what: string): void {
     const isItself = (value: RegisterValue) => value.version === version && bodyOf(value) === body;
-    const listsIt = (value: RegisterValue | null) => !!value?.requests.some((request) => request.version === version);
+    // The changes of one proposal that have no idempotency key are listed together, under the version of the last.
+    const covers = ({ version: last, hasIdempotencyKey }: AppliedRequest) =>
+      last >= version && last - version < (hasIdempotencyKey ? 1 : CHANGES_TOGETHER_MAX);
+    const listsIt = (value: RegisterValue | null) => !!value?.requests.some(covers);
     // The change itself first: a successor that lists it may have a majority only by the layout that is not in force.
     const chosen =
       this.#chosenAs(key, version, isItself) ??

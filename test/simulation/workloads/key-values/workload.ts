@@ -129,7 +129,7 @@ export class KeyValueWorkload implements Workload {
   /** Invariant 10, for the streams. */
   async #checkMemory(): Promise<void> {
     const { cluster } = this.#run;
-    const { windowBytes } = cluster.streamLimits;
+    const { windowBytesMax: windowBytes } = cluster.streamLimits;
     for (;;) {
       await cluster.time.sleep(SAMPLE_MS);
       for (const { name, process } of cluster.alive) {

@@ -18,7 +18,10 @@ const KIND_MASK = 3;
 const SAME_MEMBERS = 4;
 const HAS_NEXT = 8;
 const HAS_CHOSEN = 16;
-const FLAGS = KIND_MASK | SAME_MEMBERS | HAS_NEXT | HAS_CHOSEN;
+/** An offer, from protocol 13 on. The ballot of its base is the chosen one. */
+const HAS_BASE = 32;
+const OF_ACCEPTS = HAS_NEXT | HAS_CHOSEN | HAS_BASE;
+const FLAGS = KIND_MASK | SAME_MEMBERS | OF_ACCEPTS;
 
 /** The most replicas that a Paxos message may list, which is more than a key will ever have. */
 const MEMBERS_MAX = 256;
@@ -39,7 +42,8 @@ export function encodeQuestions(questions: readonly Question[]): Uint8Array {
       KINDS[question.kind] |
         (isSame ? SAME_MEMBERS : 0) |
         (isAccept && question.next ? HAS_NEXT : 0) |
-        (isAccept && question.chosen ? HAS_CHOSEN : 0),
+        (isAccept && question.chosen ? HAS_CHOSEN : 0) |
+        (isAccept && question.base ? HAS_BASE : 0),
     );
     if (!isSame) {
       members = question.members;
@@ -56,6 +60,10 @@ export function encodeQuestions(questions: readonly Question[]): Uint8Array {
     if (question.chosen) {
       writeBallot(writer, question.chosen, proposer);
       proposer = question.chosen.proposer;
+    }
+    if (question.base) {
+      writer.varint(question.base.floorVersion);
+      writer.varint(question.base.pastMs);
     }
     writeValue(writer, question.value);
   }
@@ -84,7 +92,7 @@ export function decodeQuestions(bytes: Uint8Array, count: number): readonly Ques
   for (let left = count; left > 0; left--) {
     const flags = reader.uint8();
     const kind = flags & KIND_MASK;
-    if (flags > FLAGS || kind > QUERY || (kind !== ACCEPT && flags & (HAS_NEXT | HAS_CHOSEN)))
+    if (flags > FLAGS || kind > QUERY || (kind !== ACCEPT && flags & OF_ACCEPTS))
       throw new MalformedBytes('a question has an unknown kind');
     if (!(flags & SAME_MEMBERS)) members = readMembers(reader);
     if (kind === QUERY) {
@@ -101,7 +109,9 @@ export function decodeQuestions(bytes: Uint8Array, count: number): readonly Ques
     last = next ?? last;
     const chosen = flags & HAS_CHOSEN ? readNonZeroBallot(reader, last) : null;
     last = chosen ?? last;
-    questions.push({ kind: 'accept', ballot, value: readEncodedValue(reader), next, members, chosen });
+    const base =
+      flags & HAS_BASE ? { ballot: chosen, floorVersion: reader.varint(), pastMs: reader.varint() } : undefined;
+    questions.push({ kind: 'accept', ballot, value: readEncodedValue(reader), next, members, chosen, base });
   }
   if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the last question');
   return questions;

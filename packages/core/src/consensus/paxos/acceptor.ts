@@ -10,6 +10,7 @@ import { type Floor, floorBallot, NO_FLOOR, stateAbove } from './floor.ts';
 import type {
   Accept,
   AcceptReply,
+  Base,
   Commit,
   Member,
   Members,
@@ -69,6 +70,28 @@ export function accept(
   if (isRepeat && promised === state.promised) return { state: known, reply, changed: known !== state };
   const accepted = isRepeat ? known.accepted : { ballot, value };
   return { state: { promised, accepted, committed: known.committed, isHearsay: false }, reply, changed: true };
+}
+
+/**
+ * Both phases in one step: accepts an offer if this replica would have promised its ballot, and that promise would have told the proposer
+ * nothing new. A refusal changes nothing.
+ */
+export function acceptOffer(
+  before: RegisterState | undefined,
+  offer: Accept,
+  knownId: KnownId,
+  wallMs: number,
+  floor = NO_FLOOR,
+): AcceptorStep<AcceptReply> {
+  const state = stateAbove(floor, before);
+  const [{ ballot }, base, held] = [offer, offer.base as Base, state.accepted?.ballot];
+  // A read may have brought the proposal here before the offer arrived.
+  if (sameBallot(held, ballot)) return accept(before, offer, knownId, floor);
+  if (!held && !base.ballot && floor.version > base.floorVersion)
+    return unchanged(state, { kind: 'refused', ballot, promised: floorBallot(floor) });
+  const hasLater = held !== undefined && (!base.ballot || compareBallots(held, base.ballot) > 0);
+  if (hasLater || wallMs < base.pastMs) return unchanged(state, refusal(ballot, state));
+  return accept(before, offer, knownId, floor);
 }
 
 /** Answers a read with the register's state. Promises nothing and changes nothing. */

@@ -23,13 +23,13 @@ export const REQUEST_ID_LENGTH_MAX = 32;
  */
 export const IDEMPOTENCY_KEY_LENGTH = 20;
 /** The most changes of one key that are batched into one proposal. */
-export const CHANGES_TOGETHER_MAX = 32;
+export const CHANGES_TOGETHER_MAX = 64;
 /**
- * For how many further changes a register remembers a proposal whose changes have no idempotency key: 64 full batches. A proposer that
+ * For how many further changes a register remembers a proposal whose changes have no idempotency key: 32 full batches. A proposer that
  * retries later than that cannot find out whether its proposal was applied (`mayBeForgotten`). Each proposer has at most one such entry
  * in a register, because its next proposal drops the previous entry.
  */
-export const OWN_REQUEST_VERSIONS = 64 * CHANGES_TOGETHER_MAX;
+export const OWN_REQUEST_VERSIONS = 2_048;
 
 /** Finds the remembered request that has the same idempotency key as one of `ids`, if there is one. */
 export function appliedUnderKey(current: RegisterValue | null, ids: readonly string[]): AppliedRequest | undefined {

@@ -2,6 +2,7 @@ import { outdatedRequests } from './applied-requests.ts';
 import { type Ballot, type ProposerId, sameBallot } from './ballot.ts';
 import type { Floor } from './floor.ts';
 import type { AcceptReply, Members, Promised } from './messages.ts';
+import type { Offer } from './offer.ts';
 import { isAbsent, type Proposal } from './register.ts';
 import { isQuorum, type Tally } from './tally.ts';
 
@@ -73,4 +74,6 @@ export interface Reservation extends CacheEntry {
   readonly isSettled: boolean;
   /** The replies, whose clocks decide whether the value has expired. A ballot from the cache has none, and a value that never expires. */
   readonly promises: readonly Promised[];
+  /** Set if only the near replicas have promised. Such a ballot is never cached, and `proposal` may be outdated (rule E). */
+  readonly offer?: Offer | undefined;
 }

@@ -206,6 +206,13 @@ export function conditionRefusal(
   return undefined;
 }
 
+/** The verdict if the request's condition fails on the value that a linearizable read has returned. */
+export function refusalBy(read: RegisterValue | null, { condition }: ChangeRequest): Verdict | undefined {
+  const live = isAbsent(read) ? null : read;
+  const kind = conditionRefusal(read, live, condition);
+  return kind && foundVerdict(kind, read, live !== null);
+}
+
 type NextValue = Pick<RegisterValue, 'body' | 'contentType' | 'expiresAtMs'> & Pick<Verdict, 'counter'>;
 
 const NO_VALUE: NextValue = { body: null, contentType: '', expiresAtMs: null };

@@ -39,6 +39,18 @@ export interface Accept {
   readonly members: Members;
   /** An earlier ballot that the proposer knows to be chosen. Sending it here saves a separate `Commit`. */
   readonly chosen: Ballot | null;
+  /** Makes this an *offer*, for which the replica has given no promise yet (`offer.ts`). It must be delivered at most once. */
+  readonly base?: Base | undefined;
+}
+
+/** What the value of an offer was computed from. A replica refuses the offer if its own promise would have led to another value. */
+export interface Base {
+  /** The ballot of the proposal that the value builds on, or `null` if the key seemed to have none. */
+  readonly ballot: Ballot | null;
+  /** Without such a proposal, the highest version of a removed register that the proposer has allowed for. */
+  readonly floorVersion: number;
+  /** The proposer has taken this time to be past, for an expiry or for forgetting idempotency keys. */
+  readonly pastMs: number;
 }
 
 export interface Query {
@@ -97,7 +109,10 @@ export interface Accepted extends Fenced {
   readonly promised: Ballot;
 }
 
-/** The reply to a prepare or accept whose `ballot` is below the one that the replica has `promised`. */
+/**
+ * The reply to a prepare or accept whose `ballot` is below the one that the replica has `promised`, or to an offer whose base does not fit.
+ * If the replica's floor is the reason, `promised` is that floor.
+ */
 export interface Refused {
   readonly kind: 'refused';
   readonly ballot: Ballot;

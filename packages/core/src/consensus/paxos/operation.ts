@@ -8,7 +8,9 @@ import type { StatusOf } from '../transactions/traces.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import type { CacheEntry, Reservation } from './cache-entry.ts';
 import type { ChangeRequest, Verdict } from './change.ts';
+import type { Floor } from './floor.ts';
 import type { Accept, AcceptReply, Members, Prepare, PrepareReply, Query, QueryReply, Reply } from './messages.ts';
+import type { Near, Offer } from './offer.ts';
 import type { Proposal, RegisterValue, TransactionAttempt } from './register.ts';
 import type { Tally } from './tally.ts';
 
@@ -20,6 +22,8 @@ export interface Attempt {
   readonly wallMs: number;
   /** The replicas of the key whose store ids are known now. Only these are asked. */
   readonly members: Members;
+  /** Set if a change or a reservation may ask only these of them for promises. */
+  readonly near?: Near | undefined;
 }
 
 export interface Proposer {
@@ -49,7 +53,13 @@ export type Phase =
       readonly proposal: Proposal;
       readonly accepts: Tally<AcceptReply>;
     }
-  | { readonly kind: 'prepare'; readonly ballot: Ballot; readonly promises: Tally<PrepareReply> }
+  | {
+      readonly kind: 'prepare';
+      readonly ballot: Ballot;
+      readonly promises: Tally<PrepareReply>;
+      /** Set if only the near replicas were asked. */
+      readonly near?: Near | undefined;
+    }
   | {
       readonly kind: 'accept';
       readonly proposal: Proposal;
@@ -57,6 +67,8 @@ export type Phase =
       readonly accepts: Tally<AcceptReply>;
       /** The answers to the changes, once the proposal is chosen. */
       readonly verdicts: readonly Verdict[];
+      /** Set until a replica has accepted the offer. */
+      readonly offer?: Offer | undefined;
     }
   | { readonly kind: 'over' };
 
@@ -70,7 +82,7 @@ export interface Operation {
   readonly changes: readonly ChangeRequest[];
   readonly attempt: Attempt;
   readonly attempts: number;
-  /** How many rounds of messages have begun. */
+  /** How many rounds of messages have begun, without those that only ask the near replicas. */
   readonly rounds: number;
   readonly phase: Phase;
   /** Whether a read must run a full proposal instead of a query, for example to replace an expired value with a tombstone. */
@@ -116,6 +128,8 @@ export type OperationResult =
       readonly value: RegisterValue | null;
       readonly rounds: number;
     }
+  /** All replicas have refused the offer of an intent, so its attempt can never commit. `floor` is the highest that was a reason. */
+  | { readonly kind: 'declined'; readonly floor: Floor }
   /** The outcome is unknown: the changes may have taken effect, or may still do so. */
   | { readonly kind: 'unknown' };
 
@@ -165,6 +179,8 @@ export type Transition =
       /** The round of the next attempt must be above this. */
       readonly aboveRound: number;
       readonly reason: RetryReason;
+      /** Set if an offer was below the floor of another replica. That is no conflict, so the next one can follow at once. */
+      readonly floor?: Floor;
     }
   /** No change passes an intent. The caller must have its attempt decided, and then call `retry`. */
   | { readonly kind: 'blocked'; readonly operation: Operation; readonly by: TransactionAttempt }
@@ -187,7 +203,14 @@ export function sending(
   return { kind: 'wait', operation: { ...operation, phase, rounds: round }, send, canSettle: false };
 }
 
-export function retrying(operation: Operation, replies: readonly Reply[]): Transition {
+/** Like `sending`, for a message that all near replicas must answer. It counts as part of the round of the offer. */
+export function sendingNear(operation: Operation, phase: Phase, to: Members, message: Prepare | Accept): Transition {
+  const round = operation.rounds + (message.kind === 'prepare' ? 1 : 0);
+  const send = { to, message, repliesNeeded: to.length, round };
+  return { kind: 'wait', operation: { ...operation, phase }, send, canSettle: false };
+}
+
+export function retrying(operation: Operation, replies: readonly Reply[]): Transition & { readonly kind: 'retry' } {
   let aboveRound = operation.seenRound;
   let reason: RetryReason = 'failed';
   for (const reply of replies) {

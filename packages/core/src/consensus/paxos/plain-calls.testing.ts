@@ -28,7 +28,7 @@ export function requestOf(call: Exclude<PlainCall, { op: 'read' }>, idempotencyI
 
 /** The answer to one of the calls that were made together. */
 export function answerOf(result: OperationResult, at = 0): PlainAnswer | undefined {
-  if (result.kind === 'unknown' || result.kind === 'reserved') return undefined;
+  if (result.kind === 'unknown' || result.kind === 'reserved' || result.kind === 'declined') return undefined;
   if (result.kind === 'read')
     return { kind: 'read', version: result.value?.version ?? 0, found: tokenOf(result.value) };
   const { kind, version, existed, counter } = result.verdicts[at] as Verdict;

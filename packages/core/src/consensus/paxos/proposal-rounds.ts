@@ -5,9 +5,19 @@ import { isRemembered, mayBeForgotten, ownRequestId, versionBefore } from './app
 import type { Ballot } from './ballot.ts';
 import { type CacheEntry, entryAfter } from './cache-entry.ts';
 import { applyChanges, type ChangesOutcome, expireValue, type Verdict } from './change.ts';
-import { type Floor, NO_FLOOR } from './floor.ts';
+import { type Floor, highestFloor, NO_FLOOR } from './floor.ts';
 import type { Accepted, AcceptReply, PrepareReply, Promised } from './messages.ts';
-import { ended, type Operation, type Phase, retrying, sending, type Transition, waiting } from './operation.ts';
+import { areAtRest, isDeclined, isOfferOpen, type Near, type Offer, offerAfter, refusingFloor } from './offer.ts';
+import {
+  ended,
+  type Operation,
+  type Phase,
+  retrying,
+  sending,
+  sendingNear,
+  type Transition,
+  waiting,
+} from './operation.ts';
 import { isFenced, mayCount } from './readers.ts';
 import type { Proposal, RegisterValue } from './register.ts';
 import { floorAmong, highestAccepted, isExpiredBy, isKnownChosen, middleClockMs } from './register-read.ts';
@@ -23,10 +33,22 @@ export function startPrepare(operation: Operation): Transition {
   return sending(operation, { kind: 'prepare', ballot, promises }, attempt.members, message, proposer.quorum.required);
 }
 
+/** Like `startPrepare`, but asks only the near replicas if the attempt has some (rule A). */
+export function startPrepareNear(operation: Operation): Transition {
+  const { round, members, near } = operation.attempt;
+  if (!near) return startPrepare(operation);
+  const ballot: Ballot = { round, proposer: operation.proposer.id };
+  const all = { required: near.members.length };
+  const phase = { kind: 'prepare', ballot, promises: startTally<PrepareReply>(near.members, all), near } as const;
+  return sendingNear(operation, phase, near.members, { kind: 'prepare', ballot, members });
+}
+
 export function afterPromise(operation: Operation, phase: Phase & { kind: 'prepare' }): Transition {
-  const { promises, ballot } = phase;
-  if (isQuorum(promises, isPromise)) return onPromised(operation, ballot, promises);
-  return isImpossible(promises, isPromise) ? retrying(operation, repliesOf(promises)) : waiting(operation);
+  const { promises, ballot, near } = phase;
+  if (isQuorum(promises, isPromise)) return onPromised(operation, ballot, promises, near);
+  if (!isImpossible(promises, isPromise)) return waiting(operation);
+  // Without the near replicas, the others may still be a majority.
+  return near ? startPrepare(operation) : retrying(operation, repliesOf(promises));
 }
 
 function isPromise(reply: PrepareReply): reply is Promised {
@@ -38,18 +60,33 @@ export function isAcceptance(reply: AcceptReply): reply is Accepted {
 }
 
 /**
- * Decides what to propose once a majority has promised. The changes are applied to the value with the highest accepted ballot among the
+ * Decides what to propose once a majority has promised, or the `near` replicas. The changes are applied to the value with the highest accepted ballot among the
  * replies, because that value is chosen or may become so. The accept phase is skipped if that value stays unchanged and is already
  * known to be chosen.
  */
-function onPromised(operation: Operation, ballot: Ballot, promises: Tally<PrepareReply>): Transition {
+function onPromised(
+  operation: Operation,
+  ballot: Ballot,
+  promises: Tally<PrepareReply>,
+  near: Near | undefined,
+): Transition {
   const promised = repliesOf(promises).filter(isPromise);
+  if (near && !areAtRest(promised)) return startPrepare(operation);
   const { proposer, attempt, changes } = operation;
   const found = highestAccepted(promised);
-  const isSettled = found === undefined || isKnownChosen(found, promises);
-  const floor = found ? NO_FLOOR : floorAmong(promised);
+  const isSettled = found === undefined || near !== undefined || isKnownChosen(found, promises);
+  const floor = found ? NO_FLOOR : highestFloor([floorAmong(promised), near?.floor ?? NO_FLOOR]);
+  const offer = near && offerAfter(near.members, promised, floor, middleClockMs(promised));
   if (operation.intentOperation === 'reserve') {
-    const reservation = { ballot, proposal: found, members: attempt.members, floor, isSettled, promises: promised };
+    const reservation = {
+      ballot,
+      proposal: found,
+      members: attempt.members,
+      floor,
+      isSettled,
+      promises: promised,
+      offer,
+    };
     return ended(operation, { kind: 'reserved', reservation, rounds: operation.rounds });
   }
   const stored = found?.value ?? null;
@@ -63,8 +100,10 @@ function onPromised(operation: Operation, ballot: Ballot, promises: Tally<Prepar
   const isExpired = value !== null && value.body !== null && !intent && isExpiredBy(promised, value.expiresAtMs);
   const decided =
     changes.length > 0
-      ? decideChanges(operation, value, isExpired, middleClockMs(promised), floor)
+      ? decideChanges(operation, value, isExpired, offer?.base.pastMs ?? middleClockMs(promised), floor)
       : { verdicts: [], value: isExpired && value ? expired(operation, value) : value };
+  // Rule E: the near replicas may be behind, so their value alone answers nobody.
+  if (near && (decided === 'unknown' || decided.value === stored)) return startPrepare(operation);
   if (decided === 'unknown') return ended(operation, { kind: 'unknown' });
   const isKept = operation.mustPropose && found !== undefined;
   if (decided.value === stored && isSettled && !isKept) {
@@ -76,7 +115,7 @@ function onPromised(operation: Operation, ballot: Ballot, promises: Tally<Prepar
   }
   const next: Ballot = { round: ballot.round + 1, proposer: proposer.id };
   const chosen = isSettled && found ? found.ballot : null;
-  return startAccept(operation, { ballot, value: decided.value }, next, chosen, decided.verdicts);
+  return startAccept(operation, { ballot, value: decided.value }, next, chosen, decided.verdicts, offer);
 }
 
 function expired({ proposer, attempt }: Operation, value: RegisterValue): RegisterValue {
@@ -134,6 +173,7 @@ export function startAccept(
   next: Ballot,
   chosen: Ballot | null,
   verdicts: readonly Verdict[],
+  offer?: Offer,
 ): Transition {
   const { attempt, proposer } = operation;
   const { members } = attempt;
@@ -145,19 +185,46 @@ export function startAccept(
   const hasRevived = operation.hasRevived || (chosen === null && verdicts.some(({ kind }) => kind === 'repeated'));
   return sending(
     { ...operation, sent, hasRevived },
-    { kind: 'accept', proposal, next, accepts, verdicts },
-    members,
-    { kind: 'accept', ballot: proposal.ballot, value: proposal.value, next, members, chosen },
-    accepts.quorum.required,
+    { kind: 'accept', proposal, next, accepts, verdicts, offer },
+    offer ? members.filter((member) => !offer.near.includes(member)) : members,
+    { kind: 'accept', ballot: proposal.ballot, value: proposal.value, next, members, chosen, base: offer?.base },
+    offer ? 1 : accepts.quorum.required,
   );
 }
 
 export function afterAccept(operation: Operation, phase: Phase & { kind: 'accept' }): Transition {
-  const { accepts, proposal, next, verdicts } = phase;
+  const { accepts, proposal, next, verdicts, offer } = phase;
+  if (offer) return afterOffer(operation, phase, offer);
   if (isQuorum(accepts, (reply) => isAcceptance(reply) && isFenced(reply, proposal.ballot, accepts))) {
     return answered(operation, verdicts, proposal.value, proposal.ballot, entryAfter(accepts, proposal, next));
   }
   return whileUndecided(operation, accepts);
+}
+
+function afterOffer(operation: Operation, phase: Phase & { kind: 'accept' }, offer: Offer): Transition {
+  const { accepts, proposal, next } = phase;
+  const replies = repliesOf(accepts);
+  // Rule C: only this acceptance shows that a majority has promised the ballot, and that the value builds on the right one.
+  if (replies.some(isAcceptance)) {
+    const { ballot, value } = proposal;
+    const message = {
+      kind: 'accept',
+      ballot,
+      value,
+      next,
+      members: accepts.members,
+      chosen: offer.base.ballot,
+    } as const;
+    return sendingNear(operation, { ...phase, offer: undefined }, offer.near, message);
+  }
+  if (isOfferOpen(accepts, offer)) return waiting(operation);
+  // Rule D: the ballot is spent, and the proposal is in doubt unless all have refused it.
+  if (!isDeclined(accepts, offer)) return retrying(operation, replies);
+  const floor = refusingFloor(accepts);
+  if (operation.intentOperation) return ended(operation, { kind: 'declined', floor });
+  const id = ownRequestId(operation.proposer.id, operation.attempt.round);
+  const retry = retrying({ ...operation, sent: operation.sent.filter((one) => one.id !== id) }, replies);
+  return floor.round > 0 ? { ...retry, floor } : retry;
 }
 
 export function whileUndecided(operation: Operation, accepts: Tally<AcceptReply>): Transition {

@@ -11,7 +11,14 @@ import type { ChangeRequest } from './change.ts';
 import type { AcceptReply, Answer, PrepareReply, Reply } from './messages.ts';
 import type { IntentOperation } from './operation.ts';
 import { type Attempt, type Operation, type Phase, type Proposer, type Transition, waiting } from './operation.ts';
-import { afterAccept, afterPromise, startAccept, startCached, startPrepare } from './proposal-rounds.ts';
+import {
+  afterAccept,
+  afterPromise,
+  startAccept,
+  startCached,
+  startPrepare,
+  startPrepareNear,
+} from './proposal-rounds.ts';
 import { type OpenLease, withLeaseOver } from './readers.ts';
 import { afterQuery, afterSettle, startQuery, startSettle } from './reading.ts';
 import type { RegisterValue } from './register.ts';
@@ -42,7 +49,7 @@ export function startIntentOperation(
   attempt: Attempt,
   intentOperation: Exclude<IntentOperation, 'propose' | 'look'>,
 ): Transition {
-  return startPrepare(intentOperationOf(proposer, attempt, intentOperation));
+  return startPrepareNear(intentOperationOf(proposer, attempt, intentOperation));
 }
 
 /** Starts a read for a transaction. It differs from `startRead` only in that the proposer's store need not be a replica. */
@@ -59,7 +66,14 @@ export function startReserved(
 ): Transition {
   const next: Ballot = { round: attempt.round, proposer: proposer.id };
   const operation = intentOperationOf(proposer, { ...attempt, members: reservation.members }, 'propose');
-  return startAccept(operation, { ballot: reservation.ballot, value }, next, chosenIn(reservation), []);
+  return startAccept(
+    operation,
+    { ballot: reservation.ballot, value },
+    next,
+    chosenIn(reservation),
+    [],
+    reservation.offer,
+  );
 }
 
 function intentOperationOf(proposer: Proposer, attempt: Attempt, intentOperation: IntentOperation): Operation {
@@ -93,7 +107,7 @@ function begin(
   const operation = operationOf(proposer, changes, attempt);
   if (changes.length === 0) return startQuery(operation);
   const isCached = cached && isUsable(cached, proposer.id, attempt.members, attempt.round, attempt.wallMs);
-  return (isCached ? startCached(operation, cached) : undefined) ?? startPrepare(operation);
+  return (isCached ? startCached(operation, cached) : undefined) ?? startPrepareNear(operation);
 }
 
 function operationOf(proposer: Proposer, changes: readonly ChangeRequest[], attempt: Attempt): Operation {
@@ -119,7 +133,8 @@ function operationOf(proposer: Proposer, changes: readonly ChangeRequest[], atte
  */
 export function retry(before: Operation, attempt: Attempt): Transition {
   const operation: Operation = { ...before, attempt, attempts: before.attempts + 1 };
-  if (operation.changes.length > 0 || operation.mustPrepare || operation.attempts > 2) return startPrepare(operation);
+  if (operation.changes.length > 0 || operation.mustPrepare || operation.attempts > 2)
+    return startPrepareNear(operation);
   return startQuery(operation);
 }
 

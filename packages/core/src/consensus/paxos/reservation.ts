@@ -23,8 +23,8 @@ export function chosenIn({ proposal, isSettled }: Reservation): Ballot | null {
  * as the replies to a query would have to, and the value has not expired. Otherwise returns `undefined`, and the key must be read as usual.
  * A ballot from the cache comes without promises, so its value may be outdated and is never returned.
  */
-export function valueReadBy({ proposal, isSettled, promises }: Reservation): RegisterValue | null | undefined {
-  if (promises.length === 0 || !isSettled) return undefined;
+export function valueReadBy({ proposal, isSettled, promises, offer }: Reservation): RegisterValue | null | undefined {
+  if (promises.length === 0 || !isSettled || offer) return undefined;
   const value = proposal?.value ?? null;
   return value && isExpiredBy(promises, value.expiresAtMs) ? undefined : value;
 }

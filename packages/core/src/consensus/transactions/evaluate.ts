@@ -20,8 +20,10 @@ import {
   type TransactionOutcome,
 } from './transaction.ts';
 
-/** Idempotency records do not count towards any quota, so an idempotency record keeps the values that its transaction read only if they fit in this size. */
+/** An idempotency record keeps the values that its transaction has read and then replaced, if they fit in this size. */
 export const IDEMPOTENCY_RECORD_BYTES_MAX = 64 * 1024;
+/** It keeps the values that were only read if all fit in this size. Otherwise a repeat gets those that their keys still have. */
+export const READ_VALUES_KEPT_BYTES_MAX = 1024;
 
 /** The values by key, none of which has an intent. A key without a row has a blank value, and an expired key has a tombstone. */
 export type Values = ReadonlyMap<string, RegisterValue>;
@@ -47,7 +49,7 @@ export function evaluate(transactions: readonly Transaction[], before: Values, s
   const outcomes = transactions.map((transaction) => {
     const idempotencyRecord = isReadOnly(transaction) ? undefined : transaction.idempotencyRecord;
     const earlier = idempotencyRecord && earlierOutcome(valueOfKey(idempotencyRecord.key), idempotencyRecord);
-    if (earlier) return earlier;
+    if (earlier) return withUnchangedValues(earlier, transaction, valueOfKey);
     if (transaction.isOnlyRepeat) return { kind: 'no-repeat' } as const;
     const own = new Map<string, RegisterValue>();
     const outcome = applySteps(transaction, (key) => own.get(key) ?? valueOfKey(key), own, setting);
@@ -55,7 +57,12 @@ export function evaluate(transactions: readonly Transaction[], before: Values, s
     if (idempotencyRecord)
       own.set(
         idempotencyRecord.key,
-        receiptAfter(valueOfKey(idempotencyRecord.key), idempotencyRecord, outcome.results, setting),
+        idempotencyRecordAfter(
+          valueOfKey(idempotencyRecord.key),
+          idempotencyRecord,
+          keptOf(transaction, outcome.results, own),
+          setting,
+        ),
       );
     for (const [key, value] of own) written.set(key, value);
     return outcome;
@@ -115,7 +122,33 @@ function earlierOutcome({ requests }: RegisterValue, { id }: IdempotencyRecordPl
   return request.id === id ? { kind: 'repeated', results: decodeResults(request.answer) } : { kind: 'key-reused' };
 }
 
-function receiptAfter(
+function keptOf({ steps }: Transaction, results: readonly StepResult[], written: Values): readonly StepResult[] {
+  const bytesOf = (some: readonly StepResult[]): number =>
+    some.reduce((sum, { value }) => sum + (value?.body?.length ?? 0), 0);
+  const bare = (result: StepResult): StepResult => ({ ...result, value: result.value && withoutBody(result.value) });
+  if (bytesOf(results) <= READ_VALUES_KEPT_BYTES_MAX) return results;
+  const kept = results.map((result, at) => (written.has(steps[at]?.key as string) ? result : bare(result)));
+  return bytesOf(kept) <= IDEMPOTENCY_RECORD_BYTES_MAX ? kept : results.map(bare);
+}
+
+/** No two values of a key have the same version, so a key that still has the version that was read has the value that was read. */
+function withUnchangedValues(
+  outcome: TransactionOutcome,
+  { steps }: Transaction,
+  valueOfKey: (key: string) => RegisterValue,
+): TransactionOutcome {
+  if (outcome.kind !== 'repeated') return outcome;
+  const results = outcome.results.map((result, at) => {
+    const step = steps[at];
+    const current = step?.action === 'get' && result.existed && !result.value?.body ? valueOfKey(step.key) : undefined;
+    return current && current.version === result.value?.version && current.timeMs === result.value.timeMs
+      ? resultOf(current, true, undefined, true)
+      : result;
+  });
+  return { kind: outcome.kind, results };
+}
+
+function idempotencyRecordAfter(
   before: RegisterValue,
   { id }: IdempotencyRecordPlace,
   results: readonly StepResult[],
@@ -125,17 +158,12 @@ function receiptAfter(
     !before.requests.some(({ answer }) => answer),
     'rule 9 of transactions: a transaction whose idempotency record exists is not applied again',
   );
-  const bytes = results.reduce((sum, { value }) => sum + (value?.body?.length ?? 0), 0);
-  const kept =
-    bytes <= IDEMPOTENCY_RECORD_BYTES_MAX
-      ? results
-      : results.map((result) => ({ ...result, value: result.value && withoutBody(result.value) }));
   const made = {
     version: before.version + 1,
     writer: proposerStoreOf(proposer),
     timeMs: Math.max(0, Math.floor(wallMs)),
     expiresAtMs: null,
   };
-  const request = { ...made, id, hasIdempotencyKey: true, existed: false, answer: encodeResults(kept) };
+  const request = { ...made, id, hasIdempotencyKey: true, existed: false, answer: encodeResults(results) };
   return { ...made, body: null, contentType: '', session: EMPTY_VECTOR, requests: [request], traces: before.traces };
 }

@@ -1,7 +1,8 @@
 import { MalformedBytes } from '../../base/bytes.ts';
 import { namespaceIdOf, type RecordKey } from '../../base/ids.ts';
 import type { Replica } from '../../cluster/placement/by-distance.ts';
-import { plainLengthOf, transactedLengthOf, unseenFromMs } from '../stored-record.ts';
+import { isIdempotencyRecordKey } from '../../consensus/transactions/idempotency-records.ts';
+import { countedUntilMs, plainLengthOf, transactedLengthOf } from '../stored-record.ts';
 import type { Chunk } from './chunk-list.ts';
 import { agreedBytes, type Hashes64, rowDigest } from './row-digest.ts';
 
@@ -77,12 +78,13 @@ export class ChunkCount {
   }
 
   #addUsage(key: RecordKey, stored: Uint8Array): void {
-    const expiresAtMs = unseenFromMs(stored) ?? Number.POSITIVE_INFINITY;
+    const expiresAtMs = countedUntilMs(key, stored);
     if (expiresAtMs <= this.#wallMs) return;
-    this.#keys += 1;
-    if (Number.isFinite(expiresAtMs)) this.#expiring += 1;
     this.#bytes += bytesOfRow(key, stored);
     this.#expiresAtMs = Math.min(this.#expiresAtMs, expiresAtMs);
+    if (isIdempotencyRecordKey(key)) return;
+    this.#keys += 1;
+    if (Number.isFinite(expiresAtMs)) this.#expiring += 1;
   }
 
   end(upTo: RecordKey, countedAtMs: number): Chunk {

@@ -32,6 +32,7 @@ interface Trouble {
   /** For how many looks the peer has been silent or down. */
   looks: number;
   heard: number | undefined;
+  wasRelayed: boolean;
   relaysTried: number;
   readonly direct: Way;
   readonly relayed: Way;
@@ -69,6 +70,9 @@ export class OtherWays {
     const heard = link?.main.heardAtMs;
     const isWell = link && (heard !== trouble.heard || !link.main.isAwaitingData);
     trouble.looks = isWell ? 0 : trouble.looks + 1;
+    // If a relay has gone, the direct link is already known to be down.
+    if (!link && trouble.wasRelayed) trouble.looks = RELAY_AFTER_LOOKS;
+    trouble.wasRelayed = link?.via !== undefined;
     trouble.heard = heard;
     for (const way of [trouble.direct, trouble.relayed]) way.pause -= 1;
     // A node of release 0.4.0 would take a second connection for a second node of this name. And a refusal is the same on every way.
@@ -95,7 +99,14 @@ export class OtherWays {
   #troubleOf(dialer: Dialer): Trouble {
     let trouble = this.#troubles.get(dialer);
     if (!trouble) {
-      trouble = { looks: 0, heard: undefined, relaysTried: 0, direct: { pause: 0 }, relayed: { pause: 0 } };
+      trouble = {
+        looks: 0,
+        heard: undefined,
+        wasRelayed: false,
+        relaysTried: 0,
+        direct: { pause: 0 },
+        relayed: { pause: 0 },
+      };
       this.#troubles.set(dialer, trouble);
     }
     return trouble;

@@ -56,7 +56,7 @@ export function statusLines(
 const LINK_COLUMNS: readonly Column[] = [
   { title: '  TO' },
   { title: 'NOW', align: 'right' },
-  { title: 'WAITING', align: 'right' },
+  { title: 'IN MEMORY', align: 'right' },
   { title: 'SENT SINCE THE START' },
 ];
 const KINDS_SHOWN = 2;

@@ -22,6 +22,7 @@ interface SentHeaders {
   readonly 'meridian-session'?: string;
   readonly 'meridian-context'?: string;
   readonly 'meridian-overlap'?: 'keep' | 'refuse';
+  readonly 'meridian-turn'?: string;
   readonly 'if-match'?: string;
   readonly 'if-none-match'?: string;
   readonly 'idempotency-key'?: string;
@@ -81,9 +82,21 @@ function boundOf(parameter: string, text: string | undefined): number {
   return ms;
 }
 
+/** Adds the name of the caller's turn, for a request on one key. @throws INVALID_PARAMETER */
+export function withTurn(options: RequestOptions, request: FastifyRequest): RequestOptions {
+  const turn = (request.headers as SentHeaders)['meridian-turn'];
+  if (turn === undefined) return options;
+  if (/^[!-~]{1,64}$/.test(turn)) return { ...options, turn };
+  throw new MeridianError(
+    'INVALID_PARAMETER',
+    '"Meridian-Turn" must have 1 to 64 ASCII characters without spaces, such as a UUID.',
+    { parameter: 'Meridian-Turn' },
+  );
+}
+
 /** The options of a write, with its conditions. */
 export function writeOptionsOf(http: HttpContext, request: FastifyRequest): RequestOptions {
-  const options = optionsOf(http, request);
+  const options = withTurn(optionsOf(http, request), request);
   const headers = request.headers as SentHeaders;
   const ifMatch = headers['if-match'];
   const ifNoneMatch = headers['if-none-match'];

@@ -92,6 +92,12 @@ export const OptionsHeaders = Type.Object({
 
 export const ConditionHeaders = Type.Object({
   ...OptionsHeaders.properties,
+  'Meridian-Turn': Type.Optional(
+    Type.String({
+      description:
+        'For a busy key of a strong namespace: a name that the caller makes up. A read with it waits for its turn, and other writes then wait for the write with the same name.',
+    }),
+  ),
   'If-Match': Type.Optional(
     Type.String({ description: 'The value must have one of these tags. `*`: the key must have a value.' }),
   ),

@@ -1,7 +1,17 @@
 import { type Figures, isErrorCode, MeridianError } from '@meridian/core/base/errors';
 import type { NodeName } from '@meridian/core/base/ids';
 import { ensure, type Shape } from '@meridian/core/base/shape';
-import { type Call, CHANGE, LATEST, MERGE, STATUS, TRANSACT, WRITE, WRITE_MANY } from '@meridian/core/protocol/calls';
+import {
+  type Call,
+  CHANGE,
+  LATEST,
+  MERGE,
+  REGISTER,
+  STATUS,
+  TRANSACT,
+  WRITE,
+  WRITE_MANY,
+} from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
 import { ANSWER, type Answer, CANCEL, type Failure, REQUEST, type Request } from '@meridian/core/protocol/messages';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
@@ -75,7 +85,7 @@ export type CallHandler = (from: NodeName, request: Request) => Promise<unknown>
  * Invariants:
  * - Every outgoing call ends exactly once: with a result, with the peer's error, or with `CallFailed`. It is never retried here.
  * - What has not crossed the link when a call ends is not sent: neither of the call, nor of its answer.
- * - A duplicate of a forwarded write is recognized by its id and is not executed again.
+ * - A duplicate of a forwarded write or of a Paxos call is recognized by its id and is not executed again.
  */
 export class Calls {
   readonly #links: Links;
@@ -86,7 +96,7 @@ export class Calls {
   /** The number of pending calls to each peer. The limit applies per peer, so that one that never answers cannot block calls to others. */
   readonly #pendingCounts = new Map<NodeName, number>();
   /** For each peer, the ids of its calls that must not be executed twice. */
-  readonly #executed = new Map<NodeName, Set<number>>();
+  readonly #executed = new Map<NodeName, { readonly recent: Set<number>; readonly earlier: Set<number> | undefined }>();
   /** The large answers that are on their way, by peer and id of the call, oldest first. */
   readonly #answers = new Map<string, Transfer>();
   #lastId: number;
@@ -210,14 +220,13 @@ export class Calls {
   }
 
   #isRepeat(from: NodeName, id: number): boolean {
-    const ids = this.#executed.get(from) ?? new Set();
-    this.#executed.set(from, ids);
-    if (ids.has(id)) return true;
-    ids.add(id);
-    for (const oldest of ids) {
-      if (ids.size <= REMEMBERED_MAX) break;
-      ids.delete(oldest);
+    let ids = this.#executed.get(from);
+    if (ids?.recent.has(id) || ids?.earlier?.has(id)) return true;
+    if (!ids || ids.recent.size >= REMEMBERED_MAX) {
+      ids = { recent: new Set(), earlier: ids?.recent };
+      this.#executed.set(from, ids);
     }
+    ids.recent.add(id);
     return false;
   }
 
@@ -231,7 +240,8 @@ export class Calls {
   onRequest(from: NodeName, request: Request): void {
     const [, id, , timeoutMs, call] = request;
     // Ignore a duplicate of a forwarded write. Executing it again would overwrite whatever was written in between.
-    if (isForwardedWrite(call) && this.#isRepeat(from, id)) return;
+    // The same goes for Paxos: the refusal of an offer must prove that the replica has not accepted it before.
+    if ((isForwardedWrite(call) || call[0] === REGISTER) && this.#isRepeat(from, id)) return;
     const untilMs = this.#clock.monotonicMs() + timeoutMs;
     const traffic = trafficOfCall(call);
     this.#executing++;

@@ -43,7 +43,7 @@ describe('deleted and expired registers', () => {
       for (const key of ['lock', 'busy']) await clients.delete('us-1', key);
       await cluster.time.sleep(REMOVED_MS);
       expect(held(cluster)).toEqual([['kept'], ['kept'], ['kept']]);
-      expect((await clients.create('us-1', 'lock', 'mine')).head.receipt.rounds).toBe(2);
+      expect((await clients.create('us-1', 'lock', 'mine')).head.receipt.rounds).toBe(1);
       // The floor costs no round where the key is known to be there.
       expect((await clients.delete('us-1', 'lock')).head.receipt.rounds).toBe(1);
       expect((await clients.create('us-1', 'lock', 'mine again')).head.receipt.rounds).toBe(1);
@@ -74,7 +74,7 @@ describe('deleted and expired registers', () => {
       await cluster.time.sleep(REMOVED_MS);
       expect(held(cluster)).toEqual([['kept'], ['kept'], ['kept']]);
       const again = await clients.create('ap-1', 'key-0', 'new');
-      expect(again.head.receipt.rounds).toBe(2);
+      expect(again.head.receipt.rounds).toBe(1);
       expect(again.head.etag).not.toBe(first.head.etag);
       expect(await codeOf(clients.put('us-1', 'key-0', 'late', matching(first)))).toBe('CONDITION_FAILED');
       for (const node of NODES) expect(await clients.get(node, 'key-0')).toBe('new');

@@ -122,6 +122,7 @@ describe('a change under an idempotency key', () => {
       expect((await clients.put('eu-1', 'key', 'ordered', ORDER)).region).toBe('eu');
       for (const node of [...NODES, 'sa-1'])
         expect((await clients.put(node, 'key', 'ordered', ORDER)).region).toBe('eu');
+      await clients.cluster.settle();
       expect((await clients.put('ap-1', 'key', 'after')).region).toBe('ap');
       for (const node of [...NODES, 'sa-1'])
         expect((await clients.put(node, 'key', 'ordered', ORDER)).region).toBe('eu');

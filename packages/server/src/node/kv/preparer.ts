@@ -133,8 +133,9 @@ export class Preparer {
     const prepared = await preparing;
     const valid = prepared.filter((operation): operation is PreparedOperation => !(operation instanceof Error));
     const groups = commit.kind === 'each' ? valid.map((operation) => [operation]) : [valid];
+    const leavesRecord = commit.kind === 'transaction' && request.conditions?.idempotencyKey !== undefined;
     const checking = groups.map(async (group) => {
-      const refusal = await this.#quotaCheck.refusalOfOperations(namespace, group, request);
+      const refusal = await this.#quotaCheck.refusalOfOperations(namespace, group, request, leavesRecord);
       for (const operation of group) operation.refusal ??= refusal;
     });
     await Promise.all(checking);

@@ -1,6 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import { plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
+import { plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 import { type Context, hasSeen } from '@meridian/core/record/causality/context';
 import { isLive, type Sibling } from '@meridian/core/record/causality/record';
 import { plainBytesOf, type TypedBytes } from '@meridian/core/record/codec/compressed-value';
@@ -74,18 +75,22 @@ export class QuotaCheck {
       : quotaExceeded(namespace.name, { quotaBytes, usedBytes, neededBytes });
   }
 
-  /** The same for operations that take effect together. */
+  /** The same for operations that take effect together. With `leavesRecord` they also need room for an idempotency record, unless they only delete. */
   async refusalOfOperations(
     namespace: Namespace,
     operations: readonly PreparedOperation[],
     options: RequestOptions,
+    leavesRecord: boolean,
   ): Promise<MeridianError | undefined> {
     const planned = operations.flatMap(plannedWritesOf);
     const growing = planned.filter(({ isDelete }) => !isDelete);
     // A transaction can name a key several times. Its room is freed only once, and only if it is not written too.
     const deleted = new Map(planned.map((write) => [write.key, write]));
     for (const { key } of growing) deleted.delete(key);
-    return growing.length === 0 ? undefined : this.refusalOf(namespace, [...growing, ...deleted.values()], options);
+    const record = leavesRecord ? [{ key: recordKey(namespace.id, IDEMPOTENCY_RECORD_PREFIX), valueBytes: 0 }] : [];
+    return growing.length === 0
+      ? undefined
+      : this.refusalOf(namespace, [...growing, ...deleted.values(), ...record], options);
   }
 
   async #growthOf(write: PlannedWrite, namespace: Namespace, request: RunningRequest): Promise<number> {

@@ -2,7 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import type { WriteAnswer } from '../service/key-values.ts';
-import { isAnswer, isChosenNotice, isPrepare } from '../strong/registers/register-messages.testing.ts';
+import { isAccept, isAnswer, isChosenNotice } from '../strong/registers/register-messages.testing.ts';
 import {
   acceptedAtUsOnly,
   EXACT,
@@ -43,7 +43,7 @@ describe('a key in a strong namespace', () => {
       expect((await clients.create('ap-1', 'key', 'two')).head.version).toBe(version + 2);
     }));
 
-  it('takes two rounds for the first write of a region after another, and one for the next', () =>
+  it('takes one round for the first write of a region after another, and for the next', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       const rounds: number[] = [];
       for (let turn = 0; turn < 9; turn++) {
@@ -53,7 +53,7 @@ describe('a key in a strong namespace', () => {
           await cluster.time.sleep(500);
         }
       }
-      expect(rounds).toEqual(Array.from({ length: 9 }, () => [2, 1]).flat());
+      expect(rounds).toEqual(Array(18).fill(1));
     }));
 
   it('takes no round at its only replica, and one from another region', () =>
@@ -76,10 +76,10 @@ describe('a key in a strong namespace', () => {
       expect(Math.max(...hops.map(({ atMs, ms }) => atMs + ms))).toBeCloseTo(tookMs, -1);
     }));
 
-  it('takes one round to write when the same node wrote last, and two otherwise', () =>
+  it('takes two rounds to write only if another region has written a moment ago', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients) => {
       const rounds = async (write: Promise<WriteAnswer>): Promise<number> => (await write).head.receipt.rounds;
-      expect(await rounds(clients.put('us-1', 'key', '1'))).toBe(2);
+      expect(await rounds(clients.put('us-1', 'key', '1'))).toBe(1);
       expect(await rounds(clients.put('us-1', 'key', '2'))).toBe(1);
       expect(await rounds(clients.put('us-1', 'key', '3', { ifMatch: '*' }))).toBe(1);
       expect(await rounds(clients.put('ap-1', 'key', '4'))).toBe(2);
@@ -98,7 +98,7 @@ describe('a key in a strong namespace', () => {
       cluster.crash('ap-1');
       let late = 0;
       cluster.passes = (from, to, message) => {
-        if (!isPrepare(message)) return true;
+        if (!isAccept(message)) return true;
         cluster.passes = () => true;
         const { network } = cluster.simulated;
         cluster.time.at(100, () => network.send(from as NodeName, to as NodeName, message));
@@ -107,7 +107,7 @@ describe('a key in a strong namespace', () => {
       };
       const { receipt } = (await clients.put('us-1', 'key', 'two')).head;
       expect(late).toBe(1);
-      expect(receipt).toMatchObject({ rounds: 2 });
+      expect(receipt).toMatchObject({ rounds: 1 });
       expect(receipt.tookMs).toBeLessThan(500);
     }));
 

@@ -56,8 +56,11 @@ describe('without a majority of a strong namespace', () => {
       }
     }));
 
-  it('the answer to a change is true under any pattern of lost messages', () =>
-    onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
+  it.each([
+    ['one round', THREE_REGIONS, 'no error'],
+    ['two rounds', { ...THREE_REGIONS, sa: 1 }, 'QUORUM_UNAVAILABLE'],
+  ] as const)('the answer to a change in %s is true under any pattern of lost messages', (_rounds, regions, other) =>
+    onStrongCluster(regions, {}, async (clients, cluster) => {
       const outcomes = new Set<string>();
       for (let pattern = 0; pattern < 24; pattern++) {
         const key = `key-${pattern}`;
@@ -76,7 +79,8 @@ describe('without a majority of a strong namespace', () => {
         if (code === 'no error') expect(found, `pattern ${pattern}`).toBe('after');
         if (code === 'QUORUM_UNAVAILABLE') expect(found, `pattern ${pattern}`).not.toBe('after');
       }
-      expect(outcomes).toContain('QUORUM_UNAVAILABLE');
+      expect(outcomes).toContain(other);
       expect(outcomes).toContain('OUTCOME_UNKNOWN');
-    }));
+    }),
+  );
 });

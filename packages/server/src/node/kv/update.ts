@@ -1,3 +1,4 @@
+import { recordKey } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Mutation } from '@meridian/core/record/mutation';
@@ -9,6 +10,7 @@ import { Conflict, type PutValue, type ReadAnswer, type Updater } from '../servi
 import type { RequestOptions } from '../service/request.ts';
 import type { KeysUpdater, KeyUpdated, UpdatedKeys } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
+import type { RegisterRequests } from '../strong/registers/register-requests.ts';
 import { ensureAtomic } from './atomic-batch-limits.ts';
 import type { Commit, CommitOperation } from './commit.ts';
 import type { KeyLocks } from './key-locks.ts';
@@ -22,6 +24,7 @@ interface Parts {
   readonly reads: Reads;
   readonly writes: Writes;
   readonly locks: KeyLocks;
+  readonly registerRequests: RegisterRequests;
   readonly random: Random;
 }
 
@@ -90,10 +93,12 @@ export class Updates {
     const isStrong = namespace.mode === 'strong';
     let options = first;
     for (let attempt = 1; ; attempt++) {
-      // Only a transaction with an idempotency key can get a turn on contended keys, and without turns a distant region would lose every
-      // conflict. The first attempt has none, which saves storing an idempotency record.
-      if (attempt === 2 && isStrong && kind === 'step')
-        options = { ...first, conditions: { idempotencyKey: this.#parts.random.id(IDEMPOTENCY_KEY_LENGTH) } };
+      // Without turns, a distant region would lose every conflict. The turn of a transaction goes by its idempotency key. The first attempt
+      // asks for none, which saves storing an idempotency record.
+      if (attempt === 2 && isStrong) {
+        const name = this.#parts.random.id(IDEMPOTENCY_KEY_LENGTH);
+        options = kind === 'step' ? { ...first, conditions: { idempotencyKey: name } } : { ...first, turn: name };
+      }
       if (attempt > 2 && !isStrong && kind === 'each') await sleep(this.#context.clock, RETRY_MS);
       const { answers, hasTurn } = await this.#read(update, options);
       const { result, writes } = await updater.decide(answers, namespace);
@@ -122,12 +127,15 @@ export class Updates {
 
   /** The reads came from one moment, so an update that writes nothing need not check them. */
   #commit(
-    { name }: Namespace,
+    { name, id }: Namespace,
     commit: Commit,
     hasTurn: Found['hasTurn'],
     options: RequestOptions,
   ): Promise<unknown> | undefined {
     if (commit.operations.length > 0) return this.#parts.writes.commit(name, commit, options);
+    if (options.turn)
+      for (const key of commit.checks?.keys() ?? [])
+        void this.#parts.registerRequests.waitInLine(recordKey(id, key), 0, options);
     // The checks are then sent only to end the turn early. A failure is harmless, because the turn soon times out.
     if (hasTurn) this.#parts.writes.commit(name, commit, options).catch(() => undefined);
     return undefined;

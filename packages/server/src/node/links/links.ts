@@ -15,7 +15,7 @@ import { type LinkLimits, PING_MS } from '../runtime/limits.ts';
 import { type LinkStatus, TRAFFIC, type Traffic } from '../service/status.ts';
 import { BulkReceiver } from './bulk-receiver.ts';
 import { BulkSender, type Transfer } from './bulk-sender.ts';
-import { type Flow, flowOf, trafficOf } from './traffic.ts';
+import { FLOW, type Flow, flowOf, trafficOf } from './traffic.ts';
 
 /** Within a region, calls up to this size are urgent. They take no time to send there, and the bulk lane costs processor time. */
 const NEAR_URGENT_BYTES_MAX = 64 * 1024;
@@ -149,6 +149,13 @@ export class Links {
 
   isArrivingFromAny(flow: Flow): boolean {
     return [...this.#bulk.values()].some(({ receiver }) => receiver.isArriving(flow));
+  }
+
+  /** Whether large calls or their answers are held up by a link, on their way to this node or from it. */
+  get hasLargeCalls(): boolean {
+    return [...this.#bulk.values()].some(({ sender, receiver }) =>
+      [FLOW.requests, FLOW.answers].some((flow) => receiver.isArriving(flow) || sender.queuedBytes(flow) > 0),
+    );
   }
 
   statusOf(node: NodeName): LinkStatus {

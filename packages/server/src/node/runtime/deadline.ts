@@ -75,6 +75,7 @@ export function begin(clock: Clock, options: RequestOptions | RunningRequest): R
     onDecompress: options.onDecompress,
     inTurn: options.inTurn,
     refusesOverlap: options.refusesOverlap,
+    turn: options.turn,
     lastWrites: options.lastWrites,
     isLargeStep: options.isLargeStep,
     isTentative: options.isTentative,

@@ -51,6 +51,15 @@ export const STREAM_LIMITS: StreamLimits = {
   windowBytesMax: 32 * 1024 * 1024,
 };
 
+/** Turns on busy keys of strong namespaces. */
+export const TURN_LIMITS = {
+  /** How long a caller has from its read to its write at first, and at most after it has needed longer. */
+  firstMs: 1_000,
+  msMax: 10_000,
+  /** The requests that wait for turns at one node, and the waiters of one lock. Further ones are served in no particular order. */
+  waitingMax: 2_000,
+};
+
 /** How messages between regions are sent. The simulator lowers the sizes, so that small values take the paths of large ones. */
 export interface LinkLimits {
   /** Calls and answers up to this size are urgent. At 1 Mbit/s, one of them holds up the others for 30 ms. */

@@ -46,6 +46,11 @@ export interface RequestOptions extends Caller {
    * which increments were read. Otherwise an eventual namespace keeps both values.
    */
   readonly refusesOverlap?: boolean | undefined;
+  /**
+   * A name that a caller has made up for its turn on a busy key of a strong namespace. A read with it waits for that turn, and other writes
+   * then wait for the write with the same name. A read that waits with it stands in the line of those who want to create the key.
+   */
+  readonly turn?: string | undefined;
   /** Shared by the requests of one connection. The node notes its writes here, so that its next message does not overtake them. */
   readonly lastWrites?: Map<StoreId, Sequence> | undefined;
   /** Lets a step in an eventual namespace use `LARGE_STEP_KEYS_MAX` keys, for a caller that cannot divide its work. */

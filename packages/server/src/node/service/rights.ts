@@ -1,6 +1,6 @@
 import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
 import type { Grant, Verb } from '@meridian/core/cluster/access/grants';
-import type { Caller } from './request.ts';
+import type { Caller, RequestOptions } from './request.ts';
 
 /** The access rule of one call of the service: the permission that it needs, and what the audit log says about it. */
 export interface Right {
@@ -76,6 +76,15 @@ export const onKey = (...verbs: readonly Verb[]): Right => ({
     for (const verb of verbs) guard.check({ verb, namespace, key }, caller);
   },
 });
+
+/** A turn makes writers wait, so it is ignored for a client that has no right to write or delete. */
+export const toReadKey: Right = {
+  ...onKey('read'),
+  guardArguments: (guard, caller, ...given: unknown[]) =>
+    (caller as RequestOptions).turn === undefined || guard.mayChangeIn(given[0] as string)
+      ? given
+      : given.with(-1, { ...caller, turn: undefined }),
+};
 
 export const onNamespace = (act: string): Right => ({
   check: (guard, caller, namespace: string) => guard.check({ verb: 'admin', namespace }, caller),

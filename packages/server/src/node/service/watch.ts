@@ -2,7 +2,7 @@ import type { ResetReason } from '@meridian/core/replication/watch/position';
 import type { Scope } from '@meridian/core/replication/watch/scope';
 import type { ReadAnswer, SeenValue } from './key-values.ts';
 import type { RequestOptions } from './request.ts';
-import { onKey, type Rights, type Wanted } from './rights.ts';
+import { type Rights, toReadKey, type Wanted } from './rights.ts';
 
 export interface WatchService {
   /**
@@ -114,5 +114,5 @@ export const WATCH_RIGHTS: Rights<WatchService> = {
       for (const wanted of wantedToWatch(namespace, asked)) guard.check(wanted, caller);
     },
   },
-  readWhenChanged: onKey('read'),
+  readWhenChanged: toReadKey,
 };

@@ -1,6 +1,6 @@
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { bytesOfRow } from '@meridian/core/replication/digests/chunk-count';
-import { unseenFromMs } from '@meridian/core/replication/stored-record';
+import { countedUntilMs } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateView } from '../../ports/store.ts';
 import type { Catalog } from './catalog.ts';
 
@@ -35,6 +35,6 @@ export function growthOf(
  * namespaces.
  */
 function liveBytes(key: RecordKey, stored: Uint8Array | null | undefined, wallMs: number): number {
-  if (!stored || (unseenFromMs(stored) ?? Number.POSITIVE_INFINITY) <= wallMs) return 0;
+  if (!stored || countedUntilMs(key, stored) <= wallMs) return 0;
   return bytesOfRow(key, stored);
 }

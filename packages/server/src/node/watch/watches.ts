@@ -1,15 +1,18 @@
 import { MeridianError } from '@meridian/core/base/errors';
+import { recordKey } from '@meridian/core/base/ids';
 import type { WatchCall, WatchResult } from '@meridian/core/protocol/calls';
 import type { Commit } from '../../ports/store.ts';
 import type { KeyValues } from '../kv/key-values.ts';
 import type { Tokens } from '../kv/tokens.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
+import { Deadline } from '../runtime/deadline.ts';
 import type { WatchLimits } from '../runtime/limits.ts';
 import { inBackground, yieldToOthers } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { WaitedAnswer, Waiting, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { PromptFlags } from '../strong/registers/chosen/prompt-flags.ts';
+import type { RegisterRequests } from '../strong/registers/register-requests.ts';
 import { CatchUp } from './catch-up.ts';
 import { Cursors } from './cursors.ts';
 import { Cuts } from './cuts.ts';
@@ -52,6 +55,7 @@ type Dependencies = Pick<
 
 interface WatchParts extends UnshownParts {
   readonly namespaces: Namespaces;
+  readonly registerRequests: RegisterRequests;
   readonly keyValues: KeyValues;
   readonly promptFlags: PromptFlags;
   readonly tokens: Tokens;
@@ -145,7 +149,33 @@ export class Watches implements WatchService {
     return watcher;
   }
 
-  readWhenChanged(namespace: string, key: string, waiting: Waiting, options: RequestOptions): Promise<WaitedAnswer> {
+  async readWhenChanged(
+    namespace: string,
+    key: string,
+    waiting: Waiting,
+    { turn, ...options }: RequestOptions,
+  ): Promise<WaitedAnswer> {
+    const { catalog, clock } = this.#context;
+    const known = turn === undefined ? undefined : catalog.get(namespace);
+    if (known?.mode !== 'strong') return this.#readWhenChanged(namespace, key, waiting, options);
+    const deadline = new Deadline(clock, waiting.waitMs);
+    const inLine = (ms: number) =>
+      this.#parts.registerRequests.waitInLine(recordKey(known.id, key), ms, { requestId: options.requestId, turn });
+    this.#ensureRunning();
+    const seat = this.#seats.addPolling(namespace);
+    const hasWaited = await Promise.race([inLine(waiting.waitMs), waiting.ended]).finally(() => seat.close());
+    // The client has gone, and must not hold up those behind it.
+    if (hasWaited === undefined) await inLine(0);
+    (await waiting.reidentify()).checkAhead({ verb: 'read', namespace, key }, options);
+    return this.#readWhenChanged(
+      namespace,
+      key,
+      { ...waiting, waitMs: hasWaited === false ? deadline.leftMs : 0 },
+      options,
+    );
+  }
+
+  #readWhenChanged(namespace: string, key: string, waiting: Waiting, options: RequestOptions): Promise<WaitedAnswer> {
     const asked = {
       scope: { text: key, isPrefix: false },
       cursor: 'now',

@@ -234,9 +234,9 @@ export class PeerCalls {
       case asked.REGISTER:
         return acceptor.onCall(from, call, deadline.leftMs, extraOf(request, EXTRA.known, knownValues));
       case asked.CHANGE:
-        return registerRequests.onChange(request, call, deadline);
+        return registerRequests.onChange(from, request, call, deadline);
       case asked.CONSULT:
-        return registerRequests.onConsult(call, requestId, deadline);
+        return registerRequests.onConsult(from, request, call, deadline);
       case asked.LATEST:
         return answerLatest(this.#context);
       case asked.ABSENT:

@@ -18,6 +18,7 @@ import { LeaseEnds } from '../strong/registers/leases/lease-ends.ts';
 import { LeaseView } from '../strong/registers/leases/lease-view.ts';
 import { LeasedReads } from '../strong/registers/leases/leased-reads.ts';
 import { SharedGrants } from '../strong/registers/leases/shared-grants.ts';
+import { LocalRequests } from '../strong/registers/local-requests.ts';
 import { RegisterRequests } from '../strong/registers/register-requests.ts';
 import { Registers } from '../strong/registers/registers.ts';
 import { RelaxedReads } from '../strong/registers/relaxed-reads.ts';
@@ -62,7 +63,11 @@ export function connectRegisters(context: NodeContext, { random }: NodeOptions) 
   const reads = new LeasedReads(context, registers, acceptor, heldLeases);
   const { intentProposer, decisions, statusCache } = registers;
   const tracedReads = new TracedReads(context, { reads, acceptor, intentProposer, decisions, statusCache });
-  const registerRequests = new RegisterRequests(context, registers, reads, tracedReads);
+  const intentParts = { intentProposer, decisions, statusCache, tracedReads, acceptor, unfinished };
+  const { hotKeys, turns, ...transactions } = connectTransactions(context, { random }, intentParts);
+  registers.onConflict = (key) => hotKeys.mark(key, true);
+  const localRequests = new LocalRequests(context, { registers, reads, tracedReads, acceptor, hotKeys, turns });
+  const registerRequests = new RegisterRequests(context, localRequests, hotKeys);
   const relaxedReads = new RelaxedReads(context, chosenFlags, view, unfinished);
   return {
     knownStores,
@@ -80,11 +85,7 @@ export function connectRegisters(context: NodeContext, { random }: NodeOptions) 
     grants,
     heldLeases,
     tracedReads,
-    ...connectTransactions(
-      context,
-      { random },
-      { intentProposer, decisions, statusCache, tracedReads, acceptor, unfinished },
-    ),
+    ...transactions,
   };
 }
 

@@ -88,12 +88,12 @@ export function connectService(
     operations,
   });
   const locks = new KeyLocks(context.clock);
-  const updates = new Updates(context, { namespaces, reads, writes, locks, random: options.random });
+  const updates = new Updates(context, { namespaces, reads, writes, locks, registerRequests, random: options.random });
   const keyValues = new KeyValues({ reads, writes, updates, locks });
   const watchLimits = { ...WATCH_LIMITS, ...options.watchLimits };
   const watches = new Watches(
     context,
-    { namespaces, keyValues, promptFlags, chosenFlags, unfinished, traceSweep, tokens },
+    { namespaces, keyValues, registerRequests, promptFlags, chosenFlags, unfinished, traceSweep, tokens },
     watchLimits,
   );
   const channels = new Channels(context, namespaces, new Relay(context.links, context.clock, options.random));

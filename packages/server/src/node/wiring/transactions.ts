@@ -1,7 +1,8 @@
 import type { NodeContext } from '../store/context.ts';
+import { HotKeys } from '../strong/busy-keys/hot-keys.ts';
+import { Turns } from '../strong/busy-keys/turns.ts';
 import type { UnfinishedProposals } from '../strong/registers/chosen/unfinished-proposals.ts';
 import { Coordinator } from '../strong/transactions/coordinator.ts';
-import { HotKeys } from '../strong/transactions/hot-keys.ts';
 import { IntentResolver } from '../strong/transactions/intent-resolver.ts';
 import type { IntentParts } from '../strong/transactions/parts.ts';
 import { Snapshots } from '../strong/transactions/snapshots.ts';
@@ -18,15 +19,19 @@ export function connectTransactions(
 ) {
   const statusNotices = new StatusNotices(context, parts);
   const hotKeys = new HotKeys(context, statusNotices);
+  statusNotices.onHot = (key, isChanging) => hotKeys.onTold(key, isChanging);
+  const turns = new Turns(context.clock);
   const intentResolver = new IntentResolver(context, parts, statusNotices);
   const traceSweep = new TraceSweep(context, parts, intentResolver, () => parts.unfinished.scanAgain());
   parts.unfinished.onScanned = (rows) => traceSweep.onRows(rows);
   const snapshots = new Snapshots(parts);
   const coordinator = new Coordinator(context, { ...parts, snapshots, intentResolver, hotKeys, random });
   return {
+    hotKeys,
+    turns,
     statusNotices,
     intentResolver,
     traceSweep,
-    transactionRouting: new TransactionRouting(context, coordinator, hotKeys),
+    transactionRouting: new TransactionRouting(context, coordinator, hotKeys, turns),
   };
 }

@@ -10,7 +10,15 @@ import { wantedCodings } from '../../codings.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { JsonWriter } from '../../json/writer.ts';
 import { WAIT_MS_MAX } from '../../limits.ts';
-import { durationOf, keyOf, namespaceOf, readOptionsOf, reidentifier, serviceOf } from '../../request/call.ts';
+import {
+  durationOf,
+  keyOf,
+  namespaceOf,
+  readOptionsOf,
+  reidentifier,
+  serviceOf,
+  withTurn,
+} from '../../request/call.ts';
 import { wantedForm } from '../../request/media.ts';
 import { isAllowedPage } from '../../response/cors.ts';
 import {
@@ -81,7 +89,7 @@ export function getValueRoute(app: App, http: HttpContext, base: Base): void {
 
 function read(http: HttpContext, request: FastifyRequest, reply: FastifyReply): void | Promise<void> {
   const key = keyOf(request);
-  const options = readOptionsOf(http, request, reply.raw);
+  const options = withTurn(readOptionsOf(http, request, reply.raw), request);
   const codings = request.headers['accept-encoding'];
   const takesCompressed = (type: string): boolean =>
     (type === JSON_MEDIA || formOf(request, type) === 'bytes') &&
@@ -105,6 +113,12 @@ async function readWhenChanged(
   options: RequestOptions,
 ): Promise<WaitedAnswer> {
   const known = request.headers['if-none-match'];
+  if (options.turn !== undefined && known !== '*' && waitMs > 0)
+    throw new MeridianError(
+      'INVALID_PARAMETER',
+      'With "Meridian-Turn", a read can only wait until the key is free. Send "If-None-Match: *", or leave out "wait".',
+      { parameter: 'Meridian-Turn' },
+    );
   const isNews = ({ values, head }: ReadAnswer): boolean =>
     known === undefined ? values.length > 0 : values.length === 0 || !namesVersion(known, head.etag);
   const { promise: ended, resolve: end } = Promise.withResolvers<void>();

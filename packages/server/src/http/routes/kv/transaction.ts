@@ -171,7 +171,7 @@ function resultOf({ op, key }: Sent, answer: OperationAnswer): JsonWriter {
     else writeEnvelope(body, { key, context: head.context, version: head.version, values });
     return body;
   }
-  // A `get` that found a value comes here only in a retry whose receipt was too small to keep the value. It gets the status 410.
+  // A `get` that found a value comes here only in a retry whose idempotency record has not kept the value. It gets the status 410.
   const body = statusText(op !== 'check' && !existed ? 404 : op === 'get' ? 410 : 204);
   body.ascii('"key":');
   body.string(key);

@@ -191,32 +191,37 @@ describe('a listing of a strong namespace', () => {
     }));
 
   it('that runs out of time returns what it has, and its cursors lead to the rest', () =>
-    onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
-      // The window of a new link is too small to carry a page in one round trip.
-      for (const node of ['eu-1', 'ap-1']) await cluster.put(node, 'large', Buffer.from(new SeededRandom(1).bytes(1_000_000)).toString('hex'));
-      await cluster.settle();
-      cluster.passes = (_from, _to, message) => !isChosenNotice(message);
-      await forEach(1_000, (at) => clients.put('us-1', nameOf(at), `${at}`));
-      cluster.crash('us-1');
-      await cluster.time.sleep(3_000);
-      const timeoutMs = 330;
-      const found: string[] = [];
-      let cursor: string | undefined;
-      let pages = 0;
-      do {
-        const listing = cluster
-          .node('eu-1')
-          .service.listing.list(EXACT, { prefix: '', limit: 1_000, cursor }, strongOptions({ timeoutMs }));
-        const { page, tookMs } = await timed(cluster, listing);
-        expect(tookMs).toBeLessThanOrEqual(timeoutMs + 5);
-        expect(page.items.length).toBeGreaterThan(0);
-        found.push(...page.items.map(({ key }) => key));
-        cursor = page.cursor;
-        pages += 1;
-      } while (cursor !== undefined);
-      expect(pages).toBeGreaterThan(2);
-      expect(found).toEqual(Array.from({ length: 1_000 }, (_none, at) => nameOf(at)));
-    }));
+    onStrongCluster(
+      THREE_REGIONS,
+      {},
+      async (clients, cluster) => {
+        cluster.passes = (_from, _to, message) => !isChosenNotice(message);
+        await forEach(1_000, (at) => clients.put('us-1', nameOf(at), `${at}`));
+        cluster.crash('us-1');
+        await cluster.time.sleep(3_000);
+        const timeoutMs = 330;
+        const found: string[] = [];
+        let cursor: string | undefined;
+        let pages = 0;
+        do {
+          const listing = cluster
+            .node('eu-1')
+            .service.listing.list(EXACT, { prefix: '', limit: 1_000, cursor }, strongOptions({ timeoutMs }));
+          const { page, tookMs } = await timed(cluster, listing);
+          expect(tookMs).toBeLessThanOrEqual(timeoutMs + 5);
+          expect(page.items.length).toBeGreaterThan(0);
+          found.push(...page.items.map(({ key }) => key));
+          cursor = page.cursor;
+          pages += 1;
+        } while (cursor !== undefined);
+        expect(pages).toBeGreaterThan(2);
+        expect(found).toEqual(Array.from({ length: 1_000 }, (_none, at) => nameOf(at)));
+      },
+      // Each round of this test must take one round trip, however small the window of a new link is.
+      ({ simulated }) => {
+        simulated.linkLimits = { urgentBytesMax: Number.POSITIVE_INFINITY };
+      },
+    ));
 
   it('that loses its majority returns what it has, and the next one fails and names the missing regions', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

@@ -9,7 +9,14 @@ import {
 } from '@meridian/core/consensus/codec/register-codec';
 import { decodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import { encodeReplies } from '@meridian/core/consensus/codec/register-reply-codec';
-import { type AcceptorStep, accept, commit, prepare, query } from '@meridian/core/consensus/paxos/acceptor';
+import {
+  type AcceptorStep,
+  accept,
+  acceptOffer,
+  commit,
+  prepare,
+  query,
+} from '@meridian/core/consensus/paxos/acceptor';
 import { type Ballot, compareBallots, sameBallot, ZERO_BALLOT } from '@meridian/core/consensus/paxos/ballot';
 import { type Floor, NO_FLOOR, stateAbove } from '@meridian/core/consensus/paxos/floor';
 import type { AddChosen } from '@meridian/core/consensus/paxos/merge-register';
@@ -258,10 +265,11 @@ export class DurableAcceptor {
   #step(view: UpdateView, key: RecordKey, at: number, question: WritingQuestion): AcceptorStep<Reply> {
     const before = this.#registerOf(key, view.record(at));
     const floor = floorFor(view, key, before);
-    const step =
-      question.kind === 'accept'
-        ? accept(before, question, this.#stores.idOf, floor)
-        : prepare(before, question, this.#stores.idOf, this.#context.clusterClock.wallMs(), floor);
+    const [{ idOf }, { clusterClock }] = [this.#stores, this.#context];
+    let step: AcceptorStep<Reply>;
+    if (question.kind === 'prepare') step = prepare(before, question, idOf, clusterClock.wallMs(), floor);
+    else if (question.base) step = acceptOffer(before, question, idOf, clusterClock.wallMs(), floor);
+    else step = accept(before, question, idOf, floor);
     if (step.changed) assertFollows(before, step.state);
     return step;
   }
@@ -271,6 +279,7 @@ export class DurableAcceptor {
    * set before the next accept overwrites the value, because the proposer of that accept may not know that the value was chosen.
    */
   #registerOf(key: RecordKey, bytes: Uint8Array | undefined): RegisterState | undefined {
+    if (bytes) this.#context.localStore.recent?.note(key, bytes);
     return bytes && this.#addChosen(key, decodeRegister(bytes));
   }
 

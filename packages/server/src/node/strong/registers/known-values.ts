@@ -14,6 +14,9 @@ import type { NodeContext } from '../../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'hashes' | 'links' | 'localStore'>;
 
+/** A value of this size can take longer to send than a round trip does. */
+export const LARGE_BYTES = 64 * 1024;
+
 /** A batch of questions as it is sent. */
 export interface Shortened {
   /** An accept that travels as a delta has a query in its place here, so that it can never be taken for an accept of another value. */
@@ -34,8 +37,8 @@ export function shortened(
     const isAccept = question.kind === 'accept';
     if (isAccept && bytesOf(question).length < context.links.limits.deltasFromBytes) return;
     const base = acceptedHere(context, keys[at] as RecordKey);
-    // A read writes a proposal back only to replicas that lack it.
-    if (!base || (isAccept && sameBallot(base.ballot, question.ballot))) return;
+    // A read writes a proposal back to replicas that seem to lack it. Only for a large one is it worth a round trip to find out.
+    if (!base || (isAccept && sameBallot(base.ballot, question.ballot) && bytesOf(base).length < LARGE_BYTES)) return;
     const delta = isAccept ? deltaOf(bytesOf(base), encodeQuestions([question]), context.hashes.bytes) : null;
     if (delta === undefined) return;
     short ??= { questions: [...asked], known: [], bases: new Map() };
@@ -79,7 +82,7 @@ export async function expanded(
     const bytes = base && applyDelta(bytesOf(base), delta, hashes.bytes, MESSAGE_BYTES_MAX);
     if (bytes) [questions[at]] = decodeQuestions(bytes, 1);
   };
-  await Promise.allSettled(known.map(([at, , , delta]) => (delta && at < sent.length ? expand(at, delta) : undefined)));
+  await Promise.allSettled(known.flatMap(([at, , , delta]) => (delta && at < sent.length ? expand(at, delta) : [])));
   return questions;
 }
 

@@ -1,12 +1,9 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { RecordKey, StoreId } from '@meridian/core/base/ids';
-import { bytes, whole } from '@meridian/core/base/shape';
+import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
-import type { ChangeRequest, Condition, Verdict, VerdictKind } from '@meridian/core/consensus/paxos/change';
+import type { ChangeRequest, Verdict } from '@meridian/core/consensus/paxos/change';
 import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
-import { unlessBlank } from '@meridian/core/consensus/transactions/traces';
 import {
-  CHANGE,
   type ChangeCall,
   CONSULT,
   type ConsultCall,
@@ -15,22 +12,32 @@ import {
   type EditedChangeResult,
   editedChangeResult,
 } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras, extraOf, otherRequestIds } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, type Extras, extraOf, type SentTurn, sentTurn } from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
-import { mutationEntries, mutationOf } from '@meridian/core/protocol/mutation-entries';
-import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
-import { forwardRead, forwardWrite } from '../../routing/forward.ts';
+import { OFFERS_SINCE } from '@meridian/core/protocol/protocol';
+import { CallFailed } from '../../cluster/calls.ts';
+import type { Peer } from '../../cluster/peer.ts';
+import { forwardRead, forwardWrite, NOTHING_DONE } from '../../routing/forward.ts';
 import type { Served } from '../../routing/outcomes.ts';
-import type { Deadline, RunningRequest } from '../../runtime/deadline.ts';
-import { noReplicaHere } from '../../runtime/errors.ts';
+import { Deadline, type RunningRequest } from '../../runtime/deadline.ts';
+import { noReplicaHere, outcomeUnknown } from '../../runtime/errors.ts';
+import { roundMs, sleep } from '../../runtime/timing.ts';
 import type { Hop } from '../../service/key-values.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { versionsIn } from './conditions.ts';
-import type { TracedReads } from './intents/traced-reads.ts';
-import type { LeasedReads } from './leases/leased-reads.ts';
-import type { RegisterAnswer, Registers } from './registers.ts';
+import type { HotKeys } from '../busy-keys/hot-keys.ts';
+import { type Counts, changeCall, changeIn, sentVerdict, verdictIn } from './forwarded-change.ts';
+import { isConditional, type LocalCall, type LocalRequests } from './local-requests.ts';
+import type { RegisterAnswer } from './registers.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self' | 'store' | 'upgrade'
+>;
+
+/** The wait for a turn at another node gets this share of a read's time. The rest is for a plain read if that node does not answer. */
+const TURN_SHARE = 0.9;
+/** The time for the way to the meeting node and back, for a waiter of a lock. */
+const TRAVEL_MS = 1_000;
 
 export interface ReadAnswer {
   readonly value: RegisterValue | null;
@@ -42,121 +49,156 @@ export interface ChangeAnswer {
   readonly served: Served;
 }
 
+interface Routed extends LocalCall {
+  /** Whether the sender has taken this node for the meeting node. */
+  readonly isFinal: boolean;
+}
+
 /**
  * Routes reads and writes of strong keys. They run on this node if its store is a replica of the key, and are otherwise forwarded to the
- * nearest node whose store is one.
+ * nearest node whose store is one. From there, writes of a hot key and waits for a turn go on to the meeting node.
  */
 export class RegisterRequests {
   readonly #context: Dependencies;
-  readonly #registers: Registers;
-  readonly #reads: LeasedReads;
-  readonly #traced: TracedReads;
+  readonly #local: LocalRequests;
+  readonly #hotKeys: HotKeys;
 
-  constructor(context: Dependencies, registers: Registers, reads: LeasedReads, traced: TracedReads) {
-    this.#traced = traced;
-    this.#reads = reads;
+  constructor(context: Dependencies, local: LocalRequests, hotKeys: HotKeys) {
     this.#context = context;
-    this.#registers = registers;
+    this.#local = local;
+    this.#hotKeys = hotKeys;
   }
 
   async read(key: RecordKey, request: RunningRequest): Promise<ReadAnswer> {
-    if (this.#context.catalog.isReplicaHere(key)) {
-      const answer = await this.#reads.read(key, request.requestId, request.deadline);
-      const value = answer.value?.traces
-        ? await this.#shown(key, answer, request.requestId, request.deadline)
-        : answer.value;
-      return { value, served: this.#servedHere(answer) };
-    }
-    const call: ConsultCall = [CONSULT, key];
-    const { result, hop } = await forwardRead(this.#context, key, call, consultResult, request);
-    const [store, value, rounds, asked, answered] = result;
-    return { value: decodeRegisterValue(value), served: servedBy(hop, store, rounds, asked, answered) };
+    const call = this.#callOf(key, request);
+    const inTurn =
+      call.turn !== undefined &&
+      (await this.#takeTurn({ ...call, deadline: call.deadline.share(TURN_SHARE) }, null).catch(unlessFailed));
+    if (inTurn) return inTurn;
+    if (this.#context.catalog.isReplicaHere(key)) return this.#readAnswer(await this.#local.read(call));
+    return consulted(await forwardRead(this.#context, key, [CONSULT, key], consultResult, request));
   }
 
-  async change(key: RecordKey, proposed: ChangeRequest, request: RunningRequest): Promise<ChangeAnswer> {
-    if (this.#context.catalog.isReplicaHere(key)) {
-      const answer = await this.#registers.change(key, proposed, request.requestId, request.deadline);
-      return { verdict: answer.verdict, served: this.#servedHere(answer) };
-    }
-    const { idempotencyId, otherIds, mutation, session, condition, past } = proposed;
-    const { body, contentType, ttlMs, extras: ofChange } = mutationEntries(mutation, undefined);
-    const entries = vectorEntries(session);
-    const versions = versionsToWire(condition);
-    const call: ChangeCall = [CHANGE, key, idempotencyId, body, contentType, ttlMs, entries, condition.kind, versions];
-    const versionBase = this.#context.catalog.versionBaseOf(key);
-    const extras: Extras = [
-      ...(otherIds ? [[EXTRA.otherIds, otherIds] as const] : []),
-      ...ofChange,
-      ...(versionBase > 0 ? [[EXTRA.versionBase, versionBase] as const] : []),
-      ...(past ? [[EXTRA.past, encodeRegisterValue(past)] as const] : []),
-    ];
-    const { result, hop } = await forwardWrite(this.#context, key, request, ({ node }) =>
-      this.#context.calls.call(node, request.requestId, request.deadline.leftMs, call, editedChangeResult, extras),
-    );
-    const [store, kind, version, timeMs, expiresAtMs, existed, writer, rounds, asked, answered, seen, counter] = result;
-    const verdict = {
-      kind: kind as VerdictKind,
-      version,
-      timeMs,
-      expiresAtMs,
-      existed,
-      writer,
-      seen: vectorOf(seen),
-      counter: counter ?? undefined,
-    };
-    return { verdict, served: servedBy(hop, store, rounds, asked, answered) };
-  }
-
-  async onConsult([, key]: ConsultCall, requestId: string, deadline: Deadline): Promise<ConsultResult> {
-    this.#ensureHeld(key);
-    const answer = await this.#reads.read(key, requestId, deadline);
-    const { store, rounds, asked, answered } = answer;
-    const value = answer.value?.traces ? await this.#shown(key, answer, requestId, deadline) : answer.value;
-    return [store, encodeRegisterValue(value), rounds, asked, answered];
-  }
-
-  async #shown(
+  /** See `LocalRequests.waitInLine`. Returns `false` if the line cannot be used now. */
+  async waitInLine(
     key: RecordKey,
-    { value }: RegisterAnswer,
-    requestId: string,
-    deadline: Deadline,
-  ): Promise<RegisterValue | null> {
-    return unlessBlank(await this.#traced.shown(value, { key, requestId, deadline }));
+    waitMs: number,
+    options: Pick<RunningRequest, 'requestId' | 'turn'>,
+  ): Promise<boolean> {
+    const call = this.#callOf(key, { ...options, deadline: new Deadline(this.#context.clock, waitMs + TRAVEL_MS) });
+    return call.turn !== undefined && (await this.#takeTurn(call, Math.ceil(waitMs)).catch(unlessFailed)) !== undefined;
   }
 
-  async onChange(message: Request, call: ChangeCall, deadline: Deadline): Promise<EditedChangeResult> {
-    const [, , requestId] = message;
-    const [, key, idempotencyId, body, contentType, ttlMs, session, kind, versions] = call;
-    this.#ensureHeld(key);
-    // A forwarded create is decoded as a put. That is safe, because its condition already requires the key to be absent.
-    const { mutation } = mutationOf(message, { body, contentType, ttlMs }, 'put');
-    const condition = conditionFromWire(kind, versions);
-    const otherIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
-    const versionBase = extraOf(message, EXTRA.versionBase, whole);
-    const sentPast = extraOf(message, EXTRA.past, bytes);
-    const past = (sentPast && decodeRegisterValue(sentPast)) ?? undefined;
-    const proposed = { mutation, condition, session: vectorOf(session), idempotencyId, otherIds, versionBase, past };
-    const answer = await this.#registers.change(key, proposed, requestId, deadline);
-    const { kind: verdictKind, version, timeMs, expiresAtMs, existed, writer, seen, counter } = answer.verdict;
-    const { store, rounds, asked, answered } = answer;
-    const result = [
-      store,
-      verdictKind,
-      version,
-      timeMs,
-      expiresAtMs,
-      existed,
-      writer,
-      rounds,
-      asked,
-      answered,
-      vectorEntries(seen),
-    ] as const;
-    return mutation.kind === 'edit' ? [...result, counter ?? null] : result;
+  change(key: RecordKey, proposed: ChangeRequest, request: RunningRequest): Promise<ChangeAnswer> {
+    return this.#change(this.#callOf(key, request), proposed);
   }
 
-  #ensureHeld(key: RecordKey): void {
+  async onConsult(from: NodeName, message: Request, [, key]: ConsultCall, deadline: Deadline): Promise<ConsultResult> {
+    const [call, waitMs] = this.#received(from, message, key, deadline);
+    const { value, served } =
+      call.turn === undefined ? this.#readAnswer(await this.#local.read(call)) : await this.#takeTurn(call, waitMs);
+    return [served.store, encodeRegisterValue(value), served.rounds, served.asked, served.answered];
+  }
+
+  async onChange(from: NodeName, message: Request, sent: ChangeCall, deadline: Deadline): Promise<EditedChangeResult> {
+    const [call] = this.#received(from, message, sent[1], deadline);
+    const proposed = changeIn(message, sent);
+    const { verdict, served } = await this.#change(call, proposed);
+    return sentVerdict(verdict, served, proposed.mutation.kind === 'edit');
+  }
+
+  #callOf(
+    key: RecordKey,
+    { requestId, deadline, turn }: Pick<RunningRequest, 'requestId' | 'deadline' | 'turn'>,
+  ): Routed {
+    const { self, upgrade } = this.#context;
+    return {
+      key,
+      requestId,
+      deadline,
+      from: self.node,
+      turn: turn && upgrade.isOn(OFFERS_SINCE) ? turn : undefined,
+      isFinal: false,
+    };
+  }
+
+  #received(from: NodeName, message: Request, key: RecordKey, deadline: Deadline): readonly [Routed, number | null] {
     if (!this.#context.catalog.isReplicaHere(key)) throw noReplicaHere();
+    const [isFinal = false, turn, waitMs = null] = extraOf(message, EXTRA.turn, sentTurn) ?? [];
+    return [{ key, requestId: message[2], deadline, from, turn: turn ?? undefined, isFinal }, waitMs];
+  }
+
+  async #change(call: Routed, proposed: ChangeRequest): Promise<ChangeAnswer> {
+    const isHere = this.#context.catalog.isReplicaHere(call.key);
+    const meeting = isHere ? this.#meetingPeer(call) : undefined;
+    // Only the meeting node knows whether it is the caller's turn.
+    const mayRefuse = isHere && isConditional(proposed) && !(meeting && call.turn);
+    let answer = mayRefuse ? await this.#local.refusal(call, proposed) : undefined;
+    if (!answer && (meeting || !isHere)) {
+      const forwarding = this.#forwardChange(call, proposed, meeting);
+      const forwarded = await (meeting ? forwarding.catch(unlessNothingDone) : forwarding);
+      if (forwarded) return forwarded;
+    }
+    answer ??= await this.#local.change(call, proposed);
+    return { verdict: answer.verdict, served: this.#servedHere(answer) };
+  }
+
+  async #forwardChange(call: Routed, proposed: ChangeRequest, meeting: Peer | undefined): Promise<ChangeAnswer> {
+    const { key, requestId, deadline } = call;
+    const { calls, catalog } = this.#context;
+    const [sent, ofChange] = changeCall(key, proposed, Math.max(catalog.versionBaseOf(key), proposed.versionBase ?? 0));
+    const extras = [...ofChange, ...turnExtras(call, meeting, null)];
+    const { result, hop } = await this.#forward(call, meeting, ({ node }) =>
+      calls.call(node, requestId, deadline.leftMs, sent, editedChangeResult, extras),
+    );
+    const [verdict, counts] = verdictIn(result);
+    return { verdict, served: servedBy(hop, counts) };
+  }
+
+  /** Reads in the caller's turn. With a `waitMs`, it waits in the line of a lock instead, and the answer has no value. */
+  async #takeTurn(call: Routed, waitMs: number | null): Promise<ReadAnswer> {
+    const { key, requestId, deadline } = call;
+    const { calls, catalog, clock, store } = this.#context;
+    const isHere = catalog.isReplicaHere(key);
+    if (isHere) this.#hotKeys.mark(key, true);
+    // A caller that waits at the wrong node has no place in the line.
+    const unknownMs = isHere && !call.isFinal ? this.#hotKeys.msUntilKnown(key) : 0;
+    if (unknownMs > 0) await sleep(clock, Math.min(unknownMs, deadline.leftMs / 4));
+    const meeting = isHere ? this.#meetingPeer(call) : undefined;
+    if (meeting || !isHere) {
+      const extras = turnExtras(call, meeting, waitMs);
+      return consulted(
+        await this.#forward(call, meeting, ({ node }) =>
+          calls.call(node, requestId, deadline.leftMs, [CONSULT, key], consultResult, extras),
+        ),
+      );
+    }
+    if (waitMs === null) return this.#readAnswer(await this.#local.readInTurn(call));
+    await this.#local.waitInLine(call, waitMs);
+    return this.#readAnswer({ value: null, store: store.id, rounds: 0, asked: 0, answered: 0, hops: [] });
+  }
+
+  #meetingPeer({ key, turn, isFinal }: Routed): Peer | undefined {
+    const goes =
+      !isFinal && (turn !== undefined || this.#hotKeys.isHot(key)) && this.#context.upgrade.isOn(OFFERS_SINCE);
+    return goes ? this.#hotKeys.meetingPeer(key) : undefined;
+  }
+
+  /** Sends a request to the meeting node, or without one to the nearest replica. */
+  async #forward<Result>(
+    { key, requestId, deadline }: Routed,
+    meeting: Peer | undefined,
+    send: (peer: Peer) => Promise<Result>,
+  ): Promise<{ readonly result: Result; readonly hop: Hop }> {
+    const { timeoutMs } = deadline;
+    if (!meeting) return forwardWrite(this.#context, key, { requestId, deadline, level: 'strong', timeoutMs }, send);
+    const [{ node, region }, atMs] = [meeting, deadline.spentMs];
+    const result = await send(meeting);
+    return { result, hop: { node, region, round: 1, atMs: roundMs(atMs), ms: roundMs(deadline.spentMs - atMs) } };
+  }
+
+  #readAnswer(answer: RegisterAnswer): ReadAnswer {
+    return { value: answer.value, served: this.#servedHere(answer) };
   }
 
   #servedHere({ asked, answered, hops, rounds, isByLease }: RegisterAnswer): Served {
@@ -165,27 +207,31 @@ export class RegisterRequests {
   }
 }
 
-function servedBy(hop: Hop, store: StoreId, rounds: number, asked: number, answered: number): Served {
+function turnExtras({ turn }: Routed, meeting: Peer | undefined, waitMs: number | null): Extras {
+  const sent: SentTurn = [meeting !== undefined, turn ?? null, waitMs];
+  return meeting || turn ? [[EXTRA.turn, sent]] : [];
+}
+
+function consulted({ result, hop }: { readonly result: ConsultResult; readonly hop: Hop }): ReadAnswer {
+  const [store, value, rounds, asked, answered] = result;
+  return { value: decodeRegisterValue(value), served: servedBy(hop, { store, rounds, asked, answered }) };
+}
+
+function servedBy(hop: Hop, { store, rounds, asked, answered }: Counts): Served {
   return { node: hop.node, region: hop.region, store, asked, answered, hops: [hop], rounds: rounds + 1 };
 }
 
-/**
- * Encodes the versions of a condition for a forwarded write. The flag `orRemoved` is encoded by appending a 0 to the list.
- */
-export function versionsToWire(condition: Condition): readonly number[] {
-  const versions = versionsIn(condition);
-  return 'orRemoved' in condition && condition.orRemoved ? [...versions, 0] : versions;
+/** A request can do without its turn. */
+function unlessFailed(error: unknown): undefined {
+  if (!(error instanceof CallFailed || error instanceof MeridianError)) throw error;
 }
 
-/**
- * Decodes the condition of a forwarded write.
- * @throws INTERNAL for a kind of condition that this release does not know
- */
-export function conditionFromWire(kind: string, versions: readonly number[]): Condition {
-  const removed = versions.length === 2 ? { orRemoved: true } : undefined;
-  if (kind === 'always' || kind === 'present') return { kind };
-  if (kind === 'absent') return versions[0] === undefined ? { kind } : { kind, seen: versions[0], ...removed };
-  if (kind === 'versions') return { kind, versions };
-  if (kind === 'seen') return { kind, version: versions[0] ?? 0, ...removed };
-  throw new MeridianError('INTERNAL', `This node does not know the condition "${kind}".`);
+/** A write that has had no effect at the meeting node can still be made here. */
+function unlessNothingDone(error: unknown): undefined {
+  if (error instanceof CallFailed && error.wasSent)
+    throw outcomeUnknown(
+      'The key is busy, so the write was forwarded to another node, which did not answer in time.',
+      {},
+    );
+  if (!(error instanceof CallFailed || (error instanceof MeridianError && NOTHING_DONE.has(error.code)))) throw error;
 }

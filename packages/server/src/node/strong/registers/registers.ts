@@ -26,6 +26,7 @@ import { Decisions } from './intents/decisions.ts';
 import { IntentProposer } from './intents/intent-proposer.ts';
 import type { StatusCache } from './intents/status-cache.ts';
 import type { KnownStores } from './known-stores.ts';
+import { LARGE_BYTES } from './known-values.ts';
 import type { LeaseEnds } from './leases/lease-ends.ts';
 import { AskReplicas } from './proposing/ask-replicas.ts';
 import { BallotCache } from './proposing/ballot-cache.ts';
@@ -63,7 +64,9 @@ type Dependencies = Pick<
  * Before it picks a ballot, a write reads which round the local replica has promised. It waits at most this long for that read, because
  * the round is only a hint that avoids a refused ballot.
  */
-const HINT_MS_MAX = 100;
+export const HINT_MS_MAX = 100;
+/** Each change of a shared proposal may have to go through the whole value. Together they should go through no more than this. */
+const EDITED_BYTES_MAX = 1024 * 1024;
 
 export interface RegisterAnswer {
   readonly value: RegisterValue | null;
@@ -94,6 +97,8 @@ export class Registers {
   readonly statusCache: StatusCache;
   readonly intentProposer: IntentProposer;
   readonly decisions: Decisions;
+  /** Called when a change of this node has lost against another proposer. */
+  onConflict: (key: RecordKey) => void = () => {};
   readonly #context: Dependencies;
   readonly #acceptor: DurableAcceptor;
   readonly #notices: ChosenNotices;
@@ -143,6 +148,7 @@ export class Registers {
       isWritableHere: () => localStore.failure === undefined,
       endLease: (...lease) => leaseEnds.end(...lease),
       decide: (attempt, call) => this.decisions.decide(attempt, call),
+      onConflict: (key) => this.onConflict(key),
     };
     this.statusCache = this.#identity.statusCache;
     this.intentProposer = new IntentProposer(context, {
@@ -268,6 +274,8 @@ export class Registers {
    * @throws QUORUM_UNAVAILABLE
    */
   async settle(key: RecordKey, noted: Ballot, requestId: string, deadline: Deadline): Promise<Ballot | undefined> {
+    // This brings the row to hand, so that the other replicas need not send a value that this store has.
+    if (this.#context.store.shared) await this.#acceptor.held(key);
     await this.#settle(key, noted, requestId, deadline);
     return (await this.#acceptor.held(key)).missed;
   }
@@ -291,33 +299,34 @@ export class Registers {
 
   /**
    * Applies one change to a register, after this node's earlier changes of the same key. The answer is linearizable, even if the
-   * condition fails. Queued increments are batched into one proposal, because otherwise a busy key could take only one increment for
-   * each round trip between regions.
+   * condition fails. Queued changes share one proposal, because otherwise a busy key could take only one for each round trip.
    * @throws QUORUM_UNAVAILABLE if nothing can have happened, OUTCOME_UNKNOWN, RATE_LIMITED
    */
   change(key: RecordKey, request: ChangeRequest, requestId: string, deadline: Deadline): Promise<ChangeAnswer> {
-    const bytes = valueIn(request.mutation)?.body.length ?? 0;
-    const change = request.mutation.kind === 'edit' && request.mutation.edit.kind === 'increment' ? request : undefined;
+    const bytes = bytesOf(request);
+    // Whoever changes a definition needs the very value that it has made.
+    const mayShare = this.#queues.isBusy(key) && bytes < LARGE_BYTES && !request.past && !isInCatalog(key);
     const work = () =>
-      change
-        ? this.#incrementWithOthers(key, request, requestId, deadline)
+      mayShare
+        ? this.#changeWithOthers(key, request, requestId, deadline)
         : this.#change(key, [request], requestId, deadline).then(firstOf);
-    return this.#queues.run(key, deadline, work, { bytes, change });
+    return this.#queues.run(key, deadline, work, { bytes, change: mayShare ? request : undefined });
   }
 
-  #incrementWithOthers(
+  #changeWithOthers(
     key: RecordKey,
     request: ChangeRequest,
     requestId: string,
     deadline: Deadline,
   ): Promise<ChangeAnswer> {
-    const others = this.#queues.companions<ChangeRequest, ChangeAnswer>(key, deadline, CHANGES_TOGETHER_MAX - 1);
+    const countMax = Math.min(CHANGES_TOGETHER_MAX - 1, Math.floor(EDITED_BYTES_MAX / this.#cache.bytesOf(key)));
+    const others = this.#queues.companions<ChangeRequest, ChangeAnswer>(key, deadline, countMax);
     const requests = [request, ...others.map(({ change }) => change)];
     const answers = this.#change(key, requests, requestId, deadline);
     for (const [at, other] of others.entries()) {
       const answer = answers.then((all) => all[at + 1] as ChangeAnswer);
       const late = () =>
-        outcomeUnknown('It was sent together with other increments of this key, and no answer came in time.', {});
+        outcomeUnknown('It was sent together with other changes of this key, and no answer came in time.', {});
       other.settle(other.deadline.race(answer, late));
     }
     return answers.then(firstOf);
@@ -340,10 +349,12 @@ export class Registers {
     const promised = isAboveFloor ? 0 : await this.#promisedRound(key, deadline);
     const cached = isAboveFloor || (entry && cannotBeRemoved(entry, promised)) ? entry : undefined;
     const aboveRound = Math.max(promised === 0 ? 0 : promised + ROUNDS_AHEAD, floor.round);
+    // A large value takes several round trips to cross, and the prepare phase makes sure that it does not cross in vain.
+    const mayOffer = bytesOf(requests[0] as ChangeRequest) < LARGE_BYTES && !isInCatalog(key);
     const first = startChanges(
       replicas.proposer,
       this.#withVersionBase(key, requests),
-      replicas.attempt(aboveRound),
+      mayOffer ? replicas.attemptNear(aboveRound, key) : replicas.attempt(aboveRound),
       cached,
     );
     const call = { key, requestId, deadline };
@@ -405,6 +416,10 @@ export class Registers {
       found: done.found,
     };
   }
+}
+
+function bytesOf({ mutation }: ChangeRequest): number {
+  return valueIn(mutation)?.body.length ?? 0;
 }
 
 function firstOf(answers: readonly ChangeAnswer[]): ChangeAnswer {

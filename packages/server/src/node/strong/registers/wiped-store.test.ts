@@ -5,7 +5,7 @@ import { MERGE } from '@meridian/core/protocol/calls';
 import { REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, crashOntoOlderDisk, THREE_REGIONS } from '../../cluster.testing.ts';
-import { isAccept, isChosenNotice, isPrepare } from './register-messages.testing.ts';
+import { isAccept, isChosenNotice } from './register-messages.testing.ts';
 import { writtenValue } from './registers.testing.ts';
 import { onStrongCluster } from './strong-cluster.testing.ts';
 
@@ -43,9 +43,9 @@ describe('a wiped store that comes back in a strong namespace', () => {
       await clients.put('us-1', 'key', 'one');
       await cluster.settle();
       // eu-1 has promised a high ballot, to itself alone.
-      cluster.passes = (from, _to, message) => !(from === 'eu-1' && isPrepare(message));
+      cluster.passes = (from, _to, message) => !(from === 'eu-1' && isAccept(message));
       const unheard = clients.put('eu-1', 'key', 'unheard', undefined, { timeoutMs: 200 });
-      expect(await codeOf(unheard)).toBe('QUORUM_UNAVAILABLE');
+      expect(await codeOf(unheard)).toBe('OUTCOME_UNKNOWN');
       // Chosen by us-1 and ap-1, and ap-1 does not know that it is.
       cluster.passes = (from, _to, message) => !(from === 'us-1' && isChosenNotice(message));
       await clients.put('us-1', 'key', 'two');

@@ -22,8 +22,8 @@ import type { Random } from '../../../ports/random.ts';
 import { outcomeUnknown } from '../../runtime/errors.ts';
 import { sleep } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
+import type { HotKeys } from '../busy-keys/hot-keys.ts';
 import type { Reserved } from '../registers/intents/intent-proposer.ts';
-import type { HotKeys } from './hot-keys.ts';
 import type { IntentResolver } from './intent-resolver.ts';
 import { callFor, type IntentParts, type NamespaceCall } from './parts.ts';
 import type { Peeks, Snapshots } from './snapshots.ts';
@@ -36,10 +36,17 @@ const NOTED_KEYS_MAX = 5_000;
 const YIELDED_ROUNDS = 6;
 /** A read for update uses its promises instead of queries only if more than this many round trips fit before its deadline. */
 const PATIENT_ROUNDS = 4;
+/** Later attempts ask a majority for promises, because the near replicas may stay behind. */
+const OFFERS_MAX = 2;
 const BACKOFF_MS = 4;
 const BACKOFF_MS_MAX = 16 * BACKOFF_MS;
 
-type Outcomes = readonly TransactionOutcome[];
+export interface Ended {
+  readonly outcomes: readonly TransactionOutcome[];
+  /** If the attempt has committed, returns the values that it has left. */
+  readonly values?: (() => Values) | undefined;
+}
+
 /** Recent answers of the nearest replicas, by key, so that these replicas need not be asked again. */
 type KnownPeeks = ReadonlyMap<string, Peeks[number]>;
 
@@ -66,11 +73,12 @@ export class Coordinator {
     this.#parts = parts;
   }
 
-  /** Answers a read-only transaction from a snapshot. Returns `undefined` if the keys change too often for a snapshot to succeed. */
-  async read(transaction: Transaction, call: NamespaceCall): Promise<TransactionOutcome | undefined> {
+  /** Answers a read-only transaction from a snapshot, which may be `known`. Returns `undefined` if the keys change too often to take one. */
+  async read(transaction: Transaction, call: NamespaceCall, known?: Values): Promise<TransactionOutcome | undefined> {
     const keys = namedKeys(transaction);
     const reserving = (peeks: Peeks) => this.#readAndReserve(transaction, peeks, call);
-    const values = await this.#parts.snapshots.take(keys, call, transaction.isForUpdate ? reserving : undefined);
+    const values =
+      known ?? (await this.#parts.snapshots.take(keys, call, transaction.isForUpdate ? reserving : undefined));
     if (values === 'too-large') return { kind: values };
     if (!values) return undefined;
     const { outcomes, written } = evaluate([transaction], values, this.#setting(call, keys));
@@ -91,7 +99,7 @@ export class Coordinator {
     const keys = namedKeys(transaction);
     const lacking = this.#unreserved(keysOf(transaction), call);
     // Waiting for the promises must leave time to fall back on queries. If the deadline is too near for that, send both in parallel.
-    const waits = call.deadline.leftMs > PATIENT_ROUNDS * this.#roundMs(call, keys);
+    const waits = call.deadline.leftMs > PATIENT_ROUNDS * this.roundMs(call, keys);
     const known = new Map(peeks.map((peeked, at) => [keys[at] as string, peeked]));
     const reserving = this.#reserveForCache(
       lacking,
@@ -116,10 +124,11 @@ export class Coordinator {
     await this.#reserveForCache(this.#unreserved(keys, call), call);
   }
 
-  /** The keys that have no ballot in the cache, and no change under way that would put one there. */
+  /** The keys that cannot be offered, and have neither a ballot in the cache nor a change under way that would put one there. */
   #unreserved(keys: readonly string[], { namespace }: NamespaceCall): readonly string[] {
     const { intentProposer } = this.#parts;
-    const isLacking = (key: RecordKey): boolean => !intentProposer.queues.isBusy(key) && !intentProposer.isCached(key);
+    const isLacking = (key: RecordKey): boolean =>
+      !intentProposer.replicasOf(key).near && !intentProposer.queues.isBusy(key) && !intentProposer.isCached(key);
     return keys.filter((key) => isLacking(recordKey(namespace, key)));
   }
 
@@ -134,7 +143,7 @@ export class Coordinator {
   ): Promise<readonly Reserved[]> {
     if (keys.length === 0) return [];
     const reserve = async (): Promise<readonly Reserved[]> => {
-      const reserved = await this.#reserve(keys, call, TRANSACTION_BYTES_MAX, known);
+      const reserved = await this.#reserve(keys, call, TRANSACTION_BYTES_MAX, false, known);
       if (reserved === 'too-large') return [];
       this.#putBack(reserved);
       return reserved;
@@ -152,7 +161,7 @@ export class Coordinator {
     transactions: readonly Transaction[],
     call: NamespaceCall,
     mustLeave: () => boolean,
-  ): Promise<Outcomes | undefined> {
+  ): Promise<Ended | undefined> {
     const keys = [...new Set(transactions.flatMap(keysOf))];
     const recordKeys = keys.map((key) => recordKey(call.namespace, key));
     // Keep the keys locked until the outcome is known. This node's next change of a key may erase this request's id from the value, and
@@ -161,19 +170,20 @@ export class Coordinator {
       for (let tries = 0; ; tries++) {
         if (mustLeave()) return undefined;
         if (tries > 1) await this.#backOff(call, keys, tries - 2);
-        if (call.deadline.leftMs <= this.#roundMs(call, keys)) throw tooLate(call);
-        const outcomes = await this.#attempt({ ...call, transactions, keys }, tries);
-        if (outcomes) return outcomes;
+        if (call.deadline.leftMs <= this.roundMs(call, keys)) throw tooLate(call);
+        const ended = await this.#attempt({ ...call, transactions, keys }, tries);
+        if (ended) return ended;
       }
     });
   }
 
-  #roundMs({ namespace }: NamespaceCall, [key = '']: readonly string[]): number {
+  /** The shortest time that a round on these keys can take. */
+  roundMs({ namespace }: NamespaceCall, [key = '']: readonly string[]): number {
     return this.#parts.intentProposer.replicasOf(recordKey(namespace, key)).roundMs;
   }
 
   #backOff(call: NamespaceCall, keys: readonly string[], times: number): Promise<void> {
-    const boundMs = backoffMs(times, BACKOFF_MS, BACKOFF_MS_MAX) + 4 * this.#roundMs(call, keys);
+    const boundMs = backoffMs(times, BACKOFF_MS, BACKOFF_MS_MAX) + 4 * this.roundMs(call, keys);
     return sleep(
       this.#context.clock,
       Math.min(call.deadline.leftMs, (this.#parts.random.uint32() / 2 ** 32) * boundMs),
@@ -181,13 +191,13 @@ export class Coordinator {
   }
 
   /** Returns `undefined` if nothing was written, and another attempt must follow. */
-  async #attempt(group: Group, tries: number): Promise<Outcomes | undefined> {
+  async #attempt(group: Group, tries: number): Promise<Ended | undefined> {
     const { transactions, keys } = group;
     // Rule 1: reserve the ballots of all keys before computing any value.
-    const reserved = await this.#reserve(keys, group, transactions.length * TRANSACTION_BYTES_MAX);
+    const reserved = await this.#reserve(keys, group, transactions.length * TRANSACTION_BYTES_MAX, tries < OFFERS_MAX);
     if (reserved === 'too-large') {
       if (transactions.length > 1) throw busy('The transactions that wait for these keys have too many large values.');
-      return [{ kind: reserved }];
+      return { outcomes: [{ kind: reserved }] };
     }
     const setting = this.#setting(group, keys);
     const before = await this.#valuesOf(reserved, group, setting);
@@ -200,21 +210,23 @@ export class Coordinator {
       const confirmed = snapshot instanceof Map ? evaluate(transactions, snapshot, setting) : undefined;
       if (confirmed?.written.size === 0) {
         this.#putBack(reserved);
-        return confirmed.outcomes;
+        return { outcomes: confirmed.outcomes };
       }
       if (confirmed && tries === 0) return undefined;
     }
-    if (group.deadline.leftMs <= this.#roundMs(group, keys)) throw tooLate(group);
+    if (group.deadline.leftMs <= this.roundMs(group, keys)) throw tooLate(group);
     const rounds = reserved.map(({ reservation }) => reservation.ballot.round);
     const attempt = { id: setting.ownId, proposer: setting.proposer, keys, rounds };
     if (reserved.some(({ reservation }) => reservation.ballot.proposer !== attempt.proposer)) return undefined;
-    return (await this.#propose(attempt, reserved, before, written, group)) ? outcomes : undefined;
+    const values = (): Values => new Map([...before, ...written]);
+    return (await this.#propose(attempt, reserved, before, written, group)) ? { outcomes, values } : undefined;
   }
 
   async #reserve(
     keys: readonly string[],
     call: NamespaceCall,
     bytesMax: number,
+    mayOffer: boolean,
     known?: KnownPeeks,
   ): Promise<readonly Reserved[] | 'too-large'> {
     const { intentProposer, snapshots, hotKeys } = this.#parts;
@@ -226,7 +238,7 @@ export class Coordinator {
     if (peeks === 'too-large') return peeks;
     const hintOf = (key: string): number => (known?.get(key) ?? peeks[unknown.indexOf(key)])?.promisedRound ?? 0;
     const reserved = await Promise.all(
-      keys.map(async (key, at) => cached[at] ?? intentProposer.reserve(callFor(call, key), hintOf(key))),
+      keys.map(async (key, at) => cached[at] ?? intentProposer.reserve(callFor(call, key), hintOf(key), mayOffer)),
     );
     for (const { key, rounds } of reserved) if (rounds > 1) hotKeys.mark(key);
     return reserved;
@@ -292,7 +304,7 @@ export class Coordinator {
     written: Values,
     call: NamespaceCall,
   ): Promise<boolean> {
-    const { intentProposer, hotKeys, intentResolver } = this.#parts;
+    const { intentProposer, hotKeys, intentResolver, statusCache } = this.#parts;
     const ballots = reserved.map(({ reservation }) => reservation.ballot);
     assertProposable(attempt, ballots, before, written);
     const isSingle = reserved.length === 1;
@@ -308,9 +320,13 @@ export class Coordinator {
         call,
       );
     });
-    const areChosen = await Promise.all(proposing);
-    for (const [at, { key }] of reserved.entries()) if (!areChosen[at]) hotKeys.mark(key);
-    const hasCommitted = !areChosen.includes(false) || (await this.#findOut(attempt, written, call));
+    const ends = await Promise.all(proposing);
+    for (const [at, { key }] of reserved.entries())
+      if (ends[at] === 'unknown' || ends[at] === 'declined') hotKeys.mark(key);
+    // No replica has one of the intents, and none ever will. That decides the attempt without a fence.
+    const isDeclined = ends.includes('declined') || ends.includes('below-floor');
+    if (isDeclined) statusCache.learn(attempt.id, 'dropped');
+    const hasCommitted = !isDeclined && (!ends.includes('unknown') || (await this.#findOut(attempt, written, call)));
     if (!isSingle) intentResolver.onEnded(call.namespace, attempt, hasCommitted);
     return hasCommitted;
   }
@@ -334,7 +350,7 @@ export class Coordinator {
     if (this.#parts.hotKeys.meetingPeer())
       await sleep(
         this.#context.clock,
-        Math.min(call.deadline.leftMs / 4, YIELDED_ROUNDS * this.#roundMs(call, attempt.keys)),
+        Math.min(call.deadline.leftMs / 4, YIELDED_ROUNDS * this.roundMs(call, attempt.keys)),
       );
     try {
       if (!isSingle && isCommitted(await decisions.decide(attempt, ofKey))) return true;

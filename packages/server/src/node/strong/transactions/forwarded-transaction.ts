@@ -12,7 +12,7 @@ import { detailedEditEntries, detailedEditOf } from '@meridian/core/protocol/edi
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import { checkCompressed } from '@meridian/core/record/codec/compressed-value';
 import { DELETE, type Mutation, valueIn } from '@meridian/core/record/mutation';
-import { conditionFromWire, versionsToWire } from '../registers/register-requests.ts';
+import { conditionFromWire, versionsToWire } from '../registers/forwarded-change.ts';
 
 type SentChange = NonNullable<TransactCall[2][number][2]>;
 

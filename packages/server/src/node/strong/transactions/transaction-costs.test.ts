@@ -3,20 +3,14 @@ import type { Question } from '@meridian/core/consensus/paxos/messages';
 import { REGISTER } from '@meridian/core/protocol/calls';
 import { PING, PONG, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
-import { measuredRttMs } from '../../../config/wan-places.ts';
-import { optionsOf, type TestCluster, valuesOf } from '../../cluster.testing.ts';
+import { optionsOf, type Regions, type TestCluster, THREE_REGIONS, valuesOf } from '../../cluster.testing.ts';
 import { isAccept } from '../registers/register-messages.testing.ts';
-import { add, inBank, msOf, numbersIn, put, transact } from './transactions.testing.ts';
+import { add, inBank, msOf, numbersIn, put, rttMs, transact, withDemoDelays } from './transactions.testing.ts';
 
-const PLACES: Readonly<Record<string, string>> = { 'us-1': 'us-east', 'eu-1': 'eu-central', 'ap-1': 'ap-northeast' };
 const TRANSFER = [add('a', -1), add('b', 1)];
 
-function rttMs(from: string, to: string): number {
-  return measuredRttMs(PLACES[from] as string, PLACES[to] as string) ?? 0;
-}
-
 /** Plays with the demo's delays, on the accounts `a` and `b`, which `writer` has written last. */
-function withAccounts(writer: string, play: (cluster: TestCluster) => Promise<void>): Promise<void> {
+function withAccounts(writer: string, play: (cluster: TestCluster) => Promise<void>, regions?: Regions): Promise<void> {
   return inBank(
     async (cluster) => {
       await transact(cluster, writer, [put('a', 10), put('b', 10)]);
@@ -24,9 +18,8 @@ function withAccounts(writer: string, play: (cluster: TestCluster) => Promise<vo
       await play(cluster);
     },
     {},
-    ({ simulated }) => {
-      simulated.network.delayMs = (from, to) => rttMs(from, to) / 2;
-    },
+    withDemoDelays,
+    regions,
   );
 }
 
@@ -48,16 +41,24 @@ async function readForUpdate(cluster: TestCluster, node: string, timeoutMs = 5_0
 }
 
 describe('a read for update', () => {
-  it('is answered by its promises, and its commit takes one more round', () =>
-    withAccounts('eu-1', async (cluster) => {
-      const sent = questionsFrom(cluster, 'us-1');
-      expect(await readForUpdate(cluster, 'us-1')).toEqual(['10', '10']);
-      await transact(cluster, 'us-1', TRANSFER);
-      expect(sent).toEqual([
-        ['prepare', 'prepare'],
-        ['accept', 'accept'],
-      ]);
-    }));
+  it.each([
+    ['a query if its commit can be offered', 'query', THREE_REGIONS],
+    ['its promises otherwise', 'prepare', { ...THREE_REGIONS, sa: 1, af: 1 }],
+  ] as const)('is answered by %s, and its commit takes one more round', (_by, kind, regions) =>
+    withAccounts(
+      'eu-1',
+      async (cluster) => {
+        const sent = questionsFrom(cluster, 'us-1');
+        expect(await readForUpdate(cluster, 'us-1')).toEqual(['10', '10']);
+        await transact(cluster, 'us-1', TRANSFER);
+        expect(sent).toEqual([
+          [kind, kind],
+          ['accept', 'accept'],
+        ]);
+      },
+      regions,
+    ),
+  );
 
   it('does not trust the values that come with cached ballots', () =>
     withAccounts('us-1', async (cluster) => {
@@ -126,7 +127,7 @@ async function dieInTransfer(cluster: TestCluster, node: string, count: number):
 
 describe.each([
   { sent: 'all its intents', count: 2, moved: 1, readTrips: 2, commitTrips: 3 },
-  { sent: 'one of its intents', count: 1, moved: 0, readTrips: 3, commitTrips: 4 },
+  { sent: 'one of its intents', count: 1, moved: 0, readTrips: 3, commitTrips: 5 },
 ])('after a coordinator has sent $sent and died', ({ count, moved, readTrips, commitTrips }) => {
   // Without eu-1, each round needs ap-1.
   const tripMs = rttMs('us-1', 'ap-1');

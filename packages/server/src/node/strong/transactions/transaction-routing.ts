@@ -1,5 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import { type NodeName, type RecordKey, recordKey } from '@meridian/core/base/ids';
+import { type NodeName, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
+import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
+import type { Values } from '@meridian/core/consensus/transactions/evaluate';
 import {
   isReadOnly,
   namedKeys,
@@ -13,11 +15,12 @@ import { forwardWrite, NOTHING_DONE } from '../../routing/forward.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { noReplicaHere, outcomeUnknown } from '../../runtime/errors.ts';
 import type { NodeContext } from '../../store/context.ts';
-import type { Coordinator } from './coordinator.ts';
+import type { HotKeys } from '../busy-keys/hot-keys.ts';
+import { type Turns, type ValuesAfter, waitMsOf } from '../busy-keys/turns.ts';
+import type { Coordinator, Ended } from './coordinator.ts';
 import { outcomeIn, type Routed, sentOutcome, transactCall, transactionIn } from './forwarded-transaction.ts';
-import type { HotKeys } from './hot-keys.ts';
 import type { NamespaceCall } from './parts.ts';
-import { type Queued, TransactionQueue } from './transaction-queue.ts';
+import { type Answered, type Queued, TransactionQueue } from './transaction-queue.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self'>;
 
@@ -29,9 +32,11 @@ export class TransactionRouting {
   readonly #context: Dependencies;
   readonly #coordinator: Coordinator;
   readonly #hotKeys: HotKeys;
+  readonly #turns: Turns;
   readonly #queue: TransactionQueue;
 
-  constructor(context: Dependencies, coordinator: Coordinator, hotKeys: HotKeys) {
+  constructor(context: Dependencies, coordinator: Coordinator, hotKeys: HotKeys, turns: Turns) {
+    this.#turns = turns;
     this.#context = context;
     this.#coordinator = coordinator;
     this.#hotKeys = hotKeys;
@@ -48,7 +53,7 @@ export class TransactionRouting {
     const [first] = keys;
     if (!isHot && first && !keys.some((key) => catalog.isReplicaHere(key)))
       return this.#atReplica(transaction, call, first);
-    const mayStay = !isHot || this.#queue.hasTurn({ transaction, call }) || !this.#hotKeys.meetingPeer();
+    const mayStay = !isHot || this.#turns.has(turnOf(transaction, call)) || !this.#hotKeys.meetingPeer();
     const routed =
       (mayStay && (await this.#here(transaction, call, self.node, false))) ||
       (await this.#atMeeting(transaction, call));
@@ -56,7 +61,8 @@ export class TransactionRouting {
   }
 
   #hotOf(transaction: Transaction, { namespace }: NamespaceCall): readonly string[] {
-    return namedKeys(transaction).filter((key) => this.#hotKeys.isHot(recordKey(namespace, key)));
+    const isBusy = (key: RecordKey): boolean => this.#hotKeys.isHot(key) || this.#turns.isHeld(key);
+    return namedKeys(transaction).filter((key) => isBusy(recordKey(namespace, key)));
   }
 
   /**
@@ -68,32 +74,56 @@ export class TransactionRouting {
     from: NodeName,
     isForwarded: boolean,
   ): Promise<Routed | undefined> {
-    const hot = this.#hotOf(transaction, call);
-    for (const key of hot) this.#hotKeys.onAsked(recordKey(call.namespace, key), from);
-    const wantsTurn = transaction.isForUpdate && transaction.idempotencyRecord !== undefined && hot.length > 0;
-    const queued = { transaction, call, wantsTurn, isForwarded };
-    let outcome: TransactionOutcome | undefined;
-    if (isReadOnly(transaction) && !wantsTurn) {
-      this.#queue.endTurn(queued);
-      outcome = await this.#coordinator.read(transaction, call);
-    }
-    // Reserve the idempotency record's ballot before queueing, or every transaction in the same attempt would wait a round trip for it.
-    const { idempotencyRecord } = transaction;
-    if (idempotencyRecord && hot.length > 0 && !isReadOnly(transaction) && !this.#queue.hasTurn(queued))
-      await this.#coordinator.reserveAhead([idempotencyRecord.key], call);
-    outcome ??= await this.#queue.add(queued);
+    const hot = this.#hotOf(transaction, call).map((key) => recordKey(call.namespace, key));
+    for (const key of hot) this.#hotKeys.onAsked(key, from, writes(transaction, plainKeyOf(key)));
+    const queued = { transaction, call, isForwarded };
+    const outcome = await (isReadOnly(transaction) ? this.#read(queued, hot) : this.#commit(queued, hot));
     // A failed check means that another client wrote the key after this client read it. Mark the key as hot, so that the retry gets a turn.
     const refused =
       outcome?.kind === 'failed' && transaction.idempotencyRecord ? transaction.steps[outcome.at] : undefined;
-    if (refused?.action === 'check') this.#hotKeys.mark(recordKey(call.namespace, refused.key));
-    return outcome && { outcome, hasTurn: wantsTurn && this.#queue.hasTurn(queued) };
+    if (refused?.action === 'check') this.#hotKeys.mark(recordKey(call.namespace, refused.key), true);
+    return outcome && { outcome, hasTurn: this.#turns.has(turnOf(transaction, call)) };
   }
 
-  async #runGroup(group: readonly Queued[], call: NamespaceCall): Promise<readonly TransactionOutcome[] | undefined> {
+  /** A read for update gets a turn on those of its keys that others are changing. Any other read ends its caller's turn. */
+  async #read(queued: Queued, hot: readonly RecordKey[]): Promise<TransactionOutcome | undefined> {
+    const { transaction, call } = queued;
+    const name = turnOf(transaction, call);
+    const keys = transaction.isForUpdate ? hot.filter((key) => this.#hotKeys.isChanging(key)) : [];
+    let known: Values | undefined;
+    if (name && keys.length > 0) {
+      for (const key of keys) if (this.#turns.isHeld(key)) this.#hotKeys.mark(key);
+      known = snapshotIn(await this.#turns.take({ name, keys, waitMs: this.#waitMsOf(queued) }), queued);
+    } else if (!transaction.isForUpdate) this.#turns.giveBack(name);
+    return (await this.#coordinator.read(transaction, call, known)) ?? (await this.#queue.add(queued))?.outcome;
+  }
+
+  async #commit(queued: Queued, keys: readonly RecordKey[]): Promise<TransactionOutcome | undefined> {
+    const { transaction, call } = queued;
+    const name = turnOf(transaction, call);
+    const run = () => this.#queue.add(queued);
+    if (!this.#turns.has(name)) {
+      if (keys.length === 0) return (await run())?.outcome;
+      // Reserve the idempotency record's ballot before queueing, or every transaction in the same attempt would wait a round trip for it.
+      if (transaction.idempotencyRecord)
+        await this.#coordinator.reserveAhead([transaction.idempotencyRecord.key], call);
+    }
+    const valuesAfter = (answered: Answered | undefined): ValuesAfter | undefined => {
+      const values = answered?.outcome.kind === 'applied' ? answered.values?.() : undefined;
+      return (
+        values &&
+        new Map(namedKeys(transaction).map((key) => [recordKey(call.namespace, key), values.get(key) as RegisterValue]))
+      );
+    };
+    return (await this.#turns.write({ name, keys, waitMs: this.#waitMsOf(queued), run, valuesAfter }))?.outcome;
+  }
+
+  #waitMsOf({ transaction, call }: Queued): number {
+    return waitMsOf(call.deadline, this.#coordinator.roundMs(call, namedKeys(transaction)));
+  }
+
+  #runGroup(group: readonly Queued[], call: NamespaceCall): Promise<Ended | undefined> {
     const transactions = group.map(({ transaction }) => transaction);
-    const [first] = group;
-    const read = first?.wantsTurn ? await this.#coordinator.read(first.transaction, call) : undefined;
-    if (read) return [read];
     const mustLeave = (): boolean =>
       group.every(({ isForwarded }) => !isForwarded) &&
       transactions.some((transaction) => this.#hotOf(transaction, call).length > 0) &&
@@ -135,7 +165,7 @@ export class TransactionRouting {
     const { namespace, requestId, deadline } = call;
     const sent = transactCall(namespace, transaction, this.#hotOf(transaction, call));
     const result = await this.#context.calls.call(node, requestId, deadline.leftMs, sent, transactResult);
-    for (const key of result[5]) this.#hotKeys.mark(recordKey(namespace, key));
+    for (const key of result[5]) this.#hotKeys.onTold(recordKey(namespace, key), false);
     return outcomeIn(result);
   }
 
@@ -144,8 +174,28 @@ export class TransactionRouting {
     const known = this.#context.catalog.byId(call.namespace);
     if (!known || known === 'dropped') throw noReplicaHere();
     const transaction = transactionIn(sent);
-    for (const key of sent[7]) this.#hotKeys.onAsked(recordKey(call.namespace, key), from);
+    for (const key of sent[7]) this.#hotKeys.onAsked(recordKey(call.namespace, key), from, false);
     const routed = (await this.#here(transaction, call, from, true)) as Routed;
     return sentOutcome(routed, this.#hotOf(transaction, call));
   }
+}
+
+/** A transaction's turn goes by its idempotency key. */
+function turnOf({ idempotencyRecord }: Transaction, { namespace }: NamespaceCall): string | undefined {
+  return idempotencyRecord && recordKey(namespace, idempotencyRecord.key);
+}
+
+function writes({ steps }: Transaction, key: string): boolean {
+  return steps.some((step) => step.key === key && typeof step.action !== 'string');
+}
+
+/** The values that the write before a turn has left, if they include all keys of the read. */
+function snapshotIn(left: ValuesAfter | undefined, { transaction, call }: Queued): Values | undefined {
+  const values = new Map<string, RegisterValue>();
+  for (const key of namedKeys(transaction)) {
+    const value = left?.get(recordKey(call.namespace, key));
+    if (!value) return undefined;
+    values.set(key, value);
+  }
+  return values;
 }

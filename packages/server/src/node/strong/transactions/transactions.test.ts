@@ -85,12 +85,12 @@ describe('a transaction', () => {
       { quotaBytes: 10_000 },
     ));
 
-  it('takes one round trip on keys that its node wrote last, and a snapshot none under leases', () =>
+  it('takes one round trip to the farthest holder of a lease, and a snapshot none under leases', () =>
     inBank(
       async (cluster) => {
         const transfer = () => transact(cluster, 'us-1', [add('a', -1), add('b', 1)]);
         const [firstMs, nextMs] = [await msOf(cluster, transfer), await msOf(cluster, transfer)];
-        expect(nextMs).toBeLessThan(0.75 * firstMs);
+        expect(Math.max(firstMs, nextMs)).toBeLessThan(110);
         await cluster.settle();
         const snapshot = () => numbersIn(cluster, 'eu-1', ['a', 'b', 'never']);
         await snapshot();
@@ -98,6 +98,37 @@ describe('a transaction', () => {
         expect(await msOf(cluster, snapshot)).toBeLessThan(nextMs / 5);
       },
       { localReads: 'all' },
+    ));
+
+  it('repeats a large value that it has only read while its key has it, and keeps no copy', () =>
+    inBank(async (cluster) => {
+      await transact(cluster, 'us-1', [put('page', 'p'.repeat(700)), put('draft', 'd'.repeat(700))]);
+      const operations = [{ key: 'page', action: 'get' }, { key: 'draft', action: 'get' }, put('draft', 1)] as const;
+      const valuesRead = async () =>
+        (await transact(cluster, 'eu-1', operations, { conditions: { idempotencyKey: 'once' } })).results.map(
+          ({ values }) => values.length,
+        );
+      expect([await valuesRead(), await valuesRead()]).toEqual([
+        [1, 1, 0],
+        [1, 1, 0],
+      ]);
+      await transact(cluster, 'us-1', [put('page', 2)]);
+      expect(await valuesRead()).toEqual([0, 1, 0]);
+    }));
+
+  it('fills the quota with its idempotency records', () =>
+    inBank(
+      async (cluster) => {
+        const codes: string[] = [];
+        for (let at = 0; at < 20; at++) {
+          codes.push(
+            await codeOf(transact(cluster, 'us-1', [add('views', 1)], { conditions: { idempotencyKey: `${at}` } })),
+          );
+          await cluster.settle();
+        }
+        expect([codes[1], codes.at(-1)]).toEqual(['no error', 'QUOTA_EXCEEDED']);
+      },
+      { quotaBytes: 1_500 },
     ));
 
   it('is finished by the others if its coordinator dies', () =>

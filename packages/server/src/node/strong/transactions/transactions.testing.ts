@@ -1,17 +1,30 @@
+import { measuredRttMs } from '../../../config/wan-places.ts';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../../cluster.testing.ts';
 import type { KeyOperation } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { Service } from '../../service/service.ts';
 import type { TransactionAnswer } from '../../service/transactions.ts';
 
+const PLACES: Readonly<Record<string, string>> = { us: 'us-east', eu: 'eu-central', ap: 'ap-northeast' };
+
+/** The round trip between two nodes in the demo. */
+export function rttMs(from: string, to: string): number {
+  return measuredRttMs(PLACES[from.slice(0, 2)] as string, PLACES[to.slice(0, 2)] as string) ?? 0;
+}
+
+export function withDemoDelays({ simulated }: TestCluster): void {
+  simulated.network.delayMs = (from, to) => rttMs(from, to) / 2;
+}
+
 /** Plays on a cluster that has the strong namespace `bank`. */
 export function inBank(
   play: (cluster: TestCluster) => Promise<void>,
   settings: Parameters<Service['namespaces']['put']>[1] = {},
   prepare?: (cluster: TestCluster) => void,
+  regions = THREE_REGIONS,
 ): Promise<void> {
   return onCluster(
-    THREE_REGIONS,
+    regions,
     async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('bank', { mode: 'strong', ...settings }, optionsOf());
       await cluster.settle();

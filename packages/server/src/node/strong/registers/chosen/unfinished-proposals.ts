@@ -6,15 +6,15 @@ import { type Ballot, sameBallot } from '@meridian/core/consensus/paxos/ballot';
 import type { CancelTimer } from '../../../../ports/clock.ts';
 import type { Random } from '../../../../ports/random.ts';
 import type { StoredRow } from '../../../../ports/store.ts';
-import { FLOW } from '../../../links/traffic.ts';
 import { Deadline } from '../../../runtime/deadline.ts';
 import { yieldToOthers } from '../../../runtime/timing.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { pagesOf } from '../../../store/pages.ts';
+import { LARGE_BYTES } from '../known-values.ts';
 import type { Registers } from '../registers.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'bootstrap' | 'links' | 'log' | 'store'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'bootstrap' | 'links' | 'localStore' | 'log' | 'store'>;
 
 /**
  * If a proposal was accepted this long ago and is still not known to be chosen, this node finishes it, because its proposer may have
@@ -29,7 +29,7 @@ const KEYS_MAX = 20_000;
 const PAGE = { rowsMax: 512, bytesMax: 1024 * 1024 };
 /** The time for finishing a proposal doubles whenever it was not enough, because a large value may have to cross a thin link. */
 const TIMEOUT_MS = { min: 5_000, max: 320_000 };
-/** How long a value that this store has missed is not fetched while large requests arrive, one of which probably brings it. */
+/** How long a large or missed value is left alone while large calls cross this node's links. One of them probably carries it. */
 const ARRIVAL_MS_MAX = 60_000;
 
 interface Unsettled {
@@ -159,12 +159,22 @@ export class UnfinishedProposals {
 
   #settleDue(): void {
     const dueMs = this.#context.clock.monotonicMs() - UNSETTLED_MS;
-    const isArriving = this.#unsettled.size > 0 && this.#context.links.isArrivingFromAny(FLOW.requests);
+    const { links } = this.#context;
+    const isMoving = this.#unsettled.size > 0 && links.hasLargeCalls;
     for (const [key, unsettled] of this.#unsettled) {
       if (unsettled.seenAtMs > dueMs || this.#running.size >= AT_ONCE || this.#isStopped) break;
-      if (isArriving && unsettled.isMissed && unsettled.seenAtMs > dueMs - ARRIVAL_MS_MAX) continue;
+      const mayWait = isMoving && unsettled.seenAtMs > dueMs - ARRIVAL_MS_MAX;
+      if (mayWait && (unsettled.isMissed || this.#isLarge(key))) continue;
       this.#unsettled.delete(key);
       this.#settle(key, unsettled);
+    }
+  }
+
+  #isLarge(key: RecordKey): boolean {
+    try {
+      return (this.#context.localStore.readBytesAtHand(key)?.length ?? 0) >= LARGE_BYTES;
+    } catch {
+      return false;
     }
   }
 

@@ -32,9 +32,15 @@ export interface Reserved {
   readonly key: RecordKey;
   readonly replicas: ReplicaSet;
   readonly reservation: Reservation;
-  /** How many rounds the reservation took: 0 if the ballot was cached, and more than 1 if another proposer competed for the key. */
+  /** How many rounds the reservation took: 0 if the ballot was cached or only the near replicas were asked, and more than 1 if another proposer competed for the key. */
   readonly rounds: number;
 }
+
+/**
+ * After `unknown`, the value may have been chosen, or may still be. It never is after `declined`, which means that the key has changed, or
+ * after `below-floor`, which means that other keys were removed.
+ */
+export type Proposed = 'chosen' | 'unknown' | 'declined' | 'below-floor';
 
 interface Chosen {
   readonly value: RegisterValue | null;
@@ -89,12 +95,20 @@ export class IntentProposer {
     return cached !== undefined;
   }
 
-  /** Runs phase 1 of Paxos, to get promises for a ballot above `promisedRound`. @throws QUORUM_UNAVAILABLE, RATE_LIMITED */
-  async reserve(call: OperationCall, promisedRound: number): Promise<Reserved> {
+  /**
+   * Runs phase 1 of Paxos, to get promises for a ballot above `promisedRound`. With `mayOffer`, those of the near replicas may do.
+   * @throws QUORUM_UNAVAILABLE, RATE_LIMITED
+   */
+  async reserve(call: OperationCall, promisedRound: number, mayOffer: boolean): Promise<Reserved> {
     const { key } = call;
     const { replicas, done } = await this.#inForce(call, (current) => {
       current.ensureReachable('Nothing was written.');
-      return startIntentOperation(current.proposer, current.attempt(promisedRound + ROUNDS_AHEAD), 'reserve');
+      const above = promisedRound + ROUNDS_AHEAD;
+      return startIntentOperation(
+        current.proposer,
+        mayOffer ? current.attemptNear(above, key) : current.attempt(above),
+        'reserve',
+      );
     });
     if (done.result.kind !== 'reserved') throw new Error('a reservation ended with another result');
     return { key, replicas, reservation: done.result.reservation, rounds: done.result.rounds };
@@ -103,8 +117,8 @@ export class IntentProposer {
   /** Returns an unused reservation to the cache, so that the next change of the key can use its ballot. */
   putBack({ key, replicas, reservation }: Reserved): void {
     this.#spend(reservation);
-    const { ballot, proposal, members, floor, isSettled } = reservation;
-    if (isSettled && this.replicasOf(key) === replicas)
+    const { ballot, proposal, members, floor, isSettled, offer } = reservation;
+    if (isSettled && !offer && this.replicasOf(key) === replicas)
       this.#proposing.cache.put(key, { ballot, proposal, members, floor });
   }
 
@@ -114,23 +128,25 @@ export class IntentProposer {
     this.#spent.add(reservation);
   }
 
-  /**
-   * Proposes a value under a reservation, which cannot be used again. `true` means that the value is chosen. `false` means that the outcome
-   * is unknown: the value may have been chosen, or may still be chosen later.
-   */
+  /** Proposes a value under a reservation, which cannot be used again. */
   async propose(
     { key, replicas, reservation }: Reserved,
     value: RegisterValue,
     call: Omit<OperationCall, 'key'>,
-  ): Promise<boolean> {
+  ): Promise<Proposed> {
     this.#spend(reservation);
     const first = startReserved(replicas.proposer, replicas.attempt(reservation.ballot.round), reservation, value);
     const outcome = await this.#proposing.runOnce(replicas, { ...call, key }, first).catch(() => undefined);
     const { catalog } = this.#context;
-    if (!outcome || !catalog.isInForce(key, replicas.replicas, replicas.quorum)) return false;
+    if (!outcome || !catalog.isInForce(key, replicas.replicas, replicas.quorum)) return 'unknown';
+    const { result } = outcome.done;
+    if (result.kind === 'declined') {
+      replicas.onFloor(key, result.floor);
+      return result.floor.round > 0 ? 'below-floor' : 'declined';
+    }
     // Cache the next ballot only on a replica, because other nodes would not learn that another proposer has overtaken the ballot.
     if (outcome.done.cache && catalog.isReplicaHere(key)) this.#proposing.cache.put(key, outcome.done.cache);
-    return true;
+    return 'chosen';
   }
 
   /**
@@ -156,7 +172,7 @@ export class IntentProposer {
     if (!cached || compareBallots(cached.reservation.ballot, ballot) <= 0) return undefined;
     const { id, statusOf } = cached.replicas.proposer;
     const value = reservedValue(cached.reservation, statusOf, id, this.#context.clusterClock.wallMs());
-    return (await this.propose(cached, value, call)) ? value : undefined;
+    return (await this.propose(cached, value, call)) === 'chosen' ? value : undefined;
   }
 
   /** Makes a fence: proposes the current value again under a ballot above `round`, without the traces that are no longer needed. */
@@ -191,7 +207,7 @@ export class IntentProposer {
       // If the cached value has nothing to resolve, a full round is still needed, because that value may be older than the traces.
       const stored = chosen?.value ?? null;
       const value = cleanedUp(stored, cached?.replicas.proposer.statusOf);
-      if (cached && value && value !== stored && (await this.propose(cached, value, call))) return value;
+      if (cached && value && value !== stored && (await this.propose(cached, value, call)) === 'chosen') return value;
       const aboveRound = (await this.#proposing.promisedRound(call)) + ROUNDS_AHEAD;
       const { done } = await this.#inForce(call, (replicas) =>
         startIntentOperation(replicas.proposer, replicas.attempt(aboveRound), 'resolve'),

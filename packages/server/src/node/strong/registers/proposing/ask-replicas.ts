@@ -1,7 +1,7 @@
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import { encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import { decodeReplies } from '@meridian/core/consensus/codec/register-reply-codec';
-import type { Question, Reply } from '@meridian/core/consensus/paxos/messages';
+import type { Accept, Question, Reply } from '@meridian/core/consensus/paxos/messages';
 import { withReaders } from '@meridian/core/consensus/paxos/readers';
 import { fencedRegisterResult, REGISTER, type RegisterCall } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
@@ -12,7 +12,7 @@ import { CALLS_PENDING_MAX } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { storeWithin } from '../../../store/readiness.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
-import { bytesOf, type Shortened, shortened, withKnownValue } from '../known-values.ts';
+import { bytesOf, LARGE_BYTES, type Shortened, shortened, withKnownValue } from '../known-values.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -20,9 +20,6 @@ type Dependencies = Pick<
 >;
 
 type Replies = readonly (Reply | undefined)[];
-
-/** A value of this size can take longer to send than a round trip does. */
-const LARGE_BYTES = 64 * 1024;
 
 /** One batch of questions, which may go to several replicas. */
 export interface Batch {
@@ -127,7 +124,9 @@ export class AskReplicas {
     const pick = <Item>(items: readonly Item[]): Item[] => lacking.map((at) => items[at] as Item);
     const whole = { ...batch, keys: pick(keys), questions: pick(questions) };
     const more = await this.#askPeer(to, whole, undefined).catch((): Replies => []);
-    for (const [index, at] of lacking.entries()) all[at] = more[index];
+    // A refusal would prove that an offer was never accepted only if the replica had got it once.
+    for (const [index, at] of lacking.entries())
+      if (more[index]?.kind !== 'refused' || !(questions[at] as Accept).base) all[at] = more[index];
     return all;
   }
 

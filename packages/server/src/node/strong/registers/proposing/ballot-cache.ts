@@ -46,6 +46,11 @@ export class BallotCache {
     while (this.#held.size > ENTRIES_MAX || this.#bytes > BYTES_MAX) this.take(this.#held.oldest as RecordKey);
   }
 
+  /** About the size of the key's last value, if that is cached. */
+  bytesOf(key: RecordKey): number {
+    return this.#held.get(key)?.bytes ?? ENTRY_BYTES;
+  }
+
   clear(): void {
     this.#held.clear();
     this.#bytes = 0;

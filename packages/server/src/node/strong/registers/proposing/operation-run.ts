@@ -2,11 +2,13 @@ import { backoffMs } from '@meridian/core/base/backoff';
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
+import type { Floor } from '@meridian/core/consensus/paxos/floor';
 import type { Members } from '@meridian/core/consensus/paxos/messages';
 import {
   type Done,
   type Operation,
   type Outgoing,
+  type RetryReason,
   retrying,
   type Transition,
 } from '@meridian/core/consensus/paxos/operation';
@@ -33,6 +35,8 @@ export interface RunContext {
   readonly endLease: (key: RecordKey, lease: OpenLease, requestId: string) => Promise<boolean>;
   /** Decides the attempt of a transaction whose intent is in the way. */
   readonly decide: (attempt: TransactionAttempt, call: OperationCall) => Promise<unknown>;
+  /** Called when a change has lost against another proposer. */
+  readonly onConflict?: (key: RecordKey) => void;
 }
 
 export interface OperationCall {
@@ -85,10 +89,11 @@ export class OperationRun implements Participant {
   /** The latest accept that was sent to this node's own store, while it is unanswered. */
   #own: Outgoing | undefined;
   /**
-   * Whether the latest accept that this node's own store answered ended in a refusal or a failure, so that the store may lack the value.
+   * Whether this node's own store may lack the value: its latest accept was refused or has failed, or the value was only offered to others.
    */
   #isMissingHere = false;
   #retries = 0;
+  #holders: { readonly ballot: Ballot; readonly members: Members } | undefined;
   /**
    * The read leases that the operation has asked to end during the current round of messages. The value is `true` while the store that
    * granted the lease has not answered.
@@ -129,7 +134,8 @@ export class OperationRun implements Participant {
     this.#operation = step.operation;
     if (step.kind === 'done') this.#finish(step);
     else if (step.kind === 'blocked') void this.#unblock(step.by);
-    else if (step.kind === 'retry') this.#retry(step.aboveRound, step.reason === 'failed');
+    else if (step.kind === 'retry' && step.floor) this.#offerAgain(step.aboveRound, step.floor);
+    else if (step.kind === 'retry') this.#retry(step.aboveRound, step.reason);
     else {
       if (step.send) this.#send(step.send);
       else this.watchDeadline();
@@ -176,6 +182,7 @@ export class OperationRun implements Participant {
     this.#cancelTimer?.();
     if (outgoing.message.kind === 'accept' && outgoing.to.some(({ name }) => name === this.#context.self))
       this.#own = outgoing;
+    else if (outgoing.message.kind === 'accept' && outgoing.message.base) this.#isMissingHere = true;
     this.#context.rounds.ask(this, this.#replicas, outgoing);
   }
 
@@ -184,6 +191,24 @@ export class OperationRun implements Participant {
     for (const answer of answers) this.#note(question, answer);
     if (!this.#done) this.#take(onAnswers(this.#operation, answers));
     else if (!this.#own) this.#tell(this.#done);
+  }
+
+  countHolders(ballot: Ballot, holders: Members): number {
+    const members = this.#holders?.ballot === ballot ? union(this.#holders.members, holders) : holders;
+    this.#holders = { ballot, members };
+    return members.length;
+  }
+
+  #offerAgain(aboveRound: number, floor: Floor): void {
+    const [replicas, operation] = [this.#replicas, this.#operation];
+    replicas.onFloor(this.key, floor);
+    this.watchDeadline();
+    this.#take(
+      retry(
+        operation,
+        operation.attempts === 1 ? replicas.attemptNear(aboveRound, this.key) : replicas.attempt(aboveRound),
+      ),
+    );
   }
 
   #note(question: Outgoing, { member, reply, sentAtMs, ms }: TimedAnswer): void {
@@ -202,8 +227,9 @@ export class OperationRun implements Participant {
    * Schedules a retry after a random backoff. If the attempt failed and no quorum can be reached, it gives up at once instead, because a
    * retry would only delay the error. An intent is never proposed again.
    */
-  #retry(aboveRound: number, isFailure: boolean): void {
-    if (this.#operation.intentOperation === 'propose' || (isFailure && !this.#replicas.isReachable)) {
+  #retry(aboveRound: number, reason: RetryReason): void {
+    if (reason === 'refused' && this.#operation.changes.length > 0) this.#context.onConflict?.(this.key);
+    if (this.#operation.intentOperation === 'propose' || (reason === 'failed' && !this.#replicas.isReachable)) {
       this.#giveUp();
       return;
     }

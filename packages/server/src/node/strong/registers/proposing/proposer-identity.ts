@@ -1,5 +1,6 @@
-import type { StoreId, StoreName } from '@meridian/core/base/ids';
+import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { type ProposerId, proposerIdFor, Rounds } from '@meridian/core/consensus/paxos/ballot';
+import { type Floor, highestFloor, NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
 import type { Random } from '../../../../ports/random.ts';
 import type { Store } from '../../../../ports/store.ts';
 import { StatusCache } from '../intents/status-cache.ts';
@@ -14,6 +15,7 @@ export class ProposerIdentity {
   readonly #store: Store;
   readonly #known: KnownStores;
   readonly #life: string;
+  readonly #floors = new Map<NamespaceId, Floor>();
   #own: { readonly store: StoreId; readonly proposer: ProposerId } | undefined;
 
   constructor(store: Store, known: KnownStores, random: Random) {
@@ -27,6 +29,15 @@ export class ProposerIdentity {
     const { id } = this.#store;
     if (this.#own?.store !== id) this.#own = { store: id, proposer: proposerIdFor(id, this.#life) };
     return this.#own.proposer;
+  }
+
+  /** The highest floor of the key's namespace for which another replica has refused an offer. */
+  floorElsewhere(key: RecordKey): Floor {
+    return (this.#floors.size > 0 && this.#floors.get(namespaceIdOf(key))) || NO_FLOOR;
+  }
+
+  onFloorElsewhere(key: RecordKey, floor: Floor): void {
+    this.#floors.set(namespaceIdOf(key), highestFloor([floor, this.floorElsewhere(key)]));
   }
 
   idOf(name: StoreName): StoreId | undefined {

@@ -1,8 +1,10 @@
-import type { StoreId, StoreName } from '@meridian/core/base/ids';
+import type { RecordKey, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { isEnough, type Quorum } from '@meridian/core/cluster/placement/quorum';
+import type { Floor } from '@meridian/core/consensus/paxos/floor';
 import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
 import type { Attempt, Proposer } from '@meridian/core/consensus/paxos/operation';
+import { OFFERS_SINCE } from '@meridian/core/protocol/protocol';
 import { quorumUnavailable, whyMissing } from '../../../runtime/errors.ts';
 import { roundMs } from '../../../runtime/timing.ts';
 import type { Hop } from '../../../service/key-values.ts';
@@ -13,7 +15,16 @@ import type { ProposerIdentity } from './proposer-identity.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'clock' | 'clusterClock' | 'bootstrap' | 'valueCompressor' | 'peers' | 'self' | 'store'
+  | 'catalog'
+  | 'localStore'
+  | 'upgrade'
+  | 'clock'
+  | 'clusterClock'
+  | 'bootstrap'
+  | 'valueCompressor'
+  | 'peers'
+  | 'self'
+  | 'store'
 >;
 
 /** How long a proposer waits for the replies to a round of Paxos messages, in addition to the time allowed for network round trips. */
@@ -25,6 +36,8 @@ interface Snapshot {
   readonly members: Members;
   /** Whether a quorum of the replicas can probably be reached. */
   readonly isReachable: boolean;
+  /** See `ReplicaSet.near`. It is found when it is first needed. */
+  near?: Members | null;
 }
 
 /**
@@ -109,6 +122,45 @@ export class ReplicaSet {
   attempt(aboveRound: number): Attempt {
     const wallMs = this.#context.clusterClock.wallMs();
     return { round: this.#identity.rounds.above(aboveRound), wallMs, members: this.#now().members };
+  }
+
+  /** Like `attempt`, for a write that may be offered. */
+  attemptNear(aboveRound: number, key: RecordKey): Attempt {
+    const members = this.near;
+    if (!members) return this.attempt(aboveRound);
+    const floor = this.#identity.floorElsewhere(key);
+    const { round, wallMs, members: all } = this.attempt(Math.max(aboveRound, floor.round));
+    return { round, wallMs, members: all, near: { members, floor } };
+  }
+
+  /** Remembers the floor for which a replica has refused an offer. */
+  onFloor(key: RecordKey, floor: Floor): void {
+    this.#identity.onFloorElsewhere(key, floor);
+  }
+
+  /** Working replicas of this region that are a majority together with any other one. Without them, a write takes two rounds. */
+  get near(): Members | null {
+    const now = this.#now();
+    now.near ??= this.#nearOf(now.members);
+    return now.near;
+  }
+
+  #nearOf(members: Members): Members | null {
+    const { self, catalog, upgrade, localStore, peers } = this.#context;
+    const { required, layouts } = this.quorum;
+    if (required < 2 || layouts || catalog.layout.isChanging || !upgrade.isOn(OFFERS_SINCE)) return null;
+    const isWorking = ({ name }: Member): boolean => {
+      if (!isReachable(this.#context, name, required)) return false;
+      if (name === self.store) return localStore.failure === undefined && !localStore.isStalled;
+      const peer = peers.ofStore(name);
+      return peer?.isFilled === true && !peers.isQuiet(peer);
+    };
+    const working = members.filter(isWorking);
+    const own = working.filter(({ name }) => name === self.store);
+    const neighbours = working.filter(({ name }) => name !== self.store && peers.ofStore(name)?.region === self.region);
+    const near = [...own, ...neighbours].slice(0, required - 1);
+    // An offer that nobody answers leaves the outcome unknown, whereas a prepare that nobody answers has surely written nothing.
+    return near.length === required - 1 && working.length >= required ? near : null;
   }
 
   /** How long a round waits for answers, besides the time that its values take to cross the links. */

@@ -32,6 +32,8 @@ export interface Participant {
    * without any.
    */
   onAnswers(question: Outgoing, asked: Members, answers: readonly TimedAnswer[]): void;
+  /** Notes that these replicas have accepted a ballot, and returns how many have by now. An offer reaches them in two rounds. */
+  countHolders(ballot: Ballot, holders: Members): number;
 }
 
 export interface TimedAnswer extends Answer {
@@ -205,7 +207,8 @@ class Round {
     const { requestId } = (this.#entries[0] as Entry).participant;
     const patienceMs = this.#replicas.patienceMs();
     this.#sentAtMs = clock.monotonicMs();
-    const needed = this.#kind === 'accept' ? this.#replicas.enoughOf(this.#to) : this.#asked;
+    const needed =
+      this.#kind === 'accept' ? this.#replicas.enoughOf((this.#questions[0] as Question).members) : this.#asked;
     const isWanted = (): boolean => this.#entries.some(({ participant }) => !participant.isOver);
     const batch = {
       keys: this.#keys,
@@ -232,7 +235,7 @@ class Round {
     this.#answers.push(answer);
     if (this.#isHandedOver) this.#tell([answer]);
     else if (this.#isEnough() || this.#isImpossible()) this.#handOver();
-    if (this.#kind === 'accept' && this.#answers.length === this.#replicas.size)
+    if (this.#kind === 'accept' && this.#answers.length === this.#asked.length)
       this.#context.clock.soon(() => this.#tellHeldByAll());
   }
 
@@ -288,7 +291,10 @@ class Round {
   #tellHeldByAll(): void {
     for (let at = 0; at < this.#keys.length; at++) {
       const question = this.#questions[at] as Question;
-      if (question.kind === 'accept' && this.#answers.every(({ replies }) => replies?.[at]?.kind === 'accepted'))
+      if (question.kind !== 'accept' || !this.#answers.every(({ replies }) => replies?.[at]?.kind === 'accepted'))
+        continue;
+      const { participant } = this.#entries[at] as Entry;
+      if (participant.countHolders(question.ballot, this.#asked) === this.#replicas.size)
         this.#context.onHeldByAll(this.#keys[at] as RecordKey, question.ballot);
     }
   }
@@ -297,9 +303,9 @@ class Round {
 /** Encodes the value of an accept once for all replicas. Returns `undefined` if the value exceeds the limits of the encoding. */
 function encodedQuestion(question: Question): Question | undefined {
   if (question.kind !== 'accept' || question.value === null) return question;
-  const { kind, ballot, value, next, members, chosen } = question;
+  const { kind, ballot, value, next, members, chosen, base } = question;
   try {
-    return { kind, ballot, value: withBytes(value), next, members, chosen };
+    return { kind, ballot, value: withBytes(value), next, members, chosen, base };
   } catch (error) {
     if (error instanceof RangeError) return undefined;
     throw error;

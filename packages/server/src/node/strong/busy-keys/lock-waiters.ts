@@ -1,0 +1,102 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import type { Clock } from '../../../ports/clock.ts';
+import { TURN_LIMITS } from '../../runtime/limits.ts';
+import { sleep } from '../../runtime/timing.ts';
+import type { HotKeys } from './hot-keys.ts';
+import type { Turns } from './turns.ts';
+
+/** How often a key with waiters is looked at. That finds an expiry, and a delete that did not come through this node. */
+const LOOK_MS = 250;
+/** A waiter keeps its place for this long between two of its requests. */
+const AWAY_MS_MAX = 2_000;
+/** The time that a waiter has to take the lock, besides the round trip to its node. One that has died holds up the next for as long. */
+const TAKE_MS = 500;
+
+interface Parts {
+  readonly clock: Clock;
+  readonly turns: Turns;
+  readonly hotKeys: HotKeys;
+  /** Whether the key seems to have no value. It never rejects. */
+  isFree(key: RecordKey): Promise<boolean>;
+}
+
+interface Place {
+  readonly turnMs: number;
+  readonly keptUntilMs: number;
+  readonly wake: () => void;
+  /** Whether it was given a turn, and has not used it yet. */
+  isCalled: boolean;
+}
+
+/** Those who wait until a key has no value, in order to create it. A delete wakes only the one that has waited longest, and gives it a turn. */
+export class LockWaiters {
+  readonly #parts: Parts;
+  /** For each key, the places by the names of their callers, in the order of arrival. */
+  readonly #lines = new Map<RecordKey, Map<string, Place>>();
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves when the caller has a turn, or after `waitMs`. `rttMs` is the round trip to its node. */
+  wait(key: RecordKey, name: string, waitMs: number, rttMs: number): Promise<void> {
+    const { clock, turns } = this.#parts;
+    if (turns.has(name)) return Promise.resolve();
+    const line = this.#lines.get(key) ?? new Map<string, Place>();
+    if (line.size >= TURN_LIMITS.waitingMax && !line.has(name)) return sleep(clock, waitMs);
+    return new Promise((resolve) => {
+      const cancelTimer = clock.timer(waitMs, resolve);
+      const wake = (): void => {
+        cancelTimer();
+        resolve();
+      };
+      line.get(name)?.wake();
+      line.set(name, {
+        turnMs: TAKE_MS + rttMs,
+        keptUntilMs: clock.monotonicMs() + waitMs + AWAY_MS_MAX,
+        wake,
+        isCalled: false,
+      });
+      if (!this.#lines.has(key)) void this.#watch(key, line);
+    });
+  }
+
+  /** The caller has got the lock, or wants it no longer. */
+  leave(key: RecordKey, name: string): void {
+    const line = this.#lines.get(key);
+    line?.get(name)?.wake();
+    line?.delete(name);
+  }
+
+  /** The caller's create was refused, so it keeps its place. */
+  onRefused(key: RecordKey, name: string): void {
+    const place = this.#lines.get(key)?.get(name);
+    if (place) place.isCalled = false;
+  }
+
+  /** Called as soon as a delete is queued, so that the waiter's create travels during its round. */
+  callNext(key: RecordKey): void {
+    const { turns } = this.#parts;
+    if (turns.isHeld(key)) return;
+    for (const [name, place] of this.#lines.get(key) ?? []) {
+      if (place.isCalled) continue;
+      place.isCalled = true;
+      turns.give(name, [key], place.turnMs, () => this.callNext(key));
+      place.wake();
+      return;
+    }
+  }
+
+  async #watch(key: RecordKey, line: Map<string, Place>): Promise<void> {
+    const { clock, hotKeys } = this.#parts;
+    this.#lines.set(key, line);
+    while (line.size > 0) {
+      // So the release comes here, and so does anybody who might jump the line.
+      hotKeys.mark(key, true);
+      if (await this.#parts.isFree(key)) this.callNext(key);
+      await sleep(clock, LOOK_MS);
+      for (const [name, { keptUntilMs }] of line) if (keptUntilMs < clock.monotonicMs()) line.delete(name);
+    }
+    this.#lines.delete(key);
+  }
+}

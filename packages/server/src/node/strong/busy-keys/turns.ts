@@ -1,0 +1,225 @@
+import { BoundedMap } from '@meridian/core/base/bounded-map';
+import type { RecordKey } from '@meridian/core/base/ids';
+import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
+import type { CancelTimer, Clock } from '../../../ports/clock.ts';
+import type { Deadline } from '../../runtime/deadline.ts';
+import { TURN_LIMITS } from '../../runtime/limits.ts';
+
+const CALLERS_MAX = 10_000;
+
+/** The values of some keys at one moment during a write that was applied. */
+export type ValuesAfter = ReadonlyMap<RecordKey, RegisterValue>;
+
+/** A request that may have to wait for the turns of others. */
+export interface Wish {
+  /** Stands for one caller in all its tries. Writes without a turn may have none. */
+  readonly name: string | undefined;
+  readonly keys: readonly RecordKey[];
+  /** After this time the request goes ahead anyway (`waitMsOf`). */
+  readonly waitMs: number;
+}
+
+export interface Write<Result> extends Wish {
+  run(): Promise<Result>;
+  /** `undefined` if the write was refused. */
+  valuesAfter(result: Result): ValuesAfter | undefined;
+  /** If given, it takes the place of `run` once another write has changed a key during the wait. */
+  readonly ifOvertaken?: (() => Promise<Result>) | undefined;
+}
+
+interface Caller {
+  /** The number of its first request. It keeps this place until it has written, so the oldest caller wins in the end. */
+  readonly place: number;
+  turnMs: number;
+  /** When its last turn began, if that has run out. */
+  outlastedFromMs: number | undefined;
+}
+
+interface Waiter {
+  readonly keys: readonly RecordKey[];
+  readonly place: number;
+  readonly arrival: number;
+  /** The caller's name if it waits for a turn, and not to write. */
+  readonly wants: string | undefined;
+  readonly leavesIfOvertaken: boolean;
+  readonly end: (why: 'free' | 'late' | 'overtaken', values?: ValuesAfter) => void;
+}
+
+interface Turn {
+  readonly keys: readonly RecordKey[];
+  readonly cancelTimer: CancelTimer;
+}
+
+/** How long a request may wait for turns, and still have the time for its rounds and the way back. */
+export function waitMsOf({ leftMs }: Deadline, roundMs: number): number {
+  return Math.max(leftMs / 4, leftMs - 250 - 6 * roundMs);
+}
+
+/**
+ * A *turn* keeps other writes off some keys between a caller's read and its write. Without turns, the caller nearest to a majority would win
+ * every conflict. Callers get them in the order of their first request, and writes without a turn take their place in the same line.
+ *
+ * Turns only decide the order of work. Conditions are still checked by consensus, so nothing breaks if a turn runs out, or a write passes one.
+ */
+export class Turns {
+  readonly #clock: Clock;
+  readonly #callers = new BoundedMap<string, Caller>(CALLERS_MAX);
+  readonly #turns = new Map<string, Turn>();
+  readonly #held = new Set<RecordKey>();
+  /** How many writes of each key are under way. A turn begins only after them. */
+  readonly #writes = new Map<RecordKey, number>();
+  #waiting: Waiter[] = [];
+  #arrivals = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  has(name: string | undefined): boolean {
+    return name !== undefined && this.#turns.has(name);
+  }
+
+  isHeld(key: RecordKey): boolean {
+    return this.#held.has(key);
+  }
+
+  /**
+   * Waits for a turn, in place of any that the caller has. So no two callers wait for each other. `has` then says whether it came in time.
+   * The result may have the values that the write before it has left. They were current during the wait, so they can answer a read.
+   */
+  take({ name, keys, waitMs }: Wish & { readonly name: string }): Promise<ValuesAfter | undefined> {
+    this.#drop(name);
+    const caller = this.#callerOf(name) ?? {
+      place: ++this.#arrivals,
+      turnMs: TURN_LIMITS.firstMs,
+      outlastedFromMs: undefined,
+    };
+    this.#callers.set(name, caller);
+    return new Promise((resolve) => {
+      const end: Waiter['end'] = (why, values) => {
+        if (why === 'free') this.give(name, keys, caller.turnMs);
+        resolve(values);
+      };
+      this.#wait({ keys, place: caller.place, wants: name, leavesIfOvertaken: false, end }, waitMs);
+    });
+  }
+
+  /** Begins a turn at once. No other turn may hold one of the keys. If it runs out, `onUnused` can pass it on. */
+  give(name: string, keys: readonly RecordKey[], turnMs: number, onUnused?: () => void): void {
+    const fromMs = this.#clock.monotonicMs();
+    const cancelTimer = this.#clock.timer(turnMs, () => {
+      const caller = this.#callers.get(name);
+      if (caller) caller.outlastedFromMs = fromMs;
+      this.#release(name);
+      onUnused?.();
+      this.#admit();
+    });
+    this.#turns.set(name, { keys, cancelTimer });
+    for (const key of keys) this.#held.add(key);
+  }
+
+  /** The caller will not write after all. */
+  giveBack(name: string | undefined): void {
+    if (name === undefined) return;
+    this.#drop(name);
+    this.#callers.delete(name);
+    this.#admit();
+  }
+
+  /** Runs a write at once if its caller has a turn, which ends with it, and otherwise after those who came earlier. */
+  write<Result>(write: Write<Result>): Promise<Result> {
+    const { name, keys, waitMs, ifOvertaken } = write;
+    if (this.has(name)) return this.#run(write);
+    const place = this.#callerOf(name)?.place ?? ++this.#arrivals;
+    return new Promise((resolve) => {
+      const end: Waiter['end'] = (why) =>
+        resolve(ifOvertaken && why === 'overtaken' ? Promise.resolve().then(ifOvertaken) : this.#run(write));
+      this.#wait({ keys, place, wants: undefined, leavesIfOvertaken: ifOvertaken !== undefined, end }, waitMs);
+    });
+  }
+
+  async #run<Result>(write: Write<Result>): Promise<Result> {
+    const { name, keys } = write;
+    const [arrivedBefore, turn] = [this.#arrivals, name === undefined ? undefined : this.#turns.get(name)];
+    turn?.cancelTimer();
+    this.#countWrites(keys, 1);
+    let values: ValuesAfter | undefined;
+    try {
+      const result = await write.run();
+      values = write.valuesAfter(result);
+      return result;
+    } finally {
+      this.#countWrites(keys, -1);
+      if (name !== undefined && this.#turns.get(name) === turn) this.#release(name);
+      if (name !== undefined && values) this.#callers.delete(name);
+      this.#admit(values, arrivedBefore);
+    }
+  }
+
+  #countWrites(keys: readonly RecordKey[], step: number): void {
+    for (const key of keys) {
+      const count = (this.#writes.get(key) ?? 0) + step;
+      if (count === 0) this.#writes.delete(key);
+      else this.#writes.set(key, count);
+    }
+  }
+
+  /** A caller that is back only after its turn has run out gets twice the time that it has needed. */
+  #callerOf(name: string | undefined): Caller | undefined {
+    const caller = name === undefined ? undefined : this.#callers.get(name);
+    if (caller?.outlastedFromMs === undefined) return caller;
+    caller.turnMs = Math.min(TURN_LIMITS.msMax, 2 * (this.#clock.monotonicMs() - caller.outlastedFromMs));
+    caller.outlastedFromMs = undefined;
+    return caller;
+  }
+
+  #wait(wish: Omit<Waiter, 'arrival'>, waitMs: number): void {
+    const isFull = this.#waiting.length >= TURN_LIMITS.waitingMax;
+    const cancelTimer = this.#clock.timer(isFull ? 0 : waitMs, () => {
+      this.#dismiss(waiter);
+      this.#admit();
+    });
+    const end: Waiter['end'] = (why, values) => {
+      cancelTimer();
+      wish.end(why, values);
+    };
+    const waiter = { ...wish, arrival: ++this.#arrivals, end };
+    this.#waiting.splice(this.#waiting.findLastIndex(({ place }) => place <= wish.place) + 1, 0, waiter);
+    this.#admit();
+  }
+
+  #dismiss(waiter: Waiter): void {
+    this.#waiting = this.#waiting.filter((other) => other !== waiter);
+    waiter.end('late');
+  }
+
+  /** Lets those go ahead whose keys are free. `values` come from a write that has just ended, and that began after `arrivedBefore`. */
+  #admit(values?: ValuesAfter, arrivedBefore = 0): void {
+    const awaited = new Set<RecordKey>();
+    this.#waiting = this.#waiting.filter(({ keys, wants, arrival, leavesIfOvertaken, end }) => {
+      const isTaken = (key: RecordKey): boolean =>
+        this.#held.has(key) || awaited.has(key) || (wants !== undefined && this.#writes.has(key));
+      if (leavesIfOvertaken && keys.some((key) => values?.has(key))) end('overtaken');
+      else if (!keys.some(isTaken)) end('free', arrival <= arrivedBefore ? values : undefined);
+      else {
+        for (const key of keys) awaited.add(key);
+        return true;
+      }
+      return false;
+    });
+  }
+
+  /** Ends the caller's turn, and its wait for one. */
+  #drop(name: string): void {
+    this.#release(name);
+    const earlier = this.#waiting.find(({ wants }) => wants === name);
+    if (earlier) this.#dismiss(earlier);
+  }
+
+  #release(name: string): void {
+    const turn = this.#turns.get(name);
+    turn?.cancelTimer();
+    this.#turns.delete(name);
+    for (const key of turn?.keys ?? []) this.#held.delete(key);
+  }
+}

@@ -1,0 +1,87 @@
+// A change of a strong key and its answer, as one node sends them to another.
+
+import { MeridianError } from '@meridian/core/base/errors';
+import type { RecordKey } from '@meridian/core/base/ids';
+import { bytes, whole } from '@meridian/core/base/shape';
+import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
+import type { ChangeRequest, Condition, Verdict, VerdictKind } from '@meridian/core/consensus/paxos/change';
+import { CHANGE, type ChangeCall, type EditedChangeResult } from '@meridian/core/protocol/calls';
+import { EXTRA, type Extras, extraOf, otherRequestIds } from '@meridian/core/protocol/extra-fields';
+import type { Request } from '@meridian/core/protocol/messages';
+import { mutationEntries, mutationOf } from '@meridian/core/protocol/mutation-entries';
+import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import { versionsIn } from './conditions.ts';
+import type { RegisterAnswer } from './registers.ts';
+
+/** How a request was decided. */
+export type Counts = Pick<RegisterAnswer, 'store' | 'rounds' | 'asked' | 'answered'>;
+
+export function changeCall(
+  key: RecordKey,
+  proposed: ChangeRequest,
+  versionBase: number,
+): readonly [ChangeCall, Extras] {
+  const { idempotencyId, otherIds, mutation, session, condition, past } = proposed;
+  const { body, contentType, ttlMs, extras: ofChange } = mutationEntries(mutation, undefined);
+  const [entries, versions] = [vectorEntries(session), versionsToWire(condition)];
+  const extras: Extras = [
+    ...(otherIds ? [[EXTRA.otherIds, otherIds] as const] : []),
+    ...ofChange,
+    ...(versionBase > 0 ? [[EXTRA.versionBase, versionBase] as const] : []),
+    ...(past ? [[EXTRA.past, encodeRegisterValue(past)] as const] : []),
+  ];
+  return [[CHANGE, key, idempotencyId, body, contentType, ttlMs, entries, condition.kind, versions], extras];
+}
+
+export function changeIn(message: Request, call: ChangeCall): ChangeRequest {
+  const [, , idempotencyId, body, contentType, ttlMs, session, kind, versions] = call;
+  // A forwarded create is decoded as a put. That is safe, because its condition already requires the key to be absent.
+  const { mutation } = mutationOf(message, { body, contentType, ttlMs }, 'put');
+  const condition = conditionFromWire(kind, versions);
+  const otherIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
+  const versionBase = extraOf(message, EXTRA.versionBase, whole);
+  const sentPast = extraOf(message, EXTRA.past, bytes);
+  const past = (sentPast && decodeRegisterValue(sentPast)) ?? undefined;
+  return { mutation, condition, session: vectorOf(session), idempotencyId, otherIds, versionBase, past };
+}
+
+export function sentVerdict(
+  verdict: Verdict,
+  { store, rounds, asked, answered }: Counts,
+  isEdit: boolean,
+): EditedChangeResult {
+  const { kind, version, timeMs, expiresAtMs, existed, writer, counter } = verdict;
+  const seen = vectorEntries(verdict.seen);
+  const result = [store, kind, version, timeMs, expiresAtMs, existed, writer, rounds, asked, answered, seen] as const;
+  return isEdit ? [...result, counter ?? null] : result;
+}
+
+export function verdictIn(result: EditedChangeResult): readonly [Verdict, Counts] {
+  const [store, sent, version, timeMs, expiresAtMs, existed, writer, rounds, asked, answered, seen, counter] = result;
+  const kind = sent as VerdictKind;
+  return [
+    { kind, version, timeMs, expiresAtMs, existed, writer, seen: vectorOf(seen), counter: counter ?? undefined },
+    { store, rounds, asked, answered },
+  ];
+}
+
+/**
+ * Encodes the versions of a condition for a forwarded write. The flag `orRemoved` is encoded by appending a 0 to the list.
+ */
+export function versionsToWire(condition: Condition): readonly number[] {
+  const versions = versionsIn(condition);
+  return 'orRemoved' in condition && condition.orRemoved ? [...versions, 0] : versions;
+}
+
+/**
+ * Decodes the condition of a forwarded write.
+ * @throws INTERNAL for a kind of condition that this release does not know
+ */
+export function conditionFromWire(kind: string, versions: readonly number[]): Condition {
+  const removed = versions.length === 2 ? { orRemoved: true } : undefined;
+  if (kind === 'always' || kind === 'present') return { kind };
+  if (kind === 'absent') return versions[0] === undefined ? { kind } : { kind, seen: versions[0], ...removed };
+  if (kind === 'versions') return { kind, versions };
+  if (kind === 'seen') return { kind, version: versions[0] ?? 0, ...removed };
+  throw new MeridianError('INTERNAL', `This node does not know the condition "${kind}".`);
+}

@@ -1,0 +1,140 @@
+import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import { type ChangeRequest, conditionRefusal, refusalBy } from '@meridian/core/consensus/paxos/change';
+import { isAbsent, type Proposal, type RegisterValue } from '@meridian/core/consensus/paxos/register';
+import { cleanedUp, unlessBlank } from '@meridian/core/consensus/transactions/traces';
+import { isLive } from '@meridian/core/record/causality/record';
+import type { NodeContext } from '../../store/context.ts';
+import { storeWithin } from '../../store/readiness.ts';
+import type { HotKeys } from '../busy-keys/hot-keys.ts';
+import { LockWaiters } from '../busy-keys/lock-waiters.ts';
+import { type Turns, waitMsOf } from '../busy-keys/turns.ts';
+import type { DurableAcceptor } from './durable-acceptor.ts';
+import type { TracedReads } from './intents/traced-reads.ts';
+import type { LeasedReads } from './leases/leased-reads.ts';
+import type { OperationCall } from './proposing/operation-run.ts';
+import { type ChangeAnswer, HINT_MS_MAX, type RegisterAnswer, type Registers } from './registers.ts';
+
+type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'peers' | 'store'>;
+
+interface Parts {
+  readonly registers: Registers;
+  readonly reads: LeasedReads;
+  readonly tracedReads: TracedReads;
+  readonly acceptor: DurableAcceptor;
+  readonly hotKeys: HotKeys;
+  readonly turns: Turns;
+}
+
+export interface LocalCall extends OperationCall {
+  /** The node that has sent the request here, or this one. */
+  readonly from: NodeName;
+  /** See `RequestOptions.turn`. */
+  readonly turn: string | undefined;
+}
+
+/** Runs the reads and writes of single strong keys at this node, in turns if their key is hot. */
+export class LocalRequests {
+  readonly #context: Dependencies;
+  readonly #parts: Parts;
+  readonly #lockWaiters: LockWaiters;
+
+  constructor(context: Dependencies, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+    const isFree = async (key: RecordKey) => (await this.#valuesHere(key)).some((value) => !this.#liveOf(value));
+    this.#lockWaiters = new LockWaiters({ ...parts, clock: context.clock, isFree });
+  }
+
+  /** A linearizable read of the value that clients see. */
+  async read(call: OperationCall): Promise<RegisterAnswer> {
+    const answer = await this.#parts.reads.read(call.key, call.requestId, call.deadline);
+    if (!answer.value?.traces) return answer;
+    return { ...answer, value: unlessBlank(await this.#parts.tracedReads.shown(answer.value, call)) };
+  }
+
+  /** Waits for the caller's turn, and reads. */
+  async readInTurn(call: LocalCall): Promise<RegisterAnswer> {
+    const left = await this.#parts.turns.take({
+      name: nameOf(call) as string,
+      keys: [call.key],
+      waitMs: this.#waitMsOf(call),
+    });
+    const value = left?.get(call.key);
+    if (!value) return this.read(call);
+    return { value: unlessBlank(value), store: this.#context.store.id, rounds: 0, asked: 1, answered: 1, hops: [] };
+  }
+
+  /** Waits until it is the caller's turn to create the key. With no time to wait, the caller gives up its place and its turn. */
+  async waitInLine(call: LocalCall, waitMs: number): Promise<void> {
+    const [name, rttMs] = [nameOf(call) as string, this.#context.peers.get(call.from)?.nearestRttMs ?? 0];
+    if (waitMs > 0) return this.#lockWaiters.wait(call.key, name, waitMs, rttMs);
+    this.#lockWaiters.leave(call.key, name);
+    this.#parts.turns.giveBack(name);
+  }
+
+  /**
+   * Refuses a change by a read, if its condition fails on what this store holds. A proposal would interrupt the key's writers, and queue
+   * before their next changes. Returns `undefined` if the change has to be proposed.
+   */
+  async refusal(call: LocalCall, request: ChangeRequest): Promise<ChangeAnswer | undefined> {
+    if (this.#parts.turns.has(nameOf(call))) return undefined;
+    const fails = (value: RegisterValue | null) =>
+      !value?.traces?.intent && conditionRefusal(value, this.#liveOf(value), request.condition);
+    const values = await this.#valuesHere(call.key);
+    if (values.length === 0 || !values.every(fails)) return undefined;
+    // If the read fails, so will the proposal, with an error that speaks of a write.
+    const answer = await this.read({ ...call, deadline: call.deadline.share(1 / 2) }).catch(() => undefined);
+    const verdict = answer && refusalBy(answer.value, request);
+    return answer && verdict && { ...answer, verdict, chosen: null };
+  }
+
+  change(call: LocalCall, request: ChangeRequest): Promise<ChangeAnswer> {
+    const { key, requestId, deadline, from } = call;
+    const { registers, hotKeys, turns } = this.#parts;
+    if (!hotKeys.isHot(key) && !turns.isHeld(key)) return registers.change(key, request, requestId, deadline);
+    hotKeys.onAsked(key, from, true);
+    const again = async () => (await this.refusal(call, request)) ?? this.#inTurn(call, request);
+    return this.#inTurn(call, request, isConditional(request) ? again : undefined);
+  }
+
+  #inTurn(call: LocalCall, request: ChangeRequest, ifOvertaken?: () => Promise<ChangeAnswer>): Promise<ChangeAnswer> {
+    const { key, requestId, deadline } = call;
+    const name = nameOf(call);
+    const run = async (): Promise<ChangeAnswer> => {
+      const changing = this.#parts.registers.change(key, request, requestId, deadline);
+      if (request.mutation.kind === 'delete') this.#lockWaiters.callNext(key);
+      const answer = await changing;
+      if (name && answer.verdict.kind === 'changed') this.#lockWaiters.leave(key, name);
+      else if (name) this.#lockWaiters.onRefused(key, name);
+      return answer;
+    };
+    const valuesAfter = ({ verdict, value }: ChangeAnswer) =>
+      verdict.kind === 'changed' && value ? new Map([[key, value]]) : undefined;
+    return this.#parts.turns.write({ name, keys: [key], waitMs: this.#waitMsOf(call), run, valuesAfter, ifOvertaken });
+  }
+
+  #waitMsOf({ key, deadline }: OperationCall): number {
+    return waitMsOf(deadline, this.#parts.registers.intentProposer.replicasOf(key).roundMs);
+  }
+
+  /** The key's last chosen value and the one that may follow it, as far as this store knows. None if the store does not answer at once. */
+  async #valuesHere(key: RecordKey): Promise<readonly (RegisterValue | null)[]> {
+    const { acceptor, registers } = this.#parts;
+    const state = await storeWithin(this.#context, HINT_MS_MAX, acceptor.held(key)).catch(() => undefined);
+    const valueIn = (proposal: Proposal | undefined) => cleanedUp(proposal?.value ?? null, registers.statusCache.of);
+    return state ? [valueIn(state.committed), valueIn(state.accepted)] : [];
+  }
+
+  #liveOf(value: RegisterValue | null): RegisterValue | null {
+    return !isAbsent(value) && isLive(value, this.#context.clusterClock.wallMs()) ? value : null;
+  }
+}
+
+/** Whether `refusal` may answer a change. One with an idempotency key is always proposed, because an earlier try of it may be undecided. */
+export function isConditional({ condition, idempotencyId }: ChangeRequest): boolean {
+  return condition.kind !== 'always' && idempotencyId === null;
+}
+
+function nameOf({ key, turn }: LocalCall): string | undefined {
+  return turn === undefined ? undefined : `${key}\0${turn}`;
+}

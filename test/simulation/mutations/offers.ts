@@ -1,0 +1,104 @@
+import { type Mutation, scenario, seeds } from './mutation.ts';
+
+/** Writes in one round trip, and turns on busy keys. */
+export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'no-near-promise': {
+    rule: 'A: the near replica promises before the offer is made',
+    edits: [
+      {
+        file: 'packages/core/src/consensus/paxos/acceptor.ts',
+        find: 'return order === 0 ? unchanged(state, reply)',
+        replacement: 'return accepted === undefined || order === 0 ? unchanged(state, reply)',
+      },
+    ],
+    foundBy: scenario('offers', 'twoOffersCross'),
+  },
+  'base-ignored': {
+    rule: 'B: a replica that holds a later value refuses an offer',
+    edits: [
+      {
+        file: 'packages/core/src/consensus/paxos/acceptor.ts',
+        find: 'if (hasLater || wallMs',
+        replacement: 'if (wallMs',
+      },
+    ],
+    foundBy: scenario('offers', 'writerBuildsOnOutdatedValue'),
+  },
+  'near-replica-accepts-first': {
+    rule: 'C: the near replica accepts only after another one has',
+    edits: [
+      {
+        file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
+        find: 'if (replies.some(isAcceptance)) {',
+        replacement: 'if (replies.length > 0) {',
+      },
+    ],
+    foundBy: scenario('offers', 'writerBuildsOnOutdatedValue'),
+  },
+  'unanswered-offer-forgotten': {
+    rule: 'D: an offer is in doubt unless all have refused it',
+    edits: [
+      {
+        file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
+        find: 'if (!isDeclined(accepts, offer)) return retrying(operation, replies);',
+        replacement: '',
+      },
+    ],
+    foundBy: seeds('registers+usual-faults+plain'),
+  },
+  'declined-offer-in-doubt': {
+    rule: 'D: an offer that all have refused is not in doubt',
+    edits: [
+      {
+        file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
+        find: 'if (!isDeclined(accepts, offer)) return',
+        replacement: 'if (true) return',
+      },
+    ],
+    foundBy: scenario('offers', 'newKeyBelowFloorOfOtherStores'),
+  },
+  'near-promise-is-cached': {
+    rule: 'E: a ballot that only the near replica has promised is never cached',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
+        find: 'isSettled && !offer &&',
+        replacement: 'isSettled &&',
+      },
+    ],
+    foundBy: scenario('offers', 'writerBuildsOnOutdatedValue'),
+  },
+  'base-answers-client': {
+    rule: 'E: the value of the near replica alone answers nobody',
+    edits: [
+      {
+        file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
+        find: 'if (near && (decided ===',
+        replacement: 'if (false && (decided ===',
+      },
+    ],
+    foundBy: scenario('offers', 'deleteOfKeyThatNearReplicaLacks'),
+  },
+  'turn-never-grows': {
+    rule: 'a caller that has outlasted its turn gets a longer one',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/busy-keys/turns.ts',
+        find: 'if (caller) caller.outlastedFromMs = fromMs;',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('busy-keys', 'slowFunctionsCommit'),
+  },
+  'lock-waiter-loses-place': {
+    rule: 'a waiter keeps its place between its requests',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/busy-keys/lock-waiters.ts',
+        find: '      line.get(name)?.wake();',
+        replacement: '      line.delete(name);',
+      },
+    ],
+    foundBy: scenario('busy-keys', 'lockGoesToWaitersInOrder'),
+  },
+};

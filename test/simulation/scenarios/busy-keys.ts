@@ -1,0 +1,204 @@
+// Keys that many clients want at once, in a healthy cluster with the demo's delays. Nobody may starve.
+
+import { deepStrictEqual, ok } from 'node:assert';
+import type { KeyOperation } from '@meridian/server/node/service/key-values';
+import type { RequestOptions } from '@meridian/server/node/service/request';
+import { codeOf, optionsOf, type TestCluster, valuesOf } from '../../../packages/server/src/node/cluster.testing.ts';
+import {
+  inBank,
+  msOf,
+  numbersIn,
+  put,
+  transact,
+  withDemoDelays,
+} from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
+
+const NODES = ['us-1', 'eu-1', 'ap-1'];
+const STRONG = { in: 'bank', level: 'strong', timeoutMs: 5_000 } as const;
+const ABSENT = { ifNoneMatch: '*' };
+
+const inDemo = (play: (cluster: TestCluster) => Promise<void>) => inBank(play, {}, withDemoDelays);
+const sum = (counts: readonly number[]): number => counts.reduce((all, count) => all + count);
+
+/** Has clients in all regions repeat their work, each time under a new name. Returns how often each region has done it in a second. */
+async function ratesOf(
+  { time }: TestCluster,
+  clients: number,
+  seconds: number,
+  work: (node: string, name: string, client: number) => Promise<unknown>,
+): Promise<readonly number[]> {
+  const [done, endMs] = [[] as string[], time.nowMs + 1_000 * seconds];
+  const repeat = async (_none: unknown, client: number): Promise<void> => {
+    const node = NODES[client % NODES.length] as string;
+    while (time.nowMs < endMs) {
+      await work(node, `${client}@${time.nowMs}`, client);
+      if (time.nowMs < endMs) done.push(node);
+    }
+  };
+  await Promise.all(Array.from({ length: clients }, repeat));
+  return NODES.map((node) => done.filter((one) => one === node).length / seconds);
+}
+
+function expectFair(rates: readonly number[], rateMin: number): void {
+  ok(sum(rates) >= rateMin, `only ${sum(rates)} are done in a second`);
+  ok(Math.min(...rates) >= sum(rates) / NODES.length / 2, `a region starves: ${rates.join(', ')} a second`);
+}
+
+/** Whether a write was applied. Only its condition may keep it from that. */
+async function isApplied(write: Promise<unknown>): Promise<boolean> {
+  const code = await codeOf(write);
+  ok(code === 'no error' || code === 'CONDITION_FAILED', `a write has failed with ${code}`);
+  return code === 'no error';
+}
+
+/** Adds one as the client's `update` does. */
+async function update(cluster: TestCluster, node: string, name: string, thinkMs = 0): Promise<void> {
+  for (let tries = 0; ; tries++) {
+    ok(tries < 10, `an update at ${node} starves`);
+    const options = { ...STRONG, turn: tries === 0 ? undefined : name };
+    const read = await cluster.node(node).service.keyValues.get('bank', 'count', optionsOf(options));
+    await cluster.time.sleep(thinkMs);
+    const next = `${Number(valuesOf(read)[0] ?? 0) + 1}`;
+    if (await isApplied(cluster.put(node, 'count', next, { ...options, context: read.head.context }))) return;
+  }
+}
+
+/** As the client's `transaction` does: reads one group of keys after the other, and adds one to the `written` ones. */
+async function transaction(
+  cluster: TestCluster,
+  node: string,
+  name: string,
+  groups: readonly (readonly string[])[],
+  written: readonly string[],
+  thinkMs = 0,
+): Promise<void> {
+  const options = optionsOf({ ...STRONG, conditions: { idempotencyKey: name } });
+  const run = async (): Promise<void> => {
+    const [checks, writes]: [KeyOperation[], KeyOperation[]] = [[], []];
+    for (const keys of groups) {
+      const operations = [...checks, ...keys.map((key) => ({ key, action: 'get' as const }))];
+      const { results } = await cluster
+        .node(node)
+        .service.transactions.run('bank', { operations, forUpdate: true }, options);
+      for (const [at, result] of results.slice(checks.length).entries()) {
+        const key = keys[at] as string;
+        checks.push({
+          key,
+          action: 'check',
+          conditions: result.existed ? { ifMatch: `"${result.head.etag}"` } : ABSENT,
+        });
+        if (written.includes(key)) writes.push(put(key, Number(valuesOf(result)[0] ?? 0) + 1));
+      }
+    }
+    await cluster.time.sleep(thinkMs);
+    await transact(cluster, node, [...checks, ...writes], options);
+  };
+  for (let tries = 0; !(await isApplied(run())); tries++) ok(tries < 10, `a transaction at ${node} starves`);
+}
+
+/** Waits for a lock as the client's `lock` does. */
+async function lock(cluster: TestCluster, node: string, name: string, isWanted = () => true): Promise<void> {
+  const { service } = cluster.node(node);
+  const ended = new Promise<void>(() => {});
+  const waiting = { waitMs: 5_000, isNews: () => true, ended, reidentify: () => service };
+  const take = (more: Partial<RequestOptions>) =>
+    isApplied(cluster.put(node, 'lock', name, { ...STRONG, conditions: ABSENT, ...more }));
+  if (await take({})) return;
+  do await service.watches.readWhenChanged('bank', 'lock', waiting, optionsOf({ turn: name }));
+  while (isWanted() && !(await take({ turn: name })));
+}
+
+const unlock = (cluster: TestCluster, node: string) =>
+  cluster.node(node).service.keyValues.delete('bank', 'lock', undefined, optionsOf(STRONG));
+
+export function plainWritesOfOneKeyShareRounds(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const versions: unknown[] = [];
+    const write = async (node: string, name: string) =>
+      versions.push((await cluster.put(node, 'key', name, STRONG)).head.version);
+    expectFair(await ratesOf(cluster, 90, 6, write), 200);
+    deepStrictEqual(new Set(versions).size, versions.length, 'two writes have one version');
+  });
+}
+
+export function twentyClientsUpdateOneKey(): Promise<void> {
+  return inDemo(async (cluster) => {
+    let count = 0;
+    expectFair(await ratesOf(cluster, 20, 30, (node, name) => update(cluster, node, name).then(() => count++)), 4);
+    deepStrictEqual(await numbersIn(cluster, 'us-1', ['count']), [count], 'an update is lost');
+  });
+}
+
+export function transactionsOnlyReadACommonKey(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const ratesWith = (price: (client: number) => string) =>
+      ratesOf(cluster, 21, 8, (node, name, client) =>
+        transaction(cluster, node, name, [[price(client), `cart-${client}`]], [`cart-${client}`]),
+      );
+    const apart = await ratesWith((client) => `price-${client}`);
+    expectFair(await ratesWith(() => 'price'), sum(apart) / 2);
+  });
+}
+
+export function transactionsReadInOppositeOrders(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const groupsOf = (client: number) => (client % 2 === 0 ? [['a'], ['b']] : [['b'], ['a']]);
+    expectFair(
+      await ratesOf(cluster, 6, 30, (node, name, client) =>
+        transaction(cluster, node, name, groupsOf(client), ['a', 'b']),
+      ),
+      1,
+    );
+  });
+}
+
+/** A function in Tokyo takes longer than a first turn, while quick ones keep changing its key. */
+export function slowFunctionsCommit(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const quick = ratesOf(cluster, 3, 35, (node, name) => update(cluster, node, name));
+    ok((await msOf(cluster, () => update(cluster, 'ap-1', 'slow', 2_500))) < 15_000, 'a slow update starves');
+    const slow = () => transaction(cluster, 'ap-1', 'slow', [['count']], ['count'], 2_500);
+    ok((await msOf(cluster, slow)) < 15_000, 'a slow transaction starves');
+    await quick;
+  });
+}
+
+/** One of the waiters dies, and each of the others wants the lock again as soon as it has released it. */
+export function lockGoesToWaitersInOrder(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const { time } = cluster;
+    const holders: number[] = [];
+    const work = async (worker: number): Promise<void> => {
+      const node = NODES[worker % NODES.length] as string;
+      await time.sleep(1_000 * worker);
+      if (worker === 4) return lock(cluster, node, 'dead', () => holders.length === 0);
+      for (const round of [1, 2]) {
+        await lock(cluster, node, `${worker}.${round}`);
+        holders.push(worker);
+        await time.sleep(400);
+        await unlock(cluster, node);
+      }
+    };
+    await lock(cluster, 'eu-1', 'first');
+    const working = Promise.all([0, 1, 2, 3, 4, 5, 6].map(work));
+    await time.sleep(12_000);
+    await unlock(cluster, 'eu-1');
+    await working;
+    deepStrictEqual(holders, [0, 1, 2, 3, 5, 6, 0, 1, 2, 3, 5, 6]);
+  });
+}
+
+/** 150 candidates try to take a lock without a pause. */
+export function refusedCreatesDoNotHoldUpRenewals(): Promise<void> {
+  return inDemo(async (cluster) => {
+    await lock(cluster, 'ap-1', 'leader');
+    await cluster.time.sleep(1_000);
+    const trying = ratesOf(cluster, 150, 2, async (node, name) =>
+      ok(!(await isApplied(cluster.put(node, 'lock', name, { ...STRONG, conditions: ABSENT })))),
+    );
+    const renew = () =>
+      cluster.node('ap-1').service.keyValues.edit('bank', 'lock', { kind: 'touch', ttlMs: 10_000 }, optionsOf(STRONG));
+    for (let at = 0; at < 5; at++) ok((await msOf(cluster, renew)) < 200, 'a renewal takes more than one round trip');
+    await trying;
+  });
+}

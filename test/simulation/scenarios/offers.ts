@@ -1,0 +1,124 @@
+// Writes in one round trip, for which only the proposer's own region has promised.
+
+import { deepStrictEqual, ok } from 'node:assert';
+import { CHOSEN, PING, PONG, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import {
+  codeOf,
+  onCluster,
+  optionsOf,
+  type Regions,
+  type TestCluster,
+  THREE_REGIONS,
+} from '../../../packages/server/src/node/cluster.testing.ts';
+import {
+  add,
+  inBank,
+  msOf,
+  numbersIn,
+  rttMs,
+  transact,
+  withDemoDelays,
+} from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
+import {
+  createLocks,
+  createNamespace,
+  deleteKey,
+  KEYS,
+  LOCKS,
+  REMOVAL_MS,
+  removeSoon,
+  unlessRefused,
+} from './staging.testing.ts';
+
+const BANK = { in: 'bank', level: 'strong', timeoutMs: 5_000 } as const;
+
+function expectOneTrip(regions: Regions, placement?: Record<string, number>): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    await createNamespace(cluster, 'bank', { mode: 'strong', ...(placement && { placement }) });
+    await cluster.put('eu-1', 'theirs', '1', BANK);
+    await cluster.settle();
+    const renew = () =>
+      cluster.node('ap-1').service.keyValues.edit('bank', 'new', { kind: 'touch', ttlMs: 60_000 }, optionsOf(BANK));
+    const writes = {
+      'a new key': () => cluster.put('ap-1', 'new', '1', BANK),
+      'a key of another region': () => cluster.put('ap-1', 'theirs', '2', BANK),
+      'a lifetime': renew,
+      'its renewal': renew,
+      'a commit': () =>
+        transact(
+          cluster,
+          'ap-1',
+          KEYS.map((key) => add(key, 1)),
+          { conditions: { idempotencyKey: 'once' } },
+        ),
+    };
+    for (const [what, write] of Object.entries(writes)) {
+      const ms = await msOf(cluster, write);
+      ok(ms < 1.4 * rttMs('ap-1', 'us-1'), `${what} takes ${ms} ms`);
+    }
+  };
+  return onCluster(regions, play, withDemoDelays);
+}
+
+export const oneTripWithThreeStores = () => expectOneTrip(THREE_REGIONS);
+export const oneTripWithSeveralStoresInARegion = () => expectOneTrip({ us: 2, eu: 1, ap: 3 });
+export const oneTripWithASharedStore = () => expectOneTrip({ us: 1, eu: 1, ap: { sharing: 2 } });
+export const oneTripWithTwoOfFiveReplicasNear = () => expectOneTrip({ us: 2, eu: 1, ap: 2 }, { us: 2, eu: 1, ap: 2 });
+
+/** ap-1 hears nothing of the others' writes from now on, but gets answers. Its ballots are far above theirs. */
+async function leaveBehind(cluster: TestCluster): Promise<void> {
+  await Promise.all(Array.from({ length: 100 }, (_none, at) => cluster.put('ap-1', `other-${at}`, '1', BANK)));
+  cluster.passes = (_from, to, [kind]) =>
+    to !== 'ap-1' || (kind !== REQUEST && kind !== CHOSEN && kind !== REPLICATION_BATCH);
+}
+
+function increment(cluster: TestCluster, node: string, key: string) {
+  return cluster.node(node).service.keyValues.edit('bank', key, { kind: 'increment', by: 1 }, optionsOf(BANK));
+}
+
+export function writerBuildsOnOutdatedValue(): Promise<void> {
+  return inBank(async (cluster) => {
+    const keys = ['a', 'b', 'c'];
+    for (const key of keys) await increment(cluster, 'us-1', key);
+    await cluster.settle();
+    await leaveBehind(cluster);
+    for (const key of keys) for (let at = 0; at < 2; at++) await increment(cluster, 'us-1', key);
+    await increment(cluster, 'ap-1', 'a');
+    await transact(cluster, 'ap-1', [add('b', 1), add('d', 1)]);
+    // This is refused, and leaves a ballot unused that only ap-1 has promised.
+    await unlessRefused(transact(cluster, 'ap-1', [add('c', -5, 0), add('e', 1)]));
+    await increment(cluster, 'ap-1', 'c');
+    deepStrictEqual(await numbersIn(cluster, 'eu-1', [...keys, 'd']), [4, 4, 4, 1]);
+  });
+}
+
+export function deleteOfKeyThatNearReplicaLacks(): Promise<void> {
+  return inBank(async (cluster) => {
+    await leaveBehind(cluster);
+    await increment(cluster, 'us-1', 'key');
+    await cluster.node('ap-1').service.keyValues.delete('bank', 'key', undefined, optionsOf(BANK));
+    deepStrictEqual(await cluster.get('us-1', 'key', BANK), [], 'an acknowledged delete is undone');
+  });
+}
+
+/** ap-1 gets the offer of us-1 after it has made its own, under a higher ballot. Both build on the same value. */
+export function twoOffersCross(): Promise<void> {
+  return inBank(async (cluster) => {
+    await leaveBehind(cluster);
+    cluster.passes = (from, to, [kind]) => kind === PING || kind === PONG || !(from === 'us-1' && to === 'eu-1');
+    await Promise.all(['us-1', 'ap-1'].map((node) => increment(cluster, node, 'key')));
+    deepStrictEqual(await numbersIn(cluster, 'ap-1', ['key']), [2]);
+  });
+}
+
+/** Stores of other regions have removed keys that the near replica never held, so their floors are higher. */
+export function newKeyBelowFloorOfOtherStores(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    await createLocks(cluster);
+    await cluster.put('eu-1', 'gone', 'value', LOCKS);
+    await deleteKey(cluster, 'eu-1', 'gone', LOCKS.in);
+    await cluster.time.sleep(REMOVAL_MS);
+    for (const key of KEYS) deepStrictEqual(await codeOf(cluster.put('us-1', key, 'value', LOCKS)), 'no error');
+  };
+  return onCluster({ us: 3, eu: 1, ap: 1 }, play, removeSoon);
+}
