@@ -130,6 +130,8 @@ class Lock {
   #failure: unknown;
   #lossTimer: ReturnType<typeof setTimeout> | undefined;
   #renewing: Promise<void> | undefined;
+  /** Set once it has a place in the line. */
+  #turn: WithTurn | undefined;
 
   constructor(key: LockedKey, ttlSeconds: number) {
     this.#key = key;
@@ -146,16 +148,18 @@ class Lock {
   async acquire(waitMs: number, signal: AbortSignal | undefined): Promise<number> {
     const waited = stopwatch();
     let failing: (() => number) | undefined;
-    let turn: WithTurn = {};
     for (let hasAnswered = false; ; ) {
       try {
         signal?.throwIfAborted();
-        const fence = await this.#take(signal, turn);
+        const fence = await this.#take(signal);
         if (fence !== undefined) return fence;
         [hasAnswered, failing] = [true, undefined];
         if (waited() >= waitMs) throw this.#error('LOCK_BUSY', 'Somebody else holds the lock.');
-        turn = { [TURN]: this.#holder };
-        await this.#key.untilTurn(Math.min(HOLD_MS, waitMs - waited()), { ...this.#optionsOfRequest(signal), ...turn });
+        this.#turn = { [TURN]: this.#holder };
+        await this.#key.untilTurn(Math.min(HOLD_MS, waitMs - waited()), {
+          ...this.#optionsOfRequest(signal),
+          ...this.#turn,
+        });
       } catch (error) {
         hasAnswered ||= error instanceof MeridianRequestError || this.#age !== undefined;
         if (!isPassing(error) || !hasAnswered || waited() >= waitMs) throw error;
@@ -166,7 +170,7 @@ class Lock {
     }
   }
 
-  async #take(signal: AbortSignal | undefined, turn: WithTurn): Promise<number | undefined> {
+  async #take(signal: AbortSignal | undefined): Promise<number | undefined> {
     const [age, wasInDoubt] = [stopwatch(), this.#age !== undefined];
     let head: Written['head'] | undefined;
     try {
@@ -175,7 +179,7 @@ class Lock {
         ifNoneMatch: '*',
         ttlSeconds: this.#ttlSeconds,
         ...this.#optionsOfRequest(undefined),
-        ...turn,
+        ...this.#turn,
       } as const;
       ({ head } = await this.#key.create({ holder: this.#holder }, conditions));
       this.#age = age;
@@ -280,6 +284,9 @@ class Lock {
     this.#released.abort();
     clearTimeout(this.#lossTimer);
     await this.#renewing;
+    // Those behind it in the line need not wait for it.
+    if (this.#turn && !this.#renewing)
+      await this.#key.untilTurn(0, { timeoutMs: CLEAN_UP_MS_MAX, ...this.#turn }).catch(() => undefined);
     if (this.#age === undefined) return;
     // The tag may be outdated, or another node may answer.
     const failure = (await this.#remove(this.#etag)) && (await this.#remove());

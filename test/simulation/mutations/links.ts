@@ -39,8 +39,8 @@ export const LINK_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/known-values.ts',
-        find: 'return { ...reply, accepted: base };',
-        replacement: 'return reply;',
+        find: 'value: decodeEncodedValue(base)',
+        replacement: 'value: null',
       },
     ],
     foundBy: scenario('links', 'smallChangeOfLargeValueCostsLittle'),

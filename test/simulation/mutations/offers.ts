@@ -24,6 +24,17 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('offers', 'writerBuildsOnOutdatedValue'),
   },
+  'offer-revives-removed-value': {
+    rule: 'B: a replica without a value refuses an offer whose base may have been removed there',
+    edits: [
+      {
+        file: 'packages/core/src/consensus/paxos/acceptor.ts',
+        find: 'base.ballot.round <= floor.round',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('offers', 'lateOfferMeetsRemovedKey'),
+  },
   'near-replica-accepts-first': {
     rule: 'C: the near replica accepts only after another one has',
     edits: [
@@ -84,8 +95,8 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/busy-keys/turns.ts',
-        find: 'if (caller) caller.outlastedFromMs = fromMs;',
-        replacement: '',
+        find: 'if (caller.usedMs >= caller.turnMs)\n      caller.turnMs',
+        replacement: 'if (false) caller.turnMs',
       },
     ],
     foundBy: scenario('busy-keys', 'slowFunctionsCommit'),

@@ -202,3 +202,47 @@ export function refusedCreatesDoNotHoldUpRenewals(): Promise<void> {
     await trying;
   });
 }
+
+/** A client reads under the name of a turn again and again, and never writes. */
+export function turnWithoutAWriteHoldsUpOthersOnce(): Promise<void> {
+  return inDemo(async (cluster) => {
+    for (const pauseMs of [100, 1_500]) {
+      const polling = ratesOf(cluster, 1, 12, async (node) => {
+        await cluster.get(node, 'key', { ...STRONG, turn: `poller-${pauseMs}` });
+        await cluster.time.sleep(pauseMs);
+      });
+      await cluster.time.sleep(3_000);
+      for (let at = 0; at < 10; at++) {
+        const ms = await msOf(cluster, () => cluster.put('us-1', 'key', 'value', STRONG));
+        ok(ms < 300, `a write takes ${ms} ms`);
+        await cluster.time.sleep(400);
+      }
+      await polling;
+    }
+  });
+}
+
+/** Six waiters give up without a word, just before the lock is released. */
+export function vanishedWaitersHoldUpTheNextOnce(): Promise<void> {
+  return inDemo(async (cluster) => {
+    await lock(cluster, 'us-1', 'first');
+    const vanishing = Promise.all([1, 2, 3, 4, 5, 6].map((at) => lock(cluster, 'eu-1', `gone-${at}`, () => false)));
+    await cluster.time.sleep(1_000);
+    const next = lock(cluster, 'us-1', 'next');
+    await vanishing;
+    const ms = await msOf(cluster, () => unlock(cluster, 'us-1').then(() => next));
+    ok(ms < 1_200, `the lock is handed over after ${ms} ms`);
+  });
+}
+
+export function waitersMoveOnWhenTheirNodeStops(): Promise<void> {
+  return inDemo(async (cluster) => {
+    await lock(cluster, 'eu-1', 'first');
+    const next = lock(cluster, 'ap-1', 'next');
+    await cluster.time.sleep(1_000);
+    const ms = await msOf(cluster, () => cluster.node('us-1').stop());
+    ok(ms < 500, `the meeting node takes ${ms} ms to stop`);
+    await unlock(cluster, 'eu-1');
+    await next;
+  });
+}

@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import { sameBytes } from '@meridian/core/base/bytes';
+import { FRAGMENT } from '@meridian/core/protocol/messages';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import type { Level } from '@meridian/server/node/service/request';
 import {
@@ -12,7 +13,15 @@ import {
   THREE_REGIONS,
 } from '../../../packages/server/src/node/cluster.testing.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
-import { createLocks, createNamespace, LOCKS, unlessRefused } from './staging.testing.ts';
+import {
+  createLocks,
+  createNamespace,
+  deleteKey,
+  LOCKS,
+  removeSoon,
+  unlessRefused,
+  untilRemoved,
+} from './staging.testing.ts';
 
 const MB = 1_000_000;
 
@@ -22,7 +31,9 @@ function onLinks(
   play: (cluster: TestCluster) => Promise<void>,
   bulkBytesPerSecondMax = Number.POSITIVE_INFINITY,
 ): Promise<void> {
-  return onCluster(regions, play, ({ simulated }) => {
+  return onCluster(regions, play, (cluster) => {
+    const { simulated } = cluster;
+    removeSoon(cluster);
     simulated.streamLimits = STREAM_LIMITS;
     simulated.linkLimits = { bulkBytesPerSecondMax };
     simulated.network.wires.mbit = mbit;
@@ -85,6 +96,46 @@ export function abandonedValueLeavesLinksAlone(): Promise<void> {
     await putBytes(cluster, LOCKS.in, 'file', new SeededRandom(1).bytes(MB), 1_000);
     await cluster.time.sleep(40_000);
     ok(wires.bytes < 3 * MB, `${wires.bytes} bytes have crossed for two copies of ${MB}`);
+  });
+}
+
+/** A replica is away while a large value is written. It has removed other keys since, so it cannot simply merge the value. */
+function catchUpOnLargeValue(regions: Regions, copiesMax: number): Promise<void> {
+  return onLinks(2, regions, async (cluster) => {
+    await createLocks(cluster);
+    const away = cluster.simulated.members.map(({ name }) => name).filter((name) => name.startsWith('eu'));
+    const body = new SeededRandom(1).bytes(MB);
+    await Promise.all(Array.from({ length: 50 }, (_none, at) => cluster.put('ap-1', `other-${at}`, '1', LOCKS)));
+    await deleteKey(cluster, 'ap-1', 'other-0', LOCKS.in);
+    await untilRemoved(cluster, ['eu-1'], 'other-0');
+    for (const node of away) cluster.crash(node);
+    ok(await putBytes(cluster, LOCKS.in, 'file', body), 'the write has failed');
+    await cluster.settle();
+    const bytes = await bytesOf(cluster, async () => {
+      for (const node of away) await cluster.start(node);
+      await cluster.time.sleep(30_000);
+    });
+    ok(bytes < copiesMax * MB, `${bytes} bytes have crossed for a missed value of ${MB}`);
+    for (const node of away) ok(await shows(cluster, node, LOCKS.in, 'file', body), `${node} lacks the value`);
+  });
+}
+
+export const missedLargeValueCrossesOnce = () => catchUpOnLargeValue(THREE_REGIONS, 1.2);
+
+/** A large value is chosen, and needs ten more seconds to reach the third replica. */
+export function replicaKnowsThatItLacksALargeValue(): Promise<void> {
+  return onLinks(1_000, THREE_REGIONS, async (cluster) => {
+    const { time } = cluster;
+    await createLocks(cluster);
+    await putBytes(cluster, LOCKS.in, 'file', Uint8Array.of(1));
+    await time.sleep(10_000);
+    cluster.passes = (_from, to, [kind]) => to !== 'ap-1' || kind !== FRAGMENT;
+    await putBytes(cluster, LOCKS.in, 'file', new SeededRandom(1).bytes(MB));
+    for (const writtenAtMs = time.nowMs; time.nowMs < writtenAtMs + 12_000; await time.sleep(500)) {
+      const { stalenessMs } = await cluster.node('ap-1').service.keyValues.get(LOCKS.in, 'file', optionsOf());
+      const ageMs = time.nowMs - writtenAtMs;
+      ok((stalenessMs ?? ageMs) >= ageMs - 100, `it claims a staleness of ${stalenessMs} after ${ageMs} ms`);
+    }
   });
 }
 

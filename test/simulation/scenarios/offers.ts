@@ -1,7 +1,9 @@
 // Writes in one round trip, for which only the proposer's own region has promised.
 
 import { deepStrictEqual, ok } from 'node:assert';
-import { CHOSEN, PING, PONG, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import type { NodeName } from '@meridian/core/base/ids';
+import { REGISTER } from '@meridian/core/protocol/calls';
+import { CHOSEN, type Message, PING, PONG, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import {
   codeOf,
   onCluster,
@@ -28,6 +30,7 @@ import {
   REMOVAL_MS,
   removeSoon,
   unlessRefused,
+  untilRemoved,
 } from './staging.testing.ts';
 
 const BANK = { in: 'bank', level: 'strong', timeoutMs: 5_000 } as const;
@@ -112,13 +115,44 @@ export function twoOffersCross(): Promise<void> {
 }
 
 /** Stores of other regions have removed keys that the near replica never held, so their floors are higher. */
-export function newKeyBelowFloorOfOtherStores(): Promise<void> {
+function putBelowFloorOfOtherStores(down?: string): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
     await createLocks(cluster);
     await cluster.put('eu-1', 'gone', 'value', LOCKS);
     await deleteKey(cluster, 'eu-1', 'gone', LOCKS.in);
     await cluster.time.sleep(REMOVAL_MS);
+    if (down) cluster.crash(down);
     for (const key of KEYS) deepStrictEqual(await codeOf(cluster.put('us-1', key, 'value', LOCKS)), 'no error');
   };
   return onCluster({ us: 3, eu: 1, ap: 1 }, play, removeSoon);
+}
+
+export const newKeyBelowFloorOfOtherStores = () => putBelowFloorOfOtherStores();
+export const newKeyBelowFloorWithARegionDown = () => putBelowFloorOfOtherStores('ap-1');
+
+/** The offer of an increment arrives after the value that it builds on was deleted, and its tombstone removed. */
+export function lateOfferMeetsRemovedKey(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    await createNamespace(cluster, 'bank', { mode: 'strong' });
+    await increment(cluster, 'us-1', 'key');
+    await cluster.settle();
+    await Promise.all(Array.from({ length: 100 }, (_none, at) => cluster.put('ap-1', `other-${at}`, '1', BANK)));
+    let offer: Message | undefined;
+    cluster.passes = (from, _to, message) => {
+      if (from !== 'ap-1' || message[0] !== REQUEST || message === offer) return true;
+      if (message[4][0] === REGISTER) offer ??= message;
+      return false;
+    };
+    const { keyValues } = cluster.node('ap-1').service;
+    const hasty = optionsOf({ ...BANK, timeoutMs: 200 });
+    await unlessRefused(keyValues.edit('bank', 'key', { kind: 'increment', by: 1 }, hasty));
+    await cluster.node('us-1').service.keyValues.delete('bank', 'key', undefined, optionsOf(BANK));
+    await untilRemoved(cluster, ['us-1', 'eu-1'], 'key');
+    cluster.simulated.network.send('ap-1' as NodeName, 'us-1' as NodeName, offer as Message);
+    await cluster.time.sleep(500);
+    cluster.passes = () => true;
+    await cluster.settle();
+    ok(!(await cluster.get('us-1', 'key', BANK)).includes('2'), 'a deleted count is back');
+  };
+  return onCluster(THREE_REGIONS, play, removeSoon);
 }

@@ -34,6 +34,9 @@ function problemLines({ health, regions }: ClusterStatus, style: Style): string[
   );
 }
 
+/** An import may fill a link for a while. The alert MeridianLinkFull waits as long. */
+const FULL_LINK_SECONDS_MAX = 15 * 60;
+
 /** Both ends report a detour, and only the sender a full link. Nodes of 0.4.0 report neither. */
 function linkLines(regions: readonly RegionStatus[], style: Style): string[] {
   const regionOf = new Map(regions.flatMap(({ name, nodes }) => nodes.map((node) => [node.name, name])));
@@ -47,11 +50,16 @@ function linkLines(regions: readonly RegionStatus[], style: Style): string[] {
       if (fullForSeconds > 0) fullSeconds.set(way, Math.max(fullForSeconds, fullSeconds.get(way) ?? 0));
     }
   return [
-    ...[...detours].map(([pair, via]) => `the link between ${pair} is down, and ${via} carries its traffic`),
-    ...[...fullSeconds].map(
-      ([way, seconds]) => `the link from ${way} has been full for ${durationText(seconds * 1_000)}`,
+    ...[...detours].map(([pair, via]) =>
+      style('red', `the link between ${pair} is down, and ${via} carries its traffic`),
     ),
-  ].map((line) => style('yellow', line));
+    ...[...fullSeconds].map(([way, seconds]) =>
+      style(
+        seconds >= FULL_LINK_SECONDS_MAX ? 'red' : 'yellow',
+        `the link from ${way} has been full for ${durationText(seconds * 1_000)}`,
+      ),
+    ),
+  ];
 }
 
 function upgradeLines({ upgrade, version }: Health, style: Style): string[] {

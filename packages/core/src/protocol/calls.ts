@@ -314,6 +314,9 @@ export const fencedRegisterResult = extended(registerResult, namedReaders) as Sh
   readonly [...RegisterResult, ValueOf<typeof namedReaders>?]
 >;
 export type FencedRegisterResult = ValueOf<typeof fencedRegisterResult>;
+/** The result of a REGISTER call that names known values. It ends with the indexes of the replies that leave such a value out. */
+export const shortRegisterResult = tuple(storeId, bytes, namedReaders, list(whole, REGISTERS_MAX));
+export type ShortRegisterResult = ValueOf<typeof shortRegisterResult>;
 /** The result of a LEASE call: for each namespace the number of the lease, or null if none is granted. */
 export const leaseResult = list(nullable(text(64)), 100_000);
 export const endLeaseResult = storeId;

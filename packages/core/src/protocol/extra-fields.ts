@@ -1,6 +1,5 @@
 import type { NamespaceId, NodeName } from '../base/ids.ts';
 import { bytes, flag, list, nullable, type Shape, text, tuple, type ValueOf, whole } from '../base/shape.ts';
-import type { ProposerId } from '../consensus/paxos/ballot.ts';
 import { detailedEdit } from '../record/edits/edit-fields.ts';
 import { type extraFields, recordKey, storeName } from './message-fields.ts';
 import { hasExtras, type Message } from './messages.ts';
@@ -186,10 +185,10 @@ export const isNeverBootstrapped = flag;
 export const sentDetails = tuple(nullable(whole), list(detailedEdit, 16), nullable(flag), flag);
 export type SentDetails = ValueOf<typeof sentDetails>;
 /**
- * For each question about a large value: its index, the ballot (round and proposer) that the proposer's store has accepted, and for an accept
- * the whole question as a delta on that ballot's value.
+ * For each question about a large value: its index, whether it is an accept, and bytes. For an accept these are the whole question as a delta
+ * on the value that the proposer has, and otherwise the hash of that value. The call then has a `shortRegisterResult`.
  */
-export const knownValues = list(tuple(whole, whole, text<ProposerId>(260), nullable(bytes)), 1024);
+export const knownValues = list(tuple(whole, flag, bytes), 1024);
 export type KnownValues = ValueOf<typeof knownValues>;
 /**
  * For each row that is a delta: its index, and whether another store of the receiver's region has the row. For a record that such a store

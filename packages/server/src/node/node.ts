@@ -100,8 +100,7 @@ export class MeridianNode {
     context.storeChunks.onChange(rows.map(({ key }) => key));
     const hasRegisters = rows.some(({ record }) => isRegisterBytes(record));
     if (hasRegisters) {
-      const { recent } = context.localStore;
-      if (recent) for (const { key, record } of rows) if (isRegisterBytes(record)) recent.note(key, record);
+      for (const row of rows) if (isRegisterBytes(row.record)) context.localStore.recent.onStored(row);
       unfinished.onRows(rows);
       this.#parts.traceSweep.onRows(rows);
     }

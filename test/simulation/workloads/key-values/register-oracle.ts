@@ -324,7 +324,7 @@ export class RegisterOracle {
   inspect(from: Member, to: NodeName, message: Message): void {
     if (message[0] === REQUEST && message[4][0] === REGISTER) {
       // An accept that travels as a delta cannot be read without its base.
-      if (extraOf(message, EXTRA.known, knownValues)?.some(([, , , delta]) => delta)) return;
+      if (extraOf(message, EXTRA.known, knownValues)?.some(([, isDelta]) => isDelta)) return;
       this.#asked.set(`${from.name} ${message[1]}`, message[4]);
       return;
     }

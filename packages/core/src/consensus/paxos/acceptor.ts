@@ -87,8 +87,9 @@ export function acceptOffer(
   const [{ ballot }, base, held] = [offer, offer.base as Base, state.accepted?.ballot];
   // A read may have brought the proposal here before the offer arrived.
   if (sameBallot(held, ballot)) return accept(before, offer, knownId, floor);
-  if (!held && !base.ballot && floor.version > base.floorVersion)
-    return unchanged(state, { kind: 'refused', ballot, promised: floorBallot(floor) });
+  // Without a value here, the key may have been deleted and removed since the base was read. Only the floor can rule that out.
+  const mayBeRemoved = base.ballot ? base.ballot.round <= floor.round : base.floorVersion < floor.version;
+  if (!held && mayBeRemoved) return unchanged(state, { kind: 'refused', ballot, promised: floorBallot(floor) });
   const hasLater = held !== undefined && (!base.ballot || compareBallots(held, base.ballot) > 0);
   if (hasLater || wallMs < base.pastMs) return unchanged(state, refusal(ballot, state));
   return accept(before, offer, knownId, floor);

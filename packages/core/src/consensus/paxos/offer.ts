@@ -3,7 +3,7 @@
 // still Paxos: a majority has promised the ballot when the first replica accepts. docs/internals/registers.md has the lettered rules.
 
 import { type Ballot, sameBallot } from './ballot.ts';
-import { type Floor, floorIn, highestFloor } from './floor.ts';
+import { type Floor, floorIn } from './floor.ts';
 import type { AcceptReply, Base, Members, Promised } from './messages.ts';
 import { isOpen, repliesOf, type Tally } from './tally.ts';
 
@@ -52,9 +52,9 @@ export function isDeclined(accepts: Tally<AcceptReply>, { near }: Offer): boolea
   return promisesOfRefusals(accepts).length === accepts.members.length - near.length;
 }
 
-/** The highest floor for which a replica has refused. */
-export function refusingFloor(accepts: Tally<AcceptReply>): Floor {
-  return highestFloor(promisesOfRefusals(accepts).map(floorIn));
+/** Whether a replica has refused because of its floor, which is no conflict with another proposer. */
+export function isRefusedByFloor(accepts: Tally<AcceptReply>): boolean {
+  return promisesOfRefusals(accepts).some((promised) => floorIn(promised).round > 0);
 }
 
 function promisesOfRefusals(accepts: Tally<AcceptReply>): readonly Ballot[] {

@@ -8,7 +8,6 @@ import type { StatusOf } from '../transactions/traces.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import type { CacheEntry, Reservation } from './cache-entry.ts';
 import type { ChangeRequest, Verdict } from './change.ts';
-import type { Floor } from './floor.ts';
 import type { Accept, AcceptReply, Members, Prepare, PrepareReply, Query, QueryReply, Reply } from './messages.ts';
 import type { Near, Offer } from './offer.ts';
 import type { Proposal, RegisterValue, TransactionAttempt } from './register.ts';
@@ -128,12 +127,14 @@ export type OperationResult =
       readonly value: RegisterValue | null;
       readonly rounds: number;
     }
-  /** All replicas have refused the offer of an intent, so its attempt can never commit. `floor` is the highest that was a reason. */
-  | { readonly kind: 'declined'; readonly floor: Floor }
+  /** All replicas have refused the offer of an intent, so its attempt can never commit. */
+  | { readonly kind: 'declined'; readonly isBelowFloor: boolean }
   /** The outcome is unknown: the changes may have taken effect, or may still do so. */
   | { readonly kind: 'unknown' };
 
 export type RetryReason =
+  /** An offer was below the floor of another replica, and all have refused it. */
+  | 'below-floor'
   /** A replica has promised a higher ballot. The caller should back off for a random time. */
   | 'refused'
   /** Too few replicas answered. */
@@ -179,8 +180,6 @@ export type Transition =
       /** The round of the next attempt must be above this. */
       readonly aboveRound: number;
       readonly reason: RetryReason;
-      /** Set if an offer was below the floor of another replica. That is no conflict, so the next one can follow at once. */
-      readonly floor?: Floor;
     }
   /** No change passes an intent. The caller must have its attempt decided, and then call `retry`. */
   | { readonly kind: 'blocked'; readonly operation: Operation; readonly by: TransactionAttempt }

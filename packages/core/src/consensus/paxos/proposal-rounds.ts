@@ -7,7 +7,7 @@ import { type CacheEntry, entryAfter } from './cache-entry.ts';
 import { applyChanges, type ChangesOutcome, expireValue, type Verdict } from './change.ts';
 import { type Floor, highestFloor, NO_FLOOR } from './floor.ts';
 import type { Accepted, AcceptReply, PrepareReply, Promised } from './messages.ts';
-import { areAtRest, isDeclined, isOfferOpen, type Near, type Offer, offerAfter, refusingFloor } from './offer.ts';
+import { areAtRest, isDeclined, isOfferOpen, isRefusedByFloor, type Near, type Offer, offerAfter } from './offer.ts';
 import {
   ended,
   type Operation,
@@ -20,7 +20,14 @@ import {
 } from './operation.ts';
 import { isFenced, mayCount } from './readers.ts';
 import type { Proposal, RegisterValue } from './register.ts';
-import { floorAmong, highestAccepted, isExpiredBy, isKnownChosen, middleClockMs } from './register-read.ts';
+import {
+  floorAmong,
+  highestAccepted,
+  isExpiredBy,
+  isKnownChosen,
+  lowestFloorAmong,
+  middleClockMs,
+} from './register-read.ts';
 import { isImpossible, isQuorum, repliesOf, startTally, type Tally } from './tally.ts';
 
 /** Starts the prepare phase, by asking all replicas to promise this attempt's ballot. */
@@ -100,7 +107,14 @@ function onPromised(
   const isExpired = value !== null && value.body !== null && !intent && isExpiredBy(promised, value.expiresAtMs);
   const decided =
     changes.length > 0
-      ? decideChanges(operation, value, isExpired, offer?.base.pastMs ?? middleClockMs(promised), floor)
+      ? decideChanges(
+          operation,
+          value,
+          isExpired,
+          offer?.base.pastMs ?? middleClockMs(promised),
+          floor,
+          lowestFloorAmong(promised),
+        )
       : { verdicts: [], value: isExpired && value ? expired(operation, value) : value };
   // Rule E: the near replicas may be behind, so their value alone answers nobody.
   if (near && (decided === 'unknown' || decided.value === stored)) return startPrepare(operation);
@@ -128,11 +142,12 @@ function decideChanges(
   isExpired: boolean,
   agreedMs: number | null,
   floor: Floor,
+  lowestFloor = floor,
 ): ChangesOutcome | 'unknown' {
   const made = sent.find(({ id }) => isRemembered(value, id));
   if (made) return { verdicts: made.verdicts.map(repeated), value };
   const hasOwn = changes.some(({ idempotencyId }) => idempotencyId === null);
-  if (hasOwn && sent.some(({ version }) => mayBeForgotten(value, version, floor))) return 'unknown';
+  if (hasOwn && sent.some(({ version }) => mayBeForgotten(value, version, lowestFloor))) return 'unknown';
   const ownId = ownRequestId(proposer.id, attempt.round);
   return applyChanges(value, changes, {
     proposer: proposer.id,
@@ -220,11 +235,11 @@ function afterOffer(operation: Operation, phase: Phase & { kind: 'accept' }, off
   if (isOfferOpen(accepts, offer)) return waiting(operation);
   // Rule D: the ballot is spent, and the proposal is in doubt unless all have refused it.
   if (!isDeclined(accepts, offer)) return retrying(operation, replies);
-  const floor = refusingFloor(accepts);
-  if (operation.intentOperation) return ended(operation, { kind: 'declined', floor });
+  const isBelowFloor = isRefusedByFloor(accepts);
+  if (operation.intentOperation) return ended(operation, { kind: 'declined', isBelowFloor });
   const id = ownRequestId(operation.proposer.id, operation.attempt.round);
   const retry = retrying({ ...operation, sent: operation.sent.filter((one) => one.id !== id) }, replies);
-  return floor.round > 0 ? { ...retry, floor } : retry;
+  return isBelowFloor ? { ...retry, reason: 'below-floor' } : retry;
 }
 
 export function whileUndecided(operation: Operation, accepts: Tally<AcceptReply>): Transition {

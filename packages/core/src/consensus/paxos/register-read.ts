@@ -71,6 +71,16 @@ export function floorAmong(holdings: readonly Holding[]): Floor {
   return highestFloor(holdings.map(({ committed }) => floorIn(committed)));
 }
 
+/**
+ * The floor with the lowest version among the replies. All replicas raise their floors before any removes a key. So if these replicas hold no
+ * value, none above this floor was ever chosen.
+ */
+export function lowestFloorAmong(holdings: readonly Holding[]): Floor {
+  return holdings
+    .map(({ committed }) => floorIn(committed))
+    .reduce((one, other) => (other.version < one.version ? other : one));
+}
+
 export function heldOf(round: Tally<QueryReply>): readonly Held[] {
   return repliesOf(round).filter((reply) => reply.kind === 'held');
 }

@@ -72,7 +72,7 @@ export class QuotaCheck {
     const neededBytes = growths.reduce((sum, bytes) => sum + bytes, 0);
     return neededBytes <= 0 || neededBytes <= leftBytes
       ? undefined
-      : quotaExceeded(namespace.name, { quotaBytes, usedBytes, neededBytes });
+      : quotaExceeded(namespace, { quotaBytes, usedBytes, neededBytes });
   }
 
   /** The same for operations that take effect together. With `leavesRecord` they also need room for an idempotency record, unless they only delete. */
@@ -144,13 +144,14 @@ function bytesOf({ key, valueBytes }: PlannedWrite): number {
 }
 
 function quotaExceeded(
-  namespace: string,
+  { name: namespace, mode }: Namespace,
   figures: { readonly quotaBytes: number; readonly usedBytes: number; readonly neededBytes: number },
 ): MeridianError {
   const { quotaBytes, usedBytes, neededBytes } = figures;
+  const records = mode === 'strong' ? ' Transactions with an idempotency key count too, for two hours.' : '';
   return new MeridianError(
     'QUOTA_EXCEEDED',
-    `The namespace "${namespace}" uses ${usedBytes} bytes of its quota of ${quotaBytes}, and this needs ${neededBytes} more. Nothing was written. Delete keys, or raise the quota: meridian namespace create ${namespace} --update --quota SIZE`,
+    `The namespace "${namespace}" uses ${usedBytes} bytes of its quota of ${quotaBytes}, and this needs ${neededBytes} more.${records} Nothing was written. Delete keys, or raise the quota: meridian namespace create ${namespace} --update --quota SIZE`,
     { namespace, ...figures },
   );
 }

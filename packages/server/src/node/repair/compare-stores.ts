@@ -15,7 +15,6 @@ import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/
 import { FETCH, fetchResult, SCAN, scanResult } from '@meridian/core/protocol/calls';
 import type { KeyRange } from '@meridian/core/replication/digests/range-digests';
 import { isReadable } from '@meridian/core/replication/stored-record';
-import type { Hashes } from '../../ports/hash.ts';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { AbsentRecords } from '../eventual/absent-records.ts';
@@ -23,6 +22,7 @@ import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { ComparisonService, SyncAnswer } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
+import { fingerprintOf } from '../store/fingerprint.ts';
 import { above } from '../store/pages.ts';
 import { sendRows } from '../store/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
@@ -241,14 +241,18 @@ export class StoreComparison implements ComparisonService {
     toSend.push(...(await this.#absentRecords.removeAsAt(peer, missingThere, options)));
     counts.keys += missingThere.length + toSend.length + toFetch.length;
     for (const key of [...toSend, ...toFetch]) counts.different.add(partitionOf(hashes.text, key));
+    let fetched = new Map<RecordKey, Uint8Array>();
     if (toFetch.length > 0) {
       const { requestId, timeoutMs } = options;
       const rows = await calls.call(peer.node, requestId, { timeoutMs }, [FETCH, toFetch], fetchResult);
       const { changed } = await localStore.merge(rows.map(([key, bytes]) => ({ key, bytes })));
       counts.received += changed.length;
+      fetched = new Map(rows);
     }
     const found = await localStore.readAllBytes(toSend);
-    const rows = toSend.flatMap((key, at) => (found[at] ? { key, bytes: found[at] } : []));
+    const rows = toSend.flatMap((key, at) =>
+      found[at] && mayBeNews(found[at], fetched.get(key)) ? { key, bytes: found[at] } : [],
+    );
     counts.sent += (await sendRows(calls, peer.node, rows, options)).applied;
   }
 }
@@ -270,11 +274,9 @@ export async function compareInBootstrap(context: Dependencies, comparison: Stor
   }
 }
 
-/** An 8-byte hash of a record's bytes. Stores compare these hashes to find differing records without sending the records. */
-export function fingerprintOf(record: Uint8Array, hashes: Hashes): Uint8Array {
-  const view = new DataView(new ArrayBuffer(8));
-  view.setBigUint64(0, hashes.bytes(record));
-  return new Uint8Array(view.buffer);
+/** A row that was merged from the peer's is often the same as that, and need not cross again. */
+function mayBeNews(mine: Uint8Array, theirs: Uint8Array | undefined): boolean {
+  return !theirs || !sameBytes(mine, theirs);
 }
 
 function noCounts(): Counts {

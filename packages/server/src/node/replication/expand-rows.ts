@@ -115,7 +115,10 @@ export class RowExpander {
     const { localStore, links, catalog } = this.#context;
     const isAcceptArriving = links.isArriving(source.node, FLOW.requests);
     const own = await localStore.readAllBytes(open.map(({ key }) => key));
-    for (const [at, row] of open.entries()) this.#apply(row, row.earlier?.whole, own[at]);
+    for (const [at, row] of open.entries()) {
+      this.#apply(row, row.earlier?.whole, own[at]);
+      this.#applyTo(row, localStore.recent.get(row.key)?.bytes);
+    }
     const left = open.filter(isOpen);
     const byNeighbour = Map.groupBy(left, (row) => this.#neighbourFor(row));
     const awaited = new Set(
@@ -141,10 +144,11 @@ export class RowExpander {
   }
 
   #apply(row: Row, ...candidates: readonly (Uint8Array | undefined)[]): void {
-    for (const candidate of candidates) {
-      const base = candidate && isOpen(row) && baseIn(candidate);
-      if (base) row.whole = applyDelta(base, row.sent, this.#context.hashes.bytes, MESSAGE_BYTES_MAX);
-    }
+    for (const candidate of candidates) if (candidate && isOpen(row)) this.#applyTo(row, baseIn(candidate));
+  }
+
+  #applyTo(row: Row, base: Uint8Array | undefined): void {
+    if (base && isOpen(row)) row.whole = applyDelta(base, row.sent, this.#context.hashes.bytes, MESSAGE_BYTES_MAX);
   }
 
   #neighbourFor({ key, isAtNeighbour }: Row): Peer | undefined {

@@ -364,6 +364,7 @@ export class StreamReceiver {
       const batches = origin.inbox.splice(0, count);
       for (const batch of batches) origin.inboxBytes -= bytesOfRows(rowsOf(batch));
       const rows = batches.flatMap((batch) => rowsOf(batch).map(([key, bytes]): RowToMerge => ({ key, bytes })));
+      this.#context.localStore.recent.onReceivedRows(rows);
       await learnNamespaces(this.#context, origin.node, rows, () => this.#isFollowed(origin));
       const merged = await this.#context.localStore.update(
         rows.map((row) => row.key),

@@ -70,6 +70,9 @@ export interface LinkLimits {
   readonly bulkBytesPerSecondMax?: number;
 }
 
+/** A value of this size can take longer to send than a round trip does. */
+export const LARGE_BYTES = 64 * 1024;
+
 export const LINK_LIMITS: LinkLimits = {
   urgentBytesMax: 4 * 1024,
   deltasFromBytes: 512,

@@ -62,6 +62,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     // Tasks stop from the bottom of this list up. The tasks below stop before this flush, because they would begin new work. The tasks
     // above stop after it, because they send the last writes and replies.
     { stop: () => flush(parts) },
+    parts.localRequests,
     parts.watches,
     parts.channels,
     parts.heldLeases,

@@ -80,6 +80,7 @@ export function connectRegisters(context: NodeContext, { random }: NodeOptions) 
     notices,
     registers,
     unfinished,
+    localRequests,
     registerRequests,
     relaxedReads,
     grants,

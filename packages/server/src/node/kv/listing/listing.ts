@@ -17,7 +17,6 @@ import { vectorEntries } from '@meridian/core/protocol/vector-entries';
 import { join } from '@meridian/core/record/causality/version-vector';
 import type { Proven } from '@meridian/core/replication/quorums/listing-proof';
 import type { Namespaces } from '../../namespaces/namespaces.ts';
-import { fingerprintOf } from '../../repair/compare-stores.ts';
 import { isFreshEnough, refuseBoundOnMajority, tooStale } from '../../routing/freshness.ts';
 import { begin, type Deadline, type RunningRequest } from '../../runtime/deadline.ts';
 import { roundMs, yieldToOthers } from '../../runtime/timing.ts';
@@ -31,6 +30,7 @@ import type {
 } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { NodeContext } from '../../store/context.ts';
+import { fingerprintOf } from '../../store/fingerprint.ts';
 import { refuseOutside } from '../../store/readiness.ts';
 import type { VisibleRegister } from '../../strong/registers/chosen/visible-register.ts';
 import type { KeyValues } from '../key-values.ts';

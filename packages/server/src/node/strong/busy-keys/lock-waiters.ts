@@ -22,7 +22,8 @@ interface Parts {
 
 interface Place {
   readonly turnMs: number;
-  readonly keptUntilMs: number;
+  /** Until when its request waits here, or when it was last heard of. */
+  seenUntilMs: number;
   readonly wake: () => void;
   /** Whether it was given a turn, and has not used it yet. */
   isCalled: boolean;
@@ -53,7 +54,7 @@ export class LockWaiters {
       line.get(name)?.wake();
       line.set(name, {
         turnMs: TAKE_MS + rttMs,
-        keptUntilMs: clock.monotonicMs() + waitMs + AWAY_MS_MAX,
+        seenUntilMs: clock.monotonicMs() + waitMs,
         wake,
         isCalled: false,
       });
@@ -71,20 +72,28 @@ export class LockWaiters {
   /** The caller's create was refused, so it keeps its place. */
   onRefused(key: RecordKey, name: string): void {
     const place = this.#lines.get(key)?.get(name);
-    if (place) place.isCalled = false;
+    if (place) [place.isCalled, place.seenUntilMs] = [false, this.#parts.clock.monotonicMs()];
   }
 
   /** Called as soon as a delete is queued, so that the waiter's create travels during its round. */
   callNext(key: RecordKey): void {
-    const { turns } = this.#parts;
+    const { clock, turns } = this.#parts;
     if (turns.isHeld(key)) return;
     for (const [name, place] of this.#lines.get(key) ?? []) {
       if (place.isCalled) continue;
       place.isCalled = true;
-      turns.give(name, [key], place.turnMs, () => this.callNext(key));
+      // One that is between two requests has had its time since it left. So several that have gone hold up the line no longer than one.
+      const turnMs = place.turnMs - Math.max(0, clock.monotonicMs() - place.seenUntilMs);
+      if (turnMs <= 0) continue;
+      turns.give(name, [key], turnMs, () => this.callNext(key));
       place.wake();
       return;
     }
+  }
+
+  /** Wakes all waiters. They then line up at another node. */
+  stop(): void {
+    for (const [key, line] of this.#lines) for (const name of line.keys()) this.leave(key, name);
   }
 
   async #watch(key: RecordKey, line: Map<string, Place>): Promise<void> {
@@ -95,7 +104,8 @@ export class LockWaiters {
       hotKeys.mark(key, true);
       if (await this.#parts.isFree(key)) this.callNext(key);
       await sleep(clock, LOOK_MS);
-      for (const [name, { keptUntilMs }] of line) if (keptUntilMs < clock.monotonicMs()) line.delete(name);
+      for (const [name, { seenUntilMs }] of line)
+        if (seenUntilMs + AWAY_MS_MAX < clock.monotonicMs()) line.delete(name);
     }
     this.#lines.delete(key);
   }

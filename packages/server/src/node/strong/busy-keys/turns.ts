@@ -31,8 +31,10 @@ interface Caller {
   /** The number of its first request. It keeps this place until it has written, so the oldest caller wins in the end. */
   readonly place: number;
   turnMs: number;
-  /** When its last turn began, if that has run out. */
-  outlastedFromMs: number | undefined;
+  /** How much of that it has used since its last write. So a caller that only reads holds up the others only once. */
+  usedMs: number;
+  /** When its first turn since then began. */
+  beganAtMs: number | undefined;
 }
 
 interface Waiter {
@@ -47,6 +49,7 @@ interface Waiter {
 
 interface Turn {
   readonly keys: readonly RecordKey[];
+  readonly fromMs: number;
   readonly cancelTimer: CancelTimer;
 }
 
@@ -89,15 +92,23 @@ export class Turns {
    */
   take({ name, keys, waitMs }: Wish & { readonly name: string }): Promise<ValuesAfter | undefined> {
     this.#drop(name);
-    const caller = this.#callerOf(name) ?? {
+    const caller = this.#callers.get(name) ?? {
       place: ++this.#arrivals,
       turnMs: TURN_LIMITS.firstMs,
-      outlastedFromMs: undefined,
+      usedMs: 0,
+      beganAtMs: undefined,
     };
     this.#callers.set(name, caller);
+    if (caller.usedMs >= caller.turnMs) {
+      this.#admit();
+      return Promise.resolve(undefined);
+    }
     return new Promise((resolve) => {
       const end: Waiter['end'] = (why, values) => {
-        if (why === 'free') this.give(name, keys, caller.turnMs);
+        if (why === 'free') {
+          caller.beganAtMs ??= this.#clock.monotonicMs();
+          this.give(name, keys, caller.turnMs - caller.usedMs);
+        }
         resolve(values);
       };
       this.#wait({ keys, place: caller.place, wants: name, leavesIfOvertaken: false, end }, waitMs);
@@ -106,16 +117,19 @@ export class Turns {
 
   /** Begins a turn at once. No other turn may hold one of the keys. If it runs out, `onUnused` can pass it on. */
   give(name: string, keys: readonly RecordKey[], turnMs: number, onUnused?: () => void): void {
-    const fromMs = this.#clock.monotonicMs();
-    const cancelTimer = this.#clock.timer(turnMs, () => {
-      const caller = this.#callers.get(name);
-      if (caller) caller.outlastedFromMs = fromMs;
+    const cancelTimer = this.#clock.timer(Math.ceil(turnMs), () => {
       this.#release(name);
       onUnused?.();
       this.#admit();
     });
-    this.#turns.set(name, { keys, cancelTimer });
+    this.#turns.set(name, { keys, fromMs: this.#clock.monotonicMs(), cancelTimer });
     for (const key of keys) this.#held.add(key);
+  }
+
+  /** Ends all turns, and lets everybody go ahead who waits. */
+  stop(): void {
+    for (const waiter of this.#waiting) this.#dismiss(waiter);
+    for (const name of this.#turns.keys()) this.#release(name);
   }
 
   /** The caller will not write after all. */
@@ -130,7 +144,7 @@ export class Turns {
   write<Result>(write: Write<Result>): Promise<Result> {
     const { name, keys, waitMs, ifOvertaken } = write;
     if (this.has(name)) return this.#run(write);
-    const place = this.#callerOf(name)?.place ?? ++this.#arrivals;
+    const place = this.#afterWrite(name)?.place ?? ++this.#arrivals;
     return new Promise((resolve) => {
       const end: Waiter['end'] = (why) =>
         resolve(ifOvertaken && why === 'overtaken' ? Promise.resolve().then(ifOvertaken) : this.#run(write));
@@ -151,9 +165,25 @@ export class Turns {
     } finally {
       this.#countWrites(keys, -1);
       if (name !== undefined && this.#turns.get(name) === turn) this.#release(name);
+      this.#afterWrite(name);
       if (name !== undefined && values) this.#callers.delete(name);
       this.#admit(values, arrivedBefore);
     }
+  }
+
+  /** Called if a write was refused without coming here. */
+  onRefused(name: string): void {
+    this.#afterWrite(name);
+  }
+
+  /** A caller that has come to write gets a whole turn for its next try. If it came too late, that is twice the time that it has needed. */
+  #afterWrite(name: string | undefined): Caller | undefined {
+    const caller = name === undefined ? undefined : this.#callers.get(name);
+    if (caller?.beganAtMs === undefined) return caller;
+    if (caller.usedMs >= caller.turnMs)
+      caller.turnMs = Math.min(TURN_LIMITS.msMax, 2 * (this.#clock.monotonicMs() - caller.beganAtMs));
+    [caller.usedMs, caller.beganAtMs] = [0, undefined];
+    return caller;
   }
 
   #countWrites(keys: readonly RecordKey[], step: number): void {
@@ -162,15 +192,6 @@ export class Turns {
       if (count === 0) this.#writes.delete(key);
       else this.#writes.set(key, count);
     }
-  }
-
-  /** A caller that is back only after its turn has run out gets twice the time that it has needed. */
-  #callerOf(name: string | undefined): Caller | undefined {
-    const caller = name === undefined ? undefined : this.#callers.get(name);
-    if (caller?.outlastedFromMs === undefined) return caller;
-    caller.turnMs = Math.min(TURN_LIMITS.msMax, 2 * (this.#clock.monotonicMs() - caller.outlastedFromMs));
-    caller.outlastedFromMs = undefined;
-    return caller;
   }
 
   #wait(wish: Omit<Waiter, 'arrival'>, waitMs: number): void {
@@ -217,9 +238,12 @@ export class Turns {
   }
 
   #release(name: string): void {
-    const turn = this.#turns.get(name);
-    turn?.cancelTimer();
+    const [turn, caller] = [this.#turns.get(name), this.#callers.get(name)];
+    if (!turn) return;
+    turn.cancelTimer();
+    // Timers may fire a little early.
+    if (caller) caller.usedMs += this.#clock.monotonicMs() - turn.fromMs + 1;
     this.#turns.delete(name);
-    for (const key of turn?.keys ?? []) this.#held.delete(key);
+    for (const key of turn.keys) this.#held.delete(key);
   }
 }

@@ -25,7 +25,7 @@ import { acceptsNotes } from '@meridian/core/consensus/paxos/messages';
 import { withReaders } from '@meridian/core/consensus/paxos/readers';
 import { EMPTY_REGISTER, type RegisterState, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { assertFollows } from '@meridian/core/consensus/paxos/register-invariants';
-import type { FencedRegisterResult, RegisterCall } from '@meridian/core/protocol/calls';
+import type { FencedRegisterResult, RegisterCall, ShortRegisterResult } from '@meridian/core/protocol/calls';
 import type { KnownValues } from '@meridian/core/protocol/extra-fields';
 import type { RecordWrite, UpdateView } from '../../../ports/store.ts';
 import { Deadline } from '../../runtime/deadline.ts';
@@ -38,7 +38,7 @@ import { floorOf } from '../../store/register-floors.ts';
 import { asMeridianError } from '../../store/store-errors.ts';
 import { CommitWatch } from './commit-watch.ts';
 import type { KnownStores } from './known-stores.ts';
-import { expanded, withoutKnownValues } from './known-values.ts';
+import { expanded, leaveOutKnownValues } from './known-values.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -98,7 +98,7 @@ export class DurableAcceptor {
     [, keys, bytes]: RegisterCall,
     timeoutMs: number,
     known?: KnownValues,
-  ): Promise<FencedRegisterResult> {
+  ): Promise<FencedRegisterResult | ShortRegisterResult> {
     // Refuse a peer until its handshake has arrived, because the handshake may reveal that this store's disk has lost writes. A store
     // that has lost writes may have lost promises too, and must not vote.
     if (this.#context.peers.get(from)?.storeId === undefined)
@@ -107,15 +107,20 @@ export class DurableAcceptor {
         'The asking node has not greeted this one yet. Try again in a moment.',
       );
     const sent = decodeQuestions(bytes, keys.length);
-    const meant = known?.some(([, , , delta]) => delta) ? await expanded(this.#context, keys, sent, known) : sent;
+    const meant = known?.some(([, isDelta]) => isDelta) ? await expanded(this.#context, keys, sent, known) : sent;
     const questions = meant === sent ? sent : meant.map((question, at) => question ?? (sent[at] as Question));
     const replies = await this.answer(keys, meant, timeoutMs);
-    if (known) withoutKnownValues(replies, known);
+    meant.forEach((question, at) => {
+      if (question?.kind === 'accept' && replies[at]?.kind !== 'accepted')
+        this.#context.localStore.recent.onReceived(keys[at] as RecordKey, question);
+    });
+    const leftOut = known && leaveOutKnownValues(this.#context, replies, known);
     const result = [this.#context.store.id, encodeReplies(questions, withoutOversize(replies))] as const;
     const named: [number, readonly StoreId[]][] = [];
     replies.forEach((reply, at) => {
       if (reply && 'readers' in reply && reply.readers) named.push([at, reply.readers]);
     });
+    if (leftOut) return [...result, named, leftOut];
     return named.length === 0 ? result : [...result, named];
   }
 
@@ -279,7 +284,7 @@ export class DurableAcceptor {
    * set before the next accept overwrites the value, because the proposer of that accept may not know that the value was chosen.
    */
   #registerOf(key: RecordKey, bytes: Uint8Array | undefined): RegisterState | undefined {
-    if (bytes) this.#context.localStore.recent?.note(key, bytes);
+    if (bytes) this.#context.localStore.recent.onStored({ key, record: bytes });
     return bytes && this.#addChosen(key, decodeRegister(bytes));
   }
 

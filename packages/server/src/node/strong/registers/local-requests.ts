@@ -45,6 +45,11 @@ export class LocalRequests {
     this.#lockWaiters = new LockWaiters({ ...parts, clock: context.clock, isFree });
   }
 
+  stop(): void {
+    this.#lockWaiters.stop();
+    this.#parts.turns.stop();
+  }
+
   /** A linearizable read of the value that clients see. */
   async read(call: OperationCall): Promise<RegisterAnswer> {
     const answer = await this.#parts.reads.read(call.key, call.requestId, call.deadline);
@@ -85,7 +90,15 @@ export class LocalRequests {
     // If the read fails, so will the proposal, with an error that speaks of a write.
     const answer = await this.read({ ...call, deadline: call.deadline.share(1 / 2) }).catch(() => undefined);
     const verdict = answer && refusalBy(answer.value, request);
+    if (verdict) this.#onRefused(call);
     return answer && verdict && { ...answer, verdict, chosen: null };
+  }
+
+  #onRefused(call: LocalCall): void {
+    const name = nameOf(call);
+    if (name === undefined) return;
+    this.#parts.turns.onRefused(name);
+    this.#lockWaiters.onRefused(call.key, name);
   }
 
   change(call: LocalCall, request: ChangeRequest): Promise<ChangeAnswer> {

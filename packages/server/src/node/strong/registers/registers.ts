@@ -14,7 +14,7 @@ import { valueIn } from '@meridian/core/record/mutation';
 import type { Random } from '../../../ports/random.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { outcomeUnknown } from '../../runtime/errors.ts';
-import { LEASE_HELD_MS } from '../../runtime/limits.ts';
+import { LARGE_BYTES, LEASE_HELD_MS } from '../../runtime/limits.ts';
 import type { Hop } from '../../service/key-values.ts';
 import { wasEverHeld } from '../../store/backup-holds.ts';
 import type { NodeContext } from '../../store/context.ts';
@@ -26,7 +26,6 @@ import { Decisions } from './intents/decisions.ts';
 import { IntentProposer } from './intents/intent-proposer.ts';
 import type { StatusCache } from './intents/status-cache.ts';
 import type { KnownStores } from './known-stores.ts';
-import { LARGE_BYTES } from './known-values.ts';
 import type { LeaseEnds } from './leases/lease-ends.ts';
 import { AskReplicas } from './proposing/ask-replicas.ts';
 import { BallotCache } from './proposing/ballot-cache.ts';
@@ -218,10 +217,12 @@ export class Registers {
   }
 
   #announced({ key }: OperationCall, outcome: RunOutcome): RunOutcome {
-    const { peers, self } = this.#context;
+    const { catalog, peers, self } = this.#context;
     const { chosen, behind } = outcome.done;
     if (chosen) this.#notices.tell(key, chosen, behind.includes(self.store));
-    if (outcome.chosenButNotHere) peers.onUntold();
+    if (!outcome.chosenButNotHere) return outcome;
+    peers.onUntold();
+    if (catalog.isReplicaHere(key)) this.#notices.noteOnlyHere(key, outcome.chosenButNotHere);
     return outcome;
   }
 

@@ -114,8 +114,8 @@ export class RelaxedReads {
    * received it, the time since it learned that is added.
    */
   #stalenessMs(key: RecordKey, shown: Proposal | undefined, behindMs: number | null): number | null {
-    // An intent may have committed long ago.
-    if (shown?.value?.traces?.intent?.next) return null;
+    // An intent may have committed long ago, and a value that was missed may have been chosen long ago.
+    if (shown?.value?.traces?.intent?.next || this.#unfinished.mayLackLater(key, shown?.ballot)) return null;
     const flag = this.#flags.of(key);
     if (behindMs === null || !flag || (shown && compareBallots(shown.ballot, flag.ballot) >= 0)) return behindMs;
     return behindMs + Math.round(this.#context.clock.monotonicMs() - flag.sinceMs);

@@ -61,6 +61,11 @@ export class ChosenNotices {
     }
   }
 
+  /** Flags a chosen ballot that this store lacks, so that its own reads know that they are behind. */
+  noteOnlyHere(key: RecordKey, ballot: Ballot): void {
+    this.#flags.add(key, ballot, false);
+  }
+
   #add(node: NodeName, key: RecordKey, { round, proposer }: Ballot): void {
     const byNode = this.#pending.open();
     const byProposer = byNode.get(node) ?? new Map<ProposerId, Entries>();

@@ -1,16 +1,16 @@
-import { backoffMs } from '@meridian/core/base/backoff';
 import type { RecordKey } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { type Ballot, sameBallot } from '@meridian/core/consensus/paxos/ballot';
+import { type Ballot, compareBallots, sameBallot } from '@meridian/core/consensus/paxos/ballot';
 import type { CancelTimer } from '../../../../ports/clock.ts';
 import type { Random } from '../../../../ports/random.ts';
 import type { StoredRow } from '../../../../ports/store.ts';
 import { Deadline } from '../../../runtime/deadline.ts';
+import { LARGE_BYTES } from '../../../runtime/limits.ts';
 import { yieldToOthers } from '../../../runtime/timing.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { pagesOf } from '../../../store/pages.ts';
-import { LARGE_BYTES } from '../known-values.ts';
+import { valueAtHand } from '../known-values.ts';
 import type { Registers } from '../registers.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 
@@ -27,8 +27,8 @@ const AT_ONCE = 64;
 /** How many unfinished proposals are tracked in memory. Any beyond that are found later, by a scan of the store. */
 const KEYS_MAX = 20_000;
 const PAGE = { rowsMax: 512, bytesMax: 1024 * 1024 };
-/** The time for finishing a proposal doubles whenever it was not enough, because a large value may have to cross a thin link. */
-const TIMEOUT_MS = { min: 5_000, max: 320_000 };
+/** The time for finishing a proposal. A large or missed value may have to cross a thin link, and a timeout would have it sent again. */
+const TIMEOUT_MS = { small: 5_000, large: 320_000 };
 /** How long a large or missed value is left alone while large calls cross this node's links. One of them probably carries it. */
 const ARRIVAL_MS_MAX = 60_000;
 
@@ -40,8 +40,6 @@ interface Unsettled {
    */
   readonly isMissed: boolean;
   readonly seenAtMs: number;
-  /** How often finishing it has run out of time. */
-  readonly timeouts: number;
 }
 
 /**
@@ -59,7 +57,7 @@ export class UnfinishedProposals {
   #hasMore = true;
   #isScanning = false;
   /** The proposals that are being finished. */
-  readonly #running = new Set<{ readonly key: RecordKey }>();
+  readonly #running = new Map<RecordKey, Unsettled>();
   #settledAtMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
@@ -104,7 +102,7 @@ export class UnfinishedProposals {
 
   *keys(): Generator<RecordKey> {
     yield* this.#unsettled.keys();
-    for (const { key } of this.#running) yield key;
+    yield* this.#running.keys();
   }
 
   scanAgain(): void {
@@ -112,15 +110,22 @@ export class UnfinishedProposals {
   }
 
   mayHave(key: RecordKey): boolean {
-    return this.#unsettled.has(key) || this.#hasMore;
+    return this.#unsettled.has(key) || this.#running.has(key) || this.#hasMore;
   }
 
-  note(key: RecordKey, ballot: Ballot, isMissed = false, timeouts = 0): void {
+  /** Whether this store may have missed a chosen value with a higher ballot. */
+  mayLackLater(key: RecordKey, shown: Ballot | undefined): boolean {
+    const isLater = (one: Unsettled | undefined): boolean =>
+      one?.isMissed === true && (!shown || compareBallots(one.ballot, shown) > 0);
+    return isLater(this.#unsettled.get(key)) || isLater(this.#running.get(key));
+  }
+
+  note(key: RecordKey, ballot: Ballot, isMissed = false): void {
     const before = this.#unsettled.get(key);
     if (sameBallot(before?.ballot, ballot) && before?.isMissed === isMissed) return;
     if (before) this.#unsettled.delete(key);
     if (this.#unsettled.size >= KEYS_MAX) this.#hasMore = true;
-    else this.#unsettled.set(key, { ballot, isMissed, timeouts, seenAtMs: this.#context.clock.monotonicMs() });
+    else this.#unsettled.set(key, { ballot, isMissed, seenAtMs: this.#context.clock.monotonicMs() });
   }
 
   /**
@@ -164,31 +169,27 @@ export class UnfinishedProposals {
     for (const [key, unsettled] of this.#unsettled) {
       if (unsettled.seenAtMs > dueMs || this.#running.size >= AT_ONCE || this.#isStopped) break;
       const mayWait = isMoving && unsettled.seenAtMs > dueMs - ARRIVAL_MS_MAX;
-      if (mayWait && (unsettled.isMissed || this.#isLarge(key))) continue;
+      if (this.#running.has(key) || (mayWait && this.#mayBeLarge(key, unsettled))) continue;
       this.#unsettled.delete(key);
       this.#settle(key, unsettled);
     }
   }
 
-  #isLarge(key: RecordKey): boolean {
-    try {
-      return (this.#context.localStore.readBytesAtHand(key)?.length ?? 0) >= LARGE_BYTES;
-    } catch {
-      return false;
-    }
+  #mayBeLarge(key: RecordKey, { isMissed }: Unsettled): boolean {
+    return isMissed || (valueAtHand(this.#context, key)?.bytes.length ?? 0) >= LARGE_BYTES;
   }
 
-  #settle(key: RecordKey, { ballot, isMissed, timeouts }: Unsettled): void {
-    const { catalog } = this.#context;
+  #settle(key: RecordKey, unsettled: Unsettled): void {
+    const { catalog, clock } = this.#context;
+    const { ballot, isMissed } = unsettled;
     if (!catalog.isReplicaHere(key)) {
       // This store is not a replica of the key, so it cannot resolve the proposal. But a layout change may be about to make it one, if it
       // already receives the key's rows. In that case, keep tracking a value that it may have missed.
       if (isMissed && catalog.isHeldHere(key)) this.note(key, ballot, true);
       return;
     }
-    const running = { key };
-    this.#running.add(running);
-    const deadline = new Deadline(this.#context.clock, backoffMs(timeouts, TIMEOUT_MS.min, TIMEOUT_MS.max));
+    this.#running.set(key, unsettled);
+    const deadline = new Deadline(clock, this.#mayBeLarge(key, unsettled) ? TIMEOUT_MS.large : TIMEOUT_MS.small);
     this.#registers
       .settle(key, ballot, 'settle', deadline)
       .then(
@@ -196,10 +197,10 @@ export class UnfinishedProposals {
           if (missed) this.note(key, missed, true);
         },
         // If no majority answers, the proposal is tracked again and retried later.
-        () => this.note(key, ballot, isMissed, deadline.isOver ? timeouts + 1 : 0),
+        () => this.note(key, ballot, isMissed),
       )
       .finally(() => {
-        this.#running.delete(running);
+        this.#running.delete(key);
         this.#settledAtMs = this.#context.clock.monotonicMs();
         this.#settleDue();
       });

@@ -140,10 +140,7 @@ export class IntentProposer {
     const { catalog } = this.#context;
     if (!outcome || !catalog.isInForce(key, replicas.replicas, replicas.quorum)) return 'unknown';
     const { result } = outcome.done;
-    if (result.kind === 'declined') {
-      replicas.onFloor(key, result.floor);
-      return result.floor.round > 0 ? 'below-floor' : 'declined';
-    }
+    if (result.kind === 'declined') return result.isBelowFloor ? 'below-floor' : 'declined';
     // Cache the next ballot only on a replica, because other nodes would not learn that another proposer has overtaken the ballot.
     if (outcome.done.cache && catalog.isReplicaHere(key)) this.#proposing.cache.put(key, outcome.done.cache);
     return 'chosen';

@@ -3,16 +3,23 @@ import { encodeQuestions } from '@meridian/core/consensus/codec/register-questio
 import { decodeReplies } from '@meridian/core/consensus/codec/register-reply-codec';
 import type { Accept, Question, Reply } from '@meridian/core/consensus/paxos/messages';
 import { withReaders } from '@meridian/core/consensus/paxos/readers';
-import { fencedRegisterResult, REGISTER, type RegisterCall } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
+import {
+  type FencedRegisterResult,
+  fencedRegisterResult,
+  REGISTER,
+  type RegisterCall,
+  type ShortRegisterResult,
+  shortRegisterResult,
+} from '@meridian/core/protocol/calls';
+import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { DELTAS_SINCE } from '@meridian/core/protocol/protocol';
 import type { Patience } from '../../../cluster/calls.ts';
 import type { Peer } from '../../../cluster/peer.ts';
-import { CALLS_PENDING_MAX } from '../../../runtime/limits.ts';
+import { CALLS_PENDING_MAX, LARGE_BYTES } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { storeWithin } from '../../../store/readiness.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
-import { bytesOf, LARGE_BYTES, type Shortened, shortened, withKnownValue } from '../known-values.ts';
+import { bytesOf, type Shortened, shortened, withKnownValue } from '../known-values.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -109,17 +116,26 @@ export class AskReplicas {
 
   async #askPeer(to: StoreName, batch: Batch, short: Shortened | undefined): Promise<Replies> {
     const { keys, questions, requestId, patience } = batch;
-    const { peers, calls } = this.#context;
+    const { peers, calls, localStore } = this.#context;
     const call: RegisterCall = [REGISTER, keys, this.#encoded(short?.questions ?? questions)];
-    const extras: Extras | undefined = short && [[EXTRA.known, short.known]];
     const { node } = peers.ofStore(to) as Peer;
-    const [, bytes, named] = await calls.call(node, requestId, patience, call, fencedRegisterResult, extras);
-    let replies = decodeReplies(bytes, questions);
-    const readers = named && new Map(named);
-    if (readers) replies = replies.map((reply, at) => withReaders(reply, readers.get(at)));
-    if (!short) return replies;
-    const all = replies.map((reply, at) => withKnownValue(reply, short.bases.get(at)));
-    const lacking = short.known.flatMap(([at, , , delta]) => (delta && !all[at] ? at : []));
+    const [, bytes, named, leftOut] = await (short
+      ? calls.call(node, requestId, patience, call, shortRegisterResult, [[EXTRA.known, short.known]])
+      : calls.call<ShortRegisterResult | readonly [...FencedRegisterResult, undefined?]>(
+          node,
+          requestId,
+          patience,
+          call,
+          fencedRegisterResult,
+        ));
+    const all = [...decodeReplies(bytes, questions)];
+    for (const [at, readers] of named ?? []) all[at] &&= withReaders(all[at], readers);
+    if (bytes.length >= LARGE_BYTES)
+      for (const [at, reply] of all.entries())
+        if (reply && 'accepted' in reply) localStore.recent.onReceived(keys[at] as RecordKey, reply.accepted);
+    if (!short) return all;
+    for (const at of leftOut ?? []) all[at] &&= withKnownValue(all[at], short.bases.get(at));
+    const lacking = short.known.flatMap(([at, isDelta]) => (isDelta && !all[at] ? at : []));
     if (lacking.length === 0) return all;
     const pick = <Item>(items: readonly Item[]): Item[] => lacking.map((at) => items[at] as Item);
     const whole = { ...batch, keys: pick(keys), questions: pick(questions) };

@@ -2,7 +2,7 @@ import { backoffMs } from '@meridian/core/base/backoff';
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
-import type { Floor } from '@meridian/core/consensus/paxos/floor';
+import { floorIn } from '@meridian/core/consensus/paxos/floor';
 import type { Members } from '@meridian/core/consensus/paxos/messages';
 import {
   type Done,
@@ -134,7 +134,7 @@ export class OperationRun implements Participant {
     this.#operation = step.operation;
     if (step.kind === 'done') this.#finish(step);
     else if (step.kind === 'blocked') void this.#unblock(step.by);
-    else if (step.kind === 'retry' && step.floor) this.#offerAgain(step.aboveRound, step.floor);
+    else if (step.kind === 'retry' && step.reason === 'below-floor') this.#offerAgain(step.aboveRound);
     else if (step.kind === 'retry') this.#retry(step.aboveRound, step.reason);
     else {
       if (step.send) this.#send(step.send);
@@ -199,9 +199,9 @@ export class OperationRun implements Participant {
     return members.length;
   }
 
-  #offerAgain(aboveRound: number, floor: Floor): void {
+  /** A floor is no conflict, so the next attempt can follow at once. */
+  #offerAgain(aboveRound: number): void {
     const [replicas, operation] = [this.#replicas, this.#operation];
-    replicas.onFloor(this.key, floor);
     this.watchDeadline();
     this.#take(
       retry(
@@ -217,6 +217,7 @@ export class OperationRun implements Participant {
       this.#own = undefined;
       this.#isMissingHere = reply?.kind !== 'accepted';
     }
+    if (reply?.kind === 'refused') this.#replicas.onFloor(this.key, floorIn(reply.promised));
     if (!reply || this.#done) return;
     if (!this.#answered.includes(name)) this.#answered.push(name);
     const hop = this.#replicas.hopOf(name, question.round, sentAtMs - this.deadline.startedAtMs, ms);

@@ -31,7 +31,7 @@ export class ProposerIdentity {
     return this.#own.proposer;
   }
 
-  /** The highest floor of the key's namespace for which another replica has refused an offer. */
+  /** The highest floor of the key's namespace for which another replica has refused. */
   floorElsewhere(key: RecordKey): Floor {
     return (this.#floors.size > 0 && this.#floors.get(namespaceIdOf(key))) || NO_FLOOR;
   }

@@ -133,9 +133,9 @@ export class ReplicaSet {
     return { round, wallMs, members: all, near: { members, floor } };
   }
 
-  /** Remembers the floor for which a replica has refused an offer. */
+  /** Remembers the floor for which a replica has refused, so that the next offers allow for it. */
   onFloor(key: RecordKey, floor: Floor): void {
-    this.#identity.onFloorElsewhere(key, floor);
+    if (floor.round > 0) this.#identity.onFloorElsewhere(key, floor);
   }
 
   /** Working replicas of this region that are a majority together with any other one. Without them, a write takes two rounds. */
