@@ -9,6 +9,11 @@ const CHANGED_MS = 60_000;
 const POLL_MS = 100;
 const QUIET_MS = 1_500;
 
+/** On thin links, a store that was away or is new also needs the time to get the data, which may come from several others. */
+export function recoveryMsOf({ network }: SimulatedCluster): number {
+  return network.wires.mbit === undefined ? RECOVERY_MS : 3 * RECOVERY_MS;
+}
+
 /** @throws InvariantBroken if it is not so within `limitMs` */
 export async function until(
   time: VirtualTime,
@@ -33,7 +38,7 @@ export function untilLagEnds(cluster: SimulatedCluster, what: string): Promise<v
     if (lagIn(cluster).length > 0) laggedAtMs = time.nowMs;
     return time.nowMs - laggedAtMs > QUIET_MS;
   };
-  return until(time, what, RECOVERY_MS, isQuiet, () => lagIn(cluster).join(', '));
+  return until(time, what, recoveryMsOf(cluster), isQuiet, () => lagIn(cluster).join(', '));
 }
 
 /** Waits until a change of the layout has ended. */

@@ -132,7 +132,8 @@ export function replicaKnowsThatItLacksALargeValue(): Promise<void> {
     cluster.passes = (_from, to, [kind]) => to !== 'ap-1' || kind !== FRAGMENT;
     await putBytes(cluster, LOCKS.in, 'file', new SeededRandom(1).bytes(MB));
     for (const writtenAtMs = time.nowMs; time.nowMs < writtenAtMs + 12_000; await time.sleep(500)) {
-      const { stalenessMs } = await cluster.node('ap-1').service.keyValues.get(LOCKS.in, 'file', optionsOf());
+      const { head } = await cluster.node('ap-1').service.keyValues.get(LOCKS.in, 'file', optionsOf());
+      const { stalenessMs } = head.receipt;
       const ageMs = time.nowMs - writtenAtMs;
       ok((stalenessMs ?? ageMs) >= ageMs - 100, `it claims a staleness of ${stalenessMs} after ${ageMs} ms`);
     }
@@ -207,6 +208,18 @@ export function dataCrossesOnceToARegion(): Promise<void> {
     ok(copied < 0.1 * MB, `${copied} bytes have crossed for a new disk`);
     for (const node of ['eu-1', 'eu-2', 'eu-3'])
       ok(await shows(cluster, node, 'safe', 'part-0', body), `${node} lacks a value`);
+  });
+}
+
+/** The only replica of a region gets a new disk, whose bootstrap takes long enough for the others to compare themselves with it. */
+export function newDiskGetsDataOnceFromEachRegion(): Promise<void> {
+  return onLinks(2, THREE_REGIONS, async (cluster) => {
+    const body = await importInto(cluster, 'default', 4 * MB);
+    await cluster.time.sleep(25_000);
+    cluster.wipe('eu-1');
+    const copied = await bytesOf(cluster, () => cluster.start('eu-1').then(() => cluster.time.sleep(60_000)));
+    ok(copied < 8.5 * MB, `${copied} bytes have crossed for two copies of ${4 * MB}`);
+    ok(await shows(cluster, 'eu-1', 'default', 'part-0', body), 'the new disk lacks a value');
   });
 }
 

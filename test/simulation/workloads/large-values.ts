@@ -4,7 +4,7 @@ import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';
 import { Requests, TIMEOUT_MS } from '../cluster/requests.ts';
 import { everywhere, type SimulatedNamespace } from '../cluster/targets.ts';
-import { RECOVERY_MS } from '../cluster/waits.ts';
+import { recoveryMsOf } from '../cluster/waits.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Run, Workload } from '../runner/parts.ts';
 
@@ -135,7 +135,7 @@ export class LargeValueWorkload implements Workload {
     if (isCalm && workloads.length === 1 && wires.bytes > bytesMax)
       throw new InvariantBroken(19, `${wires.bytes} bytes have crossed, where ${Math.round(bytesMax)} are enough`);
     // After faults, stores may still have to be compared.
-    for (const endMs = time.nowMs + (isCalm ? 0 : RECOVERY_MS); workloads.length === 1; ) {
+    for (const endMs = time.nowMs + (isCalm ? 0 : recoveryMsOf(cluster)); workloads.length === 1; ) {
       const before = wires.bytes;
       await time.sleep(QUIET_MS);
       if (wires.bytes - before <= idleBytesIn(QUIET_MS)) break;

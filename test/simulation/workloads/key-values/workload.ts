@@ -39,6 +39,8 @@ const SAMPLE_MS = 250;
 /** What may wait in a node's memory for each peer beyond the window of the streams (invariant 10): the last batch can be large. */
 const IN_FLIGHT_BYTES_MORE = 18_000;
 const INBOX_BYTES_MORE = 12_000;
+/** A register of the workload `large-values` can hold two values of 5 MB. */
+const LARGE_ROW_BYTES_MAX = 10_100_000;
 
 /** Whole values, sessions, lifetimes, registers and counters. An oracle follows every write of these keys at every store. */
 export class KeyValueWorkload implements Workload {
@@ -129,7 +131,8 @@ export class KeyValueWorkload implements Workload {
   /** Invariant 10, for the streams. */
   async #checkMemory(): Promise<void> {
     const { cluster } = this.#run;
-    const { windowBytesMax: windowBytes } = cluster.streamLimits;
+    const rowBytes = this.#run.has('large-values') ? LARGE_ROW_BYTES_MAX : 0;
+    const windowBytes = cluster.streamLimits.windowBytesMax + rowBytes;
     for (;;) {
       await cluster.time.sleep(SAMPLE_MS);
       for (const { name, process } of cluster.alive) {

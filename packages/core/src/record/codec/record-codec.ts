@@ -305,3 +305,8 @@ function skipVector(reader: ByteReader): void {
     reader.varint();
   }
 }
+
+/** See `recordDeadFromMs`. */
+export function isDeadAt(record: VersionedRecord, wallMs: number): boolean {
+  return (composedDeadFromMs(record) ?? Number.POSITIVE_INFINITY) <= wallMs;
+}

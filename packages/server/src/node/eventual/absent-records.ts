@@ -3,7 +3,7 @@ import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/r
 import { ABSENT, type AbsentCall, absentResult } from '@meridian/core/protocol/calls';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { decodeRecord, encodeRecord, isDeadAt } from '@meridian/core/record/codec/record-codec';
 import { withoutRemoved } from '@meridian/core/replication/gc';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateDecision, UpdateView } from '../../ports/store.ts';
@@ -139,7 +139,10 @@ export class AbsentRecords {
   ): ReturnType<typeof withoutRemoved> {
     const namespace = this.#context.catalog.byId(namespaceIdOf(key));
     const isEventual = namespace !== undefined && namespace !== 'dropped' && namespace.mode === 'eventual';
-    return record && isEventual && claims.size > 0 ? withoutRemoved(record, claims) : record;
+    if (!record || !isEventual || claims.size === 0) return record;
+    const left = withoutRemoved(record, claims);
+    // Without the lifetime that has ended it, the rest of a dead record could show again.
+    return left?.changes && left !== record && isDeadAt(record, this.#context.clusterClock.wallMs()) ? record : left;
   }
 }
 

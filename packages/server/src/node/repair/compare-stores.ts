@@ -249,7 +249,8 @@ export class StoreComparison implements ComparisonService {
       counts.received += changed.length;
       fetched = new Map(rows);
     }
-    const found = await localStore.readAllBytes(toSend);
+    // A store that is being bootstrapped gets all rows from the streams.
+    const found = peer.isFilled ? await localStore.readAllBytes(toSend) : [];
     const rows = toSend.flatMap((key, at) =>
       found[at] && mayBeNews(found[at], fetched.get(key)) ? { key, bytes: found[at] } : [],
     );

@@ -184,7 +184,9 @@ export class PendingComparisons {
   /** Runs all due comparisons concurrently, so that a slow store delays no other. Resolves to whether all succeeded. */
   async #compareAll(): Promise<boolean> {
     const { peers } = this.#context;
-    const urgent = new Set([...this.pendingStores(), ...this.#again, ...this.#uncompared(), ...this.#lostClaims.due()]);
+    // A store that is being bootstrapped is sent nothing, so its second comparison waits until it is filled.
+    const again = [...this.#again].filter((name) => peers.ofStore(name)?.isFilled);
+    const urgent = new Set([...this.pendingStores(), ...again, ...this.#uncompared(), ...this.#lostClaims.due()]);
     const due = new Set([...urgent, ...this.#regular.due()]);
     const reachable = [...due].filter((name) => peers.isStoreLive(name));
     const compared = await Promise.all(reachable.map((name) => this.#compare(name, !urgent.has(name))));
@@ -230,6 +232,7 @@ export class PendingComparisons {
     const { log, store } = this.#context;
     const isFirst = this.pendingStores().includes(other);
     const wasPending = this.#pending.delete(other);
+    const wasFilled = this.#context.peers.ofStore(other)?.isFilled;
     const { added } = pendingIn(store.note(PENDING_NOTE));
     const timeoutMs = this.#timeoutsMs.get(other) ?? COMPARE_TIMEOUT_MS;
     const held = this.#heldOfAbsent(other);
@@ -239,7 +242,8 @@ export class PendingComparisons {
       await this.#comparison.compareWith(other, options, isPatient);
       this.#timeoutsMs.delete(other);
       this.#regular.onCompared(other);
-      if (!isFirst) this.#again.delete(other);
+      if (!wasFilled) this.#again.add(other);
+      else if (!isFirst) this.#again.delete(other);
       for (const { pair, state } of held) this.#comparedStates.set(pair, state);
       if (!this.#isStopped) await this.#settle(other, added);
       if (!this.#isStopped) await this.#lostClaims.onCompared(other, claimed);

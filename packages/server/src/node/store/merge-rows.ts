@@ -6,7 +6,7 @@ import { mergeRecords } from '@meridian/core/record/causality/merge';
 import type { VersionedRecord } from '@meridian/core/record/causality/record';
 import { descends, EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import type { Decompress } from '@meridian/core/record/codec/compressed-value';
-import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { decodeRecord, encodeRecord, isDeadAt } from '@meridian/core/record/codec/record-codec';
 import { KeyParts } from '@meridian/core/record/view/key-parts';
 import { isNewConflict } from '@meridian/core/record/view/new-conflict';
 import { isReadable } from '@meridian/core/replication/stored-record';
@@ -77,8 +77,11 @@ export function mergeRows(
       missingOwnSequence = Math.max(missingOwnSequence ?? 0, ownSequence) as Sequence;
     const before = view.record(at);
     const local = written.get(row.key)?.record ?? (before && decodeRecord(before));
-    const outcome = mergeRecords(local, incoming, isArriving(row.key) ? EMPTY_VECTOR : view.applied);
+    let outcome = mergeRecords(local, incoming, isArriving(row.key) ? EMPTY_VECTOR : view.applied);
     if (!outcome.changed) return;
+    // The claims of a new disk may cover the lifetime that has ended a record, but not its changes. Taking only those would revive the key.
+    if (!local && !outcome.isIncoming && incoming.changes && isDeadAt(incoming, wallMs))
+      outcome = mergeRecords(undefined, incoming);
     const { record } = outcome;
     invariant(!local || descends(record.vector, local.vector), 'a merge never forgets what a record has seen');
     if (
