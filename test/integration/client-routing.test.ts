@@ -16,7 +16,9 @@ it('the client computes the partitions that nodes do', () => {
       const key = Array.from({ length }, (_none, at) =>
         String.fromCharCode(33 + ((at * at * seed + length) % 90)),
       ).join('');
-      expect(partitionOf('a.1', key), key).toBe(partitionAtNode(xxh3Hashes.text, recordKey('a.1' as NamespaceId, key)));
+      expect(partitionOf('a.1', key), key).toBe(
+        partitionAtNode(xxh3Hashes.text, recordKey('a.1' as NamespaceId, key), 'key'),
+      );
     }
   expect(partitionOf('a.1', 'k'.repeat(237))).toBeUndefined();
 });

@@ -228,6 +228,8 @@ export interface LayoutInfo {
       readonly capacity: number;
       /** The version of the layout that added it. */
       readonly joined: number;
+      /** Its failure domain within the region. */
+      readonly zone?: string;
     }[];
     readonly formerStores: readonly {
       readonly name: string;
@@ -235,6 +237,8 @@ export interface LayoutInfo {
       readonly capacity: number;
       /** The version of the layout that added it. */
       readonly joined: number;
+      /** Its failure domain within the region. */
+      readonly zone?: string;
       /** The version of the layout that removed it. */
       readonly left: number;
     }[];
@@ -341,6 +345,19 @@ export interface LayoutPlan {
       readonly aboveShare: number;
     } | null;
   }[];
+  /** For each zone, the namespaces in which some keys suffer while it is down. */
+  readonly zones?: readonly {
+    readonly region: string;
+    readonly zone: string;
+    /** Requests in this region wait for another one. */
+    readonly slower: readonly string[];
+    /** Requests at levels quorum and strong fail. */
+    readonly withoutMajority: readonly string[];
+    /** All requests fail. */
+    readonly withoutReplica: readonly string[];
+  }[];
+  /** Eventual namespaces in which an atomic step will need keys with a common hash tag. */
+  readonly spread?: readonly string[];
   /** Namespaces whose size that store does not know. They are left out of all keys and bytes. */
   readonly uncounted: readonly string[];
 }

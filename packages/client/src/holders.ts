@@ -1,4 +1,5 @@
 import { BoundedMap } from '../../core/src/base/bounded-map.ts';
+import { hashedPartOf, type PartitionBy } from '../../core/src/base/hash-tag.ts';
 import type { HttpAnswer, HttpConnection, HttpRequest } from './connection.ts';
 import { partitionOf } from './partition.ts';
 import { DEFAULT_NAMESPACE } from './paths.ts';
@@ -14,6 +15,7 @@ const KEY_PATH = /^(?:\/namespaces\/([^/]+))?\/kv\/([^/]+)$/;
 /** The answer of `GET /namespaces/{ns}/partitions`. */
 interface Partitions {
   readonly id: string;
+  readonly partitionBy: PartitionBy;
   readonly region: string;
   readonly held: string;
 }
@@ -36,7 +38,8 @@ export class Holders {
     const about = this.#namespaces.size > 0 ? keyOf(request) : undefined;
     const known = about && this.#namespaces.get(about.namespace)?.ofNodes;
     const first = known?.get(nodes[0] as HttpConnection);
-    const partition = about && first && partitionOf(first.id, decodeURIComponent(about.key));
+    const partition =
+      about && first && partitionOf(first.id, hashedPartOf(decodeURIComponent(about.key), first.partitionBy));
     if (!first || partition === undefined) return nodes;
     const trustedFromMs = performance.now() - TRUSTED_MS;
     const holder = nodes.find((node) => {
@@ -98,8 +101,8 @@ function keyOf({
 
 /** @throws for any other answer */
 function partitionsIn({ bytes }: HttpAnswer): Partitions {
-  const { id, region, held } = JSON.parse(new TextDecoder().decode(bytes)) as Partial<Partitions>;
+  const { id, partitionBy = 'key', region, held } = JSON.parse(new TextDecoder().decode(bytes)) as Partial<Partitions>;
   if (typeof id !== 'string' || typeof region !== 'string' || typeof held !== 'string')
     throw new TypeError('These are no partitions.');
-  return { id, region, held };
+  return { id, partitionBy, region, held };
 }

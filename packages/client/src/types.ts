@@ -255,6 +255,8 @@ export interface NamespaceSettings {
   readonly mode?: 'eventual' | 'strong';
   readonly conflict?: 'siblings' | 'lww';
   readonly placement?: 'all' | Readonly<Record<string, number>>;
+  /** Which keys stay together on one store of each region: those with the same `{tag}` (the default), all, or none. It cannot be changed. */
+  readonly partitionBy?: 'tag' | 'namespace' | 'key';
   readonly defaultTtl?: number | null;
   readonly ledger?: { readonly keepSeconds: number };
   /** How many bytes the keys and values may take, each counted once. `null`: any number. Nodes before 0.2.0 do not support it. */

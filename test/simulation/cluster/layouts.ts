@@ -8,6 +8,15 @@ export function layoutOf(regions: readonly RegionPlan[]): Layout {
   return { version: 1, cluster: 'simulated', regions: regions.map(regionOf) };
 }
 
+/** Gives the stores of a region these zones, in their order. */
+export function withZones(layout: Layout, name: string, zones: readonly string[]): Layout {
+  const zoned = (region: LayoutRegion) => region.stores.map((store, at) => ({ ...store, zone: zones[at] }));
+  return {
+    ...layout,
+    regions: layout.regions.map((region) => (region.name === name ? { ...region, stores: zoned(region) } : region)),
+  };
+}
+
 function regionOf([name, nodes, isShared]: RegionPlan): LayoutRegion {
   const regionName = name as RegionName;
   const names = Array.from({ length: nodes }, (_none, at) => `${name}-${at + 1}`);

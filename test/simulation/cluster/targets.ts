@@ -1,3 +1,4 @@
+import type { PartitionBy } from '@meridian/core/base/hash-tag';
 import { namespaceIdOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
@@ -7,6 +8,7 @@ export interface SimulatedNamespace {
   readonly placement: Placement;
   readonly conflict: 'siblings' | 'lww';
   readonly mode: 'eventual' | 'strong';
+  readonly partitionBy?: PartitionBy;
 }
 
 export const EVENTUAL_NAMESPACES: readonly SimulatedNamespace[] = [

@@ -1,5 +1,5 @@
 import type { Layout } from '@meridian/core/cluster/placement/layout';
-import { layoutOf, type RegionPlan } from '../cluster/layouts.ts';
+import { layoutOf, type RegionPlan, withZones } from '../cluster/layouts.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { PartSpec, Run } from './parts.ts';
@@ -8,6 +8,13 @@ import type { PartSpec, Run } from './parts.ts';
 export const SETTINGS: Readonly<Record<string, PartSpec>> = {
   'two-stores': { about: 'a region has two stores, so requests also reach nodes that lack their key', share: 0.35 },
   'many-stores': { about: 'a second region has two stores too', share: 0.1, needs: ['two-stores'] },
+  'three-zones': {
+    about: 'a region has four stores in three zones',
+    share: 0.1,
+    needs: ['two-stores'],
+    // The previous release knows no zones.
+    excludes: ['upgrade'],
+  },
   'shared-store': { about: 'the nodes of a region share a database', share: 0.25 },
   'five-regions': { about: 'there are five regions', share: 0.12 },
   'lease-reads': { about: 'regions read strong namespaces by lease', share: 0.3 },
@@ -29,12 +36,13 @@ export function layoutWith(has: Run['has']): Layout {
     ['sa-east', 1],
     ['af-south', 1],
   ];
-  return layoutOf([
-    ['us-east', has('two-stores') ? 2 : 1],
+  const layout = layoutOf([
+    ['us-east', has('three-zones') ? 4 : has('two-stores') ? 2 : 1],
     has('shared-store') ? ['eu-central', sharing, 'shared'] : ['eu-central', 1],
     ['ap-northeast', has('many-stores') ? 2 : 1],
     ...(has('five-regions') ? further : []),
   ]);
+  return has('three-zones') ? withZones(layout, 'us-east', ['a', 'a', 'b', 'c']) : layout;
 }
 
 export function configure(cluster: SimulatedCluster, has: Run['has'], random: SeededRandom): void {

@@ -64,7 +64,7 @@ export class Stage {
 
   #keyAt(store: string, prefix: string): string {
     for (let at = 0; ; at++) {
-      const partition = partitionOf(xxh3Hashes.text, keyOf(prefix + at));
+      const partition = partitionOf(xxh3Hashes.text, keyOf(prefix + at), 'key');
       if (this.cluster.simulated.holders('all', partition).some(({ name }) => name === store)) return prefix + at;
     }
   }

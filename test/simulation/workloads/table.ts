@@ -74,13 +74,10 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
   'eventual-steps': {
     about: 'racing steps on several eventual keys, and pipelines in both modes',
     create: (run, random) => new StepWorkload(run, random),
-    share: 0.06,
+    share: 0.1,
     faultsMs: 4_500,
-    // A step needs all its keys in one store, and is acknowledged by that store alone.
-    excludes: [
-      ...['two-stores', 'layout-changes', 'namespace-moves', 'upgrade'],
-      ...['lost-disks', 'damaged-disks', 'retirements'],
-    ],
+    // A step may be acknowledged by one store alone, which must then keep it and remain its decider.
+    excludes: [...['layout-changes', 'namespace-moves', 'upgrade'], ...['lost-disks', 'damaged-disks', 'retirements']],
   },
   watch: { ...OF_WATCH, about: 'six watchers that move between nodes, and reads that wait', share: 0.1 },
   'watch-cuts': {

@@ -59,6 +59,8 @@ export const INSPECT = 22;
 export const RESOLVE = 23;
 export const CUT = 24;
 export const SUBSCRIBERS = 25;
+export const READ_STEP = 26;
+export const WRITE_STEP = 27;
 
 /**
  * Reads one key from a replica. Fields: the record key, and a session token whose writes the store must have before it answers. Result: the
@@ -257,6 +259,18 @@ const subscribers = tuple(
   text(1024),
 );
 
+const STEP_KEYS_MAX = 10_000;
+/**
+ * Reads keys at their decider, as they were at one moment. Fields: the keys, and the name of a turn to take on them first. Without keys, it
+ * ends that turn. Result: `readStepResult`.
+ */
+const readStep = tuple(only(READ_STEP), list(recordKey, STEP_KEYS_MAX), nullable(text(64)));
+/**
+ * Writes and reads keys in one transaction of their decider. Each key has a WRITE call, its extra fields, and a flag that says whether the
+ * key is written. Otherwise the call's change is a placeholder. Result: `writeStepResult`.
+ */
+const writeStep = tuple(only(WRITE_STEP), list(tuple(write, extraFields, flag), STEP_KEYS_MAX));
+
 export const allCalls = [
   read,
   merge,
@@ -284,6 +298,8 @@ export const allCalls = [
   resolveTraces,
   cut,
   subscribers,
+  readStep,
+  writeStep,
 ] as const;
 export type Call = ValueOf<(typeof allCalls)[number]>;
 
@@ -391,6 +407,12 @@ export type EditedWriteResult = ValueOf<typeof editedWriteResult>;
 /** The result of each call in a READ_MANY or WRITE_MANY. `null` says that nothing was done, and that this call must be sent alone. */
 export const readManyResult = list(nullable(readResult), SHARED_MAX);
 export const writeManyResult = list(nullable(editedWriteResult), SHARED_MAX);
+/** The store's id, how stale it may be, and the record of each key. `null` says that the records are too large together. */
+export const readStepResult = nullable(tuple(storeId, nullable(whole), list(nullable(bytes), STEP_KEYS_MAX)));
+export type ReadStepResult = ValueOf<typeof readStepResult>;
+/** The result for each key, with its record if it was read. `null` says that these are too large together, and nothing was written. */
+export const writeStepResult = nullable(list(tuple(editedWriteResult, nullable(bytes)), STEP_KEYS_MAX));
+export type WriteStepResult = ValueOf<typeof writeStepResult>;
 export const editedChangeResult = extended(changeResult, countedValue) as Shape<
   readonly [...ChangeResult, ValueOf<typeof countedValue>?]
 >;
@@ -442,6 +464,8 @@ export type WatchPlace = ValueOf<typeof watchPlace>;
 export type WatchResult = ValueOf<typeof watchResult>;
 export type ReadCall = ValueOf<typeof read>;
 export type ReadResult = ValueOf<typeof readResult>;
+export type ReadStepCall = ValueOf<typeof readStep>;
+export type WriteStepCall = ValueOf<typeof writeStep>;
 export type WriteManyCall = ValueOf<typeof writeMany>;
 export type WriteCall = ValueOf<typeof write>;
 export type ScanCall = ValueOf<typeof scan>;

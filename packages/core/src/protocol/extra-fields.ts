@@ -109,7 +109,7 @@ export const EXTRA = {
   deltas: 31,
   /** PING: the sender's links that are full or go through a third node, in the shape `announcedLinks`. */
   troubledLinks: 32,
-  /** REQUEST with a CONSULT or a CHANGE of a hot key, in the shape `sentTurn`. */
+  /** REQUEST with a CONSULT, CHANGE, WRITE or WRITE_STEP of a hot key, in the shape `sentTurn`. */
   turn: 33,
   /** DECIDED: keys on which requests conflict, in the shape `toldHotKeys`. */
   hotKeys: 34,

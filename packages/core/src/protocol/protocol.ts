@@ -22,3 +22,6 @@ export const DELTAS_SINCE = 13;
 
 /** The first version whose replicas take offers, and whose nodes give turns on single keys. */
 export const OFFERS_SINCE = 13;
+
+/** The first version whose nodes know zones, `partitionBy` and short session tokens, and take steps on several keys from each other. */
+export const REGIONS_SINCE = 13;

@@ -17,21 +17,25 @@ import {
   mergeResult,
   readManyResult,
   readResult,
+  readStepResult,
   registerResult,
   removedResult,
   resolveResult,
   scanResult,
   sentFieldContext,
   sentTotals,
+  shortRegisterResult,
   statusResult,
   subscribersResult,
   tombstonesResult,
   transactResult,
   writeManyResult,
   writeResult,
+  writeStepResult,
 } from './calls.ts';
 import { announcedVersions, sentDetails } from './extra-fields.ts';
 import { messageIn } from './messages.ts';
+import { REGIONS_SINCE } from './protocol.ts';
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
 export function wireShapes(version: number): string {
@@ -69,6 +73,7 @@ export function wireShapes(version: number): string {
     inspectResult,
     resolveResult,
     subscribersResult,
+    ...(version < REGIONS_SINCE ? [] : [shortRegisterResult, readStepResult, writeStepResult]),
   ]
     .map((shape) => shape.name)
     .join('\n');

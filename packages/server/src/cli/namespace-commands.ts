@@ -43,6 +43,12 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
       'replicas in each region, such as us-east=1,eu-central=2, or all for one in each',
       placementOf,
     )
+    .addOption(
+      new Option(
+        '--partition-by <PART>',
+        'which keys stay on one store of a region: those with the same {tag} (default), the whole namespace, or none. It cannot be changed',
+      ).choices(['tag', 'namespace', 'key']),
+    )
     .option(
       '--default-ttl <SECONDS>',
       'expire values after this time if a write sets no other: seconds, or 5m, 12h, 7d; null for never',

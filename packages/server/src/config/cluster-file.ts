@@ -26,6 +26,8 @@ export interface ClusterNode {
   readonly cache?: string;
   /** The store's name on the ring of its region. */
   readonly storeName: string;
+  /** The failure domain of the store within its region. */
+  readonly zone?: string | undefined;
   /** The store's weight within its region. Greater than 0. */
   readonly capacity: number;
   /** The layout version in which the store was added. The first is 1. */
@@ -141,6 +143,7 @@ function resolveNode(node: WrittenNode, nodes: readonly WrittenNode[], folder: s
     ...node,
     store: database === undefined ? resolve(folder, node.store) : node.store,
     storeName: sharing.find(({ storeName }) => storeName)?.storeName ?? sharing[0]?.name ?? node.name,
+    zone: sharing.find(({ zone }) => zone)?.zone,
     capacity: sharing.find(({ capacity }) => capacity)?.capacity ?? 1,
     joined: sharing.find(({ joined }) => joined)?.joined ?? 1,
   };

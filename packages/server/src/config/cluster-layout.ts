@@ -15,11 +15,12 @@ export function layoutOf({ cluster, regions }: ClusterFile): Layout {
 /** Nodes that share a store have one entry together. */
 function storesOf({ name, nodes }: ClusterRegion): LayoutStore[] {
   const first = nodes.filter(({ storeName }, at) => nodes.findIndex((node) => node.storeName === storeName) === at);
-  return first.map(({ storeName, capacity, joined }) => ({
+  return first.map(({ storeName, capacity, joined, zone }) => ({
     name: storeName as StoreName,
     region: name as RegionName,
     capacity,
     joined,
+    ...(zone === undefined ? {} : { zone }),
   }));
 }
 

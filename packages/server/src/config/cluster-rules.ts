@@ -95,7 +95,7 @@ function checkSharing(sharing: readonly NodeAt[], complain: Complain): void {
   for (const node of sharing) {
     if (regionOf(node) !== regionOf(first))
       throw complain(`${node.at}.store`, `${first.at} uses this database in another region`);
-    for (const field of ['storeName', 'capacity', 'joined'] as const) {
+    for (const field of ['storeName', 'capacity', 'joined', 'zone'] as const) {
       const other = sharing.find((one) => one[field] !== undefined && one[field] !== node[field]);
       if (node[field] !== undefined && other)
         throw complain(`${node.at}.${field}`, `${other.at} shares this store but has '${other[field]}'`);

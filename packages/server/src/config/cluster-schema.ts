@@ -28,6 +28,7 @@ const Node = Type.Object(
     store: Text,
     cache: Type.Optional(Text),
     storeName: Type.Optional(Name),
+    zone: Type.Optional(Name),
     capacity: Type.Optional(Capacity),
     joined: Type.Optional(LayoutVersion),
   },

@@ -1,3 +1,4 @@
+import { hashedPartOf } from '@meridian/core/base/hash-tag';
 import type { Client } from './client.ts';
 import { type RunOutcome, runLengthOf, runTogether } from './command-run.ts';
 import { KeyOrder } from './key-order.ts';
@@ -25,7 +26,7 @@ const READ_RUN = { keysMax: 16, bytesMax: 4 * 1024 * 1024 };
  * Makes the commands of one connection take effect in their order. One command or one run of commands is under way at a time. Those that
  * arrive meanwhile form the next run, which is one atomic step (`command-run.ts`). So they still share a sync of the disk, or a round trip.
  *
- * Where keys cannot be used in one step, only the commands of each key keep their order. Otherwise a connection in a region without the
+ * Where keys cannot be used in one step, only the commands of each key or hash tag keep their order. Otherwise a connection in a region without the
  * namespace could send only one command for each round trip.
  */
 export class CommandOrder<Command extends Waiting> {
@@ -60,7 +61,11 @@ export class CommandOrder<Command extends Waiting> {
     const keys = work.keys as readonly string[];
     if (keys.length === 0) return this.#attempt(work);
     const started = this.#byKey
-      ? this.#byKey.run(keys, this.#client.budget.queue, () => this.#attempt(work))
+      ? this.#byKey.run(
+          keys.map((key) => hashedPartOf(key, 'tag')),
+          this.#client.budget.queue,
+          () => this.#attempt(work),
+        )
       : this.#attempt(work);
     if (started instanceof Promise) {
       this.#running += 1;

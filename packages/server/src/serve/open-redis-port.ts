@@ -54,6 +54,12 @@ export async function openRedisPort(
         read: () => [...server.door.refused].map(([command, value]) => ({ labels: { command }, value })),
       },
       {
+        name: 'redis_pipelined_transactions_total',
+        help: 'Transactions of Redis clients that could not be atomic, and ran as a pipeline',
+        labels: ['namespace'],
+        read: () => [...server.door.pipelined].map(([namespace, value]) => ({ labels: { namespace }, value })),
+      },
+      {
         name: 'redis_connections',
         help: 'Open connections of Redis clients',
         labels: [],

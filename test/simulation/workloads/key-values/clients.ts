@@ -105,14 +105,14 @@ export class Clients {
     this.#trace.add(`${this.#cluster.time.nowMs} acknowledged ${name} ${level}`);
     this.#oracle.acknowledge(name);
     const holders = this.holders(namespace, key);
-    const byLayout = this.#cluster.holdersByLayout(namespace.placement, partitionOf(xxh3Hashes.text, key));
+    const byLayout = this.#cluster.holdersByLayout(namespace.placement, partitionOf(xxh3Hashes.text, key, 'key'));
     const least = Math.min(...byLayout.map(({ length }) => quorumOf(length)));
     this.#oracle.checkDurable(name, holders, level === 'quorum' ? least : 1);
     return name;
   }
 
   holders(namespace: SimulatedNamespace, key: RecordKey): readonly Member[] {
-    return this.#cluster.holders(namespace.placement, partitionOf(xxh3Hashes.text, key));
+    return this.#cluster.holders(namespace.placement, partitionOf(xxh3Hashes.text, key, 'key'));
   }
 
   async plainStep(): Promise<void> {

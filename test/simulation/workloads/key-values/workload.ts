@@ -63,7 +63,7 @@ export class KeyValueWorkload implements Workload {
     const keysMove = run.has('layout-changes') || run.has('namespace-moves');
     oracle.isElsewhere = (member, key) => {
       const namespace = keysMove && namespaceOf(key);
-      return !!namespace && cluster.hasMovedAway(member, namespace.placement, partitionOf(xxh3Hashes.text, key));
+      return !!namespace && cluster.hasMovedAway(member, namespace.placement, partitionOf(xxh3Hashes.text, key, 'key'));
     };
     oracle.wallMs = () => this.#wallMs;
     oracle.hasHadWrongClock = () => cluster.hasHadWrongClock;
@@ -72,7 +72,7 @@ export class KeyValueWorkload implements Workload {
     oracle.registers.holdersByLayout = (key) => {
       const namespace = namespaceOf(key);
       if (!namespace) return cluster.storesByLayout();
-      return cluster.holdersByLayout(namespace.placement, partitionOf(xxh3Hashes.text, key));
+      return cluster.holdersByLayout(namespace.placement, partitionOf(xxh3Hashes.text, key, 'key'));
     };
     oracle.registers.hasRetirements = run.has('retirements');
     oracle.touches.hasRetirements = run.has('retirements');

@@ -184,7 +184,11 @@ export class EventualJudge {
   #onRemoval(member: Member, history: KeyHistory, held: Uint8Array): boolean {
     const nowMs = this.#timeAt(member, [history]);
     const { placement } = history.namespace;
-    const isMoved = this.#front.cluster.hasMovedAway(member, placement, partitionOf(xxh3Hashes.text, history.key));
+    const isMoved = this.#front.cluster.hasMovedAway(
+      member,
+      placement,
+      partitionOf(xxh3Hashes.text, history.key, 'key'),
+    );
     if (isMoved && (deadFromMs(held) ?? Number.POSITIVE_INFINITY) > nowMs) return false;
     const vector = join(history.removed, decodeVector(held));
     history.tell(nowMs, `${member.name} removes the record ${describeVector(decodeVector(held))}`);
@@ -196,7 +200,7 @@ export class EventualJudge {
   }
 
   holdersOf({ namespace, key }: KeyHistory): readonly Member[] {
-    return this.#front.cluster.holders(namespace.placement, partitionOf(xxh3Hashes.text, key));
+    return this.#front.cluster.holders(namespace.placement, partitionOf(xxh3Hashes.text, key, 'key'));
   }
 
   /** Writes below level quorum promise one disk only. */

@@ -72,6 +72,7 @@ export function connectToRedis(
     refused: new Map(),
     statistics: new Statistics(),
     loggedRefusals: new Set<string>(),
+    pipelined: new Map(),
     refusedForLoad: 0,
   };
   const client = new Client(door, 1, { requestId });

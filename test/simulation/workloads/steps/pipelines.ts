@@ -73,6 +73,6 @@ export class Pipelines {
   }
 
   #keysOf(number: number): readonly [flag: string, page: string] {
-    return [`${this.#prefix}/flag-${number}`, `${this.#prefix}/page-${number}`];
+    return [`{${this.#prefix}-${number}}flag`, `{${this.#prefix}-${number}}page`];
   }
 }

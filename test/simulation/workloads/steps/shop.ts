@@ -12,7 +12,7 @@ export type Send = (request: (doors: Doors) => Promise<Reply>) => Promise<Reply>
 
 type Command = readonly string[];
 
-/** Keys that only the clients of one store write, and what holds for them after every step. */
+/** Keys that only the clients of one group write, and what holds for them after every step. */
 const RULES = {
   'both hold the same': { keys: ['left', 'right'], holds: (one: Reply, other: Reply) => one === other },
   'they add up to nothing': {
@@ -25,10 +25,11 @@ const RULES = {
   },
 } as const;
 
-/** The clients of all stores count in both. */
-const COUNTERS = ['orders', 'invoices'];
+/** All clients count in both. */
+const COUNTERS = ['{books}orders', '{books}invoices'];
 /** Codes are tried only while they are among the latest few. */
 const CODES_IN_USE = 2;
+const TRIES_OF_A_LOCK = 8;
 
 const TAKES_SEAT = `
   if redis.call('EXISTS', KEYS[2]) == 1 then return redis.call('DEL', KEYS[1], KEYS[2]) end
@@ -44,8 +45,10 @@ export class Shop {
   reads = 0;
   readonly #random: SeededRandom;
   readonly #counted = { surely: 0, perhaps: 0 };
-  /** Each code with the store that has given it out. */
+  /** Each code with the group that has given it out. */
   readonly #given = new Set<string>();
+  readonly #locked = new Set<string>();
+  #locks = 0;
   #codes = 0;
   #unique = 0;
 
@@ -53,9 +56,14 @@ export class Shop {
     this.#random = random;
   }
 
-  /** One request of a client whose node has this store. */
-  async act(store: string, send: Send): Promise<void> {
+  /** One request of a client. The clients of a group have the same decider for each key. */
+  async act(group: string | undefined, send: Send): Promise<void> {
+    if (group === undefined) {
+      if (!isFailure(await this.#count('', send))) this.acknowledged += 1;
+      return;
+    }
     const actions = [
+      this.#lock.bind(this),
       this.#overwrite.bind(this),
       this.#transfer.bind(this),
       this.#takeSeat.bind(this),
@@ -63,14 +71,14 @@ export class Shop {
       this.#count.bind(this),
       this.#redeem.bind(this),
     ];
-    if (this.#random.chance(0.35)) await this.look(store, send);
-    else if (!isFailure(await this.#random.pick(actions)(store, send))) this.acknowledged += 1;
+    if (this.#random.chance(0.35)) await this.look(group, send);
+    else if (!isFailure(await this.#random.pick(actions)(group, send))) this.acknowledged += 1;
   }
 
-  /** Reads the keys of a store in one step. At that store the rules always hold, and at the others once lag has ended. */
-  async look(store: string, send: Send): Promise<void> {
+  /** Reads the keys of a group in one step. For that group the rules always hold, and for the others once lag has ended. */
+  async look(group: string, send: Send): Promise<void> {
     const rules = Object.entries(RULES);
-    const keys = rules.flatMap(([, rule]) => rule.keys.map((key) => `${store}/${key}`));
+    const keys = rules.flatMap(([, rule]) => rule.keys.map((key) => `{${group}}/${key}`));
     const reply = await send(({ redis }) => redis(['MGET', ...keys]));
     if (isFailure(reply)) return;
     this.reads += 1;
@@ -96,8 +104,8 @@ export class Shop {
       );
   }
 
-  #overwrite(store: string, send: Send): Promise<Reply> {
-    const [left, right, to] = [`${store}/left`, `${store}/right`, `v${++this.#unique}`];
+  #overwrite(group: string, send: Send): Promise<Reply> {
+    const [left, right, to] = [`{${group}}/left`, `{${group}}/right`, `v${++this.#unique}`];
     const commands = this.#random.pick([
       [['MSET', left, to, right, to]],
       [['MSETNX', left, to, right, to]],
@@ -107,14 +115,16 @@ export class Shop {
     return send(({ redis }) => redis(...commands));
   }
 
-  #transfer(store: string, send: Send): Promise<Reply> {
+  #transfer(group: string, send: Send): Promise<Reply> {
     const amount = String(++this.#unique);
-    return send(({ redis }) => redis(...multi(['DECRBY', `${store}/from`, amount], ['INCRBY', `${store}/to`, amount])));
+    return send(({ redis }) =>
+      redis(...multi(['DECRBY', `{${group}}/from`, amount], ['INCRBY', `{${group}}/to`, amount])),
+    );
   }
 
   /** Takes a seat if the other is free, or else frees both. The step writes another key than the one that decides. */
-  #takeSeat(store: string, send: Send): Promise<Reply> {
-    const seats = [`${store}/seat-1`, `${store}/seat-2`];
+  #takeSeat(group: string, send: Send): Promise<Reply> {
+    const seats = [`{${group}}/seat-1`, `{${group}}/seat-2`];
     const [own = '', other = ''] = this.#random.chance(0.5) ? seats : seats.toReversed();
     if (this.#random.chance(0.3)) return send(({ redis }) => redis(['EVAL', TAKES_SEAT, '2', own, other]));
     return send(async ({ redis }) => {
@@ -124,26 +134,36 @@ export class Shop {
     });
   }
 
-  async #count(_store: string, send: Send): Promise<Reply> {
+  async #count(_group: string, send: Send): Promise<Reply> {
     const reply = await send(({ redis }) => redis(...multi(...COUNTERS.map((key) => ['INCR', key]))));
     if (!isFailure(reply)) this.#counted.surely += 1;
     if (reply === UNKNOWN) this.#counted.perhaps += 1;
     return reply;
   }
 
-  /** Makes a one-time code, or tries to use one up. Each region decides by itself, so each store may give it out once. */
-  async #redeem(store: string, send: Send): Promise<Reply> {
+  /** Locks are never released, so each has one holder. */
+  async #lock(group: string, send: Send): Promise<Reply> {
+    const lock = `lock/${group}/${Math.floor(this.#locks++ / TRIES_OF_A_LOCK)}`;
+    const reply = await send(({ redis }) => redis(['SET', lock, 'mine', 'NX']));
+    if (reply !== '+OK') return reply;
+    if (this.#locked.has(lock)) throw new InvariantBroken(WHOLE, `${lock} has two holders`);
+    this.#locked.add(lock);
+    return reply;
+  }
+
+  /** Makes a one-time code, or tries to use one up. Each region decides by itself, so each group may give it out once. */
+  async #redeem(group: string, send: Send): Promise<Reply> {
     const random = this.#random;
     if (random.chance(0.15)) {
-      const made = `code/${++this.#codes}`;
+      const made = `{codes}code/${++this.#codes}`;
       return send(({ redis }) => redis(['SET', made, 'valid']));
     }
-    const [code, used] = [`code/${this.#codes - random.below(CODES_IN_USE)}`, `used/${++this.#unique}`];
+    const [code, used] = [`{codes}code/${this.#codes - random.below(CODES_IN_USE)}`, `{codes}used/${++this.#unique}`];
     const commands = random.pick([[['RENAME', code, used]], multi(['GET', code], ['DEL', code], ['INCR', used])]);
     const reply = await send(({ redis }) => redis(...commands));
     if (reply !== '+OK' && !(Array.isArray(reply) && reply[0] === 'valid')) return reply;
-    if (this.#given.has(`${code} ${store}`)) throw new InvariantBroken(WHOLE, `${store} gives ${code} out twice`);
-    this.#given.add(`${code} ${store}`);
+    if (this.#given.has(`${code} ${group}`)) throw new InvariantBroken(WHOLE, `${group} gives ${code} out twice`);
+    this.#given.add(`${code} ${group}`);
     return reply;
   }
 }

@@ -14,16 +14,15 @@ const WORK_MS_MAX = 4_000;
 
 /** Clients race with steps on several keys of an eventual namespace, and with pipelines in both modes. */
 export class StepWorkload implements Workload {
-  readonly namespaces: readonly SimulatedNamespace[] = [
-    { name: EVENTUAL, placement: 'all', conflict: 'siblings', mode: 'eventual' },
-    { name: STRONG, placement: 'all', conflict: 'siblings', mode: 'strong' },
-  ];
+  readonly namespaces: readonly SimulatedNamespace[];
   readonly #run: Run;
   readonly #random: SeededRandom;
   readonly #front: Front;
   readonly #shop: Shop;
   /** The nodes of the first two regions. */
   readonly #members: readonly Member[];
+  /** Names those clients who are promised one decider for their keys. The others make only the steps that merge whoever decides. */
+  readonly #groupOf: (member: Member) => string | undefined;
   #endMs = 0;
   #checks: readonly (() => Promise<void>)[] = [];
 
@@ -32,6 +31,20 @@ export class StepWorkload implements Workload {
     this.#front = new Front(run.cluster, random.fork(), run.trace);
     this.#shop = new Shop(random.fork());
     this.#members = run.cluster.members.filter(({ region }) => region === 'us-east' || region === 'eu-central');
+    const shop = { name: EVENTUAL, conflict: 'siblings', mode: 'eventual' } as const;
+    const strong = { name: STRONG, placement: 'all', conflict: 'siblings', mode: 'strong' } as const;
+    if (!run.has('two-stores')) {
+      this.namespaces = [{ ...shop, placement: 'all' }, strong];
+      this.#groupOf = ({ region }) => region;
+      return;
+    }
+    const partitionBy = random.pick(['tag', 'tag', 'namespace'] as const);
+    const replicas = random.pick(run.has('three-zones') ? [1, 2, 3, 3] : [1, 2]);
+    // A key's only replica decides whatever fails. Among several, another one takes over, and two can decide for a moment.
+    const isOnly = !run.isCalm && random.chance(0.5);
+    const placement = isOnly ? { 'us-east': 1 } : { 'us-east': replicas, 'eu-central': 1 };
+    this.namespaces = [{ ...shop, placement, partitionBy }, strong];
+    this.#groupOf = ({ region }) => (isOnly ? 'all' : run.isCalm ? region : undefined);
   }
 
   /** Until the nodes of a new cluster have learnt that none of them is old, they may go key by key. */
@@ -42,14 +55,14 @@ export class StepWorkload implements Workload {
   async work(): Promise<void> {
     const members = this.#members;
     this.#endMs = this.#run.cluster.time.nowMs + WORK_MS_MAX;
-    const byStore = [...Map.groupBy(members, ({ storeName }) => storeName).values()];
+    const groups = [...Map.groupBy(members, this.#groupOf)].filter(([name]) => name !== undefined);
     const pipelines = [
       this.#sendPipelines(STRONG, members),
-      ...byStore.map((nodes) => this.#sendPipelines(EVENTUAL, nodes)),
+      ...groups.map(([, nodes]) => this.#sendPipelines(EVENTUAL, nodes)),
     ];
     const shopping = members.flatMap((member) =>
       Array.from({ length: CLIENTS_OF_A_NODE }, () =>
-        this.#repeat(40, () => this.#shop.act(member.storeName, this.#sendTo(member))),
+        this.#repeat(40, () => this.#shop.act(this.#groupOf(member), this.#sendTo(member))),
       ),
     );
     [this.#checks] = await Promise.all([Promise.all(pipelines), Promise.all(shopping)]);
@@ -59,8 +72,8 @@ export class StepWorkload implements Workload {
     this.#front.mustSucceed = true;
     for (const check of this.#checks) await check();
     for (const member of this.#run.cluster.members) {
-      for (const store of new Set(this.#members.map(({ storeName }) => storeName)))
-        await this.#shop.look(store, this.#sendTo(member));
+      for (const group of new Set(this.#members.flatMap((one) => this.#groupOf(one) ?? [])))
+        await this.#shop.look(group, this.#sendTo(member));
       await this.#shop.checkCounts(this.#sendTo(member));
     }
   }

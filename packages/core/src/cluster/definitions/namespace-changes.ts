@@ -79,6 +79,7 @@ export function withFilling(
   const {
     mode = former.mode,
     conflict = former.conflict,
+    partitionBy = former.partitionBy,
     placement = former.placement,
     defaultTtlSeconds = former.defaultTtlSeconds,
     ledgerKeepSeconds = former.ledgerKeepSeconds,
@@ -91,6 +92,7 @@ export function withFilling(
     generation,
     mode,
     conflict,
+    partitionBy,
     placement,
     defaultTtlSeconds,
     ledgerKeepSeconds,

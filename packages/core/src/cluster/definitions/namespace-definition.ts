@@ -75,10 +75,11 @@ export function namespaceOf(name: string, definition: Definition | KeptDrop): Na
 /** Takes the settings of a namespace from an object that has other fields too. */
 export function settingsOf(of: Settings): Settings {
   const { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds } = of;
-  const { quotaBytes, localReads, keepDeletedSeconds, versionBase, formerIds } = of;
+  const { partitionBy, quotaBytes, localReads, keepDeletedSeconds, versionBase, formerIds } = of;
   return {
     mode,
     conflict,
+    partitionBy,
     placement,
     defaultTtlSeconds,
     ledgerKeepSeconds,

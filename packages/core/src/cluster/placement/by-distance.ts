@@ -8,7 +8,7 @@ export interface Replica {
 
 /**
  * Sorts the replicas of a key by their distance from a node: its own store, its own region, then other regions by
- * round-trip time. Ties are sorted by store name, so that all nodes of a region choose the same replica. A round-trip
+ * round-trip time. The replicas of a region keep the order of its ring, so that all nodes choose the same one. A round-trip
  * time that is not a number counts as infinite.
  */
 export function preferenceList(
@@ -26,7 +26,7 @@ export function preferenceList(
     .map((replica) => ({ replica, distance: distance(replica) }))
     .sort(
       (left, right) =>
-        compareDistances(left.distance, right.distance) || compareKeys(left.replica.store, right.replica.store),
+        compareDistances(left.distance, right.distance) || compareKeys(left.replica.region, right.replica.region),
     )
     .map(({ replica }) => replica);
 }
@@ -40,4 +40,9 @@ function compareDistances(left: number, right: number): number {
 /** The smallest majority of `count` replicas. Any two majorities have a replica in common. */
 export function quorumOf(count: number): number {
   return Math.floor(count / 2) + 1;
+}
+
+/** Whether two of these stores are in one region. */
+export function shareRegion(replicas: readonly Replica[]): boolean {
+  return replicas.some(({ region }, at) => replicas.findIndex((other) => other.region === region) < at);
 }

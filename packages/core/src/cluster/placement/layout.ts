@@ -25,6 +25,8 @@ export interface LayoutStore {
   readonly correction?: number;
   /** The number of the layout version in which the store was added. Each change of the stores is a new version. The default is 1. */
   readonly joined?: number;
+  /** A failure domain within the region. The replicas of a key lie in different zones as far as possible. */
+  readonly zone?: string | undefined;
 }
 
 /**
@@ -125,15 +127,20 @@ export function checkPlacement(placement: unknown, layout: Layout): PlacementChe
 
 /**
  * Returns a text that identifies how a layout places keys: layouts with equal fingerprints put every key on the same replicas, in the same
- * order. The text lists the regions in order, and their stores with the capacities and the layout versions that added or removed them. It
+ * order. The text lists the regions in order, and their stores with the capacities, the zones and the layout versions that added or removed them. It
  * leaves out the layout's own version number and the nodes, because they do not affect placement.
  */
 export function layoutFingerprint(layout: Layout | { readonly regions: readonly PlacedRegion[] }): string {
-  const regions = layout.regions.map(({ name, stores, formerStores = [] }) => [
-    name,
-    [...stores, ...formerStores].sort(compareStores).map(storeFingerprint),
-  ]);
+  const regions = layout.regions.map((region) => {
+    const zones = region.stores.toSorted(compareStores).map(({ zone }) => zone ?? null);
+    return [region.name, historyOf(region), ...(zones.some((zone) => zone !== null) ? [zones] : [])];
+  });
   return JSON.stringify(regions);
+}
+
+/** What the ring of a region is computed from. Zones are not part of it, so a store can be given one without a new version. */
+export function historyOf({ stores, formerStores = [] }: PlacedRegion): readonly unknown[] {
+  return [...stores, ...formerStores].sort(compareStores).map(storeFingerprint);
 }
 
 /** Orders stores by name, then by the version that added them: a store that was removed and added again occurs several times. */

@@ -1,3 +1,4 @@
+import type { PartitionBy } from '../../base/hash-tag.ts';
 import type { NamespaceId } from '../../base/ids.ts';
 import type { Placement } from './layout.ts';
 
@@ -24,6 +25,8 @@ export interface Namespace extends Placed {
   readonly name: string;
   readonly mode: NamespaceMode;
   readonly conflict: ConflictRule;
+  /** It never changes. `undefined` means `key`, as in all namespaces that release 0.4.0 has created. */
+  readonly partitionBy?: PartitionBy | undefined;
   /** The lifetime of values written without a `ttl`. `null` means that they never expire. */
   readonly defaultTtlSeconds: number | null;
   readonly ledgerKeepSeconds: number;

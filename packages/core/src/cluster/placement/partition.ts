@@ -1,4 +1,5 @@
-import type { RecordKey } from '../../base/ids.ts';
+import { hashedPartOf, type PartitionBy } from '../../base/hash-tag.ts';
+import { namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '../../base/ids.ts';
 
 declare const brand: unique symbol;
 
@@ -11,12 +12,16 @@ export type Partition = number & { readonly [brand]: 'Partition' };
  */
 export const PARTITIONS = 1024;
 
+export const ALL_PARTITIONS: readonly Partition[] = Array.from({ length: PARTITIONS }, (_none, at) => at as Partition);
+
 /** An unsigned 64-bit hash, equal on every node (xxh3-64). Passed as an argument, because the core imports nothing. */
 export type Hash64 = (text: string) => bigint;
 
 const BITS_BELOW_PARTITION = 54n;
 
-/** The partition of a key, which is the top 10 bits of its hash. */
-export function partitionOf(hash: Hash64, key: RecordKey): Partition {
-  return Number(hash(key) >> BITS_BELOW_PARTITION) as Partition;
+/** The partition of a key, which is the top 10 bits of a hash of its namespace and of the part that `partitionBy` names. */
+export function partitionOf(hash: Hash64, key: RecordKey, partitionBy: PartitionBy | undefined): Partition {
+  const isWhole = partitionBy === undefined || partitionBy === 'key' || (partitionBy === 'tag' && !key.includes('{'));
+  const hashed = isWhole ? key : recordKey(namespaceIdOf(key), hashedPartOf(plainKeyOf(key), partitionBy));
+  return Number(hash(hashed) >> BITS_BELOW_PARTITION) as Partition;
 }

@@ -3,7 +3,7 @@ import type { NodeName, RegionName, StoreName } from '../../base/ids.ts';
 import type { Replica } from './by-distance.ts';
 import type { Layout, LayoutNode, LayoutRegion, LayoutStore, Placement } from './layout.ts';
 import { type Hash64, PARTITIONS, type Partition } from './partition.ts';
-import { type Ring, replicasOn } from './ring.ts';
+import { type Ring, replicasInZones, replicasOn } from './ring.ts';
 import { continueRing, replayRing } from './ring-history.ts';
 
 type ReplicasByPartition = (readonly Replica[] | undefined)[];
@@ -25,6 +25,7 @@ export class PlacementTable {
   readonly #regionByFormerStore: ReadonlyMap<StoreName, RegionName>;
   readonly #nodesByStore: ReadonlyMap<StoreName, readonly LayoutNode[]>;
   readonly #stores: readonly LayoutStore[];
+  readonly #zones: ReadonlyMap<StoreName, string>;
   /** Interns lists of replicas, keyed by the names of their stores. Many partitions have the same list. */
   readonly #lists = new Map<string, readonly Replica[]>();
   readonly #replicasEverywhere = emptyPartitions();
@@ -38,6 +39,9 @@ export class PlacementTable {
     const nodes = layout.regions.flatMap((region) => region.nodes);
     this.#layout = layout;
     this.#stores = layout.regions.flatMap((region) => region.stores);
+    this.#zones = new Map(
+      this.#stores.flatMap(({ name, zone }) => (zone === undefined ? [] : [[name, zone] as const])),
+    );
     this.#rings = new Map(layout.regions.map((region) => [region.name, ringOf(region)]));
     this.#regions = new Map(layout.regions.map((region) => [region.name, region]));
     this.#nodes = new Map(nodes.map((node) => [node.name, node]));
@@ -112,6 +116,10 @@ export class PlacementTable {
     return this.#regionByStore.get(store);
   }
 
+  zoneOf(store: StoreName): string | undefined {
+    return this.#zones.get(store);
+  }
+
   #replicasFor(placement: Placement): ReplicasByPartition {
     if (placement === 'all') return this.#replicasEverywhere;
     let known = this.#replicasByPlacement.get(placement);
@@ -123,8 +131,10 @@ export class PlacementTable {
   }
 
   #findReplicas(placement: Placement, partition: Partition): readonly Replica[] {
+    const on = this.#zones.size === 0 ? replicasOn : replicasInZones;
+    const zoneOf = (store: StoreName) => this.zoneOf(store);
     const found = [...this.#rings].flatMap(([region, ring]) =>
-      replicasOn(ring, partition, replicasIn(placement, region)).map((store) => ({ store, region })),
+      on(ring, partition, replicasIn(placement, region), zoneOf).map((store) => ({ store, region })),
     );
     const name = found.map(({ store }) => store).join(' ');
     const known = this.#lists.get(name) ?? found;

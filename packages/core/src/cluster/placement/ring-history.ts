@@ -1,5 +1,5 @@
 import type { Coroutine } from '../../base/coroutine.ts';
-import { type LayoutRegion, type LayoutStore, layoutFingerprint } from './layout.ts';
+import { historyOf, type LayoutRegion, type LayoutStore } from './layout.ts';
 import type { Hash64 } from './partition.ts';
 import { buildRing, changeRing, type Ring } from './ring.ts';
 
@@ -26,6 +26,6 @@ export function* replayRing({ stores, formerStores = [] }: LayoutRegion, hash: H
  * later. The result equals `replayRing(after, hash)`, but past changes of the stores need not be replayed.
  */
 export function* continueRing(ring: Ring, before: LayoutRegion, after: LayoutRegion, hash: Hash64): Coroutine<Ring> {
-  const isSame = layoutFingerprint({ regions: [before] }) === layoutFingerprint({ regions: [after] });
+  const isSame = JSON.stringify(historyOf(before)) === JSON.stringify(historyOf(after));
   return isSame ? ring : yield* changeRing(ring, after.stores, hash);
 }

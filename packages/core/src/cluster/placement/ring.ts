@@ -58,3 +58,27 @@ export function replicasOn(ring: Ring, partition: Partition, count: number): rea
   for (const store of ring.stores) if (found.size < wanted) found.add(store);
   return [...found];
 }
+
+/**
+ * Like `replicasOn`, but a store is passed over while its zone has more of these replicas than another zone that still has a store left. A
+ * store without a zone counts as a zone of its own.
+ */
+export function replicasInZones(
+  ring: Ring,
+  partition: Partition,
+  count: number,
+  zoneOf: (store: StoreName) => string | undefined,
+): readonly StoreName[] {
+  if (count <= 1) return replicasOn(ring, partition, count);
+  const counts = new Map<string | undefined, number>();
+  const ranked = replicasOn(ring, partition, ring.stores.length).map((store) => {
+    const zone = zoneOf(store);
+    const rank = zone === undefined ? 0 : (counts.get(zone) ?? 0);
+    counts.set(zone, rank + 1);
+    return { store, rank };
+  });
+  return ranked
+    .sort((one, other) => one.rank - other.rank)
+    .slice(0, count)
+    .map(({ store }) => store);
+}

@@ -118,7 +118,10 @@ export function storesOf(regions: readonly LayoutRegion[]): WantedLayout {
   return {
     regions: regions.map(({ name, stores, formerStores = [] }) => ({
       name,
-      stores: stores.map(historyOf),
+      stores: stores.map((store) => ({
+        ...historyOf(store),
+        ...(store.zone === undefined ? {} : { zone: store.zone }),
+      })),
       formerStores: formerStores.map((store) => ({ ...historyOf(store), left: store.left })),
     })),
   };
@@ -144,7 +147,7 @@ function isSame(regions: readonly LayoutRegion[], layout: LayoutInfo): boolean {
     sorted(
       all.map(({ name, stores, nodes = [] }) => [
         name,
-        sorted(stores.map((store) => [store.name, store.capacity])),
+        sorted(stores.map((store) => [store.name, store.capacity, store.zone])),
         sorted(nodes.map((node) => [node.name, node.store, node.http, node.peer])),
       ]),
     ).join();

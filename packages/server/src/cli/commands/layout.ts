@@ -18,6 +18,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'STORE' },
   { title: 'CAPACITY', align: 'right' },
   { title: 'SINCE', align: 'right' },
+  { title: 'ZONE' },
   { title: 'STATE' },
 ];
 
@@ -31,7 +32,8 @@ export async function show(flags: ClientFlags, dependencies: Dependencies): Prom
   const change = layout.phase === 'stable' ? '' : healthChangeText(await client.health());
   if (change) await printLine(stdout, out('yellow', change));
   await printLine(stdout);
-  for (const line of table(COLUMNS, storeRows(layout), out)) await printLine(stdout, line);
+  const columns = COLUMNS.filter(({ title }) => title !== 'ZONE' || hasZones(layout.regions));
+  for (const line of table(columns, storeRows(layout), out)) await printLine(stdout, line);
   if (layout.differingNodes.length > 0)
     await printLine(
       stdout,
@@ -39,12 +41,16 @@ export async function show(flags: ClientFlags, dependencies: Dependencies): Prom
     );
 }
 
+function hasZones(regions: LayoutInfo['regions']): boolean {
+  return regions.some(({ stores }) => stores.some(({ zone }) => zone));
+}
+
 function storeRows({ regions, retired }: LayoutInfo): string[][] {
   return regions.flatMap((region) =>
-    region.stores.map(({ name, capacity, joined }) => {
+    region.stores.map(({ name, capacity, joined, zone }) => {
       const away = retired.find(({ store, returnedAs }) => store === name && returnedAs === null);
       const state = away ? `retired ${momentText(away.retiredAt)}` : '';
-      return [region.name, name, String(capacity), String(joined), state];
+      return [region.name, name, String(capacity), String(joined), ...(hasZones(regions) ? [zone ?? ''] : []), state];
     }),
   );
 }

@@ -12,6 +12,7 @@ import { localReadsOf, placementText } from '../placement.ts';
 
 interface CreateFlags extends ClientFlags, Pick<NamespaceSettings, 'mode' | 'conflict' | 'placement'> {
   readonly defaultTtl?: number | 'null';
+  readonly partitionBy?: NamespaceSettings['partitionBy'];
   readonly ledgerKeep?: number;
   readonly keepDeleted?: number;
   readonly quota?: number | 'null';
@@ -36,11 +37,12 @@ const DROPPED_COLUMNS: readonly Column[] = [
 
 export async function create(name: string, flags: CreateFlags, dependencies: Dependencies): Promise<void> {
   const client = clientOf(flags, dependencies);
-  const { mode, conflict, placement, defaultTtl, ledgerKeep, keepDeleted, quota, localReads } = flags;
+  const { mode, conflict, placement, partitionBy, defaultTtl, ledgerKeep, keepDeleted, quota, localReads } = flags;
   const settings: NamespaceSettings = {
     ...(mode === undefined ? {} : { mode }),
     ...(conflict === undefined ? {} : { conflict }),
     ...(placement === undefined ? {} : { placement }),
+    ...(partitionBy === undefined ? {} : { partitionBy }),
     ...(defaultTtl === undefined ? {} : { defaultTtl: defaultTtl === 'null' ? null : defaultTtl }),
     ...(ledgerKeep === undefined ? {} : { ledger: { keepSeconds: ledgerKeep } }),
     ...(keepDeleted === undefined ? {} : { keepDeletedSeconds: keepDeleted }),
@@ -79,6 +81,7 @@ export async function show(name: string, flags: ClientFlags, dependencies: Depen
   const values = [...rowOf(found), durationText((found.ledger?.keepSeconds ?? 0) * 1_000)];
   const titles = [...COLUMNS.map(({ title }) => title.toLowerCase()), 'ledger'];
   const lines = titles.map((title, at) => `${out('dim', title.padEnd(12))}${values[at]}`);
+  if (found.partitionBy) lines.push(`${out('dim', 'partitions  ')}by ${found.partitionBy}`);
   if (found.localReads) lines.push(`${out('dim', 'local reads ')}${[found.localReads].flat().join(',')}`);
   if (found.keepDeletedSeconds !== undefined)
     lines.push(`${out('dim', 'deleted keys')} stay for ${durationText(found.keepDeletedSeconds * 1_000)}`);

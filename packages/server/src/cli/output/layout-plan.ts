@@ -38,6 +38,8 @@ export function planLines(plan: LayoutPlan, style: Style): readonly string[] {
     ...cut(table(REGIONS, plan.regions.map(regionRow), style)),
     '',
     ...lossLines(plan),
+    ...spreadLines(plan, style),
+    ...zoneLines(plan),
     ...copyLines(plan),
   ];
 }
@@ -89,6 +91,30 @@ function lossLines({ thinner }: LayoutPlan): readonly string[] {
       return `Afterwards, ${where} have ${plural(replicasAfter, 'replica')} instead of ${replicasBefore}.`;
     }),
   );
+}
+
+function spreadLines({ spread = [] }: LayoutPlan, style: Style): readonly string[] {
+  if (spread.length === 0) return [];
+  return [
+    style('yellow', `Afterwards, the keys of ${namesText(spread, NAMES_MAX)} lie on different stores of a region.`),
+    'Scripts on several keys are then refused, and MULTI is no longer atomic, unless the keys stay together (partitionBy).',
+  ];
+}
+
+/** The worst that the loss of each zone would do. */
+function zoneLines({ zones = [] }: LayoutPlan): readonly string[] {
+  const lines = zones.map(({ region, zone, slower, withoutMajority, withoutReplica }) => {
+    const worst = (
+      [
+        [withoutReplica, 'cannot be reached'],
+        [withoutMajority, 'have no majority'],
+        [slower, 'wait for another region'],
+      ] as const
+    ).find(([names]) => names.length > 0);
+    const cost = worst ? `some keys of ${namesText(worst[0], NAMES_MAX)} ${worst[1]}` : 'all requests go on as before';
+    return `Without zone ${zone} of ${region}, ${cost}.`;
+  });
+  return cut(lines);
 }
 
 function copyLines({ moves, refill }: LayoutPlan): readonly string[] {

@@ -34,6 +34,7 @@ export function restoredSettings(
     mode,
     ...(mode === 'strong' ? {} : { conflict, ledger: { keepSeconds: ledgerKeepSeconds } }),
     placement,
+    ...(definition.partitionBy === undefined ? {} : { partitionBy: definition.partitionBy }),
     defaultTtl: defaultTtlSeconds,
     quotaBytes,
     ...(mode === 'strong' ? { localReads: readers.length > 0 ? readers : 'none' } : {}),

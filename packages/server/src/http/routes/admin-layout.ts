@@ -14,6 +14,7 @@ const Store = model('LayoutStore', {
   name: Type.String(),
   capacity: Type.Number({ description: 'Its share of the data of its region is this, divided by the sum of all.' }),
   joined: Type.Integer({ description: 'The version of the layout that added it.' }),
+  zone: Type.Optional(Type.String({ description: 'Its failure domain within the region.' })),
 });
 const Layout = model('Layout', {
   version: Type.Integer({ description: 'Rises with each change. It is also the `ETag`.' }),
@@ -159,6 +160,6 @@ function outcomeOf(layout: LayoutAnswer): Outcome {
   return { status: 200, body, headers: headerLine('ETag', `"${version}"`) };
 }
 
-function renderStore({ name, capacity, joined = 1 }: LayoutStore): object {
-  return { name, capacity, joined };
+function renderStore({ name, capacity, joined = 1, zone }: LayoutStore): object {
+  return { name, capacity, joined, zone };
 }

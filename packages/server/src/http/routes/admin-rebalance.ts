@@ -47,6 +47,23 @@ const Plan = model('LayoutPlan', {
   regions: Type.Array(model('PlannedRegion', { name: Type.String(), before: Balance, after: Balance }), {
     description: 'How the data of each region is spread over its stores. `null`: there is no such region.',
   }),
+  zones: Type.Optional(
+    Type.Array(
+      model('ZoneLoss', {
+        region: Type.String(),
+        zone: Type.String(),
+        slower: Type.Array(Type.String(), { description: 'Requests in this region wait for another one.' }),
+        withoutMajority: Type.Array(Type.String(), { description: 'Requests at levels quorum and strong fail.' }),
+        withoutReplica: Type.Array(Type.String(), { description: 'All requests fail.' }),
+      }),
+      { description: 'For each zone, the namespaces in which some keys suffer while it is down.' },
+    ),
+  ),
+  spread: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'Eventual namespaces in which an atomic step will need keys with a common hash tag.',
+    }),
+  ),
   uncounted: Type.Array(Type.String(), {
     description: 'Namespaces whose size that store does not know. They are left out of all keys and bytes.',
   }),

@@ -48,7 +48,7 @@ export const WantedLayout = model(
         name: Name,
         latitude: Type.Optional(Type.Number({ minimum: -90, maximum: 90 })),
         longitude: Type.Optional(Type.Number({ minimum: -180, maximum: 180 })),
-        stores: Type.Array(strictModel('WantedStore', StoreFields), { minItems: 1 }),
+        stores: Type.Array(strictModel('WantedStore', { ...StoreFields, zone: Type.Optional(Name) }), { minItems: 1 }),
         formerStores: Type.Optional(
           Type.Array(strictModel('WantedFormerStore', { ...StoreFields, left: LayoutVersion })),
         ),

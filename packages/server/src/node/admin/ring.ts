@@ -12,7 +12,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'peers' | 'placemen
 export function ringOf(context: Dependencies, namespace: Namespace, plainKey: string): RingAnswer {
   const { catalog, hashes, peers, placement, self } = context;
   const key: RecordKey = recordKey(namespace.id, plainKey);
-  const partition = partitionOf(hashes.text, key);
+  const partition = partitionOf(hashes.text, key, namespace.partitionBy);
   const ordered = preferenceList(catalog.replicasIn(namespace, key), self, (region) => peers.rttMs(region));
   const preference = ordered.map(({ store, region }) => ({
     store,

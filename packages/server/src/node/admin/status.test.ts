@@ -224,7 +224,7 @@ describe('the ring', () => {
       expect(answer).toEqual({
         key: 'cart',
         namespace: 'default',
-        partition: partitionOf(xxh3Hashes.text, recordKey(namespaceIdFor('default', 1), 'cart')),
+        partition: partitionOf(xxh3Hashes.text, recordKey(namespaceIdFor('default', 1), 'cart'), 'key'),
         placement: 'all',
         preferenceList: [
           {

@@ -337,7 +337,8 @@ export class Status implements StatusService {
     const namespace = catalog.get(name) ?? (await this.#parts.namespaces.find(name, options));
     const isHeld = (_none: unknown, partition: number): boolean =>
       catalog.replicasAt(namespace, partition as Partition).some(({ store }) => store === self.store);
-    return { id: namespace.id, region: self.region, held: Array.from({ length: PARTITIONS }, isHeld) };
+    const { id, partitionBy = 'key' } = namespace;
+    return { id, partitionBy, region: self.region, held: Array.from({ length: PARTITIONS }, isHeld) };
   }
 
   async ring(namespaceName: string, key: string): Promise<RingAnswer> {

@@ -11,6 +11,7 @@ import {
   TRANSACT,
   WRITE,
   WRITE_MANY,
+  WRITE_STEP,
 } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
 import { ANSWER, type Answer, CANCEL, type Failure, REQUEST, type Request } from '@meridian/core/protocol/messages';
@@ -66,7 +67,16 @@ const RESEND_MS = 50;
  * The calls whose answers are sent again if the link's queue is full. Their answers are small, and a caller must not believe
  * that a completed write was lost. Any other call gets the error `NO_ROOM` instead of its answer.
  */
-const ANSWERS_RESENT: ReadonlySet<Call[0]> = new Set([MERGE, WRITE, WRITE_MANY, CHANGE, STATUS, LATEST, TRANSACT]);
+const ANSWERS_RESENT: ReadonlySet<Call[0]> = new Set([
+  MERGE,
+  WRITE,
+  WRITE_MANY,
+  WRITE_STEP,
+  CHANGE,
+  STATUS,
+  LATEST,
+  TRANSACT,
+]);
 const NO_ROOM: Failure = [
   'REPLICA_UNAVAILABLE',
   'The answer is too large for the link at the moment. Ask for less, or try again later.',
@@ -74,7 +84,7 @@ const NO_ROOM: Failure = [
 ];
 
 export function isForwardedWrite([kind]: Call): boolean {
-  return kind === WRITE || kind === WRITE_MANY || kind === CHANGE || kind === TRANSACT;
+  return kind === WRITE || kind === WRITE_MANY || kind === WRITE_STEP || kind === CHANGE || kind === TRANSACT;
 }
 
 export type CallHandler = (from: NodeName, request: Request) => Promise<unknown>;

@@ -61,6 +61,8 @@ export class Peer {
   reportedAtMs = Number.NEGATIVE_INFINITY;
   /** The monotonic time as of which this store is known to have every write of the peer's store. `undefined` if none is known. */
   freshAtMs: number | undefined;
+  /** Since when `freshAtMs` has kept up with the peer's pings. */
+  freshSinceMs?: number | undefined;
   /** The monotonic time at which the peer last connected. */
   upAtMs = Number.NEGATIVE_INFINITY;
   /**

@@ -17,7 +17,7 @@ import type { Peers } from '../cluster/peers.ts';
 import type { Served } from '../routing/outcomes.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { outcomeUnknown, quorumUnavailable, regionsOf, requiredBeyond, whyMissing } from '../runtime/errors.ts';
-import { roundMs } from '../runtime/timing.ts';
+import { firstSuccess, roundMs } from '../runtime/timing.ts';
 import type { Hop } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { LocalWriteResult } from '../store/next-record.ts';
@@ -28,6 +28,9 @@ type Dependencies = Pick<
   NodeContext,
   'calls' | 'catalog' | 'clock' | 'bootstrap' | 'localStore' | 'peers' | 'self' | 'store'
 >;
+
+/** How long a write waits for the calls within its region before other regions may stand in. */
+const REGION_PATIENCE_MS = 250;
 
 export interface WriteToReplicate {
   readonly key: RecordKey;
@@ -56,21 +59,38 @@ export interface StoredWrite {
   readonly request: RunningRequest;
 }
 
-/** Refuses a write before it is stored if too few replicas would confirm it. @throws QUORUM_UNAVAILABLE */
-export function ensureReachable(
+/** Who must confirm a write. */
+export interface Confirmers {
+  readonly replicas: readonly Replica[];
+  readonly quorum: Quorum;
+}
+
+/**
+ * Chooses who must confirm a write, before it is stored: a majority of `replicas`. If these are the replicas of one region and too few of
+ * them are up, replicas of other regions stand in for the missing ones.
+ * @throws QUORUM_UNAVAILABLE
+ */
+export function confirmersOf(
   context: Dependencies,
+  key: RecordKey,
   replicas: readonly Replica[],
-  quorum: Quorum,
   isEverywhere: boolean,
-): void {
-  if (quorum.required <= 1) return;
+): Confirmers {
+  const quorum = context.catalog.quorum(replicas);
+  if (quorum.required <= 1) return { replicas, quorum };
   // For a write that needs only a majority within this region, this store counts even while it is being bootstrapped.
-  const missing = replicas.filter(
-    ({ store }) => !(store === context.self.store && !isEverywhere) && !isReachable(context, store, quorum.required),
-  );
-  const reached = new Set(replicas.filter((replica) => !missing.includes(replica)).map(({ store }) => store));
-  if (!isEnough(quorum, reached))
-    throw quorumUnavailable(quorum, reached.size, missing, whyMissing(context, 'Nothing was written.'));
+  const isUp = ({ store }: Replica): boolean =>
+    (store === context.self.store && !isEverywhere) || isReachable(context, store, quorum.required);
+  const reached = new Set(replicas.filter(isUp).map(({ store }) => store));
+  if (isEnough(quorum, reached)) return { replicas, quorum };
+  const widened = isEverywhere ? undefined : withStandIns(context, key, quorum);
+  if (widened && widened.replicas.filter(isUp).length >= quorum.required) return widened;
+  const missing = replicas.filter(({ store }) => !reached.has(store));
+  throw quorumUnavailable(quorum, reached.size, missing, whyMissing(context, 'Nothing was written.'));
+}
+
+function withStandIns({ catalog }: Dependencies, key: RecordKey, { required }: Quorum): Confirmers {
+  return { replicas: catalog.replicas(key), quorum: { required } };
 }
 
 /**
@@ -81,15 +101,13 @@ export async function replicateStored(
   context: Dependencies,
   claims: AwaitedClaims,
   write: StoredWrite,
-  replicas: readonly Replica[],
-  quorum: Quorum,
+  { replicas, quorum }: Confirmers,
 ): Promise<Served> {
   const { catalog } = context;
   let { served } = write;
-  if (quorum.required > 1)
-    served =
-      (await byClaims(claims, write, replicas, quorum)) ??
-      (await replicateOnce(context, write, served, replicas, quorum));
+  if (quorum.required > 1) {
+    served = (await byClaims(claims, write, replicas, quorum)) ?? (await byCalls(context, write, { replicas, quorum }));
+  }
   // If the layout changed meanwhile, replicate to the new quorum too, because a later read may ask only the new replicas.
   for (let [asked, needed] = [replicas, quorum]; write.isEverywhere && !catalog.isInForce(write.key, asked, needed); ) {
     asked = catalog.replicas(write.key);
@@ -131,6 +149,18 @@ function byClaims(
       rounds: round,
     };
   });
+}
+
+/** Within a region, the other regions are asked as well once its own replicas have failed, or are late. */
+function byCalls(context: Dependencies, write: StoredWrite, confirmers: Confirmers): Promise<Served> {
+  const ask = ({ replicas, quorum }: Confirmers) => replicateOnce(context, write, write.served, replicas, quorum);
+  const widened = withStandIns(context, write.key, confirmers.quorum);
+  if (write.isEverywhere || widened.replicas.length <= confirmers.replicas.length) return ask(confirmers);
+  const patienceMs = Math.min(REGION_PATIENCE_MS, write.request.deadline.leftMs / 4);
+  return firstSuccess(
+    context.clock,
+    [confirmers, widened].map((some) => ({ patienceMs, run: () => ask(some) })),
+  );
 }
 
 async function replicateOnce(

@@ -1,13 +1,18 @@
+import { recordKey } from '@meridian/core/base/ids';
 import { utf8BytesOf } from '@meridian/core/base/texts';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TRANSACTION_KEYS_MAX, TRANSACTION_NAME_BYTES_MAX } from '@meridian/core/consensus/transactions/transaction';
+import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
+import { type DeciderContext, haveOneDecider } from '../eventual/deciders.ts';
 import type { RequestOptions } from '../service/request.ts';
-import { LARGE_STEP_KEYS_MAX, NotAtomic, STEP_BYTES_MAX, STEP_KEYS_MAX } from '../service/several-keys.ts';
-import type { Catalog } from '../store/catalog.ts';
+import { ensureStepBytes, LARGE_STEP_KEYS_MAX, NotAtomic, STEP_KEYS_MAX } from '../service/several-keys.ts';
+import type { NodeContext } from '../store/context.ts';
+
+export type StepContext = DeciderContext & Pick<NodeContext, 'upgrade'>;
 
 /** @throws NotAtomic if these keys cannot be used in one step */
 export function ensureAtomic(
-  catalog: Catalog,
+  context: StepContext,
   namespace: Namespace,
   keys: readonly string[],
   { isLargeStep }: RequestOptions,
@@ -24,10 +29,19 @@ export function ensureAtomic(
   }
   const keysMax = isLargeStep ? LARGE_STEP_KEYS_MAX : STEP_KEYS_MAX;
   if (keys.length > keysMax) throw new NotAtomic('size', `One step may use at most ${keysMax} keys. Nothing was done.`);
-  if (catalog.areReplicasHere(namespace, keys)) return;
+  const { catalog, upgrade } = context;
+  if (catalog.isAloneWith(namespace)) return;
+  const stored = keys.map((key) => recordKey(namespace.id, key));
+  // Nodes of 0.4.0 take no steps from other nodes.
+  if (upgrade.isOn(REGIONS_SINCE) ? haveOneDecider(context, stored) : stored.every((key) => catalog.isReplicaHere(key)))
+    return;
+  const remedy =
+    namespace.partitionBy === 'tag'
+      ? 'Give them the same hash tag, as in "{cart7}.items" and "{cart7}.total", or use'
+      : 'Use';
   throw new NotAtomic(
     'placement',
-    `In an eventual namespace, several keys can be used in one step only if the store of this node holds them all, and it does not. Nothing was done. Use a strong namespace, or give "${namespace.name}" a replica on each store of this region.`,
+    `These keys lie on different stores, so they cannot be used in one step. Nothing was done. ${remedy} a strong namespace, or one that was created with partitionBy "namespace".`,
   );
 }
 
@@ -37,8 +51,7 @@ export function ensureAtomic(
  */
 export function countingReads({ onDecompress }: RequestOptions): (bytes: number) => void {
   return (bytes) => {
-    if (bytes > STEP_BYTES_MAX)
-      throw new NotAtomic('size', `One step may read at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
+    ensureStepBytes(bytes);
     onDecompress?.(bytes);
   };
 }

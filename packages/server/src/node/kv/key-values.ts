@@ -2,6 +2,7 @@ import { createsKey, type Edit } from '@meridian/core/record/edits/edit';
 import { refusedEdit } from '@meridian/core/record/edits/edit-refusals';
 import { countedJsonOf } from '@meridian/core/record/edits/edit-value';
 import { DELETE, type Mutation } from '@meridian/core/record/mutation';
+import type { KeyLocks } from '../runtime/key-locks.ts';
 import {
   type KeyMutation,
   type KeyValueService,
@@ -15,7 +16,6 @@ import { type Outcome, resultOf } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { KeysUpdater } from '../service/several-keys.ts';
 import type { Committed } from './commit.ts';
-import type { KeyLocks } from './key-locks.ts';
 import type { Reads } from './read.ts';
 import type { Updates } from './update.ts';
 import type { Writes } from './write.ts';

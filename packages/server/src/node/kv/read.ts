@@ -5,6 +5,7 @@ import type { VersionedRecord } from '@meridian/core/record/causality/record';
 import { contextOfAll } from '@meridian/core/record/view/contexts';
 import { isPlainRecord, plainBytesIn } from '@meridian/core/record/view/key-parts';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
+import type { DecidedReads } from '../eventual/decided-reads.ts';
 import type { RecordReads } from '../eventual/record-reads.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { ReadOutcome } from '../routing/outcomes.ts';
@@ -46,6 +47,7 @@ const QUICK_BYTES_MAX = 1024;
 export interface ReadParts {
   readonly namespaces: Namespaces;
   readonly recordReads: RecordReads;
+  readonly decidedReads: DecidedReads;
   readonly strong: StrongKeyValues;
   readonly tokens: Tokens;
   readonly operations: OperationRecords;
@@ -83,7 +85,7 @@ export class Reads {
   }
 
   /**
-   * Reads keys of an eventual namespace from this store, as they were at one moment. In the metrics, it counts as `reads` reads.
+   * Reads keys of an eventual namespace at their decider, as they were at one moment. In the metrics, it counts as `reads` reads.
    * @throws NotAtomic if they are too large together
    */
   readTogether(
@@ -109,7 +111,7 @@ export class Reads {
         request.inTurn?.(() => show(outcome, at)) ?? show(outcome, at);
       const answerOf = (outcome: ReadOutcome, at: number): ReadAnswer | Promise<ReadAnswer> =>
         mayTakeLong(outcome.record) ? showInTurn(outcome, at) : show(outcome, at);
-      const fetched = this.#parts.recordReads.readTogether(keys, request, count);
+      const fetched = this.#parts.decidedReads.readTogether(keys, request, count);
       return fetched instanceof Promise ? fetched.then((later) => mapAll(later, answerOf)) : mapAll(fetched, answerOf);
     });
   }
@@ -174,10 +176,10 @@ export class Reads {
     token: SessionToken,
     request: RunningRequest,
   ): ReadAnswer | Promise<ReadAnswer> {
-    const { recordReads } = this.#parts;
+    const { recordReads, decidedReads } = this.#parts;
     const fetched =
       request.maxStalenessMs === undefined
-        ? recordReads.read(key, token, request)
+        ? (request.isOrderedWithUpdates ? decidedReads : recordReads).read(key, token, request)
         : recordReads.readFresh(key, token, request);
     return fetched instanceof Promise
       ? fetched.then((later) => this.#show(namespace, key, token, later, request))

@@ -1,21 +1,18 @@
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Namespaces } from '../namespaces/namespaces.ts';
+import type { KeyLocks } from '../runtime/key-locks.ts';
 import type { OperationAnswer, ReadAnswer } from '../service/key-values.ts';
 import { mapAll, type Outcome, resultOf } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { KeysUpdater, SeveralKeysService, StepOperation, UpdatedKeys } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
 import { refuseOutside } from '../store/readiness.ts';
-import { ensureAtomic } from './atomic-batch-limits.ts';
-import type { KeyLocks } from './key-locks.ts';
+import { ensureAtomic, type StepContext } from './atomic-batch-limits.ts';
 import type { Reads } from './read.ts';
 import type { Updates } from './update.ts';
 import type { Writes } from './write.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'bootstrap' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'
->;
+type Dependencies = StepContext & Pick<NodeContext, 'lostKeys' | 'refusals' | 'writesBlocked'>;
 
 interface Parts {
   readonly namespaces: Namespaces;
@@ -82,7 +79,7 @@ export class SeveralKeys implements SeveralKeysService {
     refuseOutside(this.#context);
     const { catalog } = this.#context;
     const begin = (namespace: Namespace): Result | Promise<Result> => {
-      ensureAtomic(catalog, namespace, keys, options);
+      ensureAtomic(this.#context, namespace, keys, options);
       return work(namespace);
     };
     const known = catalog.get(name);

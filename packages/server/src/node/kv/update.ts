@@ -3,21 +3,22 @@ import { invariant } from '@meridian/core/base/invariant';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Mutation } from '@meridian/core/record/mutation';
 import type { Random } from '../../ports/random.ts';
+import type { DecidedReads } from '../eventual/decided-reads.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { Deadline } from '../runtime/deadline.ts';
+import type { KeyLocks } from '../runtime/key-locks.ts';
 import { sleep } from '../runtime/timing.ts';
 import { Conflict, type PutValue, type ReadAnswer, type Updater } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { KeysUpdater, KeyUpdated, UpdatedKeys } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { RegisterRequests } from '../strong/registers/register-requests.ts';
-import { ensureAtomic } from './atomic-batch-limits.ts';
+import { ensureAtomic, type StepContext } from './atomic-batch-limits.ts';
 import type { Commit, CommitOperation } from './commit.ts';
-import type { KeyLocks } from './key-locks.ts';
 import type { Reads } from './read.ts';
 import type { Writes } from './write.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock'>;
+type Dependencies = StepContext & Pick<NodeContext, 'clock'>;
 
 interface Parts {
   readonly namespaces: Namespaces;
@@ -25,6 +26,7 @@ interface Parts {
   readonly writes: Writes;
   readonly locks: KeyLocks;
   readonly registerRequests: RegisterRequests;
+  readonly decidedReads: DecidedReads;
   readonly random: Random;
 }
 
@@ -55,8 +57,8 @@ const IDEMPOTENCY_KEY_LENGTH = 26;
  * Every read-modify-write, of one key or of several: it locks the keys at this node, reads them, lets the caller decide, and commits the
  * result on the condition that no key has changed. After a conflict, it reads and decides again.
  *
- * A strong namespace checks the versions of the keys. In an eventual one the store checks, in its transaction, that it has made no other
- * write of them. So of two nodes that share a store, only one wins.
+ * A strong namespace checks the versions of the keys. In an eventual one the keys' decider checks, in its transaction, that it has made no
+ * other write of them. So of two nodes of a region, only one wins.
  */
 export class Updates {
   readonly #context: Dependencies;
@@ -78,13 +80,18 @@ export class Updates {
     const namespace = catalog.get(name) ?? (await this.#parts.namespaces.find(name, options));
     const keys = [...read, ...replaced];
     const kind = keys.length === 1 && read.length === 1 ? 'each' : 'step';
-    if (kind === 'step') ensureAtomic(catalog, namespace, keys, options);
+    if (kind === 'step') ensureAtomic(this.#context, namespace, keys, options);
     const { timeoutMs } = options;
     const update = { namespace, kind, read, replaced, updater, deadline: new Deadline(clock, timeoutMs) } as const;
     const free = kind === 'step' && unlocked.length > 0 ? new Set(unlocked) : undefined;
     const locked = free ? keys.filter((key) => !free.has(key)) : keys;
     return await this.#parts.locks.hold({ namespace: name, isExclusive: true, timeoutMs }, locked, () =>
-      this.#untilCommitted(update, options.takesFields ? options : { ...options, takesFields: true }),
+      this.#untilCommitted(
+        update,
+        options.takesFields && options.isOrderedWithUpdates
+          ? options
+          : { ...options, takesFields: true, isOrderedWithUpdates: true },
+      ),
     );
   }
 
@@ -92,24 +99,36 @@ export class Updates {
     const { namespace, kind, read, updater, deadline } = update;
     const isStrong = namespace.mode === 'strong';
     let options = first;
-    for (let attempt = 1; ; attempt++) {
-      // Without turns, a distant region would lose every conflict. The turn of a transaction goes by its idempotency key. The first attempt
-      // asks for none, which saves storing an idempotency record.
-      if (attempt === 2 && isStrong) {
-        const name = this.#parts.random.id(IDEMPOTENCY_KEY_LENGTH);
-        options = kind === 'step' ? { ...first, conditions: { idempotencyKey: name } } : { ...first, turn: name };
+    let hasWritten = false;
+    try {
+      for (let attempt = 1; ; attempt++) {
+        // Without turns, a distant node would lose every conflict. The turn of a transaction goes by its idempotency key. The first attempt
+        // asks for none, which saves storing an idempotency record.
+        if (attempt === 2) {
+          const name = this.#parts.random.id(IDEMPOTENCY_KEY_LENGTH);
+          options =
+            isStrong && kind === 'step' ? { ...first, conditions: { idempotencyKey: name } } : { ...first, turn: name };
+        }
+        if (attempt > 2 && !isStrong && kind === 'each') await sleep(this.#context.clock, RETRY_MS);
+        const { answers, hasTurn } = await this.#read(update, options);
+        const { result, writes } = await updater.decide(answers, namespace);
+        const checks = new Map(read.map((key, at) => [key, answers[at] as ReadAnswer]));
+        const commit = { kind, checks, operations: writes.flatMap((write) => operationsOf(write, update, checks)) };
+        try {
+          await this.#commit(namespace, commit, hasTurn, options);
+          hasWritten = commit.operations.length > 0;
+          return result;
+        } catch (error) {
+          if (!(error instanceof Conflict) || deadline.isOver) throw error;
+        }
       }
-      if (attempt > 2 && !isStrong && kind === 'each') await sleep(this.#context.clock, RETRY_MS);
-      const { answers, hasTurn } = await this.#read(update, options);
-      const { result, writes } = await updater.decide(answers, namespace);
-      const checks = new Map(read.map((key, at) => [key, answers[at] as ReadAnswer]));
-      const commit = { kind, checks, operations: writes.flatMap((write) => operationsOf(write, update, checks)) };
-      try {
-        await this.#commit(namespace, commit, hasTurn, options);
-        return result;
-      } catch (error) {
-        if (!(error instanceof Conflict) || deadline.isOver) throw error;
-      }
+    } finally {
+      if (!isStrong && options.turn && !hasWritten)
+        this.#parts.decidedReads.endTurn(
+          read.map((key) => recordKey(namespace.id, key)),
+          options.turn,
+          options,
+        );
     }
   }
 
@@ -127,13 +146,13 @@ export class Updates {
 
   /** The reads came from one moment, so an update that writes nothing need not check them. */
   #commit(
-    { name, id }: Namespace,
+    { name, id, mode }: Namespace,
     commit: Commit,
     hasTurn: Found['hasTurn'],
     options: RequestOptions,
   ): Promise<unknown> | undefined {
     if (commit.operations.length > 0) return this.#parts.writes.commit(name, commit, options);
-    if (options.turn)
+    if (options.turn && mode === 'strong')
       for (const key of commit.checks?.keys() ?? [])
         void this.#parts.registerRequests.waitInLine(recordKey(id, key), 0, options);
     // The checks are then sent only to end the turn early. A failure is harmless, because the turn soon times out.

@@ -93,7 +93,7 @@ export class Writes {
     refuseOutside(this.#context);
     const { catalog, clock } = this.#context;
     const { catalogWatch, namespaces, tokens, preparer, recordWrites, operations } = this.#parts;
-    // A step is atomic only in this node's store, or is a transaction, so it has no level to choose.
+    // A step is atomic only in the store that decides it, or is a transaction, so it has no level to choose.
     const hasOtherLevel = commit.kind === 'step' && options.level !== 'eventual';
     const request = begin(clock, hasOtherLevel ? { ...options, level: 'eventual' } : options);
     let committed: Committed;

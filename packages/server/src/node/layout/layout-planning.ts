@@ -84,8 +84,12 @@ async function evened(
 
 async function measured(context: Dependencies): Promise<readonly MeasuredNamespace[]> {
   const namespaces: MeasuredNamespace[] = [];
-  for (const { id, name, placement } of context.catalog.all())
-    namespaces.push({ name, placement, usage: await usageOf(context, id) });
+  for (const namespace of context.catalog.all()) {
+    const { id, name, mode, placement, partitionBy } = namespace;
+    const only = partitionBy === 'namespace' ? context.catalog.partitionIn(namespace, recordKey(id, '')) : undefined;
+    const hasLooseKeys = mode === 'eventual' && only === undefined;
+    namespaces.push({ name, placement, only, hasLooseKeys, usage: await usageOf(context, id) });
+  }
   return namespaces;
 }
 

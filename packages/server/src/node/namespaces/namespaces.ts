@@ -1,4 +1,5 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { type Figures, MeridianError } from '@meridian/core/base/errors';
+import type { PartitionBy } from '@meridian/core/base/hash-tag';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definition';
 import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
@@ -11,6 +12,7 @@ import {
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
+import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
 import type { NamespaceChange, NamespaceService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -18,7 +20,7 @@ import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'placement'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'placement' | 'upgrade'>;
 
 /** The longest default lifetime and ledger retention: 100 years, the same limit as for the lifetime of a single value. */
 const TTL_SECONDS_MAX = 100 * 366 * 24 * 3600;
@@ -96,13 +98,14 @@ export class Namespaces implements NamespaceService {
     checkQuota(change.quotaBytes);
     if (change.localReads !== undefined && change.localReads !== 'none')
       ensureRegions(change.localReads, this.#context);
+    const partitionBy = await this.#partitioningOfNew(name, change, options);
     if (change.placement !== undefined) await this.#movePlacement(name, change, options);
     let isNew = false;
     const definition = await this.#definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       isNew = !former || former.isDropped;
       if (former && !former.isDropped) refuseMove(this.#context.catalog.placed(namespaceOf(name, former)), change);
-      const definition = changed(former, change);
+      const definition = changed(former, { ...change, partitionBy });
       if (isNew) ensureLasting(definition.placement, this.#context);
       return definition;
     });
@@ -110,19 +113,38 @@ export class Namespaces implements NamespaceService {
     return { namespace: catalog.placed(namespaceOf(name, definition)), isNew };
   }
 
+  /** Nodes of 0.4.0 would look for a key with a hash tag in the wrong store. So a namespace is partitioned by key until they are gone. */
+  async #partitioningOfNew(
+    name: string,
+    { partitionBy }: NamespaceChange,
+    options: RequestOptions,
+  ): Promise<PartitionBy | undefined> {
+    const { catalog, upgrade } = this.#context;
+    if (partitionBy === 'key' || (partitionBy === undefined && catalog.get(name) && !upgrade.isOn(REGIONS_SINCE)))
+      return undefined;
+    try {
+      await upgrade.ensureOn(REGIONS_SINCE, 'A namespace can keep keys together', options);
+      return partitionBy ?? 'tag';
+    } catch (error) {
+      if (partitionBy !== undefined) throw error;
+      return undefined;
+    }
+  }
+
   /**
    * Starts to move the namespace if it exists and the request gives it another placement. This runs before the other settings are changed,
    * so that the request has no effect if the move is refused.
    */
-  async #movePlacement(name: string, { mode, placement }: NamespaceChange, options: RequestOptions): Promise<void> {
+  async #movePlacement(name: string, change: NamespaceChange, options: RequestOptions): Promise<void> {
     const { catalog } = this.#context;
+    const { placement } = change;
     if (placement === undefined) return;
     // Read the current placement from a quorum, because another node may have moved the namespace while this one was cut off.
     await this.#definitions.refresh(name, options);
     if (catalog.layout.epoch > 0) await this.#definitions.refresh(LAYOUT_NAME, options);
     const namespace = catalog.get(name);
     if (!namespace || isSamePlacement(namespace.placement, placement)) return;
-    if (mode !== undefined && mode !== namespace.mode) throw otherMode(namespace);
+    refuseFixedSettings(namespace, change);
     await this.#move(namespace, placement, options);
   }
 }
@@ -148,6 +170,7 @@ function changed(former: Definition | undefined, change: NamespaceChange): Defin
   return {
     ...before,
     ...(change.mode === undefined || !isNew ? {} : { mode: change.mode }),
+    ...(change.partitionBy === undefined || !isNew ? {} : { partitionBy: change.partitionBy }),
     ...(change.conflict === undefined ? {} : { conflict: change.conflict }),
     ...(change.placement === undefined || !isNew ? {} : { placement: change.placement }),
     ...(change.defaultTtlSeconds === undefined ? {} : { defaultTtlSeconds: change.defaultTtlSeconds }),
@@ -160,8 +183,9 @@ function changed(former: Definition | undefined, change: NamespaceChange): Defin
   };
 }
 
-function refuseMove(namespace: Namespace, { mode, placement }: NamespaceChange): void {
-  if (mode !== undefined && mode !== namespace.mode) throw otherMode(namespace);
+function refuseMove(namespace: Namespace, change: NamespaceChange): void {
+  const { placement } = change;
+  refuseFixedSettings(namespace, change);
   if (placement === undefined || isSamePlacement(placement, namespace.placement)) return;
   throw new MeridianError(
     'NAMESPACE_CONFLICT',
@@ -170,12 +194,15 @@ function refuseMove(namespace: Namespace, { mode, placement }: NamespaceChange):
   );
 }
 
-function otherMode({ name, mode }: Namespace): MeridianError {
-  return new MeridianError(
-    'NAMESPACE_CONFLICT',
-    'The mode of a namespace cannot be changed. Create another namespace and copy the data.',
-    { namespace: name, mode },
-  );
+function refuseFixedSettings({ name, mode, partitionBy = 'key' }: Namespace, change: NamespaceChange): void {
+  const refusal = (what: string, figures: Figures) =>
+    new MeridianError(
+      'NAMESPACE_CONFLICT',
+      `${what} of a namespace cannot be changed. Create another namespace and copy the data.`,
+      { namespace: name, ...figures },
+    );
+  if ((change.mode ?? mode) !== mode) throw refusal('The mode', { mode });
+  if ((change.partitionBy ?? partitionBy) !== partitionBy) throw refusal('The setting "partitionBy"', { partitionBy });
 }
 
 function checkSeconds(field: string, seconds: number | null | undefined, min = 1): void {

@@ -240,7 +240,10 @@ export class StoreComparison implements ComparisonService {
     // The peer may lack a record because it has garbage-collected it. Remove such records here too, and send only the others.
     toSend.push(...(await this.#absentRecords.removeAsAt(peer, missingThere, options)));
     counts.keys += missingThere.length + toSend.length + toFetch.length;
-    for (const key of [...toSend, ...toFetch]) counts.different.add(partitionOf(hashes.text, key));
+    for (const key of [...toSend, ...toFetch]) {
+      const namespace = catalog.byId(namespaceIdOf(key));
+      counts.different.add(partitionOf(hashes.text, key, namespace === 'dropped' ? undefined : namespace?.partitionBy));
+    }
     let fetched = new Map<RecordKey, Uint8Array>();
     if (toFetch.length > 0) {
       const { requestId, timeoutMs } = options;

@@ -1,5 +1,5 @@
 import { type ErrorCode, MeridianError } from '@meridian/core/base/errors';
-import type { RecordKey, StoreName } from '@meridian/core/base/ids';
+import type { RecordKey } from '@meridian/core/base/ids';
 import type { Shape } from '@meridian/core/base/shape';
 import { preferenceList, type Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { Call } from '@meridian/core/protocol/calls';
@@ -31,6 +31,10 @@ export const NOTHING_DONE: ReadonlySet<ErrorCode> = new Set([
 /** How long a forwarded read waits for a replica, in addition to the round trips, before it asks the next one as well. */
 const PATIENCE_MS = 400;
 
+export function forwardPatienceFor({ rttMs = 0 }: Peer): number {
+  return PATIENCE_MS + 3 * rttMs;
+}
+
 /**
  * Sends a read that this node's store cannot serve to the replicas of the key, nearest first, until one serves it. A replica that
  * hangs does not hold it up, because the next one is asked after a while.
@@ -45,7 +49,7 @@ export async function forwardRead<Result>(
 ): Promise<Forwarded<Result>> {
   let refusal: unknown;
   const attempts = [...targetsOf(context, key)].map((peer) => ({
-    patienceMs: PATIENCE_MS + 3 * (peer.rttMs ?? 0),
+    patienceMs: forwardPatienceFor(peer),
     run: async () => {
       try {
         return await timed(peer, request, ({ node }) =>
@@ -74,14 +78,13 @@ export async function forwardWrite<Result>(
   key: RecordKey,
   request: RunningRequest,
   ask: (peer: Peer) => Promise<Result>,
-  only?: StoreName,
+  targets: Iterable<Peer> = targetsOf(context, key),
 ): Promise<Forwarded<Result>> {
   const { catalog, metrics } = context;
   metrics.writesPassedOn += 1;
   let refusal: MeridianError | undefined;
-  for (const peer of targetsOf(context, key)) {
+  for (const peer of targets) {
     if (request.deadline.isOver) break;
-    if (only !== undefined && peer.storeName !== only) continue;
     try {
       return await timed(peer, request, ask);
     } catch (error) {

@@ -1,3 +1,4 @@
+import type { PartitionBy } from '@meridian/core/base/hash-tag';
 import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import type { ConflictRule, LocalReads, Namespace, NamespaceMode } from '@meridian/core/cluster/placement/namespace';
@@ -65,6 +66,7 @@ export const LEDGER_RIGHTS: Rights<LedgerService> = {
 export interface NamespaceChange {
   readonly mode?: NamespaceMode | undefined;
   readonly conflict?: ConflictRule | undefined;
+  readonly partitionBy?: PartitionBy | undefined;
   readonly placement?: Placement | undefined;
   readonly defaultTtlSeconds?: number | null | undefined;
   readonly ledgerKeepSeconds?: number | undefined;

@@ -26,7 +26,7 @@ export interface RequestOptions extends Caller {
   readonly takesFields?: boolean | undefined;
   /**
    * Keeps this write from landing in the middle of a read-modify-write (`update`) of the same key at this node. Each waits for the other,
-   * in the order of their arrival. Only the Redis port sets this.
+   * in the order of their arrival. A read or write with it goes to the key's decider, as updates do. The Redis port sets this.
    */
   readonly isOrderedWithUpdates?: boolean | undefined;
   /**
@@ -47,8 +47,8 @@ export interface RequestOptions extends Caller {
    */
   readonly refusesOverlap?: boolean | undefined;
   /**
-   * A name that a caller has made up for its turn on a busy key of a strong namespace. A read with it waits for that turn, and other writes
-   * then wait for the write with the same name. A read that waits with it stands in the line of those who want to create the key.
+   * A name that a caller has made up for its turn on a busy key. A read with it waits for that turn, and other writes then wait for the
+   * write with the same name. In a strong namespace, a read that waits with it stands in the line of those who want to create the key.
    */
   readonly turn?: string | undefined;
   /** Shared by the requests of one connection. The node notes its writes here, so that its next message does not overtake them. */

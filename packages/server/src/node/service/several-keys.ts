@@ -93,6 +93,15 @@ export class NotAtomic extends MeridianError {
   }
 }
 
+export function stepTooLarge(): NotAtomic {
+  return new NotAtomic('size', `One step may read at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
+}
+
+/** @throws NotAtomic if a step has read more than it may */
+export function ensureStepBytes(bytes: number): void {
+  if (bytes > STEP_BYTES_MAX) throw stepTooLarge();
+}
+
 export const SEVERAL_KEYS_RIGHTS: Rights<SeveralKeysService> = {
   get: {
     check: (guard, caller, namespace: string, keys: readonly string[]) => {

@@ -1,3 +1,4 @@
+import type { PartitionBy } from '@meridian/core/base/hash-tag';
 import type { NodeName, RegionName, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
 import { allows, permissionsOf } from '@meridian/core/cluster/access/permissions';
@@ -35,6 +36,7 @@ export interface StoreUsage {
 export interface HeldPartitions {
   /** The id of the namespace, which is part of what is hashed. */
   readonly id: string;
+  readonly partitionBy: PartitionBy;
   readonly region: string;
   /** For each partition, whether this node's store is a replica of it. */
   readonly held: readonly boolean[];

@@ -182,7 +182,8 @@ export class Views {
         const region = placement.regionOfStore(storeNameOf(id));
         return region !== undefined && replicasPerRegion(namespace, region) > 0 ? 'present' : 'left';
       },
-      sourceOf: (key) => assigned[sources.length === 1 ? 0 : partitionOf(hashes.text, key)] as StoreId,
+      sourceOf: (key) =>
+        assigned[sources.length === 1 ? 0 : partitionOf(hashes.text, key, namespace.partitionBy)] as StoreId,
     };
   }
 }

@@ -10,6 +10,7 @@ import type { Status } from '../admin/status.ts';
 import type { Backups } from '../backup/backups.ts';
 import { isForwardedWrite } from '../cluster/calls.ts';
 import type { AbsentRecords } from '../eventual/absent-records.ts';
+import type { DecidedReads } from '../eventual/decided-reads.ts';
 import type { RecordReads } from '../eventual/record-reads.ts';
 import type { RecordWrites } from '../eventual/record-writes.ts';
 import { answerRemoved } from '../gc/removed-elsewhere.ts';
@@ -52,6 +53,7 @@ type Dependencies = Pick<
 
 export interface CallTargets {
   readonly recordReads: RecordReads;
+  readonly decidedReads: DecidedReads;
   readonly recordWrites: RecordWrites;
   readonly listing: Listing;
   readonly status: Status;
@@ -179,7 +181,10 @@ export class PeerCalls {
       case asked.RESOLVE:
         return catalog.knows(call[1]) ? NO_KEYS : [call[1]];
       case asked.REGISTER:
+      case asked.READ_STEP:
         return this.#unknownNamespacesOf(call[1]);
+      case asked.WRITE_STEP:
+        return this.#unknownNamespacesOf(call[1].map(([[, key]]) => key));
       case asked.MERGE:
         return call[1].filter(([key]) => !catalog.knows(key)).map(([key]) => key);
       default:
@@ -205,7 +210,7 @@ export class PeerCalls {
     // own data.
     if (!peer?.isFilled || !peers.isRetired(peer)) return false;
     if (call[0] === asked.REGISTER || call[0] === asked.READ_MANY) return !call[1].every(isInCatalog);
-    if (call[0] === asked.SCAN_BACK || call[0] === asked.WATCH) return true;
+    if (call[0] === asked.SCAN_BACK || call[0] === asked.READ_STEP || call[0] === asked.WATCH) return true;
     return (call[0] === asked.READ && !isInCatalog(call[1])) || (call[0] === asked.SCAN && !call[6]);
   }
 
@@ -219,6 +224,10 @@ export class PeerCalls {
         return recordReads.onManyCall(call[1]);
       case asked.WRITE_MANY:
         return recordWrites.onManyCall(request, call, deadline);
+      case asked.READ_STEP:
+        return this.#targets.decidedReads.onCall(call, requestId, deadline);
+      case asked.WRITE_STEP:
+        return recordWrites.onStepCall(from, request, call, deadline);
       case asked.MERGE:
         return this.#onMerge(call[1]);
       case asked.WRITE:

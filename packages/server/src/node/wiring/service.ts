@@ -5,9 +5,10 @@ import { RecordImport } from '../admin/import-records.ts';
 import { Ledger } from '../admin/ledger.ts';
 import { Restore } from '../admin/restore.ts';
 import { Status } from '../admin/status.ts';
+import { DecidedReads } from '../eventual/decided-reads.ts';
+import { KeyTurns } from '../eventual/key-turns.ts';
 import { ReadBeforeWrite } from '../eventual/read-before-write.ts';
 import { RecordWrites } from '../eventual/record-writes.ts';
-import { KeyLocks } from '../kv/key-locks.ts';
 import { KeyValues } from '../kv/key-values.ts';
 import { Listing } from '../kv/listing/listing.ts';
 import { OperationRecords } from '../kv/operation-records.ts';
@@ -27,6 +28,7 @@ import { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { NamespaceDrops } from '../namespaces/namespace-drops.ts';
 import { Channels } from '../pubsub/channels.ts';
 import { Relay } from '../pubsub/relay.ts';
+import { KeyLocks } from '../runtime/key-locks.ts';
 import { DROP_RETENTION_MS, WATCH_LIMITS } from '../runtime/limits.ts';
 import type { Service, ServiceAccess } from '../service/service.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -68,14 +70,17 @@ export function connectService(
   const strong = new StrongKeyValues(context, registerRequests, relaxedReads, tokens);
   const catalogWatch = new CatalogWatch(context, namespaces);
   const quotaCheck = new QuotaCheck(context, recordReads, relaxedReads);
+  const turns = new KeyTurns(context);
+  const decidedReads = new DecidedReads(context, recordReads, turns);
   const recordWrites = new RecordWrites(
     context,
     new ReadBeforeWrite(context, recordReads, absentRecords),
     awaitedClaims,
+    turns,
   );
   const slowRequests = new SlowRequests(context.clock);
   const operations = new OperationRecords(context, options.meter, slowRequests);
-  const reads = new Reads(context, { namespaces, recordReads, strong, tokens, operations });
+  const reads = new Reads(context, { namespaces, recordReads, decidedReads, strong, tokens, operations });
   const writes = new Writes(context, {
     catalogWatch,
     namespaces,
@@ -88,7 +93,15 @@ export function connectService(
     operations,
   });
   const locks = new KeyLocks(context.clock);
-  const updates = new Updates(context, { namespaces, reads, writes, locks, registerRequests, random: options.random });
+  const updates = new Updates(context, {
+    namespaces,
+    reads,
+    writes,
+    locks,
+    registerRequests,
+    decidedReads,
+    random: options.random,
+  });
   const keyValues = new KeyValues({ reads, writes, updates, locks });
   const watchLimits = { ...WATCH_LIMITS, ...options.watchLimits };
   const watches = new Watches(
@@ -149,5 +162,5 @@ export function connectService(
       readTokens: (timeoutMs) => service.access.refresh(timeoutMs),
     });
   const access: ServiceAccess = closedAccess ?? openAccess(service);
-  return { service, access, closedAccess, recordWrites, catalogWatch, writeProbe, watches, channels };
+  return { service, access, closedAccess, recordWrites, decidedReads, catalogWatch, writeProbe, watches, channels };
 }

@@ -74,10 +74,22 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
     const isImpossible =
       thrown instanceof NotAtomic || thrown === NAMES_NO_KEYS || (hasCode(thrown, 'FORBIDDEN') && !hasRead);
     if (!isImpossible || watched || (await space.namespace()).mode === 'strong') throw thrown;
+    notePipelined(client, space.name, thrown);
     return runAll(client, works);
   } finally {
     gathering.end();
   }
+}
+
+function notePipelined({ door, options }: Client, namespace: string, why: unknown): void {
+  const count = door.pipelined.get(namespace) ?? 0;
+  door.pipelined.set(namespace, count + 1);
+  if (count > 0) return;
+  const cause = why instanceof NotAtomic ? why.obstacle : why === NAMES_NO_KEYS ? 'unnamed keys' : 'rights';
+  door.log.warn(
+    { requestId: options.requestId, address: options.address, namespace, cause },
+    'a MULTI could not be atomic, and ran as a pipeline; further ones in this namespace are only counted',
+  );
 }
 
 const NAMES_NO_KEYS = new RedisError(

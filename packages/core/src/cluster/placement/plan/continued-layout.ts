@@ -15,10 +15,11 @@ export function continuedLayout<Region extends PlacedRegion>(
     const present = new Map(former?.stores.map((store) => [store.name, store]));
     const stores = region.stores.map((store): LayoutStore => {
       const known = present.get(store.name);
-      return known && isAlike(known, store) ? known : { ...store, joined: next };
+      if (!known || !isAlike(known, store)) return { ...store, joined: next };
+      return known.zone === store.zone ? known : { ...known, zone: store.zone };
     });
-    const staying = new Set(stores);
-    const left = former?.stores.filter((store) => !staying.has(store)) ?? [];
+    const staying = new Set(stores.filter(({ joined }) => joined !== next).map(({ name }) => name));
+    const left = former?.stores.filter(({ name }) => !staying.has(name)) ?? [];
     const formerStores: FormerStore[] = [
       ...(former?.formerStores ?? []),
       ...left.map((store) => ({ ...store, left: next })),

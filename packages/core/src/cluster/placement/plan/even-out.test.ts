@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { completed } from '../../../base/coroutine.ts';
 import { testHash } from '../hash.testing.ts';
 import { type LayoutRegion, layoutFingerprint } from '../layout.ts';
+import { ALL_PARTITIONS } from '../partition.ts';
 import { PlacementTable } from '../placement-table.ts';
 import { EVEN_WITHIN, evenedRegions } from './even-out.ts';
 import { regionOf, tableOf } from './layout.testing.ts';
@@ -12,7 +13,12 @@ import { balanceOf } from './store-balance.ts';
 const KEYS_EACH = 100;
 
 function groupOf(replicas: number): PlacementGroup {
-  return { placement: { us: replicas }, names: ['default'], partition: { keys: KEYS_EACH, bytes: KEYS_EACH * 100 } };
+  return {
+    placement: { us: replicas },
+    names: ['default'],
+    partitions: ALL_PARTITIONS,
+    partition: { keys: KEYS_EACH, bytes: KEYS_EACH * 100 },
+  };
 }
 
 function regionWith(capacities: readonly number[]): LayoutRegion {

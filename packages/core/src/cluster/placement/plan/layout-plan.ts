@@ -2,7 +2,7 @@ import type { Coroutine } from '../../../base/coroutine.ts';
 import type { RegionName, StoreName } from '../../../base/ids.ts';
 import type { Replica } from '../by-distance.ts';
 import { layoutFingerprint } from '../layout.ts';
-import { PARTITIONS, type Partition } from '../partition.ts';
+import type { Partition } from '../partition.ts';
 import type { PlacementTable } from '../placement-table.ts';
 import {
   addSize,
@@ -15,6 +15,7 @@ import {
   type Size,
 } from './placement-groups.ts';
 import { balanceOf, type RegionBalance } from './store-balance.ts';
+import { type ZoneLoss, zoneLosses } from './zone-losses.ts';
 
 /**
  * How many keys a second a store is assumed to take in, for estimating the duration of a change. It is about a quarter of what
@@ -73,6 +74,10 @@ export interface LayoutPlan {
     /** The region's balance after the change. `undefined` if the new layout leaves the region out. */
     readonly after: RegionBalance | undefined;
   }[];
+  /** What the loss of each zone of the new layout would cost. */
+  readonly zones: readonly ZoneLoss[];
+  /** The namespaces in which steps on several keys work now, but would not afterwards. */
+  readonly spread: readonly string[];
   /** The namespaces whose size is unknown. The plan's numbers of keys and bytes do not include them. */
   readonly uncounted: readonly string[];
 }
@@ -98,9 +103,26 @@ export function* planLayout(
     refill: refillOf(isSame ? [] : changes),
     thinner: thinnerOf(changes),
     regions: [...names].map((name) => ({ name, before: balanceBefore.get(name), after: balanceAfter.get(name) })),
+    zones: zoneLosses(after, groups),
+    spread: namespaces.filter((namespace) => isSpread(before, after, namespace)).map(({ name }) => name),
     uncounted,
   };
   return { plan };
+}
+
+/** Whether a region had all keys of the namespace on each of its stores, and would not afterwards. */
+function isSpread(
+  before: PlacementTable,
+  after: PlacementTable,
+  { placement, hasLooseKeys }: MeasuredNamespace,
+): boolean {
+  return (
+    hasLooseKeys === true &&
+    before.layout.regions.some(({ name, stores }) => {
+      const replicas = placement === 'all' ? 1 : (placement[name] ?? 0);
+      return replicas >= stores.length && replicas < after.storesOf(name).length;
+    })
+  );
 }
 
 /** The old and new replicas of one partition, for a group of namespaces that have the same placement. */
@@ -120,8 +142,7 @@ function partitionChanges(
   isLost: (store: Replica['store']) => boolean,
 ): readonly PartitionChange[] {
   const changes: PartitionChange[] = [];
-  for (let at = 0; at < PARTITIONS; at++) {
-    const partition = at as Partition;
+  for (const partition of group.partitions) {
     const present = before.replicas(group.placement, partition).filter(({ store }) => !isLost(store));
     const next = after.replicas(group.placement, partition);
     const isSame =

@@ -1,7 +1,7 @@
 import type { Coroutine } from '../../../base/coroutine.ts';
 import type { StoreName } from '../../../base/ids.ts';
 import type { Placement } from '../layout.ts';
-import { PARTITIONS, type Partition } from '../partition.ts';
+import { ALL_PARTITIONS, type Partition } from '../partition.ts';
 import type { PlacementTable } from '../placement-table.ts';
 
 export interface Size {
@@ -12,6 +12,10 @@ export interface Size {
 export interface MeasuredNamespace {
   readonly name: string;
   readonly placement: Placement;
+  /** Set if the namespace keeps all its keys in this partition. */
+  readonly only?: Partition | undefined;
+  /** Set if it is eventual and has several partitions, so that a step on any keys works only while each store of a region has them all. */
+  readonly hasLooseKeys?: boolean;
   /** The namespace's keys and bytes in the store that was measured. `undefined` if its keys were not counted yet. */
   readonly usage: Size | undefined;
 }
@@ -20,6 +24,8 @@ export interface MeasuredNamespace {
 export interface PlacementGroup {
   readonly placement: Placement;
   readonly names: readonly string[];
+  /** The partitions that can have keys. */
+  readonly partitions: readonly Partition[];
   /** The average size of one partition, summed over the group's namespaces, for a single replica. */
   readonly partition: Size;
 }
@@ -38,24 +44,18 @@ export function* placementGroups(
 ): Coroutine<{ readonly groups: readonly PlacementGroup[]; readonly uncounted: readonly string[] }> {
   const uncounted: string[] = [];
   const groups: PlacementGroup[] = [];
-  for (const members of Map.groupBy(namespaces, ({ placement }) => JSON.stringify(placement)).values()) {
-    const { placement } = members[0]!;
-    const held = partitionsAt(measuredAt, placement, table);
+  for (const members of Map.groupBy(namespaces, ({ placement, only }) => JSON.stringify([placement, only])).values()) {
+    const { placement, only } = members[0]!;
+    const partitions = only === undefined ? ALL_PARTITIONS : [only];
+    const held = partitions.filter((partition) => table.hosts(measuredAt, placement, partition)).length;
     const isKnown = ({ usage }: MeasuredNamespace) => held > 0 && usage !== undefined;
     uncounted.push(...members.filter((member) => !isKnown(member)).map(({ name }) => name));
     const total = members.filter(isKnown).reduce((sum, { usage = NOTHING }) => plus(sum, usage), NOTHING);
     const partition = held === 0 ? NOTHING : { keys: total.keys / held, bytes: total.bytes / held };
-    groups.push({ placement, names: members.map(({ name }) => name), partition });
+    groups.push({ placement, names: members.map(({ name }) => name), partitions, partition });
     yield;
   }
   return { groups, uncounted };
-}
-
-function partitionsAt(store: StoreName, placement: Placement, table: PlacementTable): number {
-  let count = 0;
-  for (let partition = 0; partition < PARTITIONS; partition++)
-    if (table.hosts(store, placement, partition as Partition)) count += 1;
-  return count;
 }
 
 /** Adds to the size of one store in place. It is called millions of times for large clusters, so it avoids creating objects. */

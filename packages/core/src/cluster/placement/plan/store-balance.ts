@@ -1,6 +1,5 @@
 import type { Coroutine } from '../../../base/coroutine.ts';
 import type { RegionName, StoreName } from '../../../base/ids.ts';
-import { PARTITIONS, type Partition } from '../partition.ts';
 import type { PlacementTable } from '../placement-table.ts';
 import { addSize, NOTHING, type PlacementGroup, rounded, type Size } from './placement-groups.ts';
 
@@ -20,9 +19,9 @@ export function* balanceOf(
   groups: readonly PlacementGroup[],
 ): Coroutine<ReadonlyMap<RegionName, RegionBalance>> {
   const loads = new Map<StoreName, Size>();
-  for (const { placement, partition: size } of groups) {
-    for (let partition = 0; partition < PARTITIONS; partition++)
-      for (const { store } of table.replicas(placement, partition as Partition)) addSize(loads, store, size);
+  for (const { placement, partitions, partition: size } of groups) {
+    for (const partition of partitions)
+      for (const { store } of table.replicas(placement, partition)) addSize(loads, store, size);
     yield;
   }
   const loadOf = (store: StoreName): Size => loads.get(store) ?? NOTHING;

@@ -4,11 +4,14 @@ import { namespaceOf } from '../../request/call.ts';
 import { jsonHandler } from '../../response/handler.ts';
 import { jsonAnswer, responses } from '../responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders } from '../schemas.ts';
+import { PartitionBy } from './render-namespace.ts';
 
 const Partitions = model('HeldPartitions', {
   id: Type.String({
-    description: 'The partition of a key is the top 10 bits of the XXH3-64 of this id, a zero byte, and the key.',
+    description:
+      'The partition of a key is the top 10 bits of the XXH3-64 of this id, a zero byte, and the part of the key that `partitionBy` names.',
   }),
+  partitionBy: Type.Optional(PartitionBy),
   region: Type.String(),
   held: Type.String({
     description: 'A digit for each of the 1,024 partitions: 1 if this node serves it itself, and else 0.',
@@ -30,8 +33,8 @@ export function partitionsRoute(app: App, http: HttpContext): void {
       response: responses({ 200: jsonAnswer('The partitions of this node.', Partitions) }, ['NAMESPACE_NOT_FOUND']),
     },
     handler: jsonHandler(http, async (service, options, request) => {
-      const { id, region, held } = await service.status.partitions(namespaceOf(request), options);
-      return { body: { id, region, held: held.map(Number).join('') } };
+      const { id, partitionBy, region, held } = await service.status.partitions(namespaceOf(request), options);
+      return { body: { id, partitionBy, region, held: held.map(Number).join('') } };
     }),
   });
 }

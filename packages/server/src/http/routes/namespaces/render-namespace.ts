@@ -1,3 +1,4 @@
+import { PARTITION_BY } from '@meridian/core/base/hash-tag';
 import type { DroppedNamespace as Dropped } from '@meridian/core/cluster/definitions/namespace-definition';
 import { KEEP_DELETED_SECONDS_DEFAULT, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import { Type } from 'typebox';
@@ -18,6 +19,10 @@ export const Placement = Type.Union(
   ],
   { title: 'Placement' },
 );
+export const PartitionBy = oneOf(PARTITION_BY, {
+  description:
+    'Which keys stay together on one store of each region: those with the same `{tag}`, which is the default, all of the `namespace`, or none (`key`). Cannot be changed later.',
+});
 export const DefaultTtl = nullable(
   Type.Integer({
     minimum: 1,
@@ -55,6 +60,7 @@ export const NamespaceJson = model('Namespace', {
   mode: oneOf(['eventual', 'strong']),
   conflict: oneOf(['siblings', 'lww']),
   placement: Placement,
+  partitionBy: Type.Optional(PartitionBy),
   defaultTtl: DefaultTtl,
   ledger: model('LedgerSettings', { keepSeconds: KeepSeconds }),
   quotaBytes: QuotaBytes,
@@ -69,6 +75,7 @@ export function renderNamespace(namespace: Namespace): object {
     mode,
     conflict,
     placement,
+    partitionBy: namespace.partitionBy ?? 'key',
     defaultTtl: namespace.defaultTtlSeconds,
     ledger: { keepSeconds: namespace.ledgerKeepSeconds },
     quotaBytes: namespace.quotaBytes ?? null,

@@ -98,7 +98,7 @@ export class Arrivals {
     const { change } = catalog;
     const namespace = catalog.byId(namespaceIdOf(key));
     if (!change || !namespace || namespace === 'dropped' || change.isNew(self.store)) return false;
-    return change.isGained(self.store, namespace, partitionOf(hashes.text, key));
+    return change.isGained(self.store, namespace, partitionOf(hashes.text, key, namespace.partitionBy));
   }
 
   /** The namespaces in which this store gains keys. */

@@ -4,6 +4,7 @@ import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { NOTHING, plus, rounded, type Size } from '@meridian/core/cluster/placement/plan/placement-groups';
+import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
 import { isDoneWithin } from '../../runtime/timing.ts';
 import type {
   LayoutAction,
@@ -35,6 +36,7 @@ type Dependencies = Pick<
   | 'self'
   | 'store'
   | 'storeChunks'
+  | 'upgrade'
 >;
 
 /** How long a new change waits for all stores to report that they have finished the previous one. That takes a few pings. */
@@ -85,6 +87,8 @@ export class LayoutRequests implements LayoutService {
     version: number,
     options: RequestOptions,
   ): Promise<LayoutChangeStatus> {
+    if (wanted?.some(({ stores }) => stores.some(({ zone }) => zone !== undefined)))
+      await this.#context.upgrade.ensureOn(REGIONS_SINCE, 'Stores can have zones', options);
     // Plan the change first, because the planner refuses an impossible change and says why.
     const { moves } = await planChange(this.#context, this.#agreement, wanted, options);
     const { regions: present } = this.#context.placement.layout;

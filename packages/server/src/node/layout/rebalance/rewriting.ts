@@ -48,5 +48,5 @@ function isMoved({ catalog, hashes }: Dependencies, id: NamespaceId, key: Record
   if (id === CATALOG_NAMESPACE) return change.isCatalogMoved;
   const namespace = catalog.byId(id);
   if (!namespace || namespace === 'dropped') return false;
-  return change.isMoved(namespace, partitionOf(hashes.text, key));
+  return change.isMoved(namespace, partitionOf(hashes.text, key, namespace.partitionBy));
 }

@@ -27,7 +27,10 @@ function growSecondStore(region: LayoutRegion): LayoutRegion {
 }
 
 function holderIn(region: string, key: RecordKey, layout: Layout): string | undefined {
-  const replicas = new PlacementTable(layout, xxh3Hashes.text).replicas('all', partitionOf(xxh3Hashes.text, key));
+  const replicas = new PlacementTable(layout, xxh3Hashes.text).replicas(
+    'all',
+    partitionOf(xxh3Hashes.text, key, 'key'),
+  );
   return replicas.find((replica) => replica.region === region)?.store;
 }
 

@@ -75,11 +75,7 @@ export class KeyLocks {
       const waiting = lock.waiting ?? [];
       lock.waiting = waiting;
       await new Promise<void>((enter) => waiting.push({ isExclusive, enter }));
-      if (this.#clock.monotonicMs() - sinceMs > timeoutMs)
-        throw new MeridianError(
-          'RATE_LIMITED',
-          'Too many commands wait to change this key. Nothing was done. Try again later.',
-        );
+      if (this.#clock.monotonicMs() - sinceMs > timeoutMs) throw tooManyWaiting();
     }
   }
 
@@ -87,6 +83,13 @@ export class KeyLocks {
     for (const lock of held) release(locks, lock);
     if (locks.size === 0 && this.#locks.get(namespace) === locks) this.#locks.delete(namespace);
   }
+}
+
+export function tooManyWaiting(): MeridianError {
+  return new MeridianError(
+    'RATE_LIMITED',
+    'Too many commands wait to change this key. Nothing was done. Try again later.',
+  );
 }
 
 /** A key that nobody holds gets a new lock, which the caller must take. */

@@ -1,0 +1,14 @@
+/** Which keys of a namespace share a partition, and so their replicas: none by design, those with the same hash tag, or all. */
+export const PARTITION_BY = ['key', 'tag', 'namespace'] as const;
+export type PartitionBy = (typeof PARTITION_BY)[number];
+
+/**
+ * The part of a key that decides its partition. A *hash tag* is the text between the first "{" and the next "}", as in Redis Cluster. A key
+ * without one, or with an empty one, counts as a whole.
+ */
+export function hashedPartOf(key: string, partitionBy: PartitionBy): string {
+  if (partitionBy !== 'tag') return partitionBy === 'key' ? key : '';
+  const open = key.indexOf('{');
+  const close = open < 0 ? -1 : key.indexOf('}', open + 1);
+  return close > open + 1 ? key.slice(open + 1, close) : key;
+}

@@ -1,0 +1,39 @@
+import type { RegionName } from '../../../base/ids.ts';
+import { quorumOf, type Replica } from '../by-distance.ts';
+import type { PlacementTable } from '../placement-table.ts';
+import type { PlacementGroup } from './placement-groups.ts';
+
+/** What happens while all stores of a zone are down. Each list names the namespaces in which it happens to some keys. */
+export interface ZoneLoss {
+  readonly region: RegionName;
+  readonly zone: string;
+  /** The region has no majority of its replicas, so its requests wait for another region. */
+  readonly slower: readonly string[];
+  /** No majority of all replicas is left, so requests at levels quorum and strong fail. */
+  readonly withoutMajority: readonly string[];
+  /** No replica is left. */
+  readonly withoutReplica: readonly string[];
+}
+
+export function zoneLosses(table: PlacementTable, groups: readonly PlacementGroup[]): readonly ZoneLoss[] {
+  const listsOf = groups.map(({ placement, partitions }) => [
+    ...new Set(partitions.map((partition) => table.replicas(placement, partition))),
+  ]);
+  return table.layout.regions.flatMap(({ name: region, stores }) =>
+    [...new Set(stores.flatMap(({ zone }) => zone ?? []))].sort().map((zone) => {
+      const leftOf = (replicas: readonly Replica[]): number =>
+        replicas.filter((replica) => replica.region !== region || table.zoneOf(replica.store) !== zone).length;
+      const lacksMajority = (replicas: readonly Replica[]): boolean =>
+        replicas.length > 0 && leftOf(replicas) < quorumOf(replicas.length);
+      const namesWith = (happens: (replicas: readonly Replica[]) => boolean): readonly string[] =>
+        groups.flatMap(({ names }, at) => (listsOf[at]?.some(happens) ? names : []));
+      return {
+        region,
+        zone,
+        slower: namesWith((replicas) => lacksMajority(replicas.filter((replica) => replica.region === region))),
+        withoutMajority: namesWith(lacksMajority),
+        withoutReplica: namesWith((replicas) => replicas.length > 0 && leftOf(replicas) === 0),
+      };
+    }),
+  );
+}

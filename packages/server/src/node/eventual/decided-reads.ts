@@ -1,0 +1,158 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { READ_STEP, type ReadStepCall, type ReadStepResult, readStepResult } from '@meridian/core/protocol/calls';
+import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
+import { mergeRecords } from '@meridian/core/record/causality/merge';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import { decodeStored } from '@meridian/core/replication/stored-record';
+import type { Peer } from '../cluster/peer.ts';
+import { forwardPatienceFor } from '../routing/forward.ts';
+import type { ReadOutcome } from '../routing/outcomes.ts';
+import { hopTo } from '../routing/peer-reads.ts';
+import { hedged } from '../routing/replica-reads.ts';
+import type { Deadline, RunningRequest } from '../runtime/deadline.ts';
+import { noneInTime, noReplicaHere, noReplicaReached } from '../runtime/errors.ts';
+import type { Attempt } from '../runtime/timing.ts';
+import { ensureStepBytes, NotAtomic, stepTooLarge } from '../service/several-keys.ts';
+import type { NodeContext } from '../store/context.ts';
+import { type DeciderContext, hasChoiceOfDecider, routeOf } from './deciders.ts';
+import type { KeyTurns } from './key-turns.ts';
+import { catchUpWithNeighbours, mayLagNeighbours } from './neighbours.ts';
+import { NO_TOKEN, type RecordReads } from './record-reads.ts';
+import { countsAllRegions } from './record-writes.ts';
+
+type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lostKeys' | 'sharedCalls' | 'upgrade'>;
+
+type Outcomes = readonly ReadOutcome[];
+/** It is told how many bytes were read so far, and may end the read by throwing. A read of a single key has none. */
+type Count = ((bytes: number) => void) | undefined;
+
+/** Reads keys of an eventual namespace at their decider (`deciders.ts`). It returns without a promise if this store can answer at once. */
+export class DecidedReads {
+  readonly #context: Dependencies;
+  readonly #reads: RecordReads;
+  readonly #turns: KeyTurns;
+
+  constructor(context: Dependencies, reads: RecordReads, turns: KeyTurns) {
+    this.#context = context;
+    this.#reads = reads;
+    this.#turns = turns;
+  }
+
+  /** The answer has what the decider has, and all that the request's level promises. */
+  read(key: RecordKey, token: SessionToken, request: RunningRequest): ReadOutcome | Promise<ReadOutcome> {
+    const { level, turn } = request;
+    const isNeeded = turn !== undefined || (hasChoiceOfDecider(this.#context, key) && !countsAllRegions(level));
+    if (!isNeeded || !this.#context.upgrade.isOn(REGIONS_SINCE)) return this.#reads.read(key, token, request);
+    const decided = this.#atDecider([key], { ...request, level: 'eventual' }, undefined);
+    if (level !== 'eventual') return this.#alsoAtLevel(decided, key, token, request);
+    return decided instanceof Promise ? decided.then(([found]) => found as ReadOutcome) : (decided[0] as ReadOutcome);
+  }
+
+  async #alsoAtLevel(
+    decided: Outcomes | Promise<Outcomes>,
+    key: RecordKey,
+    token: SessionToken,
+    request: RunningRequest,
+  ): Promise<ReadOutcome> {
+    const first = (await decided)[0]?.record;
+    const second = await this.#reads.read(key, token, request);
+    return {
+      ...second,
+      record: first && second.record ? mergeRecords(first, second.record).record : (first ?? second.record),
+    };
+  }
+
+  /** Reads keys with the same decider as they were at one moment. */
+  readTogether(
+    keys: readonly RecordKey[],
+    request: RunningRequest,
+    count: NonNullable<Count>,
+  ): Outcomes | Promise<Outcomes> {
+    const { catalog, upgrade } = this.#context;
+    const isHere = !keys[0] || !upgrade.isOn(REGIONS_SINCE) || catalog.isAloneWithKeysLike(keys[0]);
+    return isHere ? this.#here(keys, request, count) : this.#atDecider(keys, request, count);
+  }
+
+  /** Ends a turn in which nothing was written. If that fails, the turn soon ends by itself. */
+  endTurn(
+    keys: readonly RecordKey[],
+    turn: string,
+    { requestId, timeoutMs }: Pick<RunningRequest, 'requestId' | 'timeoutMs'>,
+  ): void {
+    const { calls, upgrade } = this.#context;
+    this.#turns.end(turn);
+    const [peer] = upgrade.isOn(REGIONS_SINCE) && keys.length > 0 ? routeOf(this.#context, keys).peers : [];
+    if (peer) calls.call(peer.node, requestId, timeoutMs, [READ_STEP, [], turn], readStepResult).catch(() => undefined);
+  }
+
+  async onCall([, keys, turn]: ReadStepCall, requestId: string, deadline: Deadline): Promise<ReadStepResult> {
+    const { catalog, localStore } = this.#context;
+    if (turn !== null && keys.length === 0) this.#turns.end(turn);
+    if (!keys.every((key) => catalog.isReplicaHere(key))) throw noReplicaHere();
+    const { timeoutMs } = deadline;
+    const request = { requestId, level: 'eventual', timeoutMs, deadline, turn: turn ?? undefined } as const;
+    try {
+      const found = await this.#here(keys, request, keys.length === 1 ? undefined : ensureStepBytes, true);
+      const records = found.map(({ record }) => (record ? encodeRecord(record) : null));
+      return [localStore.storeId, found[0]?.stalenessMs ?? null, records];
+    } catch (error) {
+      if (error instanceof NotAtomic) return null;
+      throw error;
+    }
+  }
+
+  #atDecider(keys: readonly RecordKey[], request: RunningRequest, count: Count): Outcomes | Promise<Outcomes> {
+    const { peers, endsHere } = routeOf(this.#context, keys);
+    if (endsHere && peers.length === 0) return this.#here(keys, request, count);
+    const attempts: Attempt<Outcomes | null>[] = peers.map((peer) => ({
+      patienceMs: forwardPatienceFor(peer),
+      run: () => this.#at(peer, keys, request, count),
+    }));
+    if (endsHere) attempts.push({ patienceMs: 0, run: async () => await this.#here(keys, request, count) });
+    if (attempts.length === 0)
+      throw noReplicaReached(this.#context.catalog.replicas(keys[0] as RecordKey), 'Nothing was read.');
+    return hedged(this.#context, attempts, request.deadline, noneInTime).then(
+      (found) => found ?? Promise.reject(stepTooLarge()),
+    );
+  }
+
+  async #at(peer: Peer, keys: readonly RecordKey[], request: RunningRequest, count: Count): Promise<Outcomes | null> {
+    const { calls, clock } = this.#context;
+    const { requestId, deadline, turn = null } = request;
+    const startedAtMs = clock.monotonicMs();
+    const result = await calls.call(peer.node, requestId, deadline.leftMs, [READ_STEP, keys, turn], readStepResult);
+    if (!result) return null;
+    const [store, behindMs, records] = result;
+    count?.(records.reduce((sum, bytes) => sum + (bytes?.length ?? 0), 0));
+    const hops = [hopTo(this.#context, peer, startedAtMs)];
+    const stalenessMs = behindMs === null ? null : behindMs + Math.ceil(clock.monotonicMs() - startedAtMs);
+    const served = { node: peer.node, region: peer.region, store, asked: 1, answered: 1, hops, rounds: 1, stalenessMs };
+    return records.map((bytes) => ({ ...served, record: bytes ? decodeStored(bytes) : undefined }));
+  }
+
+  /** A store that cannot catch up refuses another node, which then asks the next replica. For its own clients, it is the last choice. */
+  #here(
+    keys: readonly RecordKey[],
+    request: RunningRequest,
+    count: Count,
+    isForPeer = false,
+  ): Outcomes | Promise<Outcomes> {
+    const read = (): Outcomes | Promise<Outcomes> => {
+      if (count) return this.#reads.readTogether(keys, request, count);
+      const found = this.#reads.read(keys[0] as RecordKey, NO_TOKEN, request);
+      return found instanceof Promise ? found.then((later) => [later]) : [found];
+    };
+    const { turn } = request;
+    const lagging = keys.filter((key) => mayLagNeighbours(this.#context, key));
+    if (keys.length === 0 || (turn === undefined && lagging.length === 0)) return read();
+    const prepare = async (): Promise<void> => {
+      if (turn !== undefined) await this.#turns.take(turn, keys, request);
+      if (lagging.length > 0)
+        await catchUpWithNeighbours(this.#context, lagging, request).catch((error: unknown) => {
+          if (isForPeer) throw error;
+        });
+    };
+    return prepare().then(read);
+  }
+}

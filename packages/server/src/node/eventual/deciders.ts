@@ -1,0 +1,82 @@
+import { namespaceIdOf, type RecordKey, type RegionName } from '@meridian/core/base/ids';
+import { preferenceList, type Replica, shareRegion } from '@meridian/core/cluster/placement/by-distance';
+import type { Peer } from '../cluster/peer.ts';
+import type { NodeContext } from '../store/context.ts';
+
+/**
+ * In each region, one replica of a key is its **decider**: the first on the ring that is up. Whatever reads the key and then writes it goes
+ * there, so the clients of a region are served as by one store. Nothing is elected. Each node goes by what it has heard, so two replicas
+ * can both decide while one of them comes or goes.
+ */
+
+export type DeciderContext = Pick<
+  NodeContext,
+  'bootstrap' | 'catalog' | 'hashes' | 'localStore' | 'peers' | 'placement' | 'self' | 'store'
+>;
+
+/** Whom to ask, each one if those before it have done nothing. */
+export interface Route {
+  readonly peers: readonly Peer[];
+  /** Whether this node's store comes after them. */
+  readonly endsHere: boolean;
+}
+
+/** Whether the key has several replicas in some region. Otherwise its nearest replica is its decider. */
+export function hasChoiceOfDecider({ catalog }: Pick<NodeContext, 'catalog'>, key: RecordKey): boolean {
+  return catalog.hasRegionOfSeveralStores && shareRegion(catalog.replicas(key));
+}
+
+/** The replicas of a key in one region, in the order in which they decide. */
+export function decidersIn(context: DeciderContext, key: RecordKey, region: RegionName): readonly Replica[] {
+  const { catalog, placement, hashes } = context;
+  const replicas = catalog.replicas(key).filter((replica) => replica.region === region);
+  if (replicas.length < 2) return replicas;
+  const stores = placement.storesOf(region).map(({ name }) => name);
+  if (!stores.every((name) => replicas.some(({ store }) => store === name))) return replicas;
+  // Every store has all keys of the namespace. They get the same decider, so that a step can use any of them.
+  const first = Number(hashes.text(namespaceIdOf(key)) % BigInt(stores.length));
+  stores.sort();
+  const rankOf = ({ store }: Replica): number =>
+    stores.includes(store) ? (stores.indexOf(store) + first) % stores.length : stores.length;
+  return replicas.sort((one, other) => rankOf(one) - rankOf(other));
+}
+
+/** Whether keys of one namespace have the same decider while all stores are up. */
+export function haveOneDecider(context: DeciderContext, keys: readonly RecordKey[]): boolean {
+  const [region] = regionsOf(context, keys[0] as RecordKey);
+  const stores = new Set(keys.map((key) => region && decidersIn(context, key, region)[0]?.store));
+  return stores.size === 1;
+}
+
+/** The stores that hold all these keys, the present decider first. Other regions follow this one, the nearest first. */
+export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Route {
+  const { catalog, peers, self } = context;
+  const first = keys[0] as RecordKey;
+  const lists = [...new Set(keys.map((key) => catalog.replicas(key)))];
+  const holders = regionsOf(context, first).flatMap((region, distance) =>
+    decidersIn(context, first, region)
+      .filter(({ store }) => lists.every((replicas) => replicas.some((replica) => replica.store === store)))
+      .map(({ store }) => ({ store, distance })),
+  );
+  const ranked = holders
+    .filter(({ store }) => store === self.store || peers.isStoreServing(store, holders.length === 1))
+    .map(({ store, distance }) => {
+      const peer = store === self.store ? undefined : peers.ofStore(store);
+      const isAway = peer ? peers.isQuiet(peer) : context.store.shared?.isAnswering === false;
+      const isUnfit = peer ? !peer.isFilled || peers.isRetired(peer) : !isFitHere(context);
+      return { peer, isAway: Number(isAway), distance, isUnfit: Number(isUnfit) };
+    })
+    .sort((one, other) => one.isAway - other.isAway || one.distance - other.distance || one.isUnfit - other.isUnfit)
+    .map(({ peer }) => peer);
+  const here = ranked.indexOf(undefined);
+  return { peers: (here < 0 ? ranked : ranked.slice(0, here)) as Peer[], endsHere: here >= 0 };
+}
+
+function isFitHere({ bootstrap, localStore }: DeciderContext): boolean {
+  return bootstrap.isBootstrapped() && localStore.failure === undefined && !localStore.isStalled;
+}
+
+function regionsOf({ catalog, peers, self }: DeciderContext, key: RecordKey): readonly RegionName[] {
+  const replicas = preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region));
+  return [...new Set(replicas.map(({ region }) => region))];
+}

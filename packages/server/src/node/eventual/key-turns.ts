@@ -1,0 +1,80 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import type { CancelTimer } from '../../ports/clock.ts';
+import type { RunningRequest } from '../runtime/deadline.ts';
+import { notReadyToWrite } from '../runtime/errors.ts';
+import { KeyLocks, tooManyWaiting } from '../runtime/key-locks.ts';
+import type { NodeContext } from '../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'clock' | 'writesBlocked'>;
+
+interface Turn {
+  readonly unlock: () => void;
+  cancelTimer: CancelTimer;
+}
+
+/** A turn ends by itself this long after its last read, because its node may be gone. */
+const TURN_MS = 1_000;
+
+/**
+ * Turns on the keys that this store decides. A read-modify-write that has lost a conflict takes one, and other writes then wait until it has
+ * written. Otherwise it could lose to them for ever, above all from another node. Turns only give fairness: what keeps an update right is
+ * the check in the store's transaction.
+ */
+export class KeyTurns {
+  readonly #context: Dependencies;
+  readonly #locks: KeyLocks;
+  /** The turns that have begun, by name. */
+  readonly #turns = new Map<string, Turn>();
+
+  constructor(context: Dependencies) {
+    this.#context = context;
+    this.#locks = new KeyLocks(context.clock);
+  }
+
+  /** Waits for a turn, or prolongs it. @throws RATE_LIMITED */
+  take(name: string, keys: readonly RecordKey[], { deadline }: RunningRequest): Promise<void> {
+    const timer = (): CancelTimer => this.#context.clock.timer(TURN_MS, () => this.end(name));
+    const known = this.#turns.get(name);
+    if (known) {
+      known.cancelTimer();
+      known.cancelTimer = timer();
+      return Promise.resolve();
+    }
+    return new Promise((begin, fail) => {
+      const untilEnded = () =>
+        new Promise<void>((unlock) => {
+          this.end(name);
+          this.#turns.set(name, { unlock, cancelTimer: timer() });
+          begin();
+        });
+      this.#locks.hold({ namespace: '', isExclusive: true, timeoutMs: deadline.leftMs }, keys, untilEnded).catch(fail);
+    });
+  }
+
+  end(name: string): void {
+    const turn = this.#turns.get(name);
+    this.#turns.delete(name);
+    turn?.cancelTimer();
+    turn?.unlock();
+  }
+
+  /** Runs `store` when it is nobody else's turn on these keys. If it is the request's own, a success ends it. */
+  between<Result>(
+    writes: readonly { readonly key: RecordKey }[],
+    { turn, deadline }: RunningRequest,
+    store: () => Promise<readonly Result[]>,
+  ): Promise<readonly Result[]> {
+    if (this.#turns.size === 0) return store();
+    if (turn !== undefined && this.#turns.has(turn))
+      return store().then((results) => {
+        if (!results.some((result) => result instanceof Error)) this.end(turn);
+        return results;
+      });
+    const keys = writes.map(({ key }) => key);
+    return this.#locks.hold({ namespace: '', isExclusive: false, timeoutMs: deadline.leftMs }, keys, async () => {
+      if (deadline.isOver) throw tooManyWaiting();
+      if (this.#context.writesBlocked()) throw notReadyToWrite();
+      return await store();
+    });
+  }
+}

@@ -1,0 +1,86 @@
+import { sameBytes } from '@meridian/core/base/bytes';
+import type { RecordKey } from '@meridian/core/base/ids';
+import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
+import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import type { Peer } from '../cluster/peer.ts';
+import type { RunningRequest } from '../runtime/deadline.ts';
+import { SILENCE_MS, SUSPECT_MS } from '../runtime/limits.ts';
+import type { NodeContext } from '../store/context.ts';
+import { storeWithin } from '../store/readiness.ts';
+import { type DeciderContext, decidersIn, hasChoiceOfDecider } from './deciders.ts';
+
+type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock'>;
+
+/**
+ * A decider's neighbours are the other replicas of a key in its region. A majority of the region has every acknowledged write, but a store
+ * that has just taken over, or has just come back, need not be part of it. So it fetches the key from its neighbours before it decides.
+ */
+
+/** A neighbour that takes longer is about to count as down, and the decider goes on without it. */
+const FETCH_MS = SILENCE_MS / 2;
+
+/** Whether a neighbour may have decided something of which this store does not know yet. */
+export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean {
+  if (!hasChoiceOfDecider(context, key)) return false;
+  const { catalog, clock, peers, self } = context;
+  const [first, ...others] = decidersIn(context, key, self.region);
+  if (others.length === 0) return false;
+  if (first?.store !== self.store || catalog.layout.isChanging) return true;
+  const nowMs = clock.monotonicMs();
+  // Other nodes may go on sending to the neighbour until they have noticed that this one is back.
+  const isFresh = ({ freshAtMs, freshSinceMs = nowMs }: Peer): boolean =>
+    freshAtMs !== undefined && nowMs - freshAtMs < SILENCE_MS && nowMs - freshSinceMs > SUSPECT_MS;
+  return !others.every(({ store }) => peers.nodesOf(store).some(isFresh));
+}
+
+/**
+ * Merges into this store what a majority of its region has of some keys, or what as many replicas have as answer.
+ * @throws if this store cannot take the rows
+ */
+export async function catchUpWithNeighbours(
+  context: Dependencies,
+  keys: readonly RecordKey[],
+  request: RunningRequest,
+): Promise<void> {
+  const { catalog, localStore, self } = context;
+  const groups = Map.groupBy(keys, (key) => catalog.replicas(key));
+  const fetched = await Promise.all(
+    [...groups].map(([replicas, ofGroup]) => {
+      const inRegion = replicas.filter(({ region }) => region === self.region);
+      const neighbours = inRegion.flatMap(({ store }) =>
+        store === self.store ? [] : (context.peers.ofStore(store) ?? []),
+      );
+      return fetchFrom(context, neighbours, quorumOf(inRegion.length) - 1, ofGroup, request);
+    }),
+  );
+  const merge = async (rows: RowEntries): Promise<void> => {
+    const own = await localStore.readAllBytes(rows.map(([key]) => key));
+    const other = rows.filter(([, bytes], at) => !own[at] || !sameBytes(own[at], bytes));
+    if (other.length > 0) await localStore.merge(other.map(([key, bytes]) => ({ key, bytes })));
+  };
+  // The rows of one neighbour are merged together, because they may be those of one step.
+  await storeWithin(context, request.deadline.leftMs, Promise.all(fetched.flat().map(merge)));
+}
+
+/** Resolves with the first `needed` answers, or with fewer once all have answered or failed. */
+function fetchFrom(
+  { calls, peers }: Dependencies,
+  neighbours: readonly Peer[],
+  needed: number,
+  keys: readonly RecordKey[],
+  { requestId, deadline }: RunningRequest,
+): Promise<readonly RowEntries[]> {
+  const asked = neighbours.filter(
+    (peer) => peer.isFilled && peer.isServing && peers.isLive(peer) && !peers.isQuiet(peer) && !peers.isRetired(peer),
+  );
+  const timeoutMs = Math.ceil(Math.min(FETCH_MS, deadline.leftMs / 4));
+  const answers: RowEntries[] = [];
+  return new Promise((resolve) => {
+    const asking = asked.map(async ({ node }) => {
+      const rows = await calls.call(node, requestId, timeoutMs, [FETCH, keys], fetchResult);
+      if (answers.push(rows) === needed) resolve([...answers]);
+    });
+    void Promise.allSettled(asking).then(() => resolve(answers));
+  });
+}

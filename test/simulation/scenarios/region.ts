@@ -1,0 +1,152 @@
+import { deepStrictEqual, ok } from 'node:assert';
+import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
+import { withZones } from '../cluster/layouts.ts';
+import { SeededRandom } from '../ports/seeded-random.ts';
+import { isFailure, type Reply } from '../workloads/mixed/operation.ts';
+import { connectToRedis } from '../workloads/mixed/redis-door.ts';
+
+const US = ['us-1', 'us-2', 'us-3', 'us-4', 'us-5', 'us-6'];
+const ZONES = ['a', 'a', 'b', 'b', 'c', 'c'];
+const COUNT = "return redis.call('SET', KEYS[1], (redis.call('GET', KEYS[1]) or 0) + 1)";
+
+/** A region of six stores in three zones, and a distant one. The namespaces are named after their replicas in the large region. */
+function onRegion(play: (cluster: TestCluster) => Promise<void>): Promise<void> {
+  return onCluster(
+    { us: US.length, eu: 1 },
+    async (cluster) => {
+      const { namespaces } = cluster.node('us-1').service;
+      await namespaces.put('two', { placement: { us: 2, eu: 1 } }, optionsOf());
+      await namespaces.put('three', { placement: { us: 3 } }, optionsOf());
+      await namespaces.put('exact', { placement: { us: 3 }, mode: 'strong' }, optionsOf());
+      await cluster.settle();
+      await play(cluster);
+    },
+    ({ simulated }) => {
+      simulated.layout = withZones(simulated.layout, 'us', ZONES);
+    },
+  );
+}
+
+function redis(
+  cluster: TestCluster,
+  node: string,
+  namespace: string,
+  ...commands: readonly string[][]
+): Promise<Reply> {
+  return connectToRedis(cluster.node(node), new SeededRandom(1), namespace, optionsOf())(...commands);
+}
+
+/** Sends each kind of request for a new key, and returns the failures. */
+async function failuresAt(cluster: TestCluster, node: string, key: string): Promise<readonly string[]> {
+  const failures = ['two', 'three', 'exact'].map(async (namespace) => {
+    const level = namespace === 'exact' ? 'strong' : 'eventual';
+    const outcomes = [
+      await codeOf(cluster.put(node, key, 'x', { in: namespace, level })),
+      await codeOf(cluster.get(node, key, { in: namespace, level })),
+    ].filter((code) => code !== 'no error');
+    const [one, other] = [`{${key}}1`, `{${key}}2`];
+    const replies = [
+      await redis(cluster, node, namespace, ['MULTI'], ['INCR', one], ['INCR', other], ['EXEC']),
+      await redis(cluster, node, namespace, ['SET', one, 'again', 'NX']),
+      await redis(cluster, node, namespace, ['MGET', one, other]),
+    ];
+    if (JSON.stringify(replies) !== '[[1,1],null,["1","1"]]') outcomes.push(JSON.stringify(replies));
+    return outcomes.map((outcome) => `${node} ${namespace}: ${outcome}`);
+  });
+  return (await Promise.all(failures)).flat();
+}
+
+/** Keeps clients busy at some nodes while `during` runs. */
+async function withoutFailure(
+  cluster: TestCluster,
+  nodes: readonly string[],
+  during: () => Promise<void>,
+): Promise<void> {
+  let isOver = false;
+  const failures: string[] = [];
+  const clients = nodes.map(async (node) => {
+    while (!isOver) {
+      failures.push(...(await failuresAt(cluster, node, `${node}-${cluster.time.nowMs}`)));
+      await cluster.time.sleep(40);
+    }
+  });
+  await during();
+  isOver = true;
+  await Promise.all(clients);
+  deepStrictEqual(failures, []);
+}
+
+/** The clients begin when the zone is lost, because the outcome of a write that a node takes with it cannot be known. */
+export function aZoneIsLost(): Promise<void> {
+  return onRegion(async (cluster) => {
+    const keys = Array.from({ length: 30 }, (_none, at) => `before-${at}`);
+    for (const key of keys) await redis(cluster, 'us-3', 'three', ['SET', key, 'kept']);
+    for (const node of ['us-1', 'us-2']) cluster.crash(node);
+    await cluster.time.sleep(5);
+    await withoutFailure(cluster, ['us-3', 'us-6'], async () => {
+      for (const key of keys) deepStrictEqual(await redis(cluster, 'us-5', 'three', ['GET', key]), 'kept');
+      await cluster.time.sleep(3_000);
+      for (const node of ['us-1', 'us-2']) await cluster.start(node);
+      await cluster.time.sleep(2_000);
+    });
+  });
+}
+
+export function everyNodeRestartsInTurn(): Promise<void> {
+  return onRegion(async (cluster) => {
+    for (const [at, node] of US.entries())
+      await withoutFailure(cluster, [US[(at + 2) % US.length] as string], async () => {
+        await cluster.time.sleep(100);
+        await cluster.node(node).stop();
+        cluster.crash(node);
+        await cluster.time.sleep(500);
+        await cluster.start(node);
+        await cluster.time.sleep(2_500);
+      });
+  });
+}
+
+/** The node that comes back is first on the ring for some of the locks, and has not heard of them. */
+export function aDeciderThatComesBackKnowsTheLocks(): Promise<void> {
+  return onRegion(async (cluster) => {
+    const locks = Array.from({ length: 40 }, (_none, at) => `lock-${at}`);
+    const take = (node: string) =>
+      Promise.all(
+        locks.map((lock) =>
+          redis(cluster, node, 'three', ['EVAL', "return redis.call('SETNX', KEYS[1], 1)", '1', lock]),
+        ),
+      );
+    cluster.crash('us-1');
+    await cluster.time.sleep(3_000);
+    ok((await take('us-3')).every((reply) => reply === 1));
+    cluster.passes = (_from, to, [kind]) => to !== 'us-1' || kind !== REPLICATION_BATCH;
+    await cluster.start('us-1');
+    await cluster.time.sleep(2_000);
+    for (const node of ['us-4', 'us-1']) deepStrictEqual(new Set(await take(node)), new Set([0]));
+  });
+}
+
+/** Scripts at all nodes race for one key, and so do plain increments, which never have to try again. */
+export function everyNodeGetsItsTurn(): Promise<void> {
+  return onRegion(async (cluster) => {
+    const endMs = cluster.time.nowMs + 1_500;
+    const repeat = async (node: string, command: string[]): Promise<number> => {
+      let count = 0;
+      for (; cluster.time.nowMs < endMs; count++) {
+        const reply = await redis(cluster, node, 'three', command);
+        ok(!isFailure(reply), `${node} answers ${JSON.stringify(reply)}`);
+      }
+      return count;
+    };
+    const counts = await Promise.all([
+      ...US.map((node) => repeat(node, ['EVAL', COUNT, '1', 'n'])),
+      ...US.map((node) => repeat(node, ['INCR', 'n'])),
+    ]);
+    ok(Math.min(...counts) >= 5, `the clients got through ${counts.join(', ')} times`);
+    deepStrictEqual(
+      await redis(cluster, 'us-1', 'three', ['GET', 'n']),
+      String(counts.reduce((sum, count) => sum + count)),
+    );
+  });
+}
