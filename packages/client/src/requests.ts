@@ -66,7 +66,8 @@ export class Requests {
   /** Updates the session whatever the status is, because the session must also remember that a key was not found. */
   async answer(request: HttpRequest, options: RequestOptions & WithTurn): Promise<HttpAnswer> {
     const { receipt: wanted = false } = this.options;
-    const session = this.session.text;
+    const session = this.session.toSend;
+    const isWhole = session === this.session.text;
     const consistency = request.isAlwaysStrong ? undefined : (options.consistency ?? this.options.consistency);
     const answer = await this.connection.send({
       ...request,
@@ -84,8 +85,13 @@ export class Requests {
       this.session.keepOne();
       return this.answer(request, options);
     }
+    if (answer.status === 431 && this.session.sendLessThan(session)) return this.answer(request, options);
     const token = answer.headers.get('meridian-session');
-    if (this.#carriesSession && token !== null) this.session.add(token, session);
+    if (this.#carriesSession && token !== null) {
+      this.session.add(token, session, answer.headers.get('meridian-session-added') ?? undefined);
+      // A read must see the whole session, so it is repeated for as long as that joins more tokens.
+      if (!isWhole && request.method === 'GET' && session?.includes(',')) return this.answer(request, options);
+    }
     const receipt = receiptOf(answer);
     if (typeof wanted === 'function' && receipt) wanted(receipt);
     return answer;

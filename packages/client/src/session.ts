@@ -3,6 +3,9 @@ import { ByteReader } from '../../core/src/base/bytes.ts';
 /** The number of characters of the signature at the end of a token. */
 const SIGNATURE_LENGTH = 22;
 
+/** Proxies often allow 8 KiB for a header. */
+const SENT_LENGTH_MAX = 7_500;
+
 /**
  * What a client has read and written, as tokens signed by nodes. Usually this is one token, because the token of an
  * answer covers the one of the request. Parallel requests, and requests to several nodes, get tokens that do not cover
@@ -10,22 +13,44 @@ const SIGNATURE_LENGTH = 22;
  */
 export class Session {
   #tokens: readonly string[];
+  /** What each token covers, so that it is decoded once. */
+  readonly #decoded = new Map<string, ReadonlyMap<string, number>>();
   /** False for nodes of earlier releases, which refuse several tokens. */
   #canSendSeveral = true;
+  #sentLengthMax = SENT_LENGTH_MAX;
 
   /** @param text the `text` of another session */
   constructor(text = '') {
-    this.#tokens = text.split(',').flatMap((token) => token.trim() || []);
+    this.#tokens = [...new Set(text.split(',').flatMap((token) => token.trim() || []))];
   }
 
   get text(): string | undefined {
     return this.#tokens.length === 0 ? undefined : this.#tokens.join(',');
   }
 
-  /** @param sent the `text` that was sent with the request; the answer's token covers it */
-  add(token: string, sent: string | undefined): void {
-    const tokens = sent === this.text ? [token] : latest([token, ...this.#tokens]);
-    this.#tokens = this.#canSendSeveral ? tokens : tokens.slice(0, 1);
+  /** What a request carries: the whole `text` if it fits in a header. Otherwise the answer joins the first tokens, which makes room. */
+  get toSend(): string | undefined {
+    const { text } = this;
+    if (text === undefined || text.length <= this.#sentLengthMax) return text;
+    const end = text.lastIndexOf(',', this.#sentLengthMax);
+    return end < 0 ? this.#tokens[0] : text.slice(0, end);
+  }
+
+  /**
+   * @param sent what was sent with the request; the answer's token covers it
+   * @param added a short token of only that which the answer has added, if the node sends one
+   */
+  add(token: string, sent: string | undefined, added?: string): void {
+    if (sent === this.text || !this.#canSendSeveral) {
+      this.#tokens = [token];
+      this.#decoded.clear();
+      return;
+    }
+    const covered = new Set(sent?.split(','));
+    const whole = this.#latest([token, ...this.#tokens.filter((one) => !covered.has(one))]);
+    const apart = added === undefined ? whole : this.#latest([...this.#tokens, added]);
+    this.#tokens = apart.join().length < whole.join().length ? apart : whole;
+    for (const known of this.#decoded.keys()) if (!this.#tokens.includes(known)) this.#decoded.delete(known);
   }
 
   /** For nodes that accept only one token. */
@@ -33,19 +58,27 @@ export class Session {
     this.#canSendSeveral = false;
     this.#tokens = this.#tokens.slice(0, 1);
   }
-}
 
-/** The fewest tokens that cover all others: for each store, the one with the latest write. */
-function latest(tokens: readonly string[]): readonly string[] {
-  const most = new Map<string, { readonly token: string; readonly sequence: number }>();
-  for (const token of tokens) {
-    const seen = seenBy(token);
-    // Tokens of later releases may be unreadable.
-    if (!seen) return tokens.slice(0, 1);
-    for (const [store, sequence] of seen)
-      if (sequence > (most.get(store)?.sequence ?? 0)) most.set(store, { token, sequence });
+  /** For a node or proxy that has found the headers too large. Returns whether the next request can carry less. */
+  sendLessThan(sent: string | undefined): boolean {
+    if (!sent?.includes(',')) return false;
+    this.#sentLengthMax = Math.floor(sent.length / 2);
+    return true;
   }
-  return [...new Set([...most.values()].map(({ token }) => token))];
+
+  /** The fewest tokens that cover all others: for each store, the one with the latest write. */
+  #latest(texts: readonly string[]): readonly string[] {
+    const most = new Map<string, { readonly text: string; readonly sequence: number }>();
+    for (const text of texts) {
+      const seen = this.#decoded.get(text) ?? seenBy(text);
+      // Tokens of later releases may be unreadable.
+      if (!seen) return texts.slice(0, 1);
+      this.#decoded.set(text, seen);
+      for (const [store, sequence] of seen)
+        if (sequence > (most.get(store)?.sequence ?? 0)) most.set(store, { text, sequence });
+    }
+    return [...new Set([...most.values()].map(({ text }) => text))];
+  }
 }
 
 /** The latest write of each store that the token covers, by the store's id. */

@@ -7,6 +7,7 @@ import { LINK_MUTATIONS } from './links.ts';
 import { MIXED_MUTATIONS } from './mixed.ts';
 import type { Mutation } from './mutation.ts';
 import { OFFER_MUTATIONS } from './offers.ts';
+import { REGION_MUTATIONS } from './region.ts';
 import { REGISTER_MUTATIONS } from './registers.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
 import { SHARING_MUTATIONS } from './sharing.ts';
@@ -22,6 +23,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...WATCH_MUTATIONS,
   ...TRANSACTION_MUTATIONS,
   ...STEP_MUTATIONS,
+  ...REGION_MUTATIONS,
   ...COUNTER_MUTATIONS,
   ...LEASE_MUTATIONS,
   ...LAYOUT_MUTATIONS,

@@ -8,6 +8,7 @@ import { Batch } from './batch.ts';
 import { DamagedRead, isCorruption } from './damage/damaged-file.ts';
 import type { HeldTables, TableSizes } from './damage/table-watch.ts';
 import { cutTornFileList } from './file-list.ts';
+import type { KeyRange } from './garbage.ts';
 import { SerialQueue } from './serial-queue.ts';
 import {
   CHECKSUM_FORMAT,
@@ -42,6 +43,7 @@ import { type CheckedBlocks, VerifiedTables } from './verified/verified-tables.t
 const BLOCK_BYTES = 8 * 1024;
 /** The largest number of SSTables that one compaction is expected to rewrite. */
 const SORTED_FILES_MAX = 26;
+const PIECE_TABLES = 8;
 /** For some 250 GiB. Beyond that, a read may first have to open a file and load its index. */
 const OPEN_FILES_MAX = 16_000;
 /** An iterator fetches at most this many rows, or about this many bytes, from LevelDB at a time. */
@@ -211,6 +213,12 @@ export class Database {
     if (this.#keys?.mayHold(key) === false) return undefined;
     const value = this.#tables.find(KIND.record + key);
     return value && rowOf(key, value);
+  }
+
+  /** Has a thread of the pool read the blocks of a row, so that `read` finds them in memory. It is `read` that reports any damage. */
+  async prefetch(key: RecordKey): Promise<void> {
+    if (this.#keys?.mayHold(key) !== false)
+      await this.#level.get(KIND.record + key, { fillCache: false }).catch(() => undefined);
   }
 
   /** Whether `read` shows all batches that were written. */
@@ -394,6 +402,36 @@ export class Database {
     this.bytesToSort = 2 * bufferBytes + Math.min(this.#bytes, SORTED_FILES_MAX * fileBytes);
   }
 
+  /** The sizes of the SSTables when they were last listed. */
+  get knownTables(): TableSizes {
+    return this.#tables.sizes;
+  }
+
+  bytesIn({ first, last }: KeyRange): Promise<number> {
+    return this.#level.approximateSize(first, last);
+  }
+
+  /** Splits a range into pieces that `compact` handles in about a second each. */
+  piecesOf({ first, last }: KeyRange): readonly KeyRange[] {
+    const starts = [
+      first,
+      ...this.#tables.tableStarts(first, last).filter((_key, at) => at % PIECE_TABLES === PIECE_TABLES - 1),
+    ];
+    return starts.map((start, at) => ({ first: start, last: starts[at + 1] ?? last }));
+  }
+
+  /** Drops the replaced and removed rows of a range. LevelDB does that a few SSTables at a time, so it needs only `bytesToSort`. */
+  async compact({ first, last }: KeyRange): Promise<void> {
+    await this.#level.compactRange(first, last);
+    await this.#measure();
+  }
+
+  /** Call it after all keys were compacted. */
+  onAllCompacted(): void {
+    this.#stale = 0;
+    this.#mayHaveOlder = false;
+  }
+
   /** Estimates the disk space that `eraseRemoved` needs: it may rewrite all live rows before LevelDB deletes any old file. */
   get bytesToErase(): number {
     const share = (this.#records + 1) / (this.#records + this.#stale + 1);
@@ -427,8 +465,7 @@ export class Database {
     }
     // `compactRange` does not report failures, so make another write, which does.
     await writeEnds();
-    this.#stale = 0;
-    this.#mayHaveOlder = false;
+    this.onAllCompacted();
     await this.#measure();
   }
 

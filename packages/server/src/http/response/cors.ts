@@ -9,6 +9,7 @@ const EXPOSED = [
   'Meridian-Region',
   'Meridian-Forwarded',
   'Meridian-Session',
+  'Meridian-Session-Added',
   'Retry-After',
   'X-Request-Id',
 ].join(', ');

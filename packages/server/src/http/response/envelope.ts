@@ -195,15 +195,23 @@ export function headersWithoutBody(request: FastifyRequest, etag: string): strin
   return `Cache-Control: no-store\r\nX-Request-Id: ${request.id}\r\nETag: "${etag}"\r\n`;
 }
 
+/** A client with parallel requests keeps up to one token for each store. Beyond this length, it gets shorter ones to keep. */
+const SHORT_SESSION_LENGTH = 128;
+
 /** The headers that every answer about keys has, whether they have values or not. The answer to a list has no `context`. */
 export function keyHeaders(
   { headers }: FastifyRequest,
-  { context, session, receipt }: Pick<AnswerHead, 'session' | 'receipt'> & { readonly context?: string },
+  head: Pick<AnswerHead, 'session' | 'receipt' | 'addedToSession'> & { readonly context?: string },
 ): string {
+  const { context, session, receipt } = head;
+  const added =
+    session.length > SHORT_SESSION_LENGTH && head.addedToSession
+      ? `Meridian-Session-Added: ${head.addedToSession(headers['meridian-session'] as string | undefined)}\r\n`
+      : '';
   const seen = context === undefined ? '' : `Meridian-Context: ${context}\r\n`;
   const asked = headers['meridian-receipt'] === '1' ? `Meridian-Receipt: ${receiptText(receipt)}\r\n` : '';
   const forwarded = receipt.hops[0]?.node === receipt.node ? 'Meridian-Forwarded: 1\r\n' : '';
-  return `${seen}${sessionHeader(session)}Meridian-Region: ${receipt.region}\r\n${forwarded}${asked}`;
+  return `${seen}${sessionHeader(session)}${added}Meridian-Region: ${receipt.region}\r\n${forwarded}${asked}`;
 }
 
 /** Empty without a token. */

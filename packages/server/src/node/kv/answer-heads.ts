@@ -92,6 +92,10 @@ class MadeWhenRead implements AnswerHead {
     return this.#signed && token === context.vector ? this.#signed.session : this.#tokens.session(token);
   }
 
+  addedToSession(sent: string | undefined): string {
+    return this.#tokens.addedToSession(this.#seen.token, sent);
+  }
+
   get unsignedSession(): SessionToken {
     return this.#seen.token;
   }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
+import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { isChosenNotice } from '../strong/registers/register-messages.testing.ts';
 import { inTurn, onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
 
@@ -43,3 +43,19 @@ describe('a session that changes its region with every request', () => {
       expect(await cluster.get('ap-1', 'cause', { level: 'session', session: head.session })).toEqual(['seen']);
     }));
 });
+
+it('keeps the token of a session short in a cluster of many stores, and every node reads it', () =>
+  onCluster({ 'us-east': 18, 'eu-central': 1 }, async (cluster) => {
+    let session: string | undefined;
+    const writeEverywhere = async (value: string) => {
+      for (let at = 0; at < 120; at++)
+        ({ session } = (await cluster.put('us-east-1', `key-${at}`, value, { session })).head);
+    };
+    await writeEverywhere('first');
+    await cluster.time.sleep(3_000);
+    for (const { name } of cluster.simulated.members.slice(0, 18)) cluster.split(name, 'eu-central-1');
+    await writeEverywhere('second');
+    expect(session?.length).toBeLessThan(18 * 17 + 24);
+    expect(await codeOf(cluster.get('eu-central-1', 'key-1', { session, level: 'session' }))).not.toBe('no error');
+    expect(await cluster.get('us-east-2', 'key-1', { session, level: 'session' })).toEqual(['second']);
+  }));

@@ -10,6 +10,7 @@ import { NO_DIGEST } from '@meridian/core/record/objects/digests';
 import { writesInTag } from '@meridian/core/replication/watch/tag-order';
 import type { Seal } from '../../ports/seal.ts';
 import type { SessionService, WithSession } from '../service/key-values.ts';
+import type { ShortStoreIds } from './short-store-ids.ts';
 
 const writer = new ByteWriter();
 /** How many session tokens are remembered, which is more than a node has busy clients. */
@@ -60,7 +61,10 @@ export class Tokens implements SessionService {
   /** Caches the encoding of the last version vector, because most answers sign it twice: as context and as session token. */
   #lastWritten: { readonly vector: VersionVector; readonly bytes: Uint8Array } | undefined;
 
-  constructor(seal: Seal) {
+  readonly #shortIds: ShortStoreIds | undefined;
+
+  constructor(seal: Seal, shortIds?: ShortStoreIds) {
+    this.#shortIds = shortIds;
     this.#seal = seal;
   }
 
@@ -116,7 +120,7 @@ export class Tokens implements SessionService {
 
   session(token: VersionVector): string {
     if (token === this.#lastSession.token && this.#lastSession.text !== '') return this.#lastSession.text;
-    const text = this.#seal.seal('session', this.#bytesOf(token));
+    const text = this.#seal.seal('session', this.#bytesOf(this.#shortIds?.shorten(token) ?? token));
     this.#lastSession = { text, token };
     return text;
   }
@@ -154,7 +158,8 @@ export class Tokens implements SessionService {
       this.#lastSession = known;
       return known.token;
     }
-    const token = this.#open('session', text, readVector);
+    const written = this.#open('session', text, readVector);
+    const token = written && (this.#shortIds?.restore(written) ?? written);
     // While the secret is changed, the answer must have a token that is signed with the new one.
     if (token && !this.#seal.others) this.#remember({ text, token });
     if (token) return token;
@@ -175,6 +180,12 @@ export class Tokens implements SessionService {
     };
     for (const answer of answers) (answer.unsignedSession ?? this.openSession(answer.session)).forEach(raise);
     return this.session(joined);
+  }
+
+  /** A token of only those writes in `token` that the token `sent` does not cover. */
+  addedToSession(token: VersionVector, sent: string | undefined): string {
+    const before = this.openSession(sent);
+    return this.session(new Map([...token].filter(([store, sequence]) => sequence > (before.get(store) ?? 0))));
   }
 
   #open<Carried>(purpose: string, text: string, read: (reader: ByteReader) => Carried): Carried | undefined {

@@ -1,11 +1,12 @@
 import type { NamespaceId } from '@meridian/core/base/ids';
 import type { PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
 import type { CancelTimer } from '../../ports/clock.ts';
+import { Deadline } from '../runtime/deadline.ts';
 import { SCRUB_EVERY_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { DamagedRecords } from './damaged-records.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'storeChunks'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'storeChunks'>;
 
 /**
  * The interval of the background scan that updates digests and sizes. Each run takes about `COUNT_FOR_MS`, so the scan uses about 2% of one
@@ -13,6 +14,10 @@ type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'storeC
  */
 const COUNT_EVERY_MS = 500;
 const COUNT_FOR_MS = 10;
+/** A namespace that was not counted since the start gets about 15% of the time, because its size is only an estimate until then. */
+const FIRST_COUNT_FOR_MS = 90;
+const SAVE_EVERY_MS = 30_000;
+const SAVE_WAIT_MS = 500;
 /**
  * The shortest time between the starts of two rounds of the background scan over the whole store. It matters only for a small store,
  * because a large one needs longer than this for a round.
@@ -39,12 +44,14 @@ export class BackgroundCount {
   #place = 0;
   #roundAtMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: CancelTimer = () => {};
+  #savedAtMs: number;
   #isStopped = false;
   #hasFailed = false;
 
   constructor(context: Dependencies, damaged: DamagedRecords) {
     this.#context = context;
     this.#damaged = damaged;
+    this.#savedAtMs = context.clock.monotonicMs();
   }
 
   start(): void {
@@ -61,9 +68,12 @@ export class BackgroundCount {
     });
   }
 
-  stop(): void {
+  /** The sizes are saved once more, unless the store takes no write at once. */
+  stop(): Promise<void> {
+    const { clock, storeChunks } = this.#context;
     this.#isStopped = true;
     this.#cancelTimer();
+    return new Deadline(clock, SAVE_WAIT_MS).race(storeChunks.save(), () => new Error('late')).catch(() => undefined);
   }
 
   /** Logs only the first of a series of failures, because a database may be down for a while. */
@@ -77,7 +87,16 @@ export class BackgroundCount {
   }
 
   async #countSome(): Promise<void> {
-    const untilMs = this.#context.clock.monotonicMs() + COUNT_FOR_MS;
+    const { catalog, clock, storeChunks } = this.#context;
+    if (clock.monotonicMs() - this.#savedAtMs >= SAVE_EVERY_MS) {
+      this.#savedAtMs = clock.monotonicMs();
+      // A full disk is reported elsewhere, and the next attempt follows.
+      storeChunks.save().catch(() => undefined);
+    }
+    const [first] = this.#left;
+    const isFirstCount =
+      first !== undefined && storeChunks.of(first)?.list.isCounted === false && !catalog.layout.isChanging;
+    const untilMs = clock.monotonicMs() + (isFirstCount ? FIRST_COUNT_FOR_MS : COUNT_FOR_MS);
     if (this.#left.length === 0) this.#beginRound();
     for (let looked = 0; looked < LOOKED_AT_MAX && !this.#isStopped; looked++) {
       const id = this.#left[0];

@@ -133,3 +133,21 @@ export function inBackground(log: Log, what: string, work: Promise<unknown>): vo
 export function roundMs(ms: number): number {
   return Math.round(ms * 100) / 100;
 }
+
+/** Works on up to `width` items at a time. After a failure it begins no further item, and throws once those under way have ended. */
+export async function inParallel<Item>(
+  items: readonly Item[],
+  width: number,
+  work: (item: Item) => Promise<void>,
+): Promise<void> {
+  let next = 0;
+  const worker = async (): Promise<void> => {
+    try {
+      while (next < items.length) await work(items[next++] as Item);
+    } finally {
+      next = items.length;
+    }
+  };
+  for (const outcome of await Promise.allSettled(Array.from({ length: Math.min(width, items.length) }, worker)))
+    if (outcome.status === 'rejected') throw outcome.reason;
+}

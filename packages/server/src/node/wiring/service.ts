@@ -16,6 +16,7 @@ import { Preparer } from '../kv/preparer.ts';
 import { QuotaCheck } from '../kv/quota-check.ts';
 import { Reads } from '../kv/read.ts';
 import { SeveralKeys } from '../kv/several-keys.ts';
+import { ShortStoreIds } from '../kv/short-store-ids.ts';
 import { SlowRequests } from '../kv/slow-requests.ts';
 import { StrongKeyValues } from '../kv/strong-key-values.ts';
 import { StrongTransactions } from '../kv/strong-transactions.ts';
@@ -66,7 +67,7 @@ export function connectService(
   { definitions, namespaces, layoutAgreement, layoutRequests }: LayoutParts,
   { backups, storeComparison, removedKeys, removal }: UpkeepParts,
 ) {
-  const tokens = new Tokens(context.seal);
+  const tokens = new Tokens(context.seal, new ShortStoreIds(context));
   const strong = new StrongKeyValues(context, registerRequests, relaxedReads, tokens);
   const catalogWatch = new CatalogWatch(context, namespaces);
   const quotaCheck = new QuotaCheck(context, recordReads, relaxedReads);

@@ -34,6 +34,16 @@ const WATCH_LIMITS: WatchLimits = {
   listEveryMs: 500,
 };
 
+/**
+ * Every read verifies its own blocks, so the scrubber only has to find damage in data that nobody reads. It goes through a store at this
+ * average rate, but at least once a week. A small store is verified every `againAfterMs`.
+ */
+const AVERAGE_BYTES_PER_SECOND = 100_000;
+const PASS_MS_MAX = 7 * 24 * 3_600_000;
+const SMALL_BYTES = 16 * 1024 * 1024;
+/** Listing the SSTables takes time for each of them, so it is done less often if there are more than this. */
+const LISTED_TABLES = 500;
+
 /** At most this many SSTables are kept open, which covers 32 GiB. The node needs the other file descriptors for its connections. */
 const HELD_MAX = 2_048;
 /**
@@ -133,7 +143,9 @@ export class TableWatch implements HeldTables {
         if (!signal.aborted && String(error) !== told) this.#database?.onError(error);
         told = String(error);
       }
-      await this.#rest(this.#limits.listEveryMs).catch(() => undefined);
+      await this.#rest(this.#limits.listEveryMs * Math.max(1, this.#tables.size / LISTED_TABLES)).catch(
+        () => undefined,
+      );
     }
   }
 
@@ -203,7 +215,10 @@ export class TableWatch implements HeldTables {
 
   async #checkDue(): Promise<void> {
     const { againAfterMs, bytesPerSecond } = this.#limits;
-    const dueAtMs = performance.now() - againAfterMs;
+    let bytesInAll = 0;
+    for (const { bytes } of this.#tables.values()) bytesInAll += bytes;
+    const passMs = Math.min(PASS_MS_MAX, (1_000 * (bytesInAll - SMALL_BYTES)) / AVERAGE_BYTES_PER_SECOND);
+    const dueAtMs = performance.now() - Math.max(againAfterMs, passMs);
     const due = [...this.#tables.values()].filter(({ checkedAtMs }) => checkedAtMs <= dueAtMs);
     const afterRead = (bytes: number) => this.#rest((1_000 * bytes) / bytesPerSecond);
     for (const table of due) if (this.#tables.has(table.number)) await this.#checkWhole(table, afterRead);

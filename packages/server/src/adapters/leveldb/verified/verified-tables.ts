@@ -63,6 +63,11 @@ export class VerifiedTables {
     return this.#sizes;
   }
 
+  /** As of the last `list`. */
+  get sizes(): TableSizes {
+    return this.#sizes;
+  }
+
   #reader(number: number, bytes: number): TableReader {
     return new TableReader(number, bytes, this.#files);
   }
@@ -125,6 +130,19 @@ export class VerifiedTables {
         if (bytes < BYTES_AT_ONCE) continue;
         bytes = 0;
         await new Promise(setImmediate);
+      }
+    }
+  }
+
+  /** The first key of each table between two keys, in order. */
+  tableStarts(first: string, last: string): readonly string[] {
+    for (const [from, to] = [Buffer.from(first), Buffer.from(last)]; ; ) {
+      try {
+        const within = this.#runs.flatMap((run) => run.slice(tableFrom(run, from), tableFrom(run, to) + 1));
+        const starts = within.map(({ firstKey }) => firstKey).filter((key) => isBelow(from, key) && isBelow(key, to));
+        return starts.sort(Buffer.compare).map(String);
+      } catch (error) {
+        this.#listAgainAfter(error);
       }
     }
   }

@@ -13,7 +13,7 @@ import {
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import { CATALOG_NAMESPACE, isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
+import { ALL_PARTITIONS, partitionOf } from '@meridian/core/cluster/placement/partition';
 import { NOTHING, plus } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
@@ -21,6 +21,7 @@ import type { Peer } from '../../cluster/peer.ts';
 import type { AbsentRecords } from '../../eventual/absent-records.ts';
 import { takeOverFloors } from '../../gc/removed-elsewhere.ts';
 import { withoutPromises } from '../../namespaces/chosen-rows.ts';
+import { inParallel } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { fingerprintOf } from '../../store/fingerprint.ts';
 import { pagesOf } from '../../store/pages.ts';
@@ -48,6 +49,8 @@ type Dependencies = Pick<
 
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
+/** Even an empty namespace takes a round trip. */
+const NAMESPACES_AT_ONCE = 16;
 /** The most records that one call fetches from a peer. */
 const FETCH_MAX = 256;
 /**
@@ -105,8 +108,9 @@ export class Arrivals {
   #gaining(): readonly Namespace[] {
     const { catalog, self } = this.#context;
     const { change } = catalog;
-    const partitions = Array.from({ length: PARTITIONS }, (_none, at) => at as Partition);
-    return catalog.held().filter((one) => partitions.some((partition) => change?.isGained(self.store, one, partition)));
+    return catalog
+      .held()
+      .filter((one) => ALL_PARTITIONS.some((partition) => change?.isGained(self.store, one, partition)));
   }
 
   /**
@@ -127,7 +131,7 @@ export class Arrivals {
       // Copy the catalog first, because this node may not know all namespaces yet.
       for (const peer of sources) await this.#copyFrom(peer, CATALOG_NAMESPACE, since);
       const gained = this.#gaining().map(({ id }) => id);
-      for (const peer of sources) for (const id of gained) await this.#copyFrom(peer, id, since);
+      for (const peer of sources) await inParallel(gained, NAMESPACES_AT_ONCE, (id) => this.#copyFrom(peer, id, since));
       await lowerClaimsOfRetired(this.#context, claimedBefore);
       // Start over if a source store began to bootstrap again during the copy. `StreamReceiver` skips the gained keys in the stream of such
       // a store, so this store may have missed some of their writes.
@@ -142,7 +146,8 @@ export class Arrivals {
     }
     // Remove the copied records that the old replicas have since garbage-collected. Any earlier, a late message could have brought an old
     // value back. Now this store's claims cover the gained keys, so such a message is dropped as already seen.
-    for (const peer of sources) for (const { id } of this.#gaining()) await this.#removeAsAt(peer, id);
+    for (const peer of sources)
+      await inParallel(this.#gaining(), NAMESPACES_AT_ONCE, ({ id }) => this.#removeAsAt(peer, id));
     return true;
   }
 

@@ -2,8 +2,11 @@ import { sameBytes } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NamespaceId, StoreName } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { descends, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../../ports/store.ts';
-import type { Peer } from '../../cluster/peer.ts';
+import { claimsOf, type Peer } from '../../cluster/peer.ts';
+import { inParallel } from '../../runtime/timing.ts';
 import { replicasPerRegion } from '../../store/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { fingerprintOf } from '../../store/fingerprint.ts';
@@ -18,7 +21,8 @@ type Dependencies = Pick<
   'calls' | 'catalog' | 'clock' | 'hashes' | 'peers' | 'self' | 'store' | 'storeChunks'
 >;
 
-const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
+const PAGE = { rowsMax: 2_000, bytesMax: 4 * 1024 * 1024 };
+const NAMESPACES_AT_ONCE = 4;
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
 
 /** A row as it was read. It is deleted only if its bytes have not changed since. */
@@ -26,7 +30,7 @@ type Row = Pick<StoredRow, 'key' | 'record'>;
 
 /**
  * Deletes the rows for which this store is no longer a replica, including leftovers of earlier layouts. A record is deleted only after each
- * new replica has either shown an identical copy or been sent the record.
+ * new replica is known to have it, or has been sent it.
  * @throws REPLICA_UNAVAILABLE, CallFailed; the caller must then retry
  */
 export async function cleanUp(context: Dependencies, leftoverBytes: LeftoverBytes): Promise<void> {
@@ -35,8 +39,9 @@ export async function cleanUp(context: Dependencies, leftoverBytes: LeftoverByte
     stores.some(({ name }) => name === self.store),
   );
   if (!stays) await leftoverBytes.expect();
-  for (const { id, placement } of catalog.held())
-    await cleanNamespace(context, id, replicasPerRegion({ placement }, self.region) > 0 ? undefined : leftoverBytes);
+  await inParallel(catalog.held(), NAMESPACES_AT_ONCE, ({ id, placement }) =>
+    cleanNamespace(context, id, replicasPerRegion({ placement }, self.region) > 0 ? undefined : leftoverBytes),
+  );
   await leftoverBytes.remove();
 }
 
@@ -60,7 +65,7 @@ async function cleanNamespace(context: Dependencies, id: NamespaceId, leftoverBy
 }
 
 async function confirm(context: Dependencies, rows: readonly Row[]): Promise<void> {
-  const { catalog } = context;
+  const { catalog, self } = context;
   const stores = new Set<StoreName>(rows.flatMap(({ key }) => catalog.replicas(key).map(({ store }) => store)));
   const peers = reachable(context, stores);
   if (!rows.every(({ key }) => peers.some(({ storeName }) => catalog.isHeldBy(storeName, key))))
@@ -68,8 +73,17 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
       'REPLICA_UNAVAILABLE',
       'All stores that are to take over some keys were retired, so this store keeps them until one is back.',
     );
+  const near = peers.filter(({ region }) => region === self.region);
+  // Where a store of this region confirms its copy, the claims of distant replicas are proof enough, and save a round trip for each page.
+  const staysNear = ({ key }: Row): boolean => near.some(({ storeName }) => catalog.isHeldBy(storeName, key));
+  const vectors = rows.map((row) =>
+    staysNear(row) && isReadable(row.record) ? decodeStored(row.record)?.vector : undefined,
+  );
   const confirmed = peers.map((peer) => {
-    const wanted = rows.filter(({ key }) => catalog.isHeldBy(peer.storeName, key));
+    const claims = near.includes(peer) || !peer.isFilled ? undefined : claimsOf(peer)?.claims;
+    const isClaimed = (vector: VersionVector | undefined) =>
+      claims !== undefined && vector !== undefined && descends(claims, vector);
+    const wanted = rows.filter(({ key }, at) => catalog.isHeldBy(peer.storeName, key) && !isClaimed(vectors[at]));
     return confirmAt(context, peer, wanted);
   });
   await Promise.all(confirmed);

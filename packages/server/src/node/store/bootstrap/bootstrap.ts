@@ -302,8 +302,9 @@ export class Bootstrap {
 
   /**
    * Whether this store may finish its bootstrap without reading these peers. It must get every write that a quorum acknowledged. A
-   * quorum of q may have included this store's lost disk, which leaves q - 1 copies. So at most q - 2 peers may stay unread. Every unread
-   * peer counts, because any of them may share keys with this store.
+   * quorum of q may have included this store's lost disk, which leaves q - 1 copies. So at most q - 2 peers may stay unread. After a change of
+   * the cluster file, every unread peer counts, because any of them may have held this store's keys. A new disk that only replaces a lost one
+   * applies the rule to each of its partitions.
    *
    * A new cluster follows the same rule, because it looks just like an old cluster of which only some stores have started. While a change
    * of the layout needs quorums in both layouts, the rule must hold for each.
@@ -313,10 +314,23 @@ export class Bootstrap {
    */
   #mayLack(stores: readonly StoreName[]): boolean {
     const unread = stores.filter((name) => !this.#parts.peers.isBackWithNewDisk(name));
-    return this.#parts.catalog.decidingLayouts().every(({ sources, replicaCounts }) => {
+    const { catalog, store } = this.#parts;
+    const keepsItsPlace = !catalog.change && (catalog.layout.epoch > 0 || this.#olderStores().length === 0);
+    if (unread.length > 0 && this.isNeverBootstrapped && keepsItsPlace)
+      return catalog
+        .replicaListsOf(storeNameOf(store.id))
+        .every(
+          (replicas) =>
+            replicas.filter((replica) => unread.includes(replica.store)).length <= unreadMax(replicas.length),
+        );
+    return catalog.decidingLayouts().every(({ sources, replicaCounts }) => {
       const counts = replicaCounts.filter((count) => count > 1);
-      const missingMax = Math.min(...counts.map((count) => Math.max(0, quorumOf(count) - 2)));
+      const missingMax = Math.min(...counts.map(unreadMax));
       return unread.filter((name) => sources.includes(name)).length <= missingMax;
     });
   }
+}
+
+function unreadMax(replicas: number): number {
+  return Math.max(0, quorumOf(replicas) - 2);
 }

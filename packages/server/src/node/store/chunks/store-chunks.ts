@@ -8,6 +8,7 @@ import type { Store } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog.ts';
 import type { Growth } from '../growth.ts';
 import { type CountParts, NamespaceChunks } from './namespace-chunks.ts';
+import { type SavedSize, savedSizes, saveSizes } from './saved-sizes.ts';
 
 /** The size of a namespace in this node's store. */
 export interface Usage {
@@ -15,7 +16,7 @@ export interface Usage {
   readonly keys: number;
   /** The size of those keys and their records. Deleted and expired values that wait for removal are not included. */
   readonly bytes: number;
-  /** Whether the whole namespace has been scanned since the node started. Until then the figures are too low. */
+  /** Whether the size is known: from a scan of the whole namespace, or as it was saved before the node started. */
   readonly isComplete: boolean;
 }
 
@@ -49,11 +50,15 @@ export class StoreChunks {
   readonly #parts: CountParts;
   readonly #namespaces = new Map<NamespaceId, Counted>();
   #countedId: StoreId;
+  /** The sizes from before the start, or before the latest phase of a change of the layout. They stand in until a scan has ended. */
+  #former: Map<NamespaceId, SavedSize>;
+  #haveKeysMoved = false;
 
   constructor({ store, catalog, clock, clusterClock, hashes, chunkKeys, onDamaged }: StoreChunksOptions) {
     this.#store = store;
     this.#catalog = catalog;
     this.#countedId = store.id;
+    this.#former = savedSizes(store);
     const rules = {
       hashes,
       chunkKeys: chunkKeys ?? CHUNK_KEYS,
@@ -68,7 +73,22 @@ export class StoreChunks {
    * replicas.
    */
   onLayoutChange(): void {
+    // A node that has just started only learns here which layout it had.
+    this.#haveKeysMoved ||= this.#catalog.layout.isChanging;
+    this.#former = this.#sizes();
     this.#namespaces.clear();
+  }
+
+  /** Keeps the sizes for the next start, so that quotas hold from its first request on. */
+  save(): Promise<void> {
+    return saveSizes(this.#store, this.#sizes());
+  }
+
+  #sizes(): Map<NamespaceId, SavedSize> {
+    const ids = new Set([...this.#former.keys(), ...this.#namespaces.keys()]);
+    ids.delete(CATALOG_NAMESPACE);
+    const kept = [...ids].filter((id) => this.#catalog.byId(id) !== 'dropped');
+    return new Map(kept.map((id) => [id, this.#usageOf(id, this.#namespaces.get(id)?.chunks)]));
   }
 
   get chunkKeys(): number {
@@ -84,7 +104,10 @@ export class StoreChunks {
 
   /** Adjusts the size at once by the bytes that a write has added to a record. Otherwise `usage` would show them only seconds later. */
   onGrowth({ key, bytes }: Growth): void {
-    this.of(namespaceIdOf(key))?.list.onGrowth(key, bytes);
+    const id = namespaceIdOf(key);
+    this.of(id)?.list.onGrowth(key, bytes);
+    const former = this.#former.get(id);
+    if (former) former.bytes += bytes;
   }
 
   /** The namespaces whose keys this node's store may hold. */
@@ -119,7 +142,18 @@ export class StoreChunks {
    * constant writes all over the key space, they lag by a few minutes for each million keys.
    */
   usage(id: NamespaceId): Usage {
-    const list = this.of(id)?.list;
-    return { keys: list?.keys ?? 0, bytes: list?.bytes ?? 0, isComplete: list?.isCounted ?? true };
+    const chunks = this.of(id);
+    return chunks ? this.#usageOf(id, chunks) : { keys: 0, bytes: 0, isComplete: true };
+  }
+
+  #usageOf(id: NamespaceId, chunks: NamespaceChunks | undefined): Usage {
+    const { keys = 0, bytes = 0, isCounted = false } = chunks?.list ?? {};
+    const former = isCounted ? undefined : this.#former.get(id);
+    if (!former) return { keys, bytes, isComplete: isCounted };
+    return {
+      keys: Math.max(keys, former.keys),
+      bytes: Math.max(bytes, former.bytes),
+      isComplete: !this.#haveKeysMoved,
+    };
   }
 }

@@ -1,0 +1,67 @@
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
+import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import type { NodeContext } from '../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'clock' | 'hashes' | 'peers' | 'store' | 'upgrade'>;
+
+/** Tokens of up to this many stores keep their full ids. */
+const FULL_IDS_MAX = 16;
+/** No name of a store begins with it. */
+const MARK = '~';
+/** In base 36. Two of 1,000 ids have the same 41 bits with a chance of 1 in 5 million. */
+const DIGITS = 8;
+const REFRESH_MS = 1_000;
+
+/**
+ * Keeps the session tokens of large clusters short, by naming stores with a hash of their id. Only ids that every node has reported are
+ * shortened, so whichever node gets the token can read it.
+ */
+export class ShortStoreIds {
+  readonly #context: Dependencies;
+  #shortOf = new Map<StoreId, StoreId>();
+  #fullOf = new Map<StoreId, StoreId>();
+  #refreshedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: Dependencies) {
+    this.#context = context;
+  }
+
+  shorten(token: SessionToken): SessionToken {
+    if (token.size <= FULL_IDS_MAX || !this.#context.upgrade.isOn(REGIONS_SINCE)) return token;
+    if (this.#context.clock.monotonicMs() - this.#refreshedAtMs > REFRESH_MS) this.#refresh();
+    return renamed(token, this.#shortOf);
+  }
+
+  /** An id that this node does not know stays as it is. That happens only on a new disk, which reads from others until it is filled. */
+  restore(token: SessionToken): SessionToken {
+    const short = [...token.keys()].filter((id) => id.startsWith(MARK));
+    if (short.length === 0) return token;
+    const isRecent = this.#context.clock.monotonicMs() - this.#refreshedAtMs <= REFRESH_MS;
+    if (!isRecent || !short.every((id) => this.#fullOf.has(id))) this.#refresh();
+    return renamed(token, this.#fullOf);
+  }
+
+  #refresh(): void {
+    const { clock, hashes, peers, store } = this.#context;
+    const all = [...peers.all()];
+    const ids = new Set([
+      store.id,
+      ...store.positions.keys(),
+      ...all.flatMap((peer) => [peer.storeId ?? store.id, ...peer.applied.keys()]),
+    ]);
+    const pairs = [...ids].map((id) => [id, (MARK + hashes.text(id).toString(36).slice(-DIGITS)) as StoreId] as const);
+    this.#fullOf = new Map(pairs.map(([id, short]) => [short, id]));
+    this.#shortOf = new Map(pairs.filter(([id]) => all.every((peer) => peer.storeId === id || peer.applied.has(id))));
+    this.#refreshedAtMs = clock.monotonicMs();
+  }
+}
+
+function renamed(token: SessionToken, names: ReadonlyMap<StoreId, StoreId>): SessionToken {
+  const result = new Map<StoreId, Sequence>();
+  for (const [id, sequence] of token) {
+    const name = names.get(id) ?? id;
+    if (sequence > (result.get(name) ?? 0)) result.set(name, sequence);
+  }
+  return result;
+}

@@ -1,0 +1,23 @@
+import type { NamespaceId } from '@meridian/core/base/ids';
+import type { Store } from '../../../ports/store.ts';
+
+/** The note with the size of each namespace, as JSON: `[[id, keys, bytes], ...]`. */
+const NOTE = 'namespace-sizes';
+
+export interface SavedSize {
+  readonly keys: number;
+  bytes: number;
+}
+
+export function savedSizes(store: Store): Map<NamespaceId, SavedSize> {
+  const entries = JSON.parse(store.note(NOTE) ?? '[]') as readonly (readonly [NamespaceId, number, number])[];
+  return new Map(entries.map(([id, keys, bytes]) => [id, { keys, bytes }]));
+}
+
+/** Writes nothing if the sizes are as they were saved. */
+export async function saveSizes(store: Store, sizes: ReadonlyMap<NamespaceId, SavedSize>): Promise<void> {
+  const text = JSON.stringify(
+    [...sizes].filter(([, { bytes }]) => bytes > 0).map(([id, { keys, bytes }]) => [id, keys, bytes]),
+  );
+  if (text !== (store.note(NOTE) ?? '[]')) await store.setNote(NOTE, text);
+}
