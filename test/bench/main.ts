@@ -11,6 +11,7 @@ import { comparePart } from './parts/compare.ts';
 import { compressionPart } from './parts/compression.ts';
 import { getPart } from './parts/get.ts';
 import { growthPart } from './parts/growth.ts';
+import { joinPart } from './parts/join.ts';
 import { lagPart } from './parts/lag.ts';
 import { layoutPart } from './parts/layout.ts';
 import { memoryPart } from './parts/memory.ts';
@@ -56,6 +57,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   bytes: bytesPart,
   'catch-up': catchUpPart,
   layout: layoutPart,
+  join: joinPart,
   compare: comparePart,
   memory: memoryPart,
   postgres: postgresPart,

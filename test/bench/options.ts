@@ -21,6 +21,7 @@ export const PARTS = [
   'bytes',
   'catch-up',
   'layout',
+  'join',
   'compare',
   'memory',
   'postgres',
@@ -49,6 +50,8 @@ export interface Options {
   readonly backlogKeys: number;
   /** In a region that gets one more store. */
   readonly movingKeys: number;
+  /** In a cluster whose second region is far away. */
+  readonly joinedKeys: number;
   /** How long a region is loaded while its layout changes. */
   readonly changeSeconds: number;
   readonly comparedKeys: number;
@@ -82,6 +85,7 @@ const FULL = {
   catchUpRounds: 2,
   backlogKeys: 200_000,
   movingKeys: 400_000,
+  joinedKeys: 1_000_000,
   changeSeconds: 20,
   comparedKeys: 1_000_000,
   growthKeys: [100_000, 1_000_000],
@@ -97,6 +101,7 @@ const QUICK = {
   catchUpRounds: 1,
   backlogKeys: 40_000,
   movingKeys: 100_000,
+  joinedKeys: 100_000,
   changeSeconds: 15,
   comparedKeys: 100_000,
   growthKeys: [100_000],

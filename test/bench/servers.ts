@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { LayoutPlan } from '@meridian/client/types';
 import { releasedProgram } from '../released/program.ts';
 import type { Release } from '../released/releases.ts';
 import { layoutIn } from '../support/layout-in-file.ts';
@@ -73,27 +74,32 @@ export interface GrowingRegion {
   readonly servers: readonly Server[];
   /** Starts the node of the new store, which waits until the cluster takes it in. */
   startJoining(): Promise<Server>;
-  /** Lets the cluster begin to take it in. */
-  grow(): Promise<void>;
+  /** Lets the cluster begin to take it in, and returns the plan. */
+  grow(): Promise<LayoutPlan>;
 }
 
-/** Starts a cluster of one region with this many embedded stores. */
-export async function startGrowingRegion(session: Session, stores: number): Promise<GrowingRegion> {
-  const { port, folder } = await regionFolder(session, stores + 1);
+/** Starts a region with this many embedded stores. With `hasFar`, a second region is as far away as the farthest of the demo. */
+export async function startGrowingRegion(session: Session, stores: number, hasFar = false): Promise<GrowingRegion> {
+  const { port, folder } = await regionFolder(session, stores + 2);
+  const far = hasFar ? [{ ...placeOf(port, stores + 1), name: 'ap-1', store: './ap-1' }] : [];
+  const args = hasFar ? ['--wan-lab'] : [];
   const nodes = Array.from({ length: stores }, (_none, at) => ({ ...placeOf(port, at), store: `./us-${at + 1}` }));
   const joining = { ...placeOf(port, stores), store: './joining', joined: 2 };
-  writeClusterFile(folder, 'before.yaml', nodes);
-  writeClusterFile(folder, 'after.yaml', [...nodes, joining]);
-  const servers = await Promise.all(nodes.map((node) => startIn(session, folder, 'before.yaml', node, [])));
-  const grow = async (): Promise<void> => {
+  writeClusterFile(folder, 'before.yaml', nodes, undefined, far);
+  writeClusterFile(folder, 'after.yaml', [...nodes, joining], undefined, far);
+  const servers = await Promise.all(
+    [...nodes, ...far].map((node) => startIn(session, folder, 'before.yaml', node, args)),
+  );
+  const grow = async (): Promise<LayoutPlan> => {
     const http = new HttpClient(1);
     const change = `${(servers[0] as Server).url}/admin/rebalance`;
     const layout = await layoutIn(join(folder, 'after.yaml'));
-    const { version } = await http.json<{ version: number }>('POST', change, { dryRun: true, layout });
-    await http.json('POST', change, { dryRun: false, version, layout });
+    const plan = await http.json<LayoutPlan>('POST', change, { dryRun: true, layout });
+    await http.json('POST', change, { dryRun: false, version: plan.version, layout });
     http.close();
+    return plan;
   };
-  return { servers, startJoining: () => startIn(session, folder, 'after.yaml', joining, []), grow };
+  return { servers, startJoining: () => startIn(session, folder, 'after.yaml', joining, args), grow };
 }
 
 type PlacedNode = ReturnType<typeof placeOf>;
@@ -113,8 +119,15 @@ async function regionFolder(
   return { port, folder };
 }
 
-function writeClusterFile(folder: string, name: string, nodes: readonly PlacedNode[], access?: object): void {
+function writeClusterFile(
+  folder: string,
+  name: string,
+  nodes: readonly PlacedNode[],
+  access?: object,
+  far: readonly PlacedNode[] = [],
+): void {
   const regions = [{ name: 'us-east', latitude: 38.9, longitude: -77, nodes }];
+  if (far.length > 0) regions.push({ name: 'ap-northeast', latitude: 35.7, longitude: 139.7, nodes: far });
   // JSON is YAML.
   const text = JSON.stringify({ cluster: 'bench', secretFile: './cluster.secret', regions, access });
   writeFileSync(join(folder, name), text, { mode: 0o600 });

@@ -44,6 +44,7 @@ describe('namespaces in three regions', () => {
       201,
       {
         name: 'orders',
+        partitionBy: 'tag',
         mode: 'eventual',
         conflict: 'siblings',
         placement: 'all',

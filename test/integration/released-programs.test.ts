@@ -75,7 +75,10 @@ describe.each(PROGRAMS)('a program written against $release', ({ release, overHt
       const result = await runCommand(args, { folder, env });
       const command = `meridian ${args.join(' ')}`;
       expect(result.code, `exit code of: ${command}\n${result.err}`).toBe(code);
-      if (out !== undefined) expect(result.out.trimEnd(), `output of: ${command}`).toBe(out);
+      // An object may gain fields.
+      if (out?.startsWith('{') && args.includes('--json'))
+        expect(JSON.parse(result.out), `output of: ${command}`).toMatchObject(JSON.parse(out));
+      else if (out !== undefined) expect(result.out.trimEnd(), `output of: ${command}`).toBe(out);
     }
   });
 });

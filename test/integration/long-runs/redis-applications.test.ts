@@ -10,16 +10,19 @@ const APPS = join(import.meta.dirname, '../../redis-apps');
  * Each application runs in two processes, which use these nodes. An eventual namespace decides about locks and limits in
  * each region by itself, so there both processes are in one region.
  */
-const NODES = { eventual: ['us-1', 'us-1'], strong: ['us-1', 'eu-1'] } as const;
+const NODES = { eventual: ['eu-1', 'eu-1'], 'three-stores': ['us-1', 'us-3'], strong: ['us-1', 'eu-1'] } as const;
 
 let cluster: Cluster;
 let ports: ReadonlyMap<string, number>;
 
 beforeAll(async () => {
-  cluster = await newCluster({ us: ['us-1'], eu: ['eu-1'], ap: ['ap-1'] });
+  cluster = await newCluster({ us: ['us-1', 'us-2', 'us-3'], eu: ['eu-1'], ap: ['ap-1'] });
   // On a busy machine, the first script can wait some seconds for its thread.
   ports = await cluster.startAllWithRedis(() => ({ args: ['--request-timeout-ms', '30000'] }));
   await cluster.client('us-1').putNamespace('eventual', { conflict: 'lww' });
+  await cluster
+    .client('us-1')
+    .putNamespace('three-stores', { conflict: 'lww', placement: { us: 2 }, partitionBy: 'namespace' });
   await cluster.client('us-1').putNamespace('strong', { mode: 'strong' });
   await cluster.client('eu-1').putNamespace('strong', { mode: 'strong' });
 });
@@ -112,7 +115,7 @@ function itServesCacheSessionsAndLocks(sites: () => Sites): void {
   });
 }
 
-describe.each(['eventual', 'strong'] as const)('one %s namespace', (mode) => {
+describe.each(['eventual', 'three-stores', 'strong'] as const)('one %s namespace', (mode) => {
   const urlOf = (node: string) => `redis://${mode}:any@127.0.0.1:${ports.get(node)}`;
 
   /** Runs an application during the present suite. */
@@ -232,12 +235,12 @@ describe.each(['eventual', 'strong'] as const)('one %s namespace', (mode) => {
   it('shows its keys to redis_exporter', async () => {
     requireSystemPackage('prometheus-redis-exporter');
     const namespace = `counted-${mode}`;
-    await cluster.client('us-1').putNamespace(namespace, { mode });
+    await cluster.client('us-1').putNamespace(namespace, { mode: mode === 'strong' ? mode : 'eventual' });
     const client = cluster.client('us-1', { namespace });
     await Promise.all(upTo(30).map((number) => client.put(`key${number}`, number)));
     const exporter = await startWebProgram((address) => ({
       program: 'prometheus-redis-exporter',
-      args: ['-web.listen-address', address, '-redis.addr', `redis://127.0.0.1:${ports.get('us-1')}`],
+      args: ['-web.listen-address', address, '-redis.addr', `redis://127.0.0.1:${ports.get('eu-1')}`],
       env: { REDIS_USER: namespace, REDIS_PASSWORD: 'any' },
     }));
     onTestFinished(() => exporter.stop());

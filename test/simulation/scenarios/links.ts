@@ -239,3 +239,40 @@ export function stalledDiskIsAvoidedUntilItRecovers(): Promise<void> {
     deepStrictEqual(await problems(), '');
   });
 }
+
+/** All regions update a large value at once, each in its turn. */
+export function racingUpdatesOfLargeValueCostLittle(): Promise<void> {
+  return onLinks(2, THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    const body = new SeededRandom(1).bytes(100_000);
+    await putBytes(cluster, LOCKS.in, 'file', body);
+    await cluster.settle();
+    const update = async (node: string, at: number): Promise<void> => {
+      const { keyValues } = cluster.node(node).service;
+      const options = optionsOf({ level: 'strong', timeoutMs: 10_000, turn: node });
+      const { head, values } = await keyValues.get(LOCKS.in, 'file', options);
+      const changed = {
+        body: values[0]!.body.slice().fill(7, 100 * at, 100 * at + 20),
+        contentType: values[0]!.contentType,
+      };
+      await keyValues.put(LOCKS.in, 'file', changed, undefined, {
+        ...options,
+        conditions: { ifMatch: `"${head.etag}"` },
+      });
+    };
+    const bytes = await bytesOf(cluster, () => Promise.all(['us-1', 'eu-1', 'ap-1'].map(update)));
+    ok(bytes < 30_000, `${bytes} bytes have crossed for three changes of 20`);
+  });
+}
+
+/** eu-1 hears its nearest replica, which does not hear it. */
+export function oneWayCutFailsNoStrongWrite(): Promise<void> {
+  return onLinks(1_000, THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    const cutAtMs = cluster.time.nowMs + 1_010;
+    void cluster.time.sleep(1_010).then(() => {
+      cluster.passes = (from, to) => from !== 'eu-1' || to !== 'us-1';
+    });
+    while (cluster.time.nowMs < cutAtMs + 5_000) await cluster.put('eu-1', 'own', 'x', { ...LOCKS, timeoutMs: 5_000 });
+  });
+}

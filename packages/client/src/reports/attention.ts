@@ -15,6 +15,7 @@ export interface ClusterStatus {
 export function attentionLines({ health, regions }: ClusterStatus, nowMs: number, style: Style): string[] {
   return [
     ...problemLines({ health, regions }, style),
+    ...splitLines(regions, style),
     ...linkLines(regions, style),
     ...upgradeLines(health, style),
     ...layoutLines(health, style),
@@ -31,6 +32,21 @@ function problemLines({ health, regions }: ClusterStatus, style: Style): string[
     : (health.problems ?? []).map((problem) => `${health.node}: ${problem}`);
   return [...lines, ...nodes.flatMap((node) => problemsOf(node).map((problem) => `${node.name}: ${problem}`))].map(
     (line) => style('red', line),
+  );
+}
+
+/** Two regions may have lost each other while the node that was asked reaches both. */
+function splitLines(regions: readonly RegionStatus[], style: Style): string[] {
+  const answering = regions.filter(({ reachable }) => reachable);
+  const misses = ({ nodes }: RegionStatus, other: RegionStatus): boolean =>
+    nodes.every(
+      ({ reachable, unreachable }) => !reachable || other.nodes.every(({ store }) => unreachable?.includes(store)),
+    );
+  return answering.flatMap((one, at) =>
+    answering
+      .slice(at + 1)
+      .filter((other) => misses(one, other) && misses(other, one))
+      .map((other) => style('red', `${one.name} and ${other.name} cannot reach each other`)),
   );
 }
 

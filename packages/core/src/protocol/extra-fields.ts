@@ -113,6 +113,8 @@ export const EXTRA = {
   turn: 33,
   /** DECIDED: keys on which requests conflict, in the shape `toldHotKeys`. */
   hotKeys: 34,
+  /** REQUEST with a CONSULT in a turn: the sender wants only the turn, and reads the value itself. The shape is `flag`. */
+  turnOnly: 35,
 } as const;
 /**
  * The versions that a node announces. Fields:

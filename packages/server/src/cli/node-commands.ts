@@ -12,6 +12,11 @@ export function addNodeCommands(root: Command, dependencies: Dependencies): void
     );
   addSettings(demo, [...settingsOfScope('demo'), 'redisListen', 'console', 'allowedHosts'])
     .option('--no-wan', 'do not emulate the round-trip times between regions')
+    .option(
+      '--nodes-per-region <N>',
+      'nodes in each region, up to 6: each with its own store, in up to three zones',
+      '1',
+    )
     .option('--engine <ENGINE>', 'the storage engine: leveldb or postgres', 'leveldb')
     .option('--secure', 'use TLS, and access control with one token for an administrator and one for a reader')
     .option('--reset', 'delete the data of earlier demos in the data folder first')

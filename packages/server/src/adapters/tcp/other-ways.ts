@@ -9,6 +9,8 @@ import type { PeerLink } from './peer-link.ts';
 const LOOKS = 4;
 /** A relay is tried after so many looks without a sign of life. By then a new direct connection would have been made. */
 const RELAY_AFTER_LOOKS = 7;
+/** A peer that speaks but answers no ping for so many looks does not hear this node. A full link may delay an answer by seconds. */
+const DEAF_AFTER_LOOKS = 10;
 /** The pauses after an attempt. A relay that cannot help says so at once, and the next one may. */
 const PAUSE_LOOKS = { direct: 4, relay: 1, afterAllRelays: 6 };
 
@@ -32,6 +34,9 @@ interface Trouble {
   /** For how many looks the peer has been silent or down. */
   looks: number;
   heard: number | undefined;
+  pongs: number | undefined;
+  /** In how many looks since its last pong the peer has sent something else. */
+  unansweredLooks: number;
   wasRelayed: boolean;
   relaysTried: number;
   readonly direct: Way;
@@ -40,7 +45,7 @@ interface Trouble {
 
 /**
  * Finds another way to a peer that this node is to connect to:
- * - If its connection is silent, it dials again while the old one is still open. A firewall may have forgotten that one.
+ * - If its connection is silent in either direction, it dials again while the old one is still open. A firewall may have forgotten that one.
  * - If that does not help, or there is no connection, it asks a third node to carry one.
  * - While a third node does, it tries the direct link again and again.
  */
@@ -67,8 +72,13 @@ export class OtherWays {
   #look(dialer: Dialer): void {
     const link = this.#parts.linkTo(dialer.node);
     const trouble = this.#troubleOf(dialer);
-    const heard = link?.main.heardAtMs;
-    const isWell = link && (heard !== trouble.heard || !link.main.isAwaitingData);
+    const [heard, pongs] = [link?.main.heardAtMs, link?.main.pongs];
+    const speaks = heard !== trouble.heard;
+    if (!pongs || pongs !== trouble.pongs) trouble.unansweredLooks = 0;
+    else if (speaks) trouble.unansweredLooks += 1;
+    trouble.pongs = pongs;
+    const isDeaf = trouble.unansweredLooks >= DEAF_AFTER_LOOKS;
+    const isWell = link && !isDeaf && (speaks || !link.main.isAwaitingData);
     trouble.looks = isWell ? 0 : trouble.looks + 1;
     // If a relay has gone, the direct link is already known to be down.
     if (!link && trouble.wasRelayed) trouble.looks = RELAY_AFTER_LOOKS;
@@ -77,7 +87,10 @@ export class OtherWays {
     for (const way of [trouble.direct, trouble.relayed]) way.pause -= 1;
     // A node of release 0.4.0 would take a second connection for a second node of this name. And a refusal is the same on every way.
     if ((link && link.main.version < LANES_SINCE) || dialer.refusal !== undefined) return;
-    const isUnchanged = (): boolean => this.#parts.linkTo(dialer.node)?.main.heardAtMs === heard;
+    const isUnchanged = (): boolean => {
+      const main = this.#parts.linkTo(dialer.node)?.main;
+      return isDeaf ? main?.pongs === pongs : main?.heardAtMs === heard;
+    };
     // Without a connection, the dialer itself tries the direct way.
     if (link && (link.via || trouble.looks >= LOOKS) && trouble.direct.pause <= 0)
       this.#try(dialer, trouble.direct, undefined, PAUSE_LOOKS.direct, link.via ? () => true : isUnchanged);
@@ -102,6 +115,8 @@ export class OtherWays {
       trouble = {
         looks: 0,
         heard: undefined,
+        pongs: undefined,
+        unansweredLooks: 0,
         wasRelayed: false,
         relaysTried: 0,
         direct: { pause: 0 },

@@ -72,7 +72,7 @@ async function startCluster(folder: string, dependencies: Dependencies) {
   const basePort = await freeBasePort();
   const places = [placeOf('us-east')];
   const { clusterFile } = withTokensOfFiles(
-    prepareDemo({ places, basePort, dataDir: folder, engine: 'leveldb', isSecure: true }),
+    prepareDemo({ places, basePort, dataDir: folder, nodesPerRegion: 1, engine: 'leveldb', isSecure: true }),
   );
   const nodeName = clusterFile.regions[0]?.nodes[0]?.name as string;
   const { bytes } = readSecret(clusterFile.secretFile);

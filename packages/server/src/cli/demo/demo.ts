@@ -31,6 +31,7 @@ interface DemoFlags {
   /** False with `--no-wan`. */
   readonly wan: boolean;
   readonly engine: string;
+  readonly nodesPerRegion?: string;
   readonly secure?: boolean;
   readonly verbose?: boolean;
   readonly reset?: boolean;
@@ -47,9 +48,10 @@ const PORTS_WAIT_MS = 3_000;
 /** The demo is usually open and runs beside a browser. No web site can have one of these names. */
 const LOOPBACK_HOSTS = ['localhost', '*.localhost', '127.0.0.1', '[::1]'];
 
-/** Runs one node for each region until a signal comes. */
+/** Runs the nodes of each region until a signal comes. */
 export async function demo(flags: DemoFlags, dependencies: Dependencies): Promise<void> {
   const engine = engineOf(flags.engine);
+  const nodesPerRegion = nodeCountOf(flags.nodesPerRegion);
   const {
     regions,
     basePort,
@@ -68,13 +70,13 @@ export async function demo(flags: DemoFlags, dependencies: Dependencies): Promis
   }
   try {
     if (flags.reset) resetDemo(folder);
-    const settings = { places, basePort, dataDir: folder, engine, isSecure: flags.secure ?? false };
+    const settings = { places, basePort, nodesPerRegion, dataDir: folder, engine, isSecure: flags.secure ?? false };
     const isNew = engine === 'postgres' && !hasPassword(folder);
     const file = prepareDemo(settings);
     if (isNew) await deleteOrphanedDatabases(file, folder);
     await checkPorts(addressesOf(file, settings), PORTS_WAIT_MS);
     await checkOpenToFetch(file.regions.flatMap(({ nodes }) => nodes.map(({ http }) => http)));
-    const redis = await redisAddresses(redisListen, basePort, places.length);
+    const redis = await redisAddresses(redisListen, basePort, places.length * nodesPerRegion);
     const databases = engine === 'postgres' ? databasesOf(file, folder, basePort, dependencies) : [];
     try {
       await startDatabases(databases, dependencies);
@@ -134,7 +136,9 @@ async function runRegions(
   dependencies: Dependencies,
 ): Promise<void> {
   const stopping = new AbortController();
-  const nodes = file.regions.flatMap((region) => region.nodes);
+  const nodes = file.regions
+    .flatMap((region) => region.nodes)
+    .sort((one, other) => portOf(one.http) - portOf(other.http));
   const regions = nodes.map(({ name }, at) =>
     regionProcess(name, at, file.path, folder, protection, flags, dependencies),
   );
@@ -175,7 +179,11 @@ function welcome(
   const { stdout } = dependencies;
   const offers = { hasWan: flags.wan, hasConsole: flags.console === 'on', redis: flags.redis };
   stdout.write(`${welcomeLines(file, protection, offers, dependencies, out).join('\n')}\n`);
-  const processes = regions.map(({ node, pid }) => `${node} ${pid}`).join(', ');
+  // Many nodes would not fit on a line. Each has its process id in a file of the data folder.
+  const processes =
+    regions.length > file.regions.length
+      ? 'are in the .pid files of the data folder'
+      : regions.map(({ node, pid }) => `${node} ${pid}`).join(', ');
   stdout.write(`${out('dim', `processes ${processes}`)}
 ${out('dim', 'Press Ctrl-C to stop.')}
 `);
@@ -229,6 +237,16 @@ const DECIDED_BY_FLAGS = ['cluster', 'node', 'wanLab'].map(variableOf);
 function childEnvironment(env: Dependencies['env']): Record<string, string | undefined> {
   const kept = Object.entries(env).filter(([variable]) => !DECIDED_BY_FLAGS.includes(variable));
   return { ...Object.fromEntries(kept), [variableOf('logFormat')]: 'json' };
+}
+
+function portOf(address: string): number {
+  return Number(address.slice(address.lastIndexOf(':') + 1));
+}
+
+function nodeCountOf(text = '1'): number {
+  if (!/^[1-6]$/.test(text))
+    throw new SettingError('--nodes-per-region', `expected a number from 1 to 6, found '${text}'`);
+  return Number(text);
 }
 
 function engineOf(engine: string): Engine {

@@ -18,11 +18,14 @@ const SECRET_FILE = 'cluster.secret';
 export const PEER_PORT_OFFSET = 1_000;
 /** The port of its database is its HTTP port plus this. */
 const DATABASE_PORT_OFFSET = 2_000;
+const ZONES = ['a', 'b', 'c'];
 const LOOPBACK = '127.0.0.1';
 
 export interface DemoSettings {
   readonly places: readonly WanPlace[];
   readonly basePort: number;
+  /** With PostgreSQL, they share the region's database. */
+  readonly nodesPerRegion: number;
   /** An absolute path to an existing folder. */
   readonly dataDir: string;
   readonly engine: Engine;
@@ -78,7 +81,7 @@ export function placeOf(region: string): WanPlace {
   );
 }
 
-function checkOldRegions(path: string, { places, dataDir, engine }: DemoSettings): void {
+function checkOldRegions(path: string, { places, dataDir, engine, nodesPerRegion }: DemoSettings): void {
   if (!existsSync(path)) return;
   const oldFile = parseClusterFile(path, readFileSync(path, 'utf8'));
   // Ignore regions without data: the file is written before the regions start, and their start may have failed.
@@ -91,6 +94,12 @@ function checkOldRegions(path: string, { places, dataDir, engine }: DemoSettings
     throw new SettingError(
       dataDir,
       `holds data of the engine ${oldEngine}; use --engine ${oldEngine}, or another --data-dir`,
+    );
+  const oldCount = oldRegions[0]?.nodes.length;
+  if (oldCount !== nodesPerRegion)
+    throw new SettingError(
+      dataDir,
+      `holds data for --nodes-per-region ${oldCount}; use that, --reset, or another --data-dir`,
     );
   const old = oldRegions.map(({ name }) => name);
   const regions = places.map(({ name }) => name);
@@ -112,20 +121,22 @@ function belongsTo(node: string, entry: string): boolean {
   return entry === node || entry.startsWith(`${node}.`);
 }
 
-/** The cluster file: one node with its own store in each region, and the round-trip times between regions. */
-function clusterText({ places, basePort, dataDir, engine, isSecure }: DemoSettings): string {
+/** The cluster file: the nodes of each region, and the round-trip times between regions. The first nodes of all regions get the first ports. */
+function clusterText({ places, basePort, dataDir, engine, isSecure, nodesPerRegion }: DemoSettings): string {
   const regions = places.map(({ name, latitude, longitude }, at) => ({
     name,
     latitude,
     longitude,
-    nodes: [
-      {
-        name: nodeNameOf(name),
-        http: `${LOOPBACK}:${basePort + at}`,
-        peer: `${LOOPBACK}:${basePort + PEER_PORT_OFFSET + at}`,
-        store: engine === 'leveldb' ? `./${nodeNameOf(name)}` : databaseUrl(dataDir, databasePort(basePort, at)),
-      },
-    ],
+    nodes: Array.from({ length: nodesPerRegion }, (_none, place) => {
+      const [node, port] = [nodeNameOf(name, place), basePort + place * places.length + at];
+      return {
+        name: node,
+        http: `${LOOPBACK}:${port}`,
+        peer: `${LOOPBACK}:${port + PEER_PORT_OFFSET}`,
+        store: engine === 'leveldb' ? `./${node}` : databaseUrl(dataDir, databasePort(basePort, at)),
+        ...(engine === 'leveldb' && nodesPerRegion > 1 ? { zone: ZONES[place % ZONES.length] } : {}),
+      };
+    }),
   }));
   const rtt = Object.fromEntries(
     places.flatMap((one, at) =>
@@ -171,6 +182,6 @@ function databaseUrl(dataDir: string, port: number): string {
   return `postgres://${SUPERUSER}@${LOOPBACK}:${port}/postgres?password_file=${encodeURIComponent(passwordFileIn(dataDir))}`;
 }
 
-export function nodeNameOf(region: string): string {
-  return `${region}-1`;
+export function nodeNameOf(region: string, place = 0): string {
+  return `${region}-${place + 1}`;
 }

@@ -38,12 +38,20 @@ export function welcomeLines(
     '',
     ...(hasConsole ? [`See it in a browser: ${style('cyan', page)}`, ''] : []),
     ...regionLines(file, protection, hasWan, style),
-    ...(redis.length > 0 ? ['', `Redis clients, in this order: ${style('cyan', redis.join(' '))}`] : []),
+    ...furtherNodeLines(file),
+    ...(redis.length > 0
+      ? ['', `Redis clients, in this order: ${style('cyan', redis.slice(0, file.regions.length).join(' '))}`]
+      : []),
     ...tokens,
     '',
     ...lines,
     '',
   ];
+}
+
+function furtherNodeLines({ regions }: ClusterFile): readonly string[] {
+  const [count, last] = [regions[0]?.nodes.length ?? 1, regions.at(-1)?.nodes.at(-1)?.http.split(':').at(-1)];
+  return count === 1 ? [] : ['', `Each region has ${count} nodes. The others have the next ports, up to ${last}.`];
 }
 
 /** More columns do not fit into 80 characters. */

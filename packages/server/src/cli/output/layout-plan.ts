@@ -117,10 +117,14 @@ function zoneLines({ zones = [] }: LayoutPlan): readonly string[] {
   return cut(lines);
 }
 
+export function plannedSeconds({ refill }: Pick<LayoutPlan, 'refill'>): number {
+  return refill.seconds + PHASES_SECONDS;
+}
+
 function copyLines({ moves, refill }: LayoutPlan): readonly string[] {
   if (moves.length === 0) return [];
-  const { keys, bytes, seconds } = refill;
-  const time = durationText((seconds + PHASES_SECONDS) * 1_000);
+  const { keys, bytes } = refill;
+  const time = durationText(plannedSeconds({ refill }) * 1_000);
   const sent =
     keys === 0 ? '' : `Every old replica sends its copy: ${countText(keys)} keys, ${bytesText(bytes)} in all. `;
   return [

@@ -1,10 +1,11 @@
-import type { Sequence } from '@meridian/core/base/ids';
+import type { NodeName, Sequence } from '@meridian/core/base/ids';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
 import type { Size } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { STATUS, statusResult } from '@meridian/core/protocol/calls';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { StoreMetrics } from '../../ports/store.ts';
+import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { troubledLinks } from '../cluster/troubled-links.ts';
 import type { LayoutAgreement } from '../layout/layout-agreement.ts';
@@ -96,6 +97,7 @@ export class Status implements StatusService {
   readonly #startedAtMs: number;
   /** The name of the storage engine, as the store last reported it. */
   #engine = 'unknown';
+  readonly #lastHeld = new Map<NodeName, Size>();
 
   constructor(context: Dependencies, parts: StatusParts, version: string) {
     this.#context = context;
@@ -297,7 +299,14 @@ export class Status implements StatusService {
     const isSelf = node.name === self.node;
     const reachable = isSelf || (peer !== undefined && peers.isLive(peer));
     const troubled = isSelf ? troubledLinks(this.#context) : (reachable && peer?.troubledLinks) || [];
-    const held = reachable ? await this.#holdings(node).catch(() => undefined) : undefined;
+    // A node that serves but answers late is behind a full link. Its last figures are nearer to the truth than "no store".
+    const held = reachable
+      ? await this.#holdings(node).catch((error: unknown) =>
+          error instanceof CallFailed ? (this.#lastHeld.get(node.name) ?? 'late') : undefined,
+        )
+      : undefined;
+    const size = held === 'late' ? undefined : held;
+    const problems = isSelf ? problemsOf(this.#context) : (reachable && peer?.problems) || [];
     return {
       name: node.name,
       http: node.http,
@@ -306,9 +315,12 @@ export class Status implements StatusService {
       reachable,
       rttMs: isSelf ? 0 : peer?.rttMs === undefined ? null : roundMs(peer.rttMs),
       lagMs: isSelf ? 0 : peer === undefined ? null : this.#lagMs(peer),
-      keys: held?.keys ?? null,
-      bytes: held?.bytes ?? null,
-      problems: isSelf ? problemsOf(this.#context) : (reachable && peer?.problems) || [],
+      keys: size?.keys ?? null,
+      bytes: size?.bytes ?? null,
+      problems:
+        held === 'late' && problems.length === 0
+          ? [`it did not answer ${self.node} in time: a link may be full`]
+          : problems,
       unreachable: isSelf ? peers.unreachableStores() : (peer?.layout?.unreachable ?? null),
       troubledLinks: troubled.map(([to, fullForSeconds, via]) => ({ to, fullForSeconds, via })),
     };
@@ -320,6 +332,7 @@ export class Status implements StatusService {
       // Do not ask a node that has reported that its store does not answer.
       if (peers.get(node.name)?.isServing === false) return undefined;
       const [keys, bytes] = await calls.call(node.name, 'status', STATUS_TIMEOUT_MS, [STATUS], statusResult);
+      this.#lastHeld.set(node.name, { keys, bytes });
       return { keys, bytes };
     }
     const figures = await this.storeMetrics();

@@ -118,6 +118,7 @@ export class RowExpander {
     for (const [at, row] of open.entries()) {
       this.#apply(row, row.earlier?.whole, own[at]);
       this.#applyTo(row, localStore.recent.get(row.key)?.bytes);
+      this.#apply(row, ...localStore.recent.earlierRows(row.key));
     }
     const left = open.filter(isOpen);
     const byNeighbour = Map.groupBy(left, (row) => this.#neighbourFor(row));

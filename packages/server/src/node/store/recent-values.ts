@@ -13,6 +13,7 @@ import { LARGE_BYTES } from '../runtime/limits.ts';
 import type { RowToMerge } from './merge-rows.ts';
 
 const BYTES_MAX = 32 * 1024 * 1024;
+const ROWS_MAX = 16;
 
 /** The encoded value of a proposal. */
 export interface ValueBytes {
@@ -31,6 +32,8 @@ export class RecentValues {
   readonly #storedFromBytes: number;
   readonly #values = new AgedMap<RecordKey, ValueBytes>();
   #bytes = 0;
+  /** The large rows that were last stored, the oldest first. On a busy key, a stream brings values that are already replaced here. */
+  readonly #rows: Pick<StoredRow, 'key' | 'record'>[] = [];
 
   constructor(storedFromBytes: number) {
     this.#storedFromBytes = storedFromBytes;
@@ -38,6 +41,16 @@ export class RecentValues {
 
   get(key: RecordKey): ValueBytes | undefined {
     return this.#values.get(key);
+  }
+
+  earlierRows(key: RecordKey): readonly Uint8Array[] {
+    return this.#rows.filter((row) => row.key === key).map(({ record }) => record);
+  }
+
+  #keepRow(key: RecordKey, record: Uint8Array): void {
+    const rows = this.#rows;
+    if (!rows.some((row) => row.record === record)) rows.push({ key, record });
+    while (rows.length > ROWS_MAX || rows.reduce((sum, row) => sum + row.record.length, 0) > BYTES_MAX) rows.shift();
   }
 
   onReceived(key: RecordKey, proposal: Proposal | undefined): void {
@@ -52,6 +65,7 @@ export class RecentValues {
 
   /** Called with a register that was read from the store, or committed to it. */
   onStored({ key, record }: Pick<StoredRow, 'key' | 'record'>): void {
+    if (record.length >= LARGE_BYTES) this.#keepRow(key, record);
     const kept = this.#values.get(key);
     if (!kept && record.length < this.#storedFromBytes) return;
     const { accepted } = decodeBallots(record);

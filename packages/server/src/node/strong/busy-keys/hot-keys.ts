@@ -5,7 +5,7 @@ import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/id
 import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'self'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'localStore' | 'peers' | 'self'>;
 
 const HOT_MS = 5_000;
 /** While a key stays hot, the other nodes hear of it again after this time. */
@@ -105,9 +105,13 @@ export class HotKeys {
    * request on a single key, it is chosen among the replicas of that key.
    */
   meetingPeer(key?: RecordKey): Peer | undefined {
-    const { catalog, peers, self } = this.#context;
+    const { catalog, localStore, peers, self } = this.#context;
+    // The others pass over a node whose disk fails, so it must do so too.
+    const isUnfit = localStore.isStalled || localStore.failure !== undefined;
     const stepOf = (node: NodeName): number =>
-      Math.floor((this.#notices.distanceMs.get(node) ?? Number.POSITIVE_INFINITY) / DISTANCE_STEP_MS);
+      node === self.node && isUnfit
+        ? Number.POSITIVE_INFINITY
+        : Math.floor((this.#notices.distanceMs.get(node) ?? Number.POSITIVE_INFINITY) / DISTANCE_STEP_MS);
     let best: Peer | undefined;
     for (const peer of peers.all()) {
       if (!peers.isLive(peer) || peers.isQuiet(peer) || !peer.isServing || !this.#notices.distanceMs.has(peer.node))

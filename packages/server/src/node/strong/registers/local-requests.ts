@@ -7,7 +7,7 @@ import type { NodeContext } from '../../store/context.ts';
 import { storeWithin } from '../../store/readiness.ts';
 import type { HotKeys } from '../busy-keys/hot-keys.ts';
 import { LockWaiters } from '../busy-keys/lock-waiters.ts';
-import { type Turns, waitMsOf } from '../busy-keys/turns.ts';
+import { type Turns, type ValuesAfter, waitMsOf } from '../busy-keys/turns.ts';
 import type { DurableAcceptor } from './durable-acceptor.ts';
 import type { TracedReads } from './intents/traced-reads.ts';
 import type { LeasedReads } from './leases/leased-reads.ts';
@@ -57,14 +57,17 @@ export class LocalRequests {
     return { ...answer, value: unlessBlank(await this.#parts.tracedReads.shown(answer.value, call)) };
   }
 
+  async holdsLargeValue(key: RecordKey): Promise<boolean> {
+    return (await this.#valuesHere(key)).some((value) => isLarge(value?.body));
+  }
+
+  takeTurn(call: LocalCall): Promise<ValuesAfter | undefined> {
+    return this.#parts.turns.take({ name: nameOf(call) as string, keys: [call.key], waitMs: this.#waitMsOf(call) });
+  }
+
   /** Waits for the caller's turn, and reads. */
   async readInTurn(call: LocalCall): Promise<RegisterAnswer> {
-    const left = await this.#parts.turns.take({
-      name: nameOf(call) as string,
-      keys: [call.key],
-      waitMs: this.#waitMsOf(call),
-    });
-    const value = left?.get(call.key);
+    const value = (await this.takeTurn(call))?.get(call.key);
     if (!value) return this.read(call);
     return { value: unlessBlank(value), store: this.#context.store.id, rounds: 0, asked: 1, answered: 1, hops: [] };
   }
@@ -146,6 +149,13 @@ export class LocalRequests {
 /** Whether `refusal` may answer a change. One with an idempotency key is always proposed, because an earlier try of it may be undecided. */
 export function isConditional({ condition, idempotencyId }: ChangeRequest): boolean {
   return condition.kind !== 'always' && idempotencyId === null;
+}
+
+/** From this size on, a further round trip takes less time on a thin link than the value. */
+const LARGE_BYTES = 64 * 1024;
+
+export function isLarge(body: Uint8Array | null | undefined): boolean {
+  return (body?.length ?? 0) >= LARGE_BYTES;
 }
 
 function nameOf({ key, turn }: LocalCall): string | undefined {

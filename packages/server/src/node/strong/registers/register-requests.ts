@@ -1,5 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import { flag } from '@meridian/core/base/shape';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
 import type { ChangeRequest, Verdict } from '@meridian/core/consensus/paxos/change';
 import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
@@ -15,6 +16,7 @@ import {
 import { EXTRA, type Extras, extraOf, type SentTurn, sentTurn } from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
 import { OFFERS_SINCE } from '@meridian/core/protocol/protocol';
+import { valueIn } from '@meridian/core/record/mutation';
 import { CallFailed } from '../../cluster/calls.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import { forwardRead, forwardWrite, NOTHING_DONE } from '../../routing/forward.ts';
@@ -26,7 +28,7 @@ import type { Hop } from '../../service/key-values.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { HotKeys } from '../busy-keys/hot-keys.ts';
 import { type Counts, changeCall, changeIn, sentVerdict, verdictIn } from './forwarded-change.ts';
-import { isConditional, type LocalCall, type LocalRequests } from './local-requests.ts';
+import { isConditional, isLarge, type LocalCall, type LocalRequests } from './local-requests.ts';
 import type { RegisterAnswer } from './registers.ts';
 
 type Dependencies = Pick<
@@ -52,6 +54,8 @@ export interface ChangeAnswer {
 interface Routed extends LocalCall {
   /** Whether the sender has taken this node for the meeting node. */
   readonly isFinal: boolean;
+  /** Set by a reader that holds a large value. Its own read then brings only a hash of it over the links. */
+  readonly isTurnOnly?: boolean | undefined;
 }
 
 /**
@@ -71,10 +75,14 @@ export class RegisterRequests {
 
   async read(key: RecordKey, request: RunningRequest): Promise<ReadAnswer> {
     const call = this.#callOf(key, request);
-    const inTurn =
-      call.turn !== undefined &&
-      (await this.#takeTurn({ ...call, deadline: call.deadline.share(TURN_SHARE) }, null).catch(unlessFailed));
-    if (inTurn) return inTurn;
+    if (call.turn !== undefined) {
+      const isTurnOnly = await this.#local.holdsLargeValue(key);
+      const inTurn = await this.#takeTurn(
+        { ...call, isTurnOnly, deadline: call.deadline.share(TURN_SHARE) },
+        null,
+      ).catch(unlessFailed);
+      if (inTurn && !isTurnOnly) return inTurn;
+    }
     if (this.#context.catalog.isReplicaHere(key)) return this.#readAnswer(await this.#local.read(call));
     return consulted(await forwardRead(this.#context, key, [CONSULT, key], consultResult, request));
   }
@@ -125,12 +133,25 @@ export class RegisterRequests {
   #received(from: NodeName, message: Request, key: RecordKey, deadline: Deadline): readonly [Routed, number | null] {
     if (!this.#context.catalog.isReplicaHere(key)) throw noReplicaHere();
     const [isFinal = false, turn, waitMs = null] = extraOf(message, EXTRA.turn, sentTurn) ?? [];
-    return [{ key, requestId: message[2], deadline, from, turn: turn ?? undefined, isFinal }, waitMs];
+    return [
+      {
+        key,
+        requestId: message[2],
+        deadline,
+        from,
+        turn: turn ?? undefined,
+        isFinal,
+        isTurnOnly: extraOf(message, EXTRA.turnOnly, flag),
+      },
+      waitMs,
+    ];
   }
 
   async #change(call: Routed, proposed: ChangeRequest): Promise<ChangeAnswer> {
     const isHere = this.#context.catalog.isReplicaHere(call.key);
     const meeting = isHere ? this.#meetingPeer(call) : undefined;
+    // A large value would cross to the meeting node whole. From here, only what has changed in it is sent.
+    if (meeting && isLarge(valueIn(proposed.mutation)?.body)) return this.#changeBesideTurn(call, proposed);
     // Only the meeting node knows whether it is the caller's turn.
     const mayRefuse = isHere && isConditional(proposed) && !(meeting && call.turn);
     let answer = mayRefuse ? await this.#local.refusal(call, proposed) : undefined;
@@ -141,6 +162,16 @@ export class RegisterRequests {
     }
     answer ??= await this.#local.change(call, proposed);
     return { verdict: answer.verdict, served: this.#servedHere(answer) };
+  }
+
+  /** Makes a change here, and then gives back the turn that the caller may have at the meeting node. */
+  async #changeBesideTurn(call: Routed, proposed: ChangeRequest): Promise<ChangeAnswer> {
+    try {
+      const answer = await this.#local.change(call, proposed);
+      return { verdict: answer.verdict, served: this.#servedHere(answer) };
+    } finally {
+      void this.waitInLine(call.key, 0, call);
+    }
   }
 
   async #forwardChange(call: Routed, proposed: ChangeRequest, meeting: Peer | undefined): Promise<ChangeAnswer> {
@@ -173,8 +204,9 @@ export class RegisterRequests {
         ),
       );
     }
-    if (waitMs === null) return this.#readAnswer(await this.#local.readInTurn(call));
-    await this.#local.waitInLine(call, waitMs);
+    if (waitMs !== null) await this.#local.waitInLine(call, waitMs);
+    else if (call.isTurnOnly) await this.#local.takeTurn(call);
+    else return this.#readAnswer(await this.#local.readInTurn(call));
     return this.#readAnswer({ value: null, store: store.id, rounds: 0, asked: 0, answered: 0, hops: [] });
   }
 
@@ -207,9 +239,10 @@ export class RegisterRequests {
   }
 }
 
-function turnExtras({ turn }: Routed, meeting: Peer | undefined, waitMs: number | null): Extras {
+function turnExtras({ turn, isTurnOnly }: Routed, meeting: Peer | undefined, waitMs: number | null): Extras {
   const sent: SentTurn = [meeting !== undefined, turn ?? null, waitMs];
-  return meeting || turn ? [[EXTRA.turn, sent]] : [];
+  if (!meeting && !turn) return [];
+  return [[EXTRA.turn, sent], ...(isTurnOnly ? [[EXTRA.turnOnly, true] as const] : [])];
 }
 
 function consulted({ result, hop }: { readonly result: ConsultResult; readonly hop: Hop }): ReadAnswer {
