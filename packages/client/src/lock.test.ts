@@ -86,12 +86,12 @@ describe('a call that is aborted', () => {
     expect([version, stored]).toEqual([1, undefined]);
   });
 
-  it('ends at once while somebody else holds the lock', async () => {
+  it('ends at once while somebody else holds the lock, and gives up its place in the line', async () => {
     stored = { value: { holder: 'other' }, etag: '"v1.1"' };
     links.GET = (apply) => after(5_000).then(apply);
     const call = locking({ signal: abortedAfter(100) });
     await vi.advanceTimersByTimeAsync(100);
-    expect([call.outcome, sent]).toEqual(['enough', ['PUT', 'GET']]);
+    expect([call.outcome, sent]).toEqual(['enough', ['PUT', 'GET', 'GET']]);
   });
 
   it('sends nothing if it was aborted before', async () => {

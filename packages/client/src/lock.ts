@@ -286,7 +286,7 @@ class Lock {
     await this.#renewing;
     // Those behind it in the line need not wait for it.
     if (this.#turn && !this.#renewing)
-      await this.#key.untilTurn(0, { timeoutMs: CLEAN_UP_MS_MAX, ...this.#turn }).catch(() => undefined);
+      void this.#key.untilTurn(0, { timeoutMs: CLEAN_UP_MS_MAX, ...this.#turn }).catch(() => undefined);
     if (this.#age === undefined) return;
     // The tag may be outdated, or another node may answer.
     const failure = (await this.#remove(this.#etag)) && (await this.#remove());

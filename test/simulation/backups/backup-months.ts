@@ -9,6 +9,7 @@ import { Requests } from '../cluster/requests.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { ALL_NAMESPACES } from '../cluster/targets.ts';
 import { Trace } from '../cluster/trace.ts';
+import { untilLagEnds } from '../cluster/waits.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { VirtualTime } from '../ports/virtual-time.ts';
 import { inVirtualTime, restoreSimulated, wallMsOf } from './simulated-restore.ts';
@@ -139,6 +140,8 @@ class MonthsRun {
     network.heal();
     this.#isTargetWell = true;
     await this.#time.sleep(SETTLE_MS);
+    // A quorum may miss an eventual write until the stream that has lost it is requested again.
+    await untilLagEnds(this.#cluster, 'the writes of the split to arrive');
     await this.#takeLocks();
     const answers = await this.#answers();
     this.#cluster.jumpClock(odd, this.leaptMs);

@@ -150,3 +150,17 @@ export function everyNodeGetsItsTurn(): Promise<void> {
     );
   });
 }
+
+/** us-1 and us-2 are in one zone, so they share no key. */
+export function aNewDiskNeedsOnlyTheStoresWithItsKeys(): Promise<void> {
+  return onRegion(async (cluster) => {
+    for (let at = 0; at < 30; at++) await cluster.put('us-3', `key-${at}`, 'kept', { in: 'exact', level: 'strong' });
+    cluster.crash('us-2');
+    cluster.wipe('us-1');
+    await cluster.start('us-1');
+    await cluster.settle();
+    ok(cluster.node('us-1').isBootstrapped, 'the new disk still waits');
+    for (let at = 0; at < 30; at++)
+      deepStrictEqual(await cluster.get('us-1', `key-${at}`, { in: 'exact', level: 'strong' }), ['kept']);
+  });
+}

@@ -7,6 +7,7 @@ const SHOP = {
   mode: 'eventual',
   conflict: 'lww',
   placement: { 'us-east': 1, 'eu-central': 2 },
+  partitionBy: 'tag',
   defaultTtl: 86_400,
   ledger: { keepSeconds: 604_800 },
   quotaBytes: 20 * 1024 ** 3,

@@ -55,7 +55,7 @@ export async function checkLedger(
       SHOWN,
       `has lost ${describeShown([missing])}, but its ledger at ${member.name} has ${describeShown(listed)}`,
     );
-  if (items.length === 0 || random.chance(0.5)) return undefined;
+  if (items.length === 0 || random.chance(0.1)) return undefined;
 
   const { id, value: seen } = random.pick(items);
   const { value, endMs } = shownOf(seen);

@@ -34,9 +34,9 @@ describe('preferenceList', () => {
     expect(storesOf(preferenceList(replicas, here, rttMs))).toEqual(['z', 'a']);
   });
 
-  it('sorts stores at the same distance by name, also of different regions', () => {
+  it('sorts regions at the same distance by name, and keeps the order of the ring within each', () => {
     const replicas = [replica('us-west', 'b'), replica('eu-central', 'c'), replica('us-west', 'a')];
-    expect(storesOf(preferenceList(replicas, here, rttMs))).toEqual(['a', 'b', 'c']);
+    expect(storesOf(preferenceList(replicas, here, rttMs))).toEqual(['c', 'b', 'a']);
   });
 
   it('puts regions without a known round-trip time last', () => {
@@ -44,9 +44,9 @@ describe('preferenceList', () => {
     expect(storesOf(preferenceList(replicas, here, rttMs))).toEqual(['c', 'a', 'b']);
   });
 
-  it('does not depend on the order of its input, and does not change the input', () => {
+  it('does not depend on the order of the regions, and does not change the input', () => {
     const regions = ['us-east', 'eu-central', 'us-west', 'ap-northeast', 'unknown', 'dead'];
-    const all = regions.flatMap((region) => ['1', '2'].map((n) => replica(region, `${region}-${n}`)));
+    const all = regions.flatMap((region) => replica(region, `${region}-1`));
     const expected = preferenceList(all, here, rttMs);
     fc.assert(
       fc.property(fc.shuffledSubarray(all, { minLength: all.length }), (shuffled) => {

@@ -22,7 +22,8 @@ export class SlowReads {
 
   add(startedAtMs: number, nowMs: number): void {
     if (this.areSlowAt(nowMs)) return;
-    this.#averageMs += WEIGHT * (Math.min(COUNTED_MS_MAX, nowMs - startedAtMs) - this.#averageMs);
-    if (this.#averageMs > SLOW_MS) this.#untilMs = nowMs + AVOIDED_MS;
+    const tookMs = Math.min(COUNTED_MS_MAX, nowMs - startedAtMs);
+    this.#averageMs += WEIGHT * (tookMs - this.#averageMs);
+    if (this.#averageMs > SLOW_MS && tookMs > SLOW_MS) this.#untilMs = nowMs + AVOIDED_MS;
   }
 }

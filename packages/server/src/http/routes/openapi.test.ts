@@ -119,6 +119,7 @@ describe('/openapi.json', () => {
       'Meridian-Receipt',
       'Meridian-Session',
       'Meridian-Timeout',
+      'Meridian-Turn',
       'X-Request-Id',
     ]);
     expect(put.requestBody?.content['application/json']?.schema).toEqual({ $ref: '#/components/schemas/PutEnvelope' });

@@ -5,7 +5,7 @@ import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.
 import { WRITES_PENDING_MAX } from '../runtime/limits.ts';
 
 describe('an eventual write', () => {
-  it('is on a majority of the replicas of its region before it is acknowledged', () =>
+  it('is on a majority of the replicas of its region before it is acknowledged, or on a distant one in their place', () =>
     onCluster({ us: 2, eu: 1 }, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('both', { placement: { us: 2, eu: 1 } }, optionsOf());
       await cluster.settle();
@@ -16,8 +16,12 @@ describe('an eventual write', () => {
       expect([answer.head.receipt.replicasAsked, answer.head.receipt.replicasAnswered]).toEqual([2, 2]);
       cluster.crash('us-2');
       await cluster.settle();
-      expect(await codeOf(cluster.put('us-1', 'key', 'next', { in: 'both' }))).toBe('QUORUM_UNAVAILABLE');
-      expect(await cluster.get('us-1', 'key', { in: 'both' })).toEqual(['value']);
+      await cluster.put('us-1', 'key', 'next', { in: 'both' });
+      cluster.crash('eu-1');
+      expect(cluster.member('eu-1').disk.durableRecord(name)).toEqual(cluster.member('us-1').disk.durableRecord(name));
+      await cluster.settle();
+      expect(await codeOf(cluster.put('us-1', 'key', 'last', { in: 'both' }))).toBe('QUORUM_UNAVAILABLE');
+      expect(await cluster.get('us-1', 'key', { in: 'both' })).toEqual(['next']);
     }));
 
   it('has an unknown outcome if a slow disk does not confirm it in time', () =>

@@ -333,7 +333,7 @@ describe('a bootstrap', () => {
   function fillingOf(alone: StoreAlone, log: Log = silent, inherited: VersionVector = new Map()): Bootstrap {
     const { clock, store } = alone;
     const deciding = [{ sources: placement.allStores().map(({ name }) => name), replicaCounts: [3] }];
-    const catalog = { decidingLayouts: () => deciding } as unknown as Catalog;
+    const catalog = { decidingLayouts: () => deciding, change: {} } as unknown as Catalog;
     const peers = greetedPeers(alone, true);
     return new Bootstrap(
       {

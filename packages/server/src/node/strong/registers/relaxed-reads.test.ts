@@ -52,7 +52,10 @@ function readsOf({ acceptor, clock, store, disk }: AcceptorAlone) {
     store,
   } as unknown as NodeContext;
   const noted: number[] = [];
-  const unfinished = { note: (_key: string, { round }: { round: number }) => noted.push(round) };
+  const unfinished = {
+    note: (_key: string, { round }: { round: number }) => noted.push(round),
+    mayLackLater: () => false,
+  };
   const view = new VisibleRegister(flags, () => 0);
   const reads = new RelaxedReads(context, flags, view, unfinished as unknown as UnfinishedProposals);
   const read = async () =>
