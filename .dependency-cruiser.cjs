@@ -163,6 +163,9 @@ module.exports = {
           `${S}/(cli|config)/`,
           `${S}/ports/backup-target`,
           `${S}/redis/commands/(table|unsupported)`,
+          // An import says ahead which keys and values a node would refuse.
+          `${S}/admission/check-key`,
+          `${CORE}/record/(objects/collection-text|edits/edit-refusals)`,
           '^packages/server/package.json$',
         ],
         libraries: true,
@@ -215,7 +218,7 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '^packages/[a-z]+/dist/|^test/(redis-clients|generated-client)/' },
+    exclude: { path: '^packages/[a-z]+/dist/|^test/(redis-clients|generated-client|frameworks)/' },
     tsPreCompilationDeps: true,
     enhancedResolveOptions: {
       exportsFields: ['exports'],

@@ -31,7 +31,15 @@ const manifest = {
   // For tools that do not support `exports`.
   main: './client/src/index.js',
   types: './client/src/index.d.ts',
-  exports: { '.': './client/src/index.js', './*': './client/src/*.js' },
+  exports: {
+    '.': {
+      types: './client/src/index.d.ts',
+      'module-sync': './client/src/index.js',
+      require: './client.cjs',
+      default: './client/src/index.js',
+    },
+    './*': './client/src/*.js',
+  },
 };
 writeFileSync(join(compiled, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
 copyFileSync(join(root, 'LICENSE'), join(compiled, 'LICENSE'));

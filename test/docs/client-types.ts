@@ -13,6 +13,8 @@ const ANSWERS: Readonly<Record<string, readonly [operation: string, list?: strin
   HealthAnswer: ['getHealth'],
   RegionStatus: ['getRegions', 'regions'],
   SlowRequest: ['getSlowRequests', 'requests'],
+  BusyKey: ['getBusiestKeys', 'keys'],
+  MachineFigures: ['getMachine'],
   NodeHistory: ['getHistory'],
   RingAnswer: ['getRing'],
   LayoutInfo: ['getLayout'],

@@ -111,7 +111,7 @@ export class MeridianProcess {
     return [...this.stdout.slice(-20), ...this.stderr.slice(-20)].join('\n');
   }
 
-  signal(signal: 'SIGTERM' | 'SIGKILL'): void {
+  signal(signal: 'SIGTERM' | 'SIGKILL' | 'SIGHUP'): void {
     this.#child.kill(signal);
   }
 

@@ -19,6 +19,7 @@ const PROGRAMS = {
   age: { debian: ['age'] },
   chromium: { debian: ['chromium'], mustBeInstalled: true },
   curl: { debian: ['curl'] },
+  etcd: { debian: ['etcd-server'], conda: 'etcd' },
   faketime: { debian: ['faketime'], mustBeInstalled: true },
   go: { debian: ['golang-go'] },
   nginx: { debian: ['nginx'] },

@@ -27,6 +27,10 @@ const KEY_SPACE: Advice[number] = [
   /^(?:db|database|ns|namespace|keyprefix)$/,
   'Keys are kept apart with the option `namespace` of the client, or of a call about keys.',
 ];
+const SCHEMA: Advice[number] = [
+  /^schema$/,
+  'Only `get`, `read`, `put`, `create` and `update` check values against a schema.',
+];
 const FILTER: Advice[number] = [
   /^(?:match|pattern|filter|startafter|after|offset|gte?|lte?)$/,
   'Keys are chosen with `prefix`, `start` and `end`. There are no patterns.',
@@ -34,6 +38,7 @@ const FILTER: Advice[number] = [
 
 const REFUSED_BY_WRITES: Advice = [
   KEY_SPACE,
+  SCHEMA,
   [/^(?:nx|ifnotexists|onlyifnew)$/, 'Use `create`, which fails with KEY_EXISTS if the key has a value.'],
   [
     /^(?:merge|mergefields)$/,
@@ -67,7 +72,7 @@ export const HINTS: Advice = [
 ];
 
 function reading(names: readonly string[], ...refused: Advice): Accepted {
-  return { names, isWrite: false, refused: [...refused, KEY_SPACE] };
+  return { names, isWrite: false, refused: [...refused, KEY_SPACE, SCHEMA] };
 }
 
 /** For a call that changes something. `refused` comes before what all such calls refuse. */
@@ -106,6 +111,7 @@ export const NO_OPTIONS = reading([]);
 export const RING = reading(['namespace']);
 export const LEDGER = reading(namesOf<Options.RequestOptions>(request));
 export const READ = reading(read);
+export const GET = reading([...read, 'schema']);
 export const RANGE = namesOf<ListRange>({
   prefix: true,
   start: true,
@@ -146,8 +152,12 @@ export const LOCK = writing(
 export const RESTORE = writing(LEDGER.names);
 export const WRITE = writing(namesOf<Options.WriteOptions>(write));
 export const DELETE = writing(namesOf<Options.DeleteOptions>({ ...write, valueContext: true }));
-export const CREATE = writing(namesOf<Options.CreateValueOptions & Options.WriteOptions>({ ...write, ...form }));
-export const PUT = writing(namesOf<Options.PutOptions>({ ...write, ...form, valueContext: true, siblings: true }));
+export const CREATE = writing(
+  namesOf<Options.CreateValueOptions & Options.WriteOptions>({ ...write, ...form, schema: true }),
+);
+export const PUT = writing(
+  namesOf<Options.PutOptions>({ ...write, ...form, valueContext: true, siblings: true, schema: true }),
+);
 export const UPDATE = writing(
   namesOf<
     Options.UpdateOptions<unknown> & Omit<Options.CreateValueOptions & Options.WriteOptions, 'context' | 'overlap'>
@@ -160,6 +170,7 @@ export const UPDATE = writing(
     idempotencyKey: true,
     expiresAt: true,
     merge: true,
+    schema: true,
   }),
   [/^keepttl$/, 'It keeps the lifetime anyway.'],
 );

@@ -116,6 +116,14 @@ export interface HealthAnswer {
   }[];
   /** What operators must know of the node, such as a full disk or a wrong clock. A phrase for each. */
   readonly problems: readonly string[];
+  /** Whether data may go to other nodes without TLS, although they are on other machines or clients use TLS. */
+  readonly hasUnencryptedLinks?: boolean;
+  /** The tokens that end within two weeks, the earliest first. */
+  readonly endingTokens?: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly expiresAtMs: number;
+  }[];
   /** `open`: everybody may do everything. `log`: also, but what `enforce` would refuse is logged. */
   readonly access: 'open' | 'log' | 'enforce';
 }
@@ -171,6 +179,23 @@ export interface SlowRequest {
     readonly atMs: number;
     readonly ms: number;
   }[];
+}
+
+export interface BusyKey {
+  readonly namespace: string;
+  readonly key: string;
+  readonly perSecond: number;
+}
+
+export interface MachineFigures {
+  readonly node: string;
+  /** The node's own clock. */
+  readonly clockMs: number;
+  readonly syncMs: number | null;
+  readonly openFiles: number | null;
+  readonly openFilesMax: number | null;
+  readonly certificateExpiresAtMs: number | null;
+  readonly hasAlertWebhook: boolean;
 }
 
 export interface NodeHistory {

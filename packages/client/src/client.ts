@@ -37,11 +37,13 @@ import type {
   ReadOptions,
   RequestOptions,
   UpdateOptions,
+  WithSchema,
   WriteOptions,
 } from './options.ts';
 import { keyPath, keysPath, namespacePath } from './paths.ts';
 import { JSON_BODY, Requests } from './requests.ts';
 import { RetryQueue } from './retry-queue.ts';
+import { checked, checkedEntry } from './schema.ts';
 import { TransactionRequests } from './transaction/request.ts';
 import { transact } from './transaction/transact.ts';
 import { transaction } from './transaction/transaction.ts';
@@ -60,6 +62,11 @@ import type { HeldLock, LockOptions, MirrorOptions, Watch, Watched, WatchOptions
 import { watch, watchedIn } from './watch/watch.ts';
 
 export type * from './options.ts';
+
+/** Keeps a call with a schema from matching the overload whose value has no type. */
+interface Unchecked {
+  readonly schema?: undefined;
+}
 
 /** The digits of rounded integers are remembered for this many keys. */
 const KEYS_WITH_DIGITS_MAX = 10_000;
@@ -107,23 +114,25 @@ export class MeridianClient extends ClusterClient {
   }
 
   /** Reads the value and its siblings. `undefined` if the key has no live value. */
-  get(key: string, options?: ReadOptions): Promise<Api.ReadEntry | undefined>;
-  get<Value>(key: string, options?: ReadOptions): Promise<Api.ReadEntry<Value> | undefined>;
-  async get<Value>(key: string, given?: ReadOptions): Promise<Api.ReadEntry<Value> | undefined> {
-    const options = optionsOf('get', given, Accepted.READ);
+  get(key: string, options?: ReadOptions & Unchecked): Promise<Api.ReadEntry | undefined>;
+  get<Value>(key: string, options?: ReadOptions & WithSchema<Value>): Promise<Api.ReadEntry<Value> | undefined>;
+  async get<Value>(key: string, given?: ReadOptions & WithSchema<Value>): Promise<Api.ReadEntry<Value> | undefined> {
+    const options = optionsOf('get', given, Accepted.GET);
     return (await this.read<Value>(key, options)).entry;
   }
 
   /** Like `get`, but also returns the context for a later write, even if the key has no live value. */
-  read(key: string, options?: ReadOptions): Promise<Api.Finding>;
-  read<Value>(key: string, options?: ReadOptions): Promise<Api.Finding<Value>>;
-  async read<Value>(key: string, given?: ReadOptions): Promise<Api.Finding<Value>> {
-    const options = optionsOf('read', given, Accepted.READ);
+  read(key: string, options?: ReadOptions & Unchecked): Promise<Api.Finding>;
+  read<Value>(key: string, options?: ReadOptions & WithSchema<Value>): Promise<Api.Finding<Value>>;
+  async read<Value>(key: string, given?: ReadOptions & WithSchema<Value>): Promise<Api.Finding<Value>> {
+    const options = optionsOf('read', given, Accepted.GET);
     const answer = await this.#read(key, 'application/json', options);
     const head = headOf(answer);
     this.#rememberDigits(this.#keyPath(key, options), answer);
-    const entry = this.#requests.fromMeridian(unlessNotFound(answer)) && {
-      ...withText(this.#requests.json(answer) as Api.Entry<Value>),
+    const found =
+      this.#requests.fromMeridian(unlessNotFound(answer)) && withText(this.#requests.json(answer) as Api.Entry<Value>);
+    const entry = found && {
+      ...(options.schema ? await checkedEntry(options.schema, found, key) : found),
       head: valueHeadOf(answer),
     };
     return { entry, context: entry?.context ?? head.context ?? '', head };
@@ -158,6 +167,7 @@ export class MeridianClient extends ClusterClient {
   put(key: string, value: unknown, options?: PutOptions): Promise<Api.Written>;
   async put(key: string, value: unknown, given?: PutOptions): Promise<Api.Written> {
     const options = optionsOf('put', given, Accepted.PUT);
+    if (options.schema) await checked(options.schema, value, key, true);
     const content = await contentOf(value, options, this.#digits.get(this.#keyPath(key, options)));
     const context = contextOfWinner(options) ?? options.context;
     return this.#put(key, content, { ...options, context });
@@ -268,6 +278,7 @@ export class MeridianClient extends ClusterClient {
    */
   async create(key: string, value: unknown, given?: CreateValueOptions): Promise<Api.Written> {
     const options = optionsOf('create', given, Accepted.CREATE);
+    if (options.schema) await checked(options.schema, value, key, true);
     return this.#create(key, await contentOf(value, options), options);
   }
 

@@ -10,6 +10,8 @@ import type * as Api from './types.ts';
 
 /** A comparison of stores can take long. Some platforms abort requests after five minutes without an answer. */
 const SYNC_WAIT_MS = 280_000;
+/** A webhook gets ten seconds for each of two messages. */
+const TEST_ALERT_WAIT_MS = 20_000;
 
 /** What operators do with a cluster: its namespaces, access, layout and health. */
 export class ClusterClient {
@@ -25,6 +27,8 @@ export class ClusterClient {
       isReady: 1,
       regions: 0,
       slowRequests: 0,
+      busiestKeys: 0,
+      machine: 0,
       history: 0,
       grants: 0,
       tokens: 0,
@@ -42,6 +46,7 @@ export class ClusterClient {
       putRole: 2,
       deleteRole: 1,
       finishUpgrade: 0,
+      sendTestAlert: 0,
       retireStore: 1,
       changeLayout: 2,
       steerLayoutChange: 1,
@@ -135,6 +140,22 @@ export class ClusterClient {
 
   async regions(): Promise<readonly Api.RegionStatus[]> {
     return this.#list('/admin/regions', 'regions');
+  }
+
+  /** The keys that clients of this node have used most in the last minute, as far as this client may list them. */
+  async busiestKeys(): Promise<readonly Api.BusyKey[]> {
+    return this.#list('/admin/busy-keys', 'keys');
+  }
+
+  /** The clock, the disk and the open files of this node. */
+  async machine(): Promise<Api.MachineFigures> {
+    return this.#requests.withField<Api.MachineFigures>(await this.#requests.ask('GET', '/admin/machine'), 'clockMs');
+  }
+
+  /** Has the node send an alert and its end to its webhook. Resolves with the reason if that fails. */
+  async sendTestAlert(): Promise<string | undefined> {
+    const answer = await this.#requests.ask('POST', '/admin/test-alert', undefined, { waitMs: TEST_ALERT_WAIT_MS });
+    return this.#requests.withField<{ readonly problem: string | null }>(answer, 'problem').problem ?? undefined;
   }
 
   /** The slowest operations on keys of the last quarter of an hour at this node, the slowest first. */

@@ -1,5 +1,6 @@
 export * from './client.ts';
 export * from './errors.ts';
+export type { Schema } from './standard-schema.ts';
 export type * from './transaction/types.ts';
 export type * from './types.ts';
 export type { Mirror } from './watch/mirror.ts';

@@ -1,5 +1,6 @@
 import type { WriteConditions } from './conditions.ts';
 import type { ClientCertificate } from './fetch-over-tls.ts';
+import type { Schema } from './standard-schema.ts';
 import type { Token } from './token.ts';
 import type { Level, Receipt } from './types.ts';
 
@@ -72,6 +73,14 @@ export interface ReadOptions extends RequestOptions {
   readonly maxStalenessMs?: number | undefined;
 }
 
+export interface WithSchema<Value = unknown> {
+  /**
+   * Checks the value, and fails the call with SCHEMA_MISMATCH if it does not fit. A read returns what the schema makes of the value. A write
+   * stores the value as it was given.
+   */
+  readonly schema?: Schema<Value> | undefined;
+}
+
 export interface WriteOptions extends RequestOptions, WriteConditions {
   /** `null`: the value never expires, even if the namespace has a default. */
   readonly ttlSeconds?: number | null | undefined;
@@ -96,7 +105,7 @@ export interface WriteOptions extends RequestOptions, WriteConditions {
  * The fields of an entry that `get` returned, beside the value. Pass an entry as the options of a write to replace its
  * `value`, and to keep its media type and expiry. If the entry has `siblings`, the other values stay.
  */
-export interface PutOptions extends WriteOptions {
+export interface PutOptions extends WriteOptions, WithSchema {
   /** The media type of a value that is text, or base64 with `encoding`. Without it, the value is JSON. */
   readonly contentType?: string | undefined;
   readonly encoding?: 'base64' | undefined;
@@ -136,7 +145,10 @@ export interface DeletePrefixOptions extends RequestOptions {
   readonly onProgress?: ((deleted: number) => void) | undefined;
 }
 
-export interface UpdateOptions<Value> extends RequestOptions, Pick<WriteOptions, 'ttl' | 'ttlSeconds'> {
+export interface UpdateOptions<Value>
+  extends RequestOptions,
+    WithSchema<Value>,
+    Pick<WriteOptions, 'ttl' | 'ttlSeconds'> {
   /** The media type of a new value that is text. Without it, the new value is JSON. An old value keeps its type. */
   readonly contentType?: string | undefined;
   /**
@@ -149,4 +161,4 @@ export interface UpdateOptions<Value> extends RequestOptions, Pick<WriteOptions,
 /** A key that is created has no version to match yet. */
 export type CreateOptions = Omit<WriteOptions, 'ifMatch' | 'overlap'>;
 
-export type CreateValueOptions = CreateOptions & Pick<PutOptions, 'contentType' | 'encoding'>;
+export type CreateValueOptions = CreateOptions & Pick<PutOptions, 'contentType' | 'encoding' | 'schema'>;

@@ -1,6 +1,6 @@
 import { backoffMs } from '../../core/src/base/backoff.ts';
 import { MeridianRequestError } from './errors.ts';
-import type { PutOptions, RequestOptions, UpdateOptions } from './options.ts';
+import type { PutOptions, RequestOptions, UpdateOptions, WithSchema } from './options.ts';
 import { pause } from './patience.ts';
 import type { RetryQueue } from './retry-queue.ts';
 import { randomHex } from './runtimes.ts';
@@ -16,7 +16,7 @@ const PAUSE_MS_MIN = 5;
 const PAUSE_MS_MAX = 500;
 
 interface ReadsAndWrites {
-  read<Value>(key: string, options: RequestOptions): Promise<Finding<Value>>;
+  read<Value>(key: string, options: RequestOptions & WithSchema<Value>): Promise<Finding<Value>>;
   put(key: string, value: unknown, options: PutOptions): Promise<Written>;
   giveTurnBack(options: RequestOptions): Promise<void>;
 }
@@ -37,7 +37,14 @@ export async function update<Value>(
   let turn: WithTurn | undefined;
   /** Returns the refusal if it is worth another try. */
   const attempt = async (): Promise<Updated<Value> | MeridianRequestError> => {
-    const { entry, context } = await client.read<Value>(key, { namespace, consistency, timeoutMs, signal, ...turn });
+    const { entry, context } = await client.read<Value>(key, {
+      namespace,
+      consistency,
+      timeoutMs,
+      signal,
+      ...turn,
+      ...(options.schema && { schema: options.schema }),
+    });
     const values = entry?.siblings?.map((sibling) => sibling.value);
     const isMerged = merge !== undefined && values !== undefined;
     const value = await change(isMerged ? merged(await merge(values), key) : entry?.value);

@@ -3,6 +3,7 @@ import { ALL_GRANTS } from '@meridian/core/cluster/access/grants';
 import type { ComponentChildren, VNode } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';
 import { Backups } from './backups.tsx';
+import { BusyKeys } from './busy-keys.tsx';
 import { Connection } from './connection.ts';
 import { failureText, isRefused, needsToken } from './failure.ts';
 import { Keys } from './keys/keys.tsx';
@@ -92,6 +93,7 @@ function Views({ endpoint, connection, rights, namespaces }: ViewsProps): VNode 
           go={go}
         />
       )}
+      {view === (allowed.includes('Requests') ? 'Requests' : 'Keys') && <BusyKeys connection={connection} />}
       {view === 'Requests' && <SlowRequests connection={connection} />}
       {view === 'Backups' && <Backups connection={connection} />}
     </Frame>

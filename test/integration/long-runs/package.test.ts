@@ -14,6 +14,7 @@ import {
   runProgram,
 } from '../../support/installed-packages.ts';
 import { MeridianProcess } from '../../support/meridian-process.ts';
+import { describeFrameworks } from './frameworks.testing.ts';
 import { itRunsOnOlderNodes } from './older-nodes.testing.ts';
 
 const PEER_PORT_OFFSET = 1_000;
@@ -123,6 +124,8 @@ describe('the packages, installed outside of the checkout', () => {
 
   itRunsOnOlderNodes(() => join(server, 'node_modules/.bin/meridian'));
 });
+
+describeFrameworks(() => server);
 
 /** The examples of a page of the guide as one program, with these endpoints. */
 async function examplesOf(page: string, endpoints: readonly string[]): Promise<string> {

@@ -21,6 +21,7 @@ export function attentionLines({ health, regions }: ClusterStatus, nowMs: number
     ...layoutLines(health, style),
     ...removalLines({ health, regions }, nowMs, style),
     ...quotaLines(health, style),
+    ...precautionLines(health, nowMs, style),
   ];
 }
 
@@ -122,6 +123,20 @@ function quotaLines({ nearQuota }: Health, style: Style): string[] {
     const text = `the namespace ${name} uses ${percent}% of its quota (${bytesText(bytes)} of ${bytesText(quotaBytes)})`;
     return style(percent >= 100 ? 'red' : 'yellow', text);
   });
+}
+
+function precautionLines(
+  { node, hasUnencryptedLinks, endingTokens = [] }: Health,
+  nowMs: number,
+  style: Style,
+): string[] {
+  const links = `${node} may send data to other nodes unencrypted: start all with --peer-tls require`;
+  return [
+    ...(hasUnencryptedLinks ? [links] : []),
+    ...endingTokens.map(
+      ({ name, expiresAtMs }) => `the token ${name} ends in ${durationText(Math.max(0, expiresAtMs - nowMs))}`,
+    ),
+  ].map((line) => style('yellow', line));
 }
 
 export function accessLines({ access }: Health, style: Style): string[] {

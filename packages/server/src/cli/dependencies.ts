@@ -22,6 +22,8 @@ export interface EventLog {
 
 export interface RunningNode {
   readonly log: EventLog;
+  /** Reads the certificate files at once. */
+  reloadCertificates?(): void;
   /**
    * Reports the node as not ready, and keeps serving for `stopDelayMs`, or until `hurry` aborts, so that load balancers
    * can send requests elsewhere.

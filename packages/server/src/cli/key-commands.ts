@@ -144,10 +144,13 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
   addKeyOptions(
     root
       .command('import')
-      .argument('[FILE]', 'JSON or CSV, may be gzipped; without it, or with -, stdin is read')
-      .summary('write many keys from JSON or CSV')
+      .argument(
+        '[FILE]',
+        'JSON or CSV, may be gzipped; without it, or with -, stdin is read. Or a running server: redis://HOST:PORT, etcd://HOST:PORT',
+      )
+      .summary('write many keys from JSON, CSV, Redis or etcd')
       .description(
-        'Writes a value for each row of the input: newline-delimited JSON, a JSON array, or CSV with a header. JSON rows are objects with "key", "value" and an optional "ttl" or "expiresAt", as export and list --values --json print them. Text has a "contentType" too, and other bytes are base64 with "encoding":"base64". Rows whose time has passed are left out. CSV has the columns key, value, and ttl or expiresAt. Without a value column, the value is an object of all other columns.',
+        'Writes a value for each row of the input: newline-delimited JSON, a JSON array, or CSV with a header. JSON rows are objects with "key", "value" and an optional "ttl" or "expiresAt", as export and list --values --json print them. Text has a "contentType" too, and other bytes are base64 with "encoding":"base64". Rows whose time has passed are left out. CSV has the columns key, value, and ttl or expiresAt. Without a value column, the value is an object of all other columns. A server is only read: the command says what cannot move, copies the rest, and compares both sides. After an interruption it goes on where it was.',
       ),
   )
     .option('--prefix <TEXT>', 'add this text before every key')
@@ -160,6 +163,8 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--separator <TEXT>', 'CSV: the character between cells, if it is not detected')
     .option('--encoding <NAME>', 'the character encoding of a file that is not Unicode, such as windows-1252')
     .option('--errors <FILE>', 'write the rows that fail to this file, with the reasons; import can read it')
+    .option('--skip-unmovable', 'servers: copy the other keys if some cannot move')
+    .option('--dry-run', 'servers: only say what cannot move')
     .option('--in-flight <COUNT>', 'how many batches to send at once', '4')
     .option('--json', 'print the summary as JSON')
     .addHelpText(
@@ -167,6 +172,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
       `${examples(
         'meridian import cities.ndjson --namespace places',
         'meridian import customers.csv --key id --prefix customer:',
+        'meridian import redis://127.0.0.1:6379 --namespace sessions',
         'meridian import dump.json.gz --errors failed.ndjson',
       )}\n\nIf rows fail, the others are still written, and the exit code is 1.`,
     )

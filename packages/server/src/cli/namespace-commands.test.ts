@@ -47,6 +47,8 @@ describe('meridian namespace', () => {
       'create',
       'shop',
       ...settings,
+      '--partition-by',
+      'tag',
       '--ledger-keep',
       '604800',
       '--quota',

@@ -3,6 +3,15 @@ import { settingsOfScope } from '../config/settings.ts';
 import type { Dependencies } from './dependencies.ts';
 import { addSettings, examples } from './options.ts';
 
+const NODES_PER_HOST = [
+  '--nodes-per-host <N>',
+  'for machines with many cores: about two nodes for three cores (default: 1)',
+] as const;
+const FIRST_PORT = [
+  '--base-port <PORT>',
+  'the first HTTPS port of each machine; peers use 1000 more, Redis clients 3000 more (default: 8001)',
+] as const;
+
 export function addNodeCommands(root: Command, dependencies: Dependencies): void {
   const demo = root
     .command('demo')
@@ -44,20 +53,62 @@ export function addNodeCommands(root: Command, dependencies: Dependencies): void
   root
     .command('init')
     .argument('[FOLDER]', 'where to write the files', '.')
-    .summary('make a new cluster with access control')
+    .summary('make the files of a new, secure cluster')
     .description(
-      'Writes the files of a new cluster: a cluster file with one node and access control, a secret, and the token of its administrator, which it also prints. Fails if one of the files exists.',
+      'Writes the files of a new cluster with access control. With --host, each node gets a folder with its certificate, its settings and a systemd unit, and all links are encrypted. Without it, the cluster has one node on this machine, and the token of its administrator is printed. Fails if one of the files exists.',
     )
+    .option(
+      '--host <REGION[/ZONE]=HOST>',
+      'a machine, by the name or address at which the others reach it; give it once for each',
+      (host, hosts: string[] | undefined) => [...(hosts ?? []), host],
+    )
+    .option(...NODES_PER_HOST)
+    .option(...FIRST_PORT)
+    .option(
+      '--backup <URL>',
+      'keep an encrypted, continuous backup there: s3://BUCKET/FOLDER, or a shared file:///FOLDER',
+    )
+    .option('--backup-endpoint <URL>', "of storage other than Amazon's")
+    .option(
+      '--backup-credentials <FILE>',
+      'a file like ~/.aws/credentials, which each node gets (default: the role of its machine)',
+    )
+    .option('--alert-webhook <URL>', 'where the nodes send alerts')
     .option('--json', 'print the paths and the token as JSON')
-    .addHelpText('after', examples('meridian init', 'meridian init shop && cd shop && meridian serve'))
+    .addHelpText(
+      'after',
+      examples(
+        'meridian init shop && cd shop && meridian serve',
+        'meridian init shop --host us-east=10.0.1.1 --host eu-central=10.1.1.1 --host ap-northeast=10.2.1.1 --backup s3://backups/shop',
+      ),
+    )
     .action(async (folder: string, flags) => (await import('./commands/init.ts')).init(folder, flags, dependencies));
+
+  root
+    .command('add-node')
+    .argument('<REGION[/ZONE]=HOST...>', 'the machines of the new nodes')
+    .summary('add nodes to the files of a cluster')
+    .description(
+      'Adds nodes to the cluster file that "init --host" has written, and makes their folders. It keeps a copy of the former file.',
+    )
+    .option('--folder <FOLDER>', 'the folder of the cluster', '.')
+    .option(...NODES_PER_HOST)
+    .option(...FIRST_PORT)
+    .option('--json', 'print the new nodes as JSON')
+    .addHelpText(
+      'after',
+      examples('meridian add-node us-east=10.0.1.2', 'meridian add-node sa-east/a=10.3.1.1 --nodes-per-host 4'),
+    )
+    .action(async (hosts: string[], flags) =>
+      (await import('./commands/add-node.ts')).addNode(hosts, flags, dependencies),
+    );
 
   root
     .command('redis-check')
     .argument('<SERVER>', 'HOST:PORT, or a URL such as rediss://user:password@host:6380')
     .summary('say what of the use of a Redis server would work')
     .description(
-      'Reads which commands a Redis server has counted since its start, and says which of them would work on Meridian. It reads no data, and ends with exit code 1 if some would not, or if the counts do not tell. The variable REDISCLI_AUTH can have the password.',
+      'Reads which commands a Redis server has counted since its start, and says which of them would work on Meridian. It also looks at the types and sizes of up to 100,000 keys, and at eviction. It changes nothing, and ends with exit code 1 if something would not work, or if the counts do not tell. The variable REDISCLI_AUTH can have the password.',
     )
     .option('--json', 'print data as JSON')
     .addHelpText('after', examples('meridian redis-check 127.0.0.1:6379'))

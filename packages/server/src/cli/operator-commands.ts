@@ -26,6 +26,19 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
     .action(async (flags) => (await import('./commands/status.ts')).status(flags, dependencies));
   addSettings(root.commands.find((command) => command.name() === 'status') as Command, ['namespace']);
 
+  addClientOptions(
+    root
+      .command('doctor')
+      .summary('check that a cluster is fit for production')
+      .description(
+        'Asks every node about its clock, disk, open files, links and certificates, checks access control, backups, zones and alerts, and says what to do. Ends with exit code 1 if something is wrong, but not for suggestions.',
+      ),
+  )
+    .option('--test-alert', "have the node send an alert and its end to the cluster's webhook")
+    .option('--report <FILE>', 'write all that was found to a new file, without keys, values or secrets')
+    .addHelpText('after', examples('meridian doctor', 'meridian doctor --test-alert --report report.json'))
+    .action(async (flags) => (await import('./commands/doctor.ts')).doctor(flags, dependencies));
+
   const upgrade = root
     .command('upgrade')
     .summary('finish an upgrade of the cluster')

@@ -45,12 +45,15 @@ export function usesIn(statistics: string): readonly Use[] {
   })).sort((one, other) => ORDER.indexOf(one.verdict) - ORDER.indexOf(other.verdict) || other.calls - one.calls);
 }
 
+const SENT_BY_THE_CHECK = ['scan', 'type', 'strlen', 'hlen', 'scard', 'memory'];
+
 /**
  * Whether a command is a sign that an application uses the server. Connection and server commands are not, because health checks and
  * monitoring send them to an idle server too.
  */
 export function isOfApplication({ command, verdict }: Use): boolean {
   const [name = ''] = command.toLowerCase().split('|');
+  if (SENT_BY_THE_CHECK.includes(name)) return false;
   return verdict !== 'ignored' && ![GROUPS.connection, GROUPS.server].some((group) => group?.[name]);
 }
 

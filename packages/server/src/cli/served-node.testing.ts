@@ -10,6 +10,7 @@ import { optionsOf } from '../node/cluster.testing.ts';
 import type { NamespaceChange } from '../node/service/namespaces.ts';
 import type { Health } from '../node/service/status.ts';
 import { type NodeSetup, SimulatedNode } from '../node/simulated-node.testing.ts';
+import { QUIET_MACHINE } from '../ports/machine.testing.ts';
 
 /** An answer that a test gives in place of the node. `body` is sent as JSON, and `raw` as it is. */
 export interface Reply {
@@ -130,6 +131,7 @@ export class ServedNode {
       limits: { queueMsMax: 0, batchTimeoutMs: 600_000 },
       wan: { status: () => this.links, apply: () => undefined },
       metrics: { contentType: 'text/plain', text: async () => '', json: async () => [] },
+      machine: QUIET_MACHINE,
       history: { read: () => ({ nowMs: 0, periods: [], events: [] }) },
       log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
       version: 'simulated',

@@ -13,7 +13,9 @@ export class StopRequest {
   readonly made: Promise<string>;
   isMade = false;
 
-  constructor(signals: SignalSource) {
+  /** With `onHangUp`, SIGHUP calls that instead of stopping the node. */
+  constructor(signals: SignalSource, onHangUp?: () => void) {
+    if (onHangUp) signals.on('SIGHUP', onHangUp);
     this.made = new Promise((resolve) => {
       const stop = (signal: string): void => {
         if (signal !== 'SIGTERM') this.skipDelay();
@@ -24,7 +26,7 @@ export class StopRequest {
         if (this.hurry.aborted) process.exit(130);
         this.skipDelay();
       };
-      onStopSignals(signals, stop, force);
+      onStopSignals(signals, stop, force, onHangUp && ['SIGINT', 'SIGTERM']);
       onParentGone(signals, () => {
         this.skipDelay();
         resolve('parent gone');

@@ -14,6 +14,7 @@ export function onStopSignals(
   signals: SignalSource,
   stop: (signal: StopSignal) => void,
   force: () => void,
+  stopping: readonly StopSignal[] = SIGNALS,
 ): () => void {
   let lastMs: number | undefined;
   const onSignal = (signal: StopSignal): void => {
@@ -24,7 +25,7 @@ export function onStopSignals(
     if (isFirst) stop(signal);
     else force();
   };
-  const listeners = SIGNALS.map((signal) => [signal, () => onSignal(signal)] as const);
+  const listeners = stopping.map((signal) => [signal, () => onSignal(signal)] as const);
   for (const [signal, listener] of listeners) signals.on(signal, listener);
   return () => {
     for (const [signal, listener] of listeners) signals.off(signal, listener);

@@ -104,12 +104,12 @@ function isSubnet(text: string): boolean {
 }
 
 /** `HOST:PORT`, or `off`. */
-export function listenAddress(): SettingKind<string> {
+export function listenAddress(canBeOff = true): SettingKind<string> {
   return {
-    expected: 'HOST:PORT, such as 127.0.0.1:6379, or off',
+    expected: canBeOff ? 'HOST:PORT, such as 127.0.0.1:6379, or off' : 'HOST:PORT, such as 0.0.0.0:8001',
     parse: (given) => {
       const isAddress = HOST_AND_PORT.test(given) && integer(1, 65_535).parse(given.slice(given.lastIndexOf(':') + 1));
-      return isAddress || given === 'off' ? given : undefined;
+      return isAddress || (canBeOff && given === 'off') ? given : undefined;
     },
   };
 }

@@ -145,6 +145,19 @@ export const SETTINGS = {
     fallback: 'on',
     description: 'Whether the node serves the console, a page for browsers at /console/',
   },
+  httpListen: {
+    scope: 'node',
+    kind: listenAddress(false),
+    placeholder: 'HOST:PORT',
+    description:
+      'Where the node listens for HTTP, if that is not its address in the cluster file, as behind NAT or in a container',
+  },
+  peerListen: {
+    scope: 'node',
+    kind: listenAddress(false),
+    placeholder: 'HOST:PORT',
+    description: 'The same for connections of other nodes',
+  },
   redisListen: {
     scope: 'node',
     kind: listenAddress(),

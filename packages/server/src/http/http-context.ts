@@ -14,6 +14,7 @@ import type { ClientCertificates } from '../ports/client-certificates.ts';
 import type { Compressor } from '../ports/compressor.ts';
 import type { HistorySource } from '../ports/history.ts';
 import type { Log } from '../ports/log.ts';
+import type { Machine } from '../ports/machine.ts';
 import type { ArrivingBodies, UnsentAnswers } from './connection/client-memory.ts';
 import type { HttpLimits } from './limits.ts';
 import type { LongRequests } from './long-requests.ts';
@@ -58,6 +59,7 @@ export interface HttpContext {
   readonly ids: RequestIds;
   readonly metrics: MetricsSource;
   readonly history: HistorySource;
+  readonly machine: Machine;
   readonly wan: WanLab | undefined;
   /** Whether the node serves the console. */
   readonly hasConsole: boolean;

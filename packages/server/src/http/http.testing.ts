@@ -10,6 +10,7 @@ import { ClosedAccess, openAccess } from '../node/access/closed-access.ts';
 import { RequestLimits } from '../node/rate-limits/request-limits.ts';
 import type { Service, ServiceAccess } from '../node/service/service.ts';
 import { type NodeSetup, SimulatedNode } from '../node/simulated-node.testing.ts';
+import { QUIET_MACHINE } from '../ports/machine.testing.ts';
 import type { WanChange, WanLab } from './http-context.ts';
 import type { HttpLimits } from './limits.ts';
 import { createHttpServer, type HttpServer } from './server.ts';
@@ -98,6 +99,7 @@ export async function openHttp(opening: Opening = {}): Promise<Opened> {
       text: async () => 'meridian_up 1\n',
       json: async () => [{ name: 'meridian_up' }],
     },
+    machine: QUIET_MACHINE,
     history: {
       read: () => ({
         nowMs: 10_000,

@@ -14,6 +14,7 @@ import type { ClientCertificates } from '../ports/client-certificates.ts';
 import type { Compressor } from '../ports/compressor.ts';
 import type { HistorySource } from '../ports/history.ts';
 import type { Log } from '../ports/log.ts';
+import type { Machine } from '../ports/machine.ts';
 import { authenticated } from './authentication.ts';
 import { ArrivingBodies, UnsentAnswers } from './connection/client-memory.ts';
 import type { App, HttpContext, MetricsSource, WanLab } from './http-context.ts';
@@ -38,6 +39,7 @@ export interface HttpServerOptions {
   readonly trustedProxies?: readonly string[] | undefined;
   readonly metrics: MetricsSource;
   readonly history: HistorySource;
+  readonly machine: Machine;
   readonly compressor: Compressor;
   /** Only with `--wan-lab`. */
   readonly wan?: WanLab | undefined;
@@ -171,6 +173,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     ids: new RequestIds(),
     metrics,
     history: options.history,
+    machine: options.machine,
     wan,
     hasConsole,
     log,

@@ -3,8 +3,10 @@ import type { LayoutRegion } from '@meridian/core/cluster/placement/layout';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { CancelTimer, WallClock } from '../ports/clock.ts';
+import type { TokenEnd } from '../ports/machine.ts';
 import type { Commit } from '../ports/store.ts';
 import { VersionGate } from './cluster/version-gate.ts';
+import type { Demand } from './kv/demand.ts';
 import { PING_MS } from './runtime/limits.ts';
 import { inBackground } from './runtime/timing.ts';
 import type { RequestOptions } from './service/request.ts';
@@ -67,6 +69,14 @@ export class MeridianNode {
     lifecycle.isStarted = true;
     for (const task of this.#tasks) task.start?.();
     this.#cancelTick = clock.timer(PING_MS, () => this.#tick());
+  }
+
+  tokenEnds(): readonly TokenEnd[] {
+    return this.#parts.closedAccess?.tokenEnds() ?? [];
+  }
+
+  operationsByNamespace(): ReturnType<Demand['byNamespace']> {
+    return this.#parts.demand.byNamespace();
   }
 
   /** Makes the node report that it is not ready. It serves until `stop`. */

@@ -3,7 +3,7 @@ import type { Clock } from '../ports/clock.ts';
 import type { JwtVerifier } from '../ports/jwt-verifier.ts';
 
 /** Long enough to replace a certificate without haste. Authorities that renew by themselves do so earlier. */
-const EXPIRES_SOON_MS = 14 * 24 * 3_600_000;
+export const EXPIRES_SOON_MS = 14 * 24 * 3_600_000;
 const REFUSALS_SHOWN_MS = 60_000;
 
 interface Watched {

@@ -30,6 +30,7 @@ import { endsWithin } from './ends-within.ts';
 import { openAlerts } from './open-alerts.ts';
 import { backupTargetsOf } from './open-backup-target.ts';
 import { openJwtVerifier } from './open-jwt-verifier.ts';
+import { openMachine } from './open-machine.ts';
 import { openRedisPort } from './open-redis-port.ts';
 import { openStore } from './open-store.ts';
 import { type OpenedTls, openTls } from './open-tls.ts';
@@ -113,7 +114,7 @@ async function assembleNode(options: NodeStart) {
   const system = { clock: systemClock, random: systemRandom, log };
   const tls = await openTls(settings, system, clusterFile.access?.certificates !== undefined);
   const placement = new PlacementTable(layoutOf(clusterFile), xxh3Hashes.text);
-  const tcp = openTcp(place, placement, clusterFile, secrets, tls, log);
+  const tcp = openTcp({ ...place, peer: settings.peerListen ?? place.peer }, placement, clusterFile, secrets, tls, log);
   const wan = settings.wanLab ? simulateWan(tcp, region, placement, clusterFile) : undefined;
   const { store, storeMetrics } = await openStore(place, placement.allStores().length > 1, settings, system);
   await leaveFormerCluster(store, node, placement.layout);
@@ -167,6 +168,26 @@ async function assembleNode(options: NodeStart) {
       ),
       ...(tls?.metricsOfEach ?? []),
       ...(redis?.metrics ?? []),
+      {
+        name: 'token_expiry_seconds',
+        help: 'When each token that is still valid will end, in seconds since 1970',
+        labels: ['token', 'id'],
+        read: () =>
+          meridian
+            .tokenEnds()
+            .map(({ id, name, expiresAtMs }) => ({ labels: { token: name, id }, value: expiresAtMs / 1_000 })),
+      },
+      {
+        name: 'namespace_operations_total',
+        help: 'Key operations that clients have sent to this node, by namespace and kind: read, write, or failed',
+        labels: ['namespace', 'kind'],
+        read: () =>
+          meridian
+            .operationsByNamespace()
+            .flatMap(([namespace, counts]) =>
+              Object.entries(counts).map(([kind, value]) => ({ labels: { namespace, kind }, value })),
+            ),
+      },
     ],
   );
   const refusals = () => ({ ...meridian.metrics().requestsRefused, nodeLoad: refusedForLoad() });
@@ -181,7 +202,11 @@ async function assembleNode(options: NodeStart) {
       refused: Object.values(refusals()).reduce((sum, count) => sum + count, 0),
     }),
   });
+  const machine = openMachine({ clusterFile, place, settings, tls, tokenEnds: () => meridian.tokenEnds() });
+  if (machine.precautions().hasUnencryptedLinks)
+    log.warn({}, 'data may go to other nodes unencrypted: use --peer-tls require, unless the network encrypts it');
   const http = await createHttpServer({
+    machine,
     access: meridian.access,
     requestLimits: meridian.requestLimits,
     metrics,
@@ -207,7 +232,7 @@ async function assembleNode(options: NodeStart) {
     secretsRefused: tcp.metrics().rejected.secret,
     certificateExpiresAtMs: Math.min(...(tls?.files.current.expiries ?? []).map(({ expiresAtMs }) => expiresAtMs)),
   });
-  return { meridian, http, redis, tls, log, alerts, alertMetrics, history, address: place.http };
+  return { meridian, http, redis, tls, log, alerts, alertMetrics, history, address: settings.httpListen ?? place.http };
 }
 
 type Assembled = Awaited<ReturnType<typeof assembleNode>>;
@@ -232,6 +257,7 @@ function runningNode(
   };
   return {
     log,
+    reloadCertificates: () => tls?.files.reload(),
     leave: async (hurry) => {
       meridian.leave();
       await http.letClientsLeave(settings.stopDelayMs, hurry);

@@ -42,6 +42,7 @@ export async function restartingNode({ start, waitFor, onFailed }: Restarts): Pr
     get log() {
       return node.log;
     },
+    reloadCertificates: () => node.reloadCertificates?.(),
     leave: async (hurry) => {
       isEnding = true;
       if (!starting) await node.leave(hurry);

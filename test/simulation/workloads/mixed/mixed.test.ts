@@ -14,6 +14,7 @@ const CALLS_LEFT_OUT: Readonly<Record<string, string>> = {
   slowRequests: 'It only reports.',
   namespaces: 'It changes no key. The run creates its namespaces with it, and `namespace-moves.ts` changes them.',
   drops: 'It hides whole namespaces, whatever their keys hold. `drops.ts` does that.',
+  demand: 'It only reports.',
   layout: 'It moves whole records. `layout-changes.ts` and `retirement.ts` do that in some seeds of this run.',
   storeComparison: 'It merges whole records. Nodes do the same by themselves after a lost disk.',
   upgrade: 'Nodes write the forms of 0.4.0 until it is finished. `upgrades.ts` does that.',

@@ -75,6 +75,16 @@ export class CertificateFiles {
     this.#cancelTimer();
   }
 
+  /** Uses changed files without waiting for a second look, because the operator has said that they are complete. */
+  reload(): void {
+    try {
+      this.#seen = read(this.#options.paths);
+      this.#look();
+    } catch (error) {
+      this.#refuse((error as Error).message);
+    }
+  }
+
   #look(): void {
     const found = read(this.#options.paths);
     // The files are written one after the other, so they count once they have not changed between two looks.

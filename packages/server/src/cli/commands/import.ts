@@ -4,7 +4,7 @@ import type { MeridianRequestError } from '@meridian/client/errors';
 import { countText, durationText, plural } from '@meridian/client/reports/figures';
 import { SettingError } from '../../config/setting-error.ts';
 import { type Stop, sendChunks } from '../bulk/send-chunks.ts';
-import { type ClientFlags, withClient } from '../client.ts';
+import { withClient } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
@@ -20,8 +20,9 @@ import { type Progress, startProgress } from '../transfer/progress.ts';
 import { rowText } from '../transfer/row.ts';
 import { NOT_SENT, type Sending, sendChunk } from '../transfer/send-chunk.ts';
 import { sourceOf } from '../transfer/source.ts';
+import type { ServerImportFlags } from './import-server.ts';
 
-interface ImportFlags extends ClientFlags, FormatFlags {
+interface ImportFlags extends ServerImportFlags, FormatFlags {
   readonly errors?: string;
   readonly inFlight?: string;
 }
@@ -38,6 +39,10 @@ export async function importRows(
   dependencies: Dependencies,
 ): Promise<void> {
   const inFlightMax = inFlightOf(flags);
+  if (file !== undefined && /^(?:rediss?|etcds?):\/\//.test(file))
+    return (await import('./import-server.ts')).importServer(file, inFlightMax, flags, dependencies);
+  if (flags.dryRun || flags.skipUnmovable)
+    throw new SettingError(flags.dryRun ? '--dry-run' : '--skip-unmovable', 'is for a server, and not for files');
   const source = await sourceOf(file, dependencies);
   try {
     await withClient(flags, dependencies, async (client) => {

@@ -7,21 +7,25 @@ import { SettingError } from '../../config/setting-error.ts';
 import { hashOfToken, newToken } from '../../config/token-file.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { makeFolder } from '../folders.ts';
-import { printLine } from '../output/print.ts';
+import { printLine, styles } from '../output/print.ts';
 import { shellWord } from '../output/printable.ts';
+import { table } from '../output/table.ts';
+import { PEER_PORT_OFFSET, REDIS_PORT_OFFSET } from '../setup/hosts.ts';
+import type { ClusterFlags } from '../setup/new-cluster.ts';
+import { NAMES, writeNewFiles } from '../setup/new-files.ts';
 
-const CLUSTER_FILE = 'cluster.yaml';
-const SECRET_FILE = 'cluster.secret';
-const TOKEN_FILE = 'admin.token';
+const { cluster: CLUSTER_FILE, secret: SECRET_FILE, token: TOKEN_FILE } = NAMES;
 const NODE = 'node-1';
 const HTTP = '127.0.0.1:8001';
 
-/** Writes the files of a new cluster with access control. */
-export async function init(
-  given: string,
-  { json }: { readonly json?: boolean },
-  dependencies: Dependencies,
-): Promise<void> {
+type InitFlags = ClusterFlags & { readonly json?: boolean };
+
+/** Writes the files of a new cluster with access control. Without hosts, it has one node on this machine. */
+export async function init(given: string, flags: InitFlags, dependencies: Dependencies): Promise<void> {
+  const { json, ...ofHosts } = flags;
+  if (flags.host) return initOnHosts(given, flags, dependencies);
+  if (Object.keys(ofHosts).length > 0)
+    throw new SettingError('--host', 'the other flags need it, once for each machine');
   const folder = resolve(dependencies.folder, given);
   makeFolder(folder, given);
   const clusterFile = join(folder, CLUSTER_FILE);
@@ -50,6 +54,46 @@ Then write a first value in another terminal:
 The token of the administrator. Whoever has it may do everything:`,
   );
   await printLine(dependencies.stdout, token);
+}
+
+async function initOnHosts(given: string, flags: InitFlags, dependencies: Dependencies): Promise<void> {
+  // Loaded here, because the libraries for certificates take a while.
+  const { newCluster, startLines } = await import('../setup/new-cluster.ts');
+  const folder = resolve(dependencies.folder, given);
+  const { files, nodes, endpoint, token } = await newCluster(nameFor(folder), flags, dependencies.folder);
+  makeFolder(folder, given);
+  writeNewFiles(folder, files);
+  if (flags.json) {
+    const [clusterFile, secretFile, tokenFile, caFile] = [NAMES.cluster, NAMES.secret, NAMES.token, NAMES.root].map(
+      (name) => join(folder, name),
+    );
+    return printLine(
+      dependencies.stdout,
+      JSON.stringify({ clusterFile, secretFile, tokenFile, caFile, endpoint, token, nodes }),
+    );
+  }
+  const rows = nodes.map(({ name, zone = '', host, port }) => [
+    name,
+    zone,
+    host,
+    ...[0, PEER_PORT_OFFSET, REDIS_PORT_OFFSET].map((offset) => String(port + offset)),
+  ]);
+  const columns = ['NODE', 'ZONE', 'HOST', 'HTTPS', 'PEERS', 'REDIS'].map((title) => ({ title }));
+  const secrets = [NAMES.token, NAMES.rootKey, ...(flags.backup === undefined ? [] : [NAMES.backupKey])];
+  const lines = [
+    `Wrote a cluster with TLS and access control to ${folder}.`,
+    '',
+    ...table(columns, rows, styles(dependencies).err),
+    '',
+    ...startLines(nodes, given, shellWord),
+    '',
+    'Then check it:',
+    `  cd ${shellWord(given)} && meridian doctor`,
+    '',
+    `No node has ${secrets.join(', ')}. Keep a copy in a safe place.`,
+    ...(flags.backup === undefined ? [] : [`Without ${NAMES.backupKey}, no backup can be read.`]),
+  ];
+  await printLine(dependencies.stderr, lines.join('\n'));
 }
 
 /** The name of the folder, if a cluster can have it. */

@@ -1,23 +1,29 @@
-import { readFileSync } from 'node:fs';
-import { resolve } from 'node:path';
 import { countText } from '@meridian/client/reports/figures';
-import { createClient } from '@redis/client';
-import { parseRedisUrl, type RedisSettings } from '../../config/redis-url.ts';
+import { settingsFor } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printAll } from '../output/answers.ts';
-import { printLine } from '../output/print.ts';
+import { printLine, printNote } from '../output/print.ts';
 import { isOfApplication, type Use, usesIn } from '../redis-verdicts.ts';
+import { connectToRedis, type RedisConnection } from '../transfer/servers/redis-connection.ts';
+import { RedisSource } from '../transfer/servers/redis-source.ts';
+import { surveyOf } from '../transfer/servers/survey.ts';
 
-const WAIT_MS = 10_000;
+/** A few seconds' worth. `import --dry-run` looks at all. */
+const KEYS_MAX = 100_000;
 
-/** Says which of the commands that a Redis server has counted would work on Meridian. Fails if some would not, or if it cannot tell. */
+interface Data {
+  readonly lines: readonly string[];
+  readonly obstacle: string | undefined;
+}
+
+/** Says which of the commands that a Redis server has counted would work on Meridian, and which of its keys. Fails if some would not, or if it cannot tell. */
 export async function redisCheck(
   server: string,
   flags: { readonly json?: boolean },
   dependencies: Dependencies,
 ): Promise<void> {
-  const statistics = await statisticsOf(settingsOf(server), dependencies);
+  const { statistics, data } = await read(server, dependencies);
   if (!/^# Commandstats/im.test(statistics))
     throw new CommandFailure(
       EXIT.failed,
@@ -36,7 +42,9 @@ export async function redisCheck(
   const summary =
     obstacle ?? `Meridian has all commands that applications have sent since the server began to count${limits}.`;
   if (!flags.json) await printLine(dependencies.stdout, `\n${summary}`);
-  if (obstacle) throw new CommandFailure(EXIT.failed);
+  for (const line of [...data.lines, ...(data.obstacle ? [data.obstacle] : [])])
+    await printNote(flags.json ? dependencies.stderr : dependencies.stdout, line, flags);
+  if (obstacle ?? data.obstacle) throw new CommandFailure(EXIT.failed);
 }
 
 /** Why the check does not pass, if it does not. */
@@ -49,41 +57,30 @@ function obstacleIn(uses: readonly Use[]): string | undefined {
   return 'This server has counted no command of an application, so nothing can be said. Ask again when it has been in use for a while.';
 }
 
-function settingsOf(server: string): RedisSettings {
+async function read(
+  server: string,
+  dependencies: Dependencies,
+): Promise<{ readonly statistics: string; readonly data: Data }> {
+  const redis = await connectToRedis(server, dependencies);
   try {
-    return parseRedisUrl(server.includes('://') ? server : `redis://${server}`);
-  } catch (error) {
-    throw new CommandFailure(EXIT.usage, `SERVER is HOST:PORT or a URL: ${(error as Error).message}`);
+    return { statistics: String(await redis.send('INFO', 'commandstats')), data: await dataIn(redis, dependencies) };
+  } finally {
+    redis.close();
   }
 }
 
-async function statisticsOf(settings: RedisSettings, { env, folder }: Dependencies): Promise<string> {
-  const { servers, isTls, user, passwordFile, rootCertificate, certificate, key } = settings;
-  const read = (file: string | undefined) =>
-    file === undefined ? undefined : readFileSync(resolve(folder, file), 'utf8');
-  const { host, port } = servers[0] as RedisSettings['servers'][number];
-  const password = settings.password ?? read(passwordFile)?.trim() ?? env.REDISCLI_AUTH;
-  const tls = isTls ? ({ tls: true, ca: read(rootCertificate), cert: read(certificate), key: read(key) } as const) : {};
-  const client = createClient({
-    // Old servers know neither HELLO nor CLIENT SETINFO, and the command should add little to what it counts.
-    RESP: 2,
-    disableClientInfo: true,
-    socket: { host, port, reconnectStrategy: false, connectTimeout: WAIT_MS, socketTimeout: WAIT_MS, ...tls },
-    ...(user === undefined ? {} : { username: user }),
-    ...(password === undefined ? {} : { password }),
-  }).on('error', () => {});
-  try {
-    await client.connect();
-    return String(await client.info('commandstats'));
-  } catch (error) {
-    const { message, code } = error as NodeJS.ErrnoException;
-    const isLogin = /^(?:NOAUTH|WRONGPASS)/.test(message);
-    const advice = isLogin
-      ? ' Put the password into REDISCLI_AUTH, or into a URL: redis://user:password@HOST:PORT.'
-      : '';
-    const problem = `Cannot read INFO commandstats from ${host}:${port}: ${(message || code)?.replace(/\.?$/, '.')}`;
-    throw new CommandFailure(code === undefined ? EXIT.failed : EXIT.unreachable, problem + advice);
-  } finally {
-    if (client.isOpen) client.destroy();
-  }
+async function dataIn(redis: RedisConnection, dependencies: Dependencies): Promise<Data> {
+  const source = await RedisSource.open(redis, { prefix: '', ...settingsFor(['valueBytesMax'], {}, dependencies) });
+  const survey = await surveyOf(source, () => undefined, KEYS_MAX).catch((error: unknown) => error as Error);
+  if (survey instanceof Error)
+    return { lines: [`The data was not checked. ${survey.message}`, ...source.notes()], obstacle: undefined };
+  const { keys, unmovable, obstacles, isComplete } = survey;
+  const sample = isComplete
+    ? []
+    : [`Only ${countText(keys)} keys were looked at. "meridian import --dry-run" looks at all.`];
+  const ofEviction = source.hasEvicted ? 'This server depends on eviction.' : undefined;
+  return {
+    lines: [...obstacles, ...sample, ...source.notes()],
+    obstacle: unmovable > 0 ? `${countText(unmovable)} of its keys cannot move.` : ofEviction,
+  };
 }

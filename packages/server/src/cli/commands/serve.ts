@@ -1,5 +1,6 @@
+import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { findNode, readClusterFile } from '../../config/cluster-file.ts';
+import { type ClusterFile, findNode, readClusterFile } from '../../config/cluster-file.ts';
 import { hint } from '../../config/nearest.ts';
 import { readSecret } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
@@ -14,8 +15,12 @@ import { StopRequest } from '../stop-request.ts';
 export async function serve(flags: object, dependencies: Dependencies): Promise<void> {
   const startedMs = performance.now();
   const { options, warnings } = serveOptions(flags, dependencies);
-  const request = new StopRequest(dependencies.signals);
+  const clusterText = textOf(options.clusterFile);
+  let reload = (): void => {};
+  // In a terminal, SIGHUP says that the terminal has closed. Anywhere else it comes from a hook for certificates or logs.
+  const request = new StopRequest(dependencies.signals, dependencies.stdout.isTTY ? undefined : () => reload());
   const node = await startNode(options, dependencies);
+  reload = () => reloadFiles(node, options.clusterFile, clusterText);
   // If the signal came during the start, no load balancer knows the node yet, so there is nothing to wait for.
   if (request.isMade) request.skipDelay();
   for (const warning of warnings) node.log.warn({}, warning);
@@ -35,6 +40,21 @@ export async function serve(flags: object, dependencies: Dependencies): Promise<
   request.skipDelay();
   await node.stop();
   if (dependencies.signals.connected) dependencies.signals.disconnect?.();
+}
+
+function reloadFiles(node: RunningNode, file: ClusterFile, textAtStart: string | undefined): void {
+  node.log.info({}, 'reloading after SIGHUP');
+  node.reloadCertificates?.();
+  if (textOf(file) !== textAtStart)
+    node.log.warn({}, 'the cluster file has changed, which takes effect only at a restart');
+}
+
+function textOf({ path }: ClusterFile): string | undefined {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return undefined;
+  }
 }
 
 async function startNode(options: ServeOptions, dependencies: Dependencies): Promise<RunningNode> {

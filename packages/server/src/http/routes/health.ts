@@ -94,6 +94,13 @@ const HealthBody = model('Health', {
     { description: 'The last copy of this store in each backup.' },
   ),
   problems: Problems,
+  hasUnencryptedLinks: Type.Boolean({
+    description:
+      'Whether data may go to other nodes without TLS, although they are on other machines or clients use TLS.',
+  }),
+  endingTokens: Type.Array(model('TokenEnd', { id: Type.String(), name: Type.String(), expiresAtMs: Type.Number() }), {
+    description: 'The tokens that end within two weeks, the earliest first.',
+  }),
   access: oneOf(['open', 'log', 'enforce'], {
     description: '`open`: everybody may do everything. `log`: also, but what `enforce` would refuse is logged.',
   }),
@@ -117,7 +124,8 @@ export function healthRoutes(app: App, http: HttpContext): void {
       }),
     },
     handler: jsonHandler(http, async (service, options) => {
-      const body = await service.status.health(options);
+      const health = await service.status.health(options);
+      const body = 'node' in health ? { ...health, ...http.machine.precautions() } : health;
       return { status: service.status.isReady() && body.status !== 'stopping' ? 200 : 503, body };
     }),
   });

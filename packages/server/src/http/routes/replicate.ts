@@ -1,3 +1,4 @@
+import { MeridianError } from '@meridian/core/base/errors';
 import { Type } from 'typebox';
 import { inTimeSlices } from '../../admission/time-slices.ts';
 import type { PortableRecord } from '../../node/service/replication.ts';
@@ -34,12 +35,22 @@ const Changes = model('ChangePage', {
 
 const tags = ['Between regions'];
 
+function noRecords(): MeridianError {
+  return new MeridianError(
+    'INVALID_BODY',
+    'The body must be {"records":[...]}, with the "record" of each change from GET /replicate/changes. To write plain keys and values, use POST /kv/batch. To compare regions now, use POST /replicate/sync.',
+    { field: 'records' },
+  );
+}
+
 export function replicationRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/replicate/',
     config: { body: 'records' },
     validatorCompiler: compileExceptRecords,
+    preValidation: ({ body }, _reply, done) =>
+      done(Array.isArray((body as { records?: unknown } | null)?.records) ? undefined : noRecords()),
     schema: {
       tags,
       operationId: 'replicate',

@@ -2,6 +2,7 @@ import type { App, HttpContext } from '../http-context.ts';
 import { adminRoutes } from './admin.ts';
 import { accessRoutes } from './admin-access.ts';
 import { backupRoutes } from './admin-backups.ts';
+import { diagnosisRoutes } from './admin-diagnosis.ts';
 import { historyRoute } from './admin-history.ts';
 import { layoutRoutes } from './admin-layout.ts';
 import { rebalanceRoutes } from './admin-rebalance.ts';
@@ -51,6 +52,7 @@ export function declareRoutes(app: App, http: HttpContext): void {
   metricsRoutes(app, http);
   adminRoutes(app, http);
   historyRoute(app, http);
+  diagnosisRoutes(app, http);
   wanRoutes(app, http);
   upgradeRoutes(app, http);
   layoutRoutes(app, http);

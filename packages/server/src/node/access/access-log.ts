@@ -62,15 +62,21 @@ export class AccessLog {
     return this.#refusals.get('') ?? { client: 'others', address: undefined, count: LINES_MAX };
   }
 
-  /** Logs an administrative action. `target` is the namespace, token or role that it changed. */
+  now(): string {
+    // biome-ignore lint/style/noRestrictedGlobals: it only formats the time of the Clock port
+    return new Date(this.#clock.wallMs()).toISOString();
+  }
+
+  /** Logs an administrative action. A restore to a time before `beganAt` undoes it. `target` is the namespace, token or role that it changed. */
   acted(
     { requestId, address }: Caller,
     client: string,
     act: string,
     target: string | undefined,
     outcome: string,
+    beganAt?: string,
   ): void {
-    const fields = { requestId, client, address, act, target: safe(target), outcome };
+    const fields = { requestId, client, address, act, target: safe(target), outcome, beganAt };
     this.#log.info(fields, 'administrative act');
   }
 

@@ -14,6 +14,7 @@ import type { Clock, WallClock } from '../../ports/clock.ts';
 import type { Sha256 } from '../../ports/digest.ts';
 import type { JwtVerifier } from '../../ports/jwt-verifier.ts';
 import type { Log } from '../../ports/log.ts';
+import type { TokenEnd } from '../../ports/machine.ts';
 import type { Caller } from '../service/request.ts';
 import type { Identity, Service, ServiceAccess } from '../service/service.ts';
 import { unauthenticated, uncheckable } from './access-errors.ts';
@@ -79,6 +80,7 @@ export class ClosedAccess implements ServiceAccess {
   /** Caches clients by their `Authorization` header, so that a token or JWT is verified only once. Invalid ones are never cached. */
   #byHeader = new BoundedMap<string, Client>(REMEMBERED_MAX);
   #byCertificate = new WeakMap<ClientCertificate, Identity>();
+  #created: AccessDefinition['tokens'] = [];
   #askedAtMs = Number.NEGATIVE_INFINITY;
   #asked: Promise<boolean> = Promise.resolve(false);
 
@@ -103,11 +105,22 @@ export class ClosedAccess implements ServiceAccess {
     // The cluster file's roles come last, so that they override a role of the same name that was created through another node's API.
     this.#roles = new Map([...roles.map(({ name, grants }) => [name, grants] as const), ...this.#rules.roles]);
     this.#byHash = new Map();
+    this.#created = tokens;
     for (const { id, name, sha256, roles: its, expiresAtMs } of tokens)
       this.#byHash.set(sha256, this.#client(`token ${name} (id ${id})`, its, expiresAtMs ?? Infinity));
     for (const { name, sha256, roles: its } of this.#rules.tokens)
       this.#byHash.set(sha256, this.#client(`token ${name}`, its, Infinity));
     this.#forget();
+  }
+
+  /** The tokens that are valid now but will end, the earliest first. */
+  tokenEnds(): readonly TokenEnd[] {
+    const nowMs = this.#parts.clusterClock.wallMs();
+    return this.#created
+      .flatMap(({ id, name, expiresAtMs }) =>
+        expiresAtMs !== null && expiresAtMs > nowMs ? { id, name, expiresAtMs } : [],
+      )
+      .sort((one, other) => one.expiresAtMs - other.expiresAtMs);
   }
 
   #client(name: string, roles: readonly string[], expiresAtMs: number): Client {

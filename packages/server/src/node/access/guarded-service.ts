@@ -20,7 +20,7 @@ import type { Caller } from '../service/request.ts';
 import type { Guard, Right, Rights, Wanted, WantedSomewhere } from '../service/rights.ts';
 import type { Service } from '../service/service.ts';
 import { SEVERAL_KEYS_RIGHTS } from '../service/several-keys.ts';
-import { SLOW_REQUEST_RIGHTS, STATUS_RIGHTS, UPGRADE_RIGHTS } from '../service/status.ts';
+import { DEMAND_RIGHTS, SLOW_REQUEST_RIGHTS, STATUS_RIGHTS, UPGRADE_RIGHTS } from '../service/status.ts';
 import { TRANSACTION_RIGHTS } from '../service/transactions.ts';
 import { WATCH_RIGHTS } from '../service/watch.ts';
 import { forbidden, unauthenticated } from './access-errors.ts';
@@ -55,6 +55,7 @@ const RIGHTS: { readonly [Name in Part]: Rights<Service[Name]> } = {
   changeFeed: CHANGE_RIGHTS,
   status: STATUS_RIGHTS,
   slowRequests: SLOW_REQUEST_RIGHTS,
+  demand: DEMAND_RIGHTS,
   upgrade: UPGRADE_RIGHTS,
   layout: LAYOUT_RIGHTS,
   backups: BACKUP_RIGHTS,
@@ -115,6 +116,7 @@ class ClientGuard implements Guard {
       if (show) return show(this, answer as never);
       if (act === undefined) return answer;
       const what = typeof act === 'string' ? act : act(...(args as never[]));
+      if (what === undefined) return answer;
       const of = target === undefined ? undefined : (args[target] as string | undefined);
       return this.#logged(what, of, caller, answer as Promise<unknown>);
     };
@@ -191,13 +193,14 @@ class ClientGuard implements Guard {
   /** Logs what an administrator does, once its outcome is known. */
   async #logged(act: string, target: string | undefined, caller: Caller, acting: Promise<unknown>): Promise<unknown> {
     let outcome = 'done';
+    const beganAt = this.#log.now();
     try {
       return await acting;
     } catch (error) {
       outcome = error instanceof MeridianError ? error.code : 'INTERNAL';
       throw error;
     } finally {
-      this.#log.acted(caller, this.#client.name, act, target, outcome);
+      this.#log.acted(caller, this.#client.name, act, target, outcome, beganAt);
     }
   }
 }

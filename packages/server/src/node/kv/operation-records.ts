@@ -7,6 +7,7 @@ import type { Outcome } from '../service/outcome.ts';
 import type { Level } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Commit, Committed } from './commit.ts';
+import type { Demand } from './demand.ts';
 import { SLOW_FROM_MS, type SlowRequests } from './slow-requests.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'metrics'>;
@@ -32,13 +33,18 @@ const REFUSALS_OF_ONE_KEY: ReadonlySet<string> = new Set<ErrorCode>([
   'WRONG_TYPE',
 ]);
 
+/** Outcomes that say something about the key, and nothing against the request or the cluster. */
+const ANSWERS: ReadonlySet<string> = new Set(['ok', 'KEY_NOT_FOUND', 'KEY_EXISTS', 'CONDITION_FAILED']);
+
 /** Records each operation on keys as it ends: in the metrics, and among the slow requests if it was slow. */
 export class OperationRecords {
   readonly #context: Dependencies;
   readonly #meter: Meter | undefined;
   readonly #slowRequests: SlowRequests;
+  readonly demand: Demand;
 
-  constructor(context: Dependencies, meter: Meter | undefined, slowRequests: SlowRequests) {
+  constructor(context: Dependencies, meter: Meter | undefined, slowRequests: SlowRequests, demand: Demand) {
+    this.demand = demand;
     this.#context = context;
     this.#meter = meter;
     this.#slowRequests = slowRequests;
@@ -51,6 +57,11 @@ export class OperationRecords {
     const tookMs = deadline.spentMs;
     if (outcome === 'OUTCOME_UNKNOWN') metrics.outcomesUnknown += count;
     this.#meter?.operation(operation, level, outcome, tookMs, count);
+    this.demand.count(
+      namespace,
+      !ANSWERS.has(outcome) ? 'failed' : operation === 'get' || operation === 'list' ? 'read' : 'write',
+      count,
+    );
     if (tookMs < SLOW_FROM_MS) return;
     const slow = {
       requestId,
@@ -69,6 +80,7 @@ export class OperationRecords {
   addCommit(request: RunningRequest, namespace: string, commit: Commit, { outcomes, failure }: Committed): void {
     const { catalog, metrics } = this.#context;
     const { kind, checks, operations } = commit;
+    for (const { key } of operations) this.demand.onUse(namespace, key);
     // Look the namespace up only now, because this node may have learned of it during the request.
     const level = catalog.get(namespace)?.mode === 'strong' ? 'strong' : request.level;
     if (kind === 'transaction' || (kind === 'step' && (checks || commit.forUpdate || failure))) {

@@ -77,6 +77,7 @@ export class Reads {
     refuseOutside(this.#context);
     const request = begin(this.#context.clock, options);
     const namespace = this.#context.catalog.get(name);
+    this.#parts.operations.demand.onUse(name, plainKey);
     return this.#measured(name, 1, request, () =>
       namespace
         ? this.#readIn(namespace, plainKey, request)
@@ -96,6 +97,7 @@ export class Reads {
   ): readonly ReadAnswer[] | Promise<readonly ReadAnswer[]> {
     refuseOutside(this.#context);
     const keys = plainKeys.map((key) => recordKey(namespace.id, key));
+    for (const key of plainKeys) this.#parts.operations.demand.onUse(namespace.name, key);
     const count = countingReads(options);
     let decompressedBytes = 0;
     const onDecompress = (bytes: number): void => {

@@ -11,7 +11,7 @@ import type { ChangeService, ComparisonService, ImportService } from './replicat
 import type { Caller } from './request.ts';
 import type { Wanted, WantedSomewhere } from './rights.ts';
 import type { SeveralKeysService } from './several-keys.ts';
-import type { SlowRequestService, StatusService, UpgradeService } from './status.ts';
+import type { DemandService, SlowRequestService, StatusService, UpgradeService } from './status.ts';
 import type { TransactionService } from './transactions.ts';
 import type { WatchService } from './watch.ts';
 
@@ -36,6 +36,7 @@ export interface Service {
   readonly changeFeed: ChangeService;
   readonly status: StatusService;
   readonly slowRequests: SlowRequestService;
+  readonly demand: DemandService;
   readonly upgrade: UpgradeService;
   readonly layout: LayoutService;
   readonly backups: BackupService;

@@ -91,6 +91,26 @@ export interface SlowRequest {
   readonly count: number;
 }
 
+export interface DemandService {
+  /** The keys that this node's clients have used most in the last minute, the busiest first. It is estimated from samples. */
+  busiestKeys(caller: Caller): readonly BusyKey[];
+}
+
+export interface BusyKey {
+  readonly namespace: string;
+  readonly key: string;
+  readonly perSecond: number;
+}
+
+export const DEMAND_RIGHTS: Rights<DemandService> = {
+  busiestKeys: {
+    show: ({ grants }, keys: readonly BusyKey[]) => {
+      const permissions = permissionsOf(grants);
+      return keys.filter(({ namespace, key }) => allows(permissions, 'list', namespace, key));
+    },
+  },
+};
+
 export interface UpgradeService {
   status(caller: Caller): UpgradeStatus;
   /**

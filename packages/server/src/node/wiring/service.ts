@@ -9,6 +9,7 @@ import { DecidedReads } from '../eventual/decided-reads.ts';
 import { KeyTurns } from '../eventual/key-turns.ts';
 import { ReadBeforeWrite } from '../eventual/read-before-write.ts';
 import { RecordWrites } from '../eventual/record-writes.ts';
+import { Demand } from '../kv/demand.ts';
 import { KeyValues } from '../kv/key-values.ts';
 import { Listing } from '../kv/listing/listing.ts';
 import { OperationRecords } from '../kv/operation-records.ts';
@@ -80,7 +81,8 @@ export function connectService(
     turns,
   );
   const slowRequests = new SlowRequests(context.clock);
-  const operations = new OperationRecords(context, options.meter, slowRequests);
+  const demand = new Demand(context);
+  const operations = new OperationRecords(context, options.meter, slowRequests, demand);
   const reads = new Reads(context, { namespaces, recordReads, decidedReads, strong, tokens, operations });
   const writes = new Writes(context, {
     catalogWatch,
@@ -149,6 +151,7 @@ export function connectService(
       options.version,
     ),
     slowRequests,
+    demand,
     upgrade: context.upgrade,
     layout: layoutRequests,
     backups,
@@ -163,5 +166,16 @@ export function connectService(
       readTokens: (timeoutMs) => service.access.refresh(timeoutMs),
     });
   const access: ServiceAccess = closedAccess ?? openAccess(service);
-  return { service, access, closedAccess, recordWrites, decidedReads, catalogWatch, writeProbe, watches, channels };
+  return {
+    service,
+    access,
+    closedAccess,
+    demand,
+    recordWrites,
+    decidedReads,
+    catalogWatch,
+    writeProbe,
+    watches,
+    channels,
+  };
 }

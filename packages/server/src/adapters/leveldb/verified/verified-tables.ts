@@ -140,7 +140,7 @@ export class VerifiedTables {
       try {
         const within = this.#runs.flatMap((run) => run.slice(tableFrom(run, from), tableFrom(run, to) + 1));
         const starts = within.map(({ firstKey }) => firstKey).filter((key) => isBelow(from, key) && isBelow(key, to));
-        return starts.sort(Buffer.compare).map(String);
+        return starts.sort((one, other) => Buffer.compare(one, other)).map(String);
       } catch (error) {
         this.#listAgainAfter(error);
       }

@@ -1,0 +1,46 @@
+import { MeridianRequestError } from './errors.ts';
+import { refusal } from './given-options.ts';
+import type { Schema } from './standard-schema.ts';
+import type { Entry } from './types.ts';
+
+const ISSUES_SHOWN = 3;
+
+/**
+ * Returns what the schema makes of a value.
+ * @throws MeridianRequestError SCHEMA_MISMATCH
+ */
+export async function checked<Value>(
+  schema: Schema<Value>,
+  value: unknown,
+  key: string,
+  isWrite: boolean,
+): Promise<Value> {
+  if (typeof schema['~standard']?.validate !== 'function')
+    throw refusal('schema', '`schema` must be a Standard Schema, as Zod and Valibot make them.');
+  const result = await schema['~standard'].validate(value);
+  if (!result.issues) return result.value;
+  const issues = result.issues.map(({ message, path = [] }) => {
+    const where = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.');
+    return where === '' ? message : `${where}: ${message}`;
+  });
+  const what = isWrite ? 'Nothing was written, because the value' : 'The stored value';
+  throw new MeridianRequestError(
+    422,
+    'SCHEMA_MISMATCH',
+    `${what} does not fit the schema: ${issues.slice(0, ISSUES_SHOWN).join('; ')}`,
+    { key, issues },
+  );
+}
+
+/** Checks the value of an entry, and its siblings. */
+export async function checkedEntry<Value>(
+  schema: Schema<Value>,
+  entry: Entry<Value>,
+  key: string,
+): Promise<Entry<Value>> {
+  const check = async <Seen extends { readonly value: unknown }>(seen: Seen) => ({
+    ...seen,
+    value: await checked(schema, seen.value, key, false),
+  });
+  return { ...(await check(entry)), ...(entry.siblings && { siblings: await Promise.all(entry.siblings.map(check)) }) };
+}

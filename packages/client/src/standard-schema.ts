@@ -1,0 +1,14 @@
+/** A schema of any library that follows https://standardschema.dev, such as Zod, Valibot or ArkType. */
+export interface Schema<Value = unknown> {
+  readonly '~standard': {
+    readonly validate: (value: unknown) => Checked<Value> | Promise<Checked<Value>>;
+    readonly types?: { readonly output: Value } | undefined;
+  };
+}
+
+type Checked<Value> = { readonly value: Value; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
+
+interface Issue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}

@@ -1,0 +1,83 @@
+// @peculiar/x509 needs this first.
+import 'reflect-metadata';
+import { createPrivateKey, webcrypto } from 'node:crypto';
+import { isIP } from 'node:net';
+import {
+  AuthorityKeyIdentifierExtension,
+  BasicConstraintsExtension,
+  ExtendedKeyUsage,
+  ExtendedKeyUsageExtension,
+  KeyUsageFlags,
+  KeyUsagesExtension,
+  PemConverter,
+  SubjectAlternativeNameExtension,
+  SubjectKeyIdentifierExtension,
+  X509Certificate,
+  X509CertificateGenerator,
+} from '@peculiar/x509';
+
+const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+const DAY_MS = 86_400_000;
+/** Clocks of browsers and containers may be behind. */
+const BEFORE_MS = 3_600_000;
+
+/** Both in the PEM format. */
+export interface Certified {
+  readonly certificate: string;
+  readonly key: string;
+}
+
+/** Makes a root that can sign the certificates of nodes. */
+export async function newAuthority(name: string, days: number): Promise<Certified> {
+  const keys = await newKeys();
+  const certificate = await X509CertificateGenerator.createSelfSigned({
+    ...validFor(days),
+    name: `CN=${name}`,
+    keys,
+    extensions: [
+      new BasicConstraintsExtension(true, 0, true),
+      new KeyUsagesExtension(KeyUsageFlags.keyCertSign, true),
+      await SubjectKeyIdentifierExtension.create(keys.publicKey),
+    ],
+  });
+  return certified(certificate, keys);
+}
+
+/** Makes the certificate of a node, which it shows to clients and to other nodes. `hosts` are the names and addresses that they use. */
+export async function newNodeCertificate(
+  authority: Certified,
+  node: string,
+  hosts: readonly string[],
+  days: number,
+): Promise<Certified> {
+  const [keys, root] = [await newKeys(), new X509Certificate(authority.certificate)];
+  const rootKey = createPrivateKey(authority.key).export({ type: 'pkcs8', format: 'der' });
+  const names = [...new Set([node, ...hosts])].map((value) => ({ type: isIP(value) ? 'ip' : 'dns', value }) as const);
+  const certificate = await X509CertificateGenerator.create({
+    ...validFor(days),
+    subject: `CN=${node}`,
+    issuer: root.subject,
+    publicKey: keys.publicKey,
+    signingKey: await webcrypto.subtle.importKey('pkcs8', rootKey, ALGORITHM, false, ['sign']),
+    extensions: [
+      new SubjectAlternativeNameExtension(names),
+      new ExtendedKeyUsageExtension([ExtendedKeyUsage.serverAuth, ExtendedKeyUsage.clientAuth]),
+      await AuthorityKeyIdentifierExtension.create(root.publicKey),
+    ],
+  });
+  return certified(certificate, keys);
+}
+
+function validFor(days: number) {
+  const notBefore = new Date(Date.now() - BEFORE_MS);
+  return { notBefore, notAfter: new Date(Date.now() + days * DAY_MS), signingAlgorithm: ALGORITHM };
+}
+
+async function certified(certificate: X509Certificate, { privateKey }: webcrypto.CryptoKeyPair): Promise<Certified> {
+  const key = PemConverter.encode(await webcrypto.subtle.exportKey('pkcs8', privateKey), 'PRIVATE KEY');
+  return { certificate: `${certificate.toString('pem')}\n`, key: `${key}\n` };
+}
+
+function newKeys(): Promise<webcrypto.CryptoKeyPair> {
+  return webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']) as Promise<webcrypto.CryptoKeyPair>;
+}

@@ -1,0 +1,108 @@
+import { resolve } from 'node:path';
+import type { MeridianClient } from '@meridian/client/client';
+import { MeridianRequestError } from '@meridian/client/errors';
+import { plural } from '@meridian/client/reports/figures';
+import { isLoopback } from '../../config/loopback.ts';
+import { writePrivateFile } from '../../config/private-file.ts';
+import { type ClientFlags, clientAt, clientOf } from '../client.ts';
+import type { Dependencies } from '../dependencies.ts';
+import { type Examination, type Examined, type Finding, findingsIn } from '../doctor/findings.ts';
+import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { errorLine } from '../failure-text.ts';
+import { printLine, printNote, styles } from '../output/print.ts';
+import type { Style } from '../output/style.ts';
+
+interface DoctorFlags extends ClientFlags {
+  readonly testAlert?: boolean;
+  readonly report?: string;
+}
+
+const LOOKS = { ok: ['green', '●'], advice: ['yellow', '◐'], wrong: ['red', '○'] } as const;
+const CHECK_WIDTH = 14;
+
+/** Asks every node, and says what is wrong or missing. Only what is wrong makes it fail. */
+export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Promise<void> {
+  const { stdout, stderr, folder, version } = dependencies;
+  const client = clientOf(flags, dependencies);
+  const seen = await examine(client, (endpoint) => clientAt(endpoint, flags, dependencies));
+  const findings = findingsIn(seen).filter(({ check }) => !(flags.testAlert && check === 'alerts'));
+  if (flags.testAlert) findings.push(await testAlert(client));
+  const lines = flags.json
+    ? findings.map((finding) => JSON.stringify(finding))
+    : linesOf(findings, styles(dependencies).out);
+  await printLine(stdout, lines.join('\n'));
+  if (flags.report !== undefined) {
+    writePrivateFile(resolve(folder, flags.report), JSON.stringify({ version, findings, ...seen }, undefined, 2));
+    await printNote(
+      stderr,
+      `Wrote ${flags.report}. It has names and addresses, but no keys, values or secrets.`,
+      flags,
+    );
+  }
+  if (findings.some(({ verdict }) => verdict === 'wrong')) throw new CommandFailure(EXIT.failed);
+}
+
+async function examine(client: MeridianClient, clientFor: (endpoint: string) => MeridianClient): Promise<Examination> {
+  const [regions, health, layout, namespaces] = await Promise.all([
+    client.regions(),
+    client.health(),
+    client.layout(),
+    client.namespaces(),
+  ]);
+  const { protocol } = new URL(client.endpoint);
+  const all = regions.flatMap(({ nodes }) => nodes);
+  const nodes = await Promise.all(
+    all.map(({ name, http }) => examineNode(name, name === health.node ? client : clientFor(`${protocol}//${http}`))),
+  );
+  const isRemote = all.some(({ http }) => !isLoopback(new URL(`http://${http}`).hostname.replace(/^\[|\]$/g, '')));
+  return {
+    health,
+    regions,
+    layout,
+    namespaces,
+    nodes,
+    isClientTrafficPlain: protocol === 'http:' && isRemote,
+    nowMs: Date.now(),
+  };
+}
+
+async function examineNode(name: string, client: MeridianClient): Promise<Examined> {
+  try {
+    // This opens the connection, so that the next request takes one round trip.
+    const health = await client.health();
+    const askedAtMs = Date.now();
+    const machine = await client.machine().catch((error: unknown) => {
+      if (!(error instanceof MeridianRequestError && error.status === 404)) throw error;
+    });
+    return machine
+      ? { name, health, machine, aheadMs: [machine.clockMs - Date.now(), machine.clockMs - askedAtMs] }
+      : { name, health };
+  } catch (error) {
+    return { name, failure: errorLine(error) };
+  }
+}
+
+async function testAlert(client: MeridianClient): Promise<Finding> {
+  const problem = await client.sendTestAlert();
+  if (problem === undefined)
+    return { check: 'alerts', verdict: 'ok', text: 'the webhook has taken the alert MeridianTest, and its end' };
+  return {
+    check: 'alerts',
+    verdict: 'wrong',
+    text: `the test alert was not delivered: ${problem}`,
+    remedy: 'Check alerts.webhook in the cluster file.',
+  };
+}
+
+function linesOf(findings: readonly Finding[], style: Style): readonly string[] {
+  const count = (wanted: Finding['verdict']): number => findings.filter(({ verdict }) => verdict === wanted).length;
+  const lines = findings.flatMap(({ check, verdict, text, remedy }) => [
+    `${style(LOOKS[verdict][0], LOOKS[verdict][1])} ${check.padEnd(CHECK_WIDTH)}${text}`,
+    ...(remedy === undefined ? [] : [`${' '.repeat(CHECK_WIDTH + 2)}${style('dim', remedy)}`]),
+  ]);
+  const summary =
+    count('ok') === findings.length
+      ? 'All is well.'
+      : `${plural(count('wrong'), 'problem')}, ${plural(count('advice'), 'suggestion')}.`;
+  return [...lines, '', summary];
+}

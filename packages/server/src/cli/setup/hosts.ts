@@ -1,0 +1,80 @@
+import { isIP } from 'node:net';
+import { NAME_PATTERN } from '@meridian/core/base/ids';
+import { SettingError } from '../../config/setting-error.ts';
+
+export const PEER_PORT_OFFSET = 1_000;
+export const REDIS_PORT_OFFSET = 3_000;
+const BASE_PORT = 8001;
+const NODES_PER_HOST_MAX = 64;
+const HOST_NAME = /^[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?$/i;
+
+export interface HostFlags {
+  readonly host?: readonly string[];
+  readonly nodesPerHost?: string;
+  readonly basePort?: string;
+}
+
+export interface NewNode {
+  readonly name: string;
+  readonly region: string;
+  readonly zone: string | undefined;
+  /** Without brackets. */
+  readonly host: string;
+  /** For HTTP. */
+  readonly port: number;
+}
+
+export interface TakenPlaces {
+  readonly names: readonly string[];
+  /** As `host:port`. */
+  readonly addresses: readonly string[];
+}
+
+export function addressOf(host: string, port: number): string {
+  return isIP(host) === 6 ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/** Gives the nodes of each `--host REGION[/ZONE]=HOST` the next free names and ports. @throws SettingError */
+export function nodesOn(
+  { host: given = [], nodesPerHost = '1', basePort = String(BASE_PORT) }: HostFlags,
+  taken: TakenPlaces,
+): readonly NewNode[] {
+  const count = wholeNumber('--nodes-per-host', nodesPerHost, NODES_PER_HOST_MAX);
+  const firstPort = wholeNumber('--base-port', basePort, 62_000);
+  const [names, addresses] = [new Set(taken.names), new Set(taken.addresses)];
+  return given.map(hostIn).flatMap(({ region, zone, host }) => {
+    const nodes = Array.from({ length: count }, () => {
+      let [number, port] = [1, firstPort];
+      while (names.has(`${region}-${number}`)) number += 1;
+      while (addresses.has(addressOf(host, port))) port += 1;
+      names.add(`${region}-${number}`);
+      addresses.add(addressOf(host, port));
+      return { name: `${region}-${number}`, region, zone, host, port };
+    });
+    // The stores of one machine fail together, so they must not hold two replicas of a key.
+    return count === 1 || zone !== undefined
+      ? nodes
+      : nodes.map((node) => ({ ...node, zone: `host-of-${nodes[0]?.name}`.slice(0, 63) }));
+  });
+}
+
+function hostIn(text: string): Pick<NewNode, 'region' | 'zone' | 'host'> {
+  const [, region = '', zone, written = ''] = /^([^/=]+)(?:\/([^/=]+))?=(.+)$/.exec(text) ?? [];
+  const host = written.replace(/^\[(.*)\]$/, '$1');
+  if (!isIP(host) && !HOST_NAME.test(host))
+    throw new SettingError(
+      '--host',
+      `expected REGION=HOST or REGION/ZONE=HOST without a port, such as us-east/a=10.0.1.1, found '${text}'`,
+    );
+  if (host === '0.0.0.0' || host === '::')
+    throw new SettingError('--host', `name the address at which others reach the machine, not ${host}`);
+  const bad = [region, zone].find((name) => name !== undefined && !new RegExp(NAME_PATTERN).test(name));
+  if (bad !== undefined)
+    throw new SettingError('--host', `names have 1 to 63 characters a-z, 0-9 and -, found '${bad}'`);
+  return { region, zone, host };
+}
+
+function wholeNumber(flag: string, text: string, max: number): number {
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= max) return Number(text);
+  throw new SettingError(flag, `expected a whole number from 1 to ${max}, found '${text}'`);
+}

@@ -1,0 +1,109 @@
+import { randomBytes } from 'node:crypto';
+import { join, resolve } from 'node:path';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { Document, stringify } from 'yaml';
+import { parseClusterFile } from '../../config/cluster-file.ts';
+import { readNamedFile } from '../../config/read-file.ts';
+import { SettingError } from '../../config/setting-error.ts';
+import { hashOfToken, newToken } from '../../config/token-file.ts';
+import { newAuthority } from '../authority.ts';
+import { addNodes, textOf } from './cluster-text.ts';
+import { addressOf, type HostFlags, type NewNode, nodesOn } from './hosts.ts';
+import { NAMES, type NewFile } from './new-files.ts';
+import { nodeFiles } from './node-folder.ts';
+
+const ROOT_DAYS = 3_650;
+const SECRET_BYTES = 32;
+
+export interface ClusterFlags extends HostFlags {
+  readonly backup?: string;
+  readonly backupEndpoint?: string;
+  readonly backupCredentials?: string;
+  readonly alertWebhook?: string;
+}
+
+export interface NewCluster {
+  readonly files: readonly NewFile[];
+  readonly nodes: readonly NewNode[];
+  readonly endpoint: string;
+  readonly token: string;
+}
+
+/** Makes all files of a cluster with TLS and access control, and checks them. It writes none. @throws SettingError */
+export async function newCluster(cluster: string, flags: ClusterFlags, workingFolder: string): Promise<NewCluster> {
+  const nodes = nodesOn(flags, { names: [], addresses: [] });
+  const [token, identity] = [newToken(), await generateX25519Identity()];
+  const document = new Document({
+    cluster,
+    secretFile: `./${NAMES.secret}`,
+    regions: [],
+    access: { tokens: [{ name: 'admin', sha256: hashOfToken(token), roles: ['admin'] }] },
+    backup: backupOf(flags, await identityToRecipient(identity)),
+    alerts: flags.alertWebhook === undefined ? undefined : { webhook: flags.alertWebhook },
+  });
+  document.commentBefore =
+    ' Written by `meridian init`. It is the same at all nodes. Latitude and longitude only place a region on the map.';
+  addNodes(document, nodes);
+  const text = textOf(document);
+  parseClusterFile(NAMES.cluster, text);
+  // The URL of a webhook is a secret too.
+  const shared: NewFile[] = [
+    { path: NAMES.cluster, text, mode: 'secret' },
+    { path: NAMES.secret, text: `${randomBytes(SECRET_BYTES).toString('base64url')}\n`, mode: 'secret' },
+  ];
+  if (flags.backupCredentials !== undefined) {
+    const credentials = readNamedFile(
+      resolve(workingFolder, flags.backupCredentials),
+      'there is no such file of credentials',
+    );
+    shared.push({ path: NAMES.backupCredentials, text: credentials.toString(), mode: 'secret' });
+  }
+  const authority = await newAuthority(`${cluster} root`, ROOT_DAYS);
+  const { host, port } = nodes[0] as NewNode;
+  const endpoint = `https://${addressOf(host, port)}`;
+  const settings = stringify({ endpoint, 'ca-file': NAMES.root, 'token-file': NAMES.token });
+  const files: NewFile[] = [
+    ...shared,
+    { path: NAMES.token, text: `${token}\n`, mode: 'secret' },
+    { path: NAMES.root, text: authority.certificate },
+    { path: NAMES.rootKey, text: authority.key, mode: 'secret' },
+    {
+      path: NAMES.settings,
+      text: `# With these settings, commands in this folder reach the cluster as its administrator.\n${settings}`,
+    },
+    ...(flags.backup === undefined ? [] : [{ path: NAMES.backupKey, text: `${identity}\n`, mode: 'secret' } as const]),
+    ...(await Promise.all(nodes.map((node) => nodeFiles(node, cluster, authority, shared)))).flat(),
+  ];
+  return { files, nodes, endpoint, token };
+}
+
+function backupOf(
+  { backup: url, backupEndpoint: endpoint, backupCredentials }: ClusterFlags,
+  publicKey: string,
+): object | undefined {
+  if (url === undefined) {
+    if ((endpoint ?? backupCredentials) !== undefined)
+      throw new SettingError('--backup', 'the other flags for backups need it');
+    return undefined;
+  }
+  const ofMachine = url.startsWith('s3://') ? { credentials: 'aws' } : {};
+  const credentials = backupCredentials === undefined ? ofMachine : { credentialsFile: `./${NAMES.backupCredentials}` };
+  return { targets: [{ name: 'main', url, endpoint, ...credentials, publicKey }] };
+}
+
+/** How to start these nodes. `folder` is that of the cluster, as the user would write it. */
+export function startLines(
+  nodes: readonly NewNode[],
+  folder: string,
+  quoted: (word: string) => string,
+): readonly string[] {
+  const pathOf = ({ name }: NewNode): string => join(folder, NAMES.nodes, name);
+  return [
+    'On each machine, install Meridian. Then copy each node to its machine, and start it there:',
+    ...nodes.map(
+      (node) =>
+        `  scp -rp ${quoted(pathOf(node))} ${addressOf(node.host, 0).slice(0, -1)} && ssh -t ${node.host} sudo ${node.name}/install.sh`,
+    ),
+    'Without systemd, run "meridian serve" in the folder of each node.',
+  ];
+}

@@ -1,0 +1,44 @@
+import { createHash } from 'node:crypto';
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+export interface Reached {
+  readonly place: string;
+  readonly written: number;
+}
+
+/** A file in the working folder that says how far an import has come, so that the same command goes on from there. */
+export class Bookmark {
+  readonly name: string;
+  readonly #path: string;
+
+  /** `what` names the source and the target. */
+  constructor(folder: string, what: readonly string[]) {
+    this.name = `meridian-import-${createHash('sha256').update(JSON.stringify(what)).digest('hex').slice(0, 12)}.json`;
+    this.#path = join(folder, this.name);
+  }
+
+  read(): Reached | undefined {
+    try {
+      const { place, written } = JSON.parse(readFileSync(this.#path, 'utf8')) as Partial<Reached>;
+      return typeof place === 'string' && typeof written === 'number' ? { place, written } : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Returns whether it could. Without the file, an import that stops only has to begin again. */
+  write(reached: Reached): boolean {
+    try {
+      writeFileSync(`${this.#path}.partial`, JSON.stringify(reached), { mode: 0o600 });
+      renameSync(`${this.#path}.partial`, this.#path);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  remove(): void {
+    rmSync(this.#path, { force: true });
+  }
+}

@@ -1,0 +1,142 @@
+import type { MeridianClient } from '@meridian/client/client';
+import type { BatchResult } from '@meridian/client/types';
+import { patiently } from '../../bulk/retry-policy.ts';
+import { sendChunks } from '../../bulk/send-chunks.ts';
+import { type Chunk, chunksOf, type PlacedRow } from '../chunks.ts';
+import { type Sending, sendChunk } from '../send-chunk.ts';
+import { isSame, rowOfItem } from './items.ts';
+import type { Item, ServerSource } from './server-source.ts';
+import { Examples } from './survey.ts';
+
+/** Pages whose writes may be under way while the next is read. */
+const PARTS_AHEAD = 2;
+const LISTED_AT_ONCE = 1_000;
+
+export interface Copying {
+  readonly source: ServerSource;
+  readonly client: MeridianClient;
+  readonly prefix: string;
+  readonly sending: Sending;
+}
+
+/**
+ * Copies the keys from a place on. `onPage` is called when all keys before a place are written. Returns the keys that nodes have refused,
+ * by the reason.
+ */
+export async function copy(
+  copying: Copying,
+  from: string | undefined,
+  onPage: (next: string | undefined) => void,
+): Promise<ReadonlyMap<string, Examples>> {
+  const { source, client, prefix, sending } = copying;
+  const refused = new Map<string, Examples>();
+  const send = async ({ rows }: Chunk): Promise<void> => {
+    for (const { row, code, detail, isTemporary } of await sendChunk(client, rows, sending)) {
+      // Otherwise the place would move past a key that a later try could write.
+      if (isTemporary || code === 'QUOTA_EXCEEDED') throw new Error(`${code}: ${detail}`);
+      refused.set(code, refused.get(code) ?? new Examples());
+      refused.get(code)?.add(row.key);
+    }
+  };
+  const ahead = new Ahead();
+  try {
+    for await (const { parts, next } of source.read(from)) {
+      for await (const items of parts) await ahead.add(inChunks(items, prefix, sending, send));
+      ahead.afterAll(() => onPage(next));
+    }
+  } finally {
+    await ahead.end();
+  }
+  return refused;
+}
+
+export interface Comparison {
+  readonly compared: number;
+  readonly differing: Examples;
+  /** Keys of the namespace, under the prefix, that the source does not have. */
+  readonly onlyHere: Examples;
+}
+
+/** Reads both sides again. */
+export async function compare(
+  { source, client, prefix, sending }: Copying,
+  onProgress: (compared: number) => void,
+): Promise<Comparison> {
+  const [differing, onlyHere] = [new Examples(), new Examples()];
+  let compared = 0;
+  const ahead = new Ahead();
+  try {
+    for await (const { parts } of source.read(undefined))
+      for await (const items of parts) {
+        const check = async ({ rows }: Chunk): Promise<void> => {
+          const results = await patiently(
+            () => client.batch(rows.map(({ key }) => ({ op: 'get', key }))),
+            sending.pause,
+          );
+          for (const [at, { key, line }] of rows.entries())
+            if (!isSame(items[line] as Item, results[at] as BatchResult)) differing.add(key);
+          compared += rows.length;
+          onProgress(compared);
+        };
+        await ahead.add(inChunks(items, prefix, sending, check));
+      }
+  } finally {
+    await ahead.end();
+  }
+  let cursor: string | undefined;
+  do {
+    const after = cursor;
+    const page = await patiently(
+      () => client.listPage({ prefix, values: false, limit: LISTED_AT_ONCE }, after),
+      sending.pause,
+    );
+    const there = await source.has(page.items.map(({ key }) => Buffer.from(key.slice(prefix.length))));
+    for (const [at, { key }] of page.items.entries()) if (!there[at]) onlyHere.add(key);
+    ({ cursor } = page);
+  } while (cursor !== undefined);
+  return { compared, differing, onlyHere };
+}
+
+/** The `line` of a row is the index of its item. */
+async function inChunks(
+  items: readonly Item[],
+  prefix: string,
+  sending: Sending,
+  send: (chunk: Chunk) => Promise<void>,
+): Promise<void> {
+  async function* rows(): AsyncGenerator<PlacedRow> {
+    for (const [line, item] of items.entries()) yield { line, ...rowOfItem(item, prefix) };
+  }
+  const chunks = chunksOf(
+    rows(),
+    () => 0,
+    () => undefined,
+  );
+  const stop = await sendChunks(chunks, { send, inFlightMax: () => sending.inFlightMax, mustFollow: () => false });
+  if (stop) throw stop.error;
+}
+
+/** Lets a few pieces of work go on while the next is prepared. */
+class Ahead {
+  /** Each resolves once its piece and all earlier ones are done. */
+  readonly #done: Promise<unknown>[] = [];
+
+  async add(work: Promise<void>): Promise<void> {
+    this.#follow(Promise.all([this.#done.at(-1), work]));
+    if (this.#done.length > PARTS_AHEAD) await this.#done.shift();
+  }
+
+  afterAll(call: () => void): void {
+    this.#follow(Promise.resolve(this.#done.pop()).then(call));
+  }
+
+  #follow(done: Promise<unknown>): void {
+    // A failure is thrown when its turn comes.
+    done.catch(() => undefined);
+    this.#done.push(done);
+  }
+
+  async end(): Promise<void> {
+    await this.#done.at(-1);
+  }
+}

@@ -1,0 +1,190 @@
+import { readFileSync } from 'node:fs';
+import { Agent as HttpAgent, request as httpRequest } from 'node:http';
+import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
+import { resolve } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { bytesText, countText } from '@meridian/client/reports/figures';
+import type { Dependencies } from '../../dependencies.ts';
+import { CommandFailure, EXIT } from '../../exit-codes.ts';
+import { type Item, type Looked, obstacleOfName, type Page, type Rules, type ServerSource } from './server-source.ts';
+
+const FORM =
+  'expected etcd://[user:password@]host[:port][?prefix=TEXT], or etcds:// with TLS and the parameters sslrootcert, sslcert and sslkey';
+const PARAMETERS = ['prefix', 'sslrootcert', 'sslcert', 'sslkey'];
+const WAIT_MS = 30_000;
+/** etcd limits a page by keys, and not by bytes. So pages begin small, and grow while their values are small. */
+const PAGE = { keysMin: 8, keysMax: 2_000, bytes: 4 * 1024 * 1024 };
+const LEASES_AT_ONCE = 32;
+/** As a key, the first of all. As the end of a range, beyond the last. */
+const ZERO = Buffer.of(0);
+
+/** Keys and values are base64, and 64-bit numbers are texts. Fields with their default are left out. */
+interface Pair {
+  readonly key: string;
+  readonly value?: string;
+  readonly lease?: string;
+}
+
+/** Reads etcd 3.4 or later through its JSON gateway. Each page is read at the latest revision, because an older one may be compacted. */
+export class EtcdSource implements ServerSource {
+  readonly name: string;
+  readonly identity: string;
+  readonly #url: URL;
+  readonly #agent: HttpAgent;
+  readonly #rules: Rules;
+  readonly #prefix: Buffer;
+  #token: string | undefined;
+  #leased = 0;
+
+  /** @throws CommandFailure */
+  constructor(given: string, rules: Rules, { folder }: Pick<Dependencies, 'folder'>) {
+    const url = URL.canParse(given) ? new URL(given) : undefined;
+    if (
+      !url?.hostname ||
+      url.pathname.length > 1 ||
+      ![...url.searchParams.keys()].every((name) => PARAMETERS.includes(name))
+    )
+      throw new CommandFailure(EXIT.usage, `The URL of etcd is wrong: ${FORM}.`);
+    const [ca, cert, key] = PARAMETERS.slice(1)
+      .map((name) => url.searchParams.get(name))
+      .map((file) => (file === null ? undefined : readFileSync(resolve(folder, file))));
+    url.port ||= '2379';
+    this.#url = url;
+    this.#agent =
+      url.protocol === 'etcds:'
+        ? new HttpsAgent({ keepAlive: true, ca, cert, key })
+        : new HttpAgent({ keepAlive: true });
+    this.#rules = rules;
+    this.#prefix = Buffer.from(url.searchParams.get('prefix') ?? '');
+    this.name = url.host;
+    this.identity = `${url.host} ${this.#prefix.toString()}`;
+  }
+
+  notes(): readonly string[] {
+    if (this.#leased === 0) return [];
+    return [
+      `Keys on a lease: ${countText(this.#leased)}. They get the time that is left of it as their TTL, and nobody renews that.`,
+    ];
+  }
+
+  async *look(): AsyncIterable<readonly Looked[]> {
+    this.#leased = 0;
+    for await (const [pairs] of this.#pages(undefined)) {
+      this.#leased += pairs.filter(({ lease }) => lease !== undefined).length;
+      yield pairs.map((pair) => ({ name: Buffer.from(pair.key, 'base64'), obstacle: this.#obstacleOf(pair) }));
+    }
+  }
+
+  async *read(from: string | undefined): AsyncIterable<Page> {
+    for await (const [all, next] of this.#pages(from)) {
+      const pairs = all.filter((pair) => !this.#obstacleOf(pair));
+      const ends = await this.#endsOf([...new Set(pairs.flatMap(({ lease }) => lease ?? []))]);
+      const items = pairs.flatMap(({ key, value = '', lease }): Item | [] => {
+        const expiresAtMs = lease === undefined ? null : ends.get(lease);
+        const content = { type: 'string', bytes: Buffer.from(value, 'base64') } as const;
+        return expiresAtMs === undefined ? [] : { name: Buffer.from(key, 'base64'), content, expiresAtMs };
+      });
+      yield { parts: [items], next };
+    }
+  }
+
+  async has(names: readonly Buffer[]): Promise<readonly boolean[]> {
+    const isMeant = (name: Buffer): boolean => name.subarray(0, this.#prefix.length).equals(this.#prefix);
+    const meant = names.filter(isMeant);
+    const found = new Set<string>();
+    const [first, last] = [meant[0], meant.at(-1)];
+    if (first && last)
+      for await (const [pairs] of this.#pages(first.toString('base64'), Buffer.concat([last, ZERO]), true))
+        for (const { key } of pairs) found.add(key);
+    return names.map((name) => !isMeant(name) || found.has(name.toString('base64')));
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+
+  #obstacleOf({ key, value = '' }: Pair): string | undefined {
+    const { valueBytesMax } = this.#rules;
+    const isLarge = Buffer.byteLength(value, 'base64') > valueBytesMax;
+    return (
+      obstacleOfName(Buffer.from(key, 'base64'), this.#rules) ??
+      (isLarge ? `are larger than ${bytesText(valueBytesMax)}` : undefined)
+    );
+  }
+
+  async *#pages(
+    from: string | undefined,
+    end = endOf(this.#prefix),
+    keysOnly = false,
+  ): AsyncIterable<readonly [readonly Pair[], next: string | undefined]> {
+    let limit = keysOnly ? PAGE.keysMax : PAGE.keysMin;
+    for (
+      let key: string | undefined = from ?? (this.#prefix.length > 0 ? this.#prefix : ZERO).toString('base64');
+      key !== undefined;
+    ) {
+      const range: object = { key, range_end: end.toString('base64'), limit, keys_only: keysOnly };
+      const { kvs = [], more } = await this.#call<{ kvs?: readonly Pair[]; more?: boolean }>('kv/range', range);
+      const last = kvs.at(-1);
+      key = more && last ? Buffer.concat([Buffer.from(last.key, 'base64'), ZERO]).toString('base64') : undefined;
+      const largest = Math.max(1, ...kvs.map(({ value = '' }) => value.length));
+      limit = Math.max(PAGE.keysMin, Math.min(PAGE.keysMax, 4 * limit, Math.floor(PAGE.bytes / largest)));
+      yield [kvs, key];
+    }
+  }
+
+  /** When each lease ends. Those that have ended are left out. */
+  async #endsOf(leases: readonly string[]): Promise<ReadonlyMap<string, number>> {
+    const ends = new Map<string, number>();
+    const ask = async (lease: string): Promise<void> => {
+      const { TTL } = await this.#call<{ TTL?: string }>('lease/timetolive', { ID: lease });
+      if (Number(TTL) > 0) ends.set(lease, Date.now() + 1_000 * Number(TTL));
+    };
+    for (let at = 0; at < leases.length; at += LEASES_AT_ONCE)
+      await Promise.all(leases.slice(at, at + LEASES_AT_ONCE).map(ask));
+    return ends;
+  }
+
+  /** It logs in when it has no token, or when the token has ended. */
+  async #call<Answer>(path: string, body: object): Promise<Answer> {
+    const { username, password } = this.#url;
+    for (let tries = 0; ; tries++) {
+      if (username !== '' && this.#token === undefined) {
+        const login = { name: decodeURIComponent(username), password: decodeURIComponent(password) };
+        this.#token = this.#answerIn<{ token: string }>(await this.#post('auth/authenticate', login)).token;
+      }
+      const answer = await this.#post(path, body);
+      if (answer.status !== 401 || username === '' || tries > 0) return this.#answerIn(answer);
+      this.#token = undefined;
+    }
+  }
+
+  #answerIn<Answer>({ status, body }: { readonly status: number; readonly body: string }): Answer {
+    const json: unknown = body.startsWith('{') ? JSON.parse(body) : undefined;
+    if (status === 200 && json) return json as Answer;
+    const why =
+      (json as { message?: string } | undefined)?.message ??
+      `it answers with status ${status}, and not as etcd 3.4 or later does`;
+    const advice = /user name is empty/.test(why) ? ' Log in with etcd://user:password@HOST:PORT.' : '';
+    throw new CommandFailure(EXIT.failed, `Cannot read from ${this.name}: ${why}.${advice}`);
+  }
+
+  #post(path: string, body: object): Promise<{ readonly status: number; readonly body: string }> {
+    const [send, scheme] = this.#url.protocol === 'etcds:' ? [httpsRequest, 'https'] : [httpRequest, 'http'];
+    const headers = this.#token === undefined ? {} : { authorization: this.#token };
+    return new Promise((answered, fail) => {
+      const failed = ({ message, code }: NodeJS.ErrnoException) =>
+        fail(new CommandFailure(EXIT.unreachable, `Cannot read from ${this.name}: ${message || code}.`));
+      const options = { method: 'POST', agent: this.#agent, headers, signal: AbortSignal.timeout(WAIT_MS) };
+      send(`${scheme}://${this.#url.host}/v3/${path}`, options, (answer) => {
+        text(answer).then((read) => answered({ status: answer.statusCode ?? 0, body: read }), failed);
+      })
+        .on('error', failed)
+        .end(JSON.stringify(body));
+    });
+  }
+}
+
+/** The first key after all that begin with the prefix. It is UTF-8, so its last byte is not 0xff. */
+function endOf(prefix: Buffer): Buffer {
+  return prefix.length === 0 ? ZERO : Buffer.from(prefix.with(-1, (prefix.at(-1) as number) + 1));
+}

@@ -1,0 +1,67 @@
+import { isUtf8 } from 'node:buffer';
+import type { BatchResult } from '@meridian/client/types';
+import { BYTES_MEDIA, COLLECTION_MEDIA } from '@meridian/core/base/media-types';
+import { quotedOfBinary } from '@meridian/core/record/objects/collection-text';
+import type { Row } from '../row.ts';
+import type { Content, Item } from './server-source.ts';
+
+/** As the port for Redis stores a string. */
+const TEXT_MEDIA = 'text/plain;charset=utf-8';
+/** The source tells the time that is left, so each reading gives a slightly different end. */
+const END_TOLERANCE_MS = 5_000;
+
+/** One write of the whole key. */
+export function rowOfItem({ name, content, expiresAtMs }: Item, prefix: string): Row {
+  const key = prefix + name.toString();
+  const lifetime =
+    expiresAtMs === null
+      ? '"ttl":null'
+      : `"expiresAt":"${new Date(Math.min(expiresAtMs, latestEndMs())).toISOString()}"`;
+  return { key, operation: `{"op":"put","key":${JSON.stringify(key)},${fieldsOf(content)},${lifetime}}` };
+}
+
+/** Meridian's longest lifetime is 100 years. */
+function latestEndMs(): number {
+  return Date.now() + 100 * 365 * 86_400_000;
+}
+
+function fieldsOf(content: Content): string {
+  if (content.type !== 'string')
+    return `"value":${objectText(content)},"contentType":"${COLLECTION_MEDIA[content.type]}"`;
+  const { bytes } = content;
+  return `"value":"${bytes.toString('base64')}","encoding":"base64","contentType":"${isUtf8(bytes) ? TEXT_MEDIA : BYTES_MEDIA}"`;
+}
+
+function objectText(content: Exclude<Content, { type: 'string' }>): string {
+  const quoted = (bytes: Buffer): string => quotedOfBinary(bytes.toString('latin1'));
+  const entries =
+    content.type === 'set'
+      ? content.members.map((member) => `${quoted(member)}:true`)
+      : content.entries.map(([name, value]) => `${quoted(name)}:${quoted(value)}`);
+  return `{${entries.join(',')}}`;
+}
+
+/** Whether Meridian's answer to a read shows the same value and end. A key that is about to expire may be gone. */
+export function isSame(
+  { content, expiresAtMs }: Item,
+  { status, value, encoding, contentType, expiresAt }: BatchResult,
+): boolean {
+  if (status !== 200) return status === 404 && expiresAtMs !== null && expiresAtMs < Date.now() + END_TOLERANCE_MS;
+  const [wanted, found] = [
+    expiresAtMs && Math.min(expiresAtMs, latestEndMs()),
+    expiresAt ? Date.parse(expiresAt) : null,
+  ];
+  const hasSameEnd =
+    wanted === null || found === null
+      ? wanted === found
+      : Math.abs(wanted - found) < END_TOLERANCE_MS || Math.min(wanted, found) > latestEndMs() - 86_400_000;
+  if (!hasSameEnd) return false;
+  if (content.type === 'string')
+    return typeof value === 'string' && content.bytes.equals(Buffer.from(value, encoding ?? 'utf8'));
+  if (contentType !== COLLECTION_MEDIA[content.type]) return false;
+  const [entries, held] = [
+    Object.entries(JSON.parse(objectText(content)) as object),
+    new Map(Object.entries(value as object)),
+  ];
+  return entries.length === held.size && entries.every(([name, entry]) => held.get(name) === entry);
+}

@@ -1,0 +1,183 @@
+import { bytesText, countText } from '@meridian/client/reports/figures';
+import { COLLECTION_ENTRIES_MAX } from '@meridian/core/record/edits/edit-refusals';
+import type { RedisConnection } from './redis-connection.ts';
+import {
+  type Content,
+  type Item,
+  type Looked,
+  obstacleOfName,
+  type Page,
+  type Rules,
+  type ServerSource,
+} from './server-source.ts';
+
+const SCAN_COUNT = '1000';
+/** How much is read from the server at a time. */
+const PART_BYTES = 16 * 1024 * 1024;
+/** Assumed for each entry of a hash or set, if the server does not tell its size. */
+const ENTRY_BYTES = 256;
+/** The server's figure includes its own overhead, so only a key that is this many times too large is surely too large. */
+const OVERHEAD_MAX = 2;
+const SIZE_COMMANDS: Readonly<Record<string, string>> = { string: 'STRLEN', hash: 'HLEN', set: 'SCARD' };
+const TYPE_NAMES: Readonly<Record<string, string>> = { list: 'lists', zset: 'sorted sets', stream: 'streams' };
+
+interface Measured extends Looked {
+  readonly type: string;
+  readonly bytes: number;
+}
+
+/** Reads one database of a Redis server with `SCAN`, so that the server goes on serving. */
+export class RedisSource implements ServerSource {
+  readonly name: string;
+  readonly identity: string;
+  /** Whether the server has dropped keys to make room. */
+  readonly hasEvicted: boolean;
+  readonly #redis: RedisConnection;
+  readonly #rules: Rules;
+  readonly #info: ReadonlyMap<string, string>;
+  /** As `look` has found it. It says how many strings one `MGET` may ask for. */
+  #stringBytesMax = 0;
+  #tellsMemory = true;
+
+  private constructor(redis: RedisConnection, rules: Rules, info: string) {
+    this.#redis = redis;
+    this.#rules = rules;
+    this.#info = new Map(Array.from(info.matchAll(/^(\w+):(.*?)\r?$/gm), ([, name = '', value = '']) => [name, value]));
+    this.name = redis.name;
+    this.identity = `${redis.name} ${this.#info.get('run_id')}`;
+    this.hasEvicted = Number(this.#info.get('evicted_keys')) > 0;
+  }
+
+  static async open(redis: RedisConnection, rules: Rules): Promise<RedisSource> {
+    // Some users may not send INFO. They only miss the notes.
+    const source = new RedisSource(redis, rules, String(await redis.send('INFO').catch(() => '')));
+    // A replica of a cluster would otherwise redirect every read.
+    if (source.#info.get('cluster_enabled') === '1') await redis.send('READONLY');
+    return source;
+  }
+
+  notes(): readonly string[] {
+    const info = this.#info;
+    const policy = info.get('maxmemory_policy') ?? 'noeviction';
+    const evicts = this.hasEvicted || (Number(info.get('maxmemory')) > 0 && policy !== 'noeviction');
+    const others = [...info.keys()].filter((name) => /^db\d+$/.test(name) && name !== `db${this.#redis.database}`);
+    return [
+      evicts &&
+        `The server evicts keys when it is full (${policy}, ${countText(Number(info.get('evicted_keys') ?? 0))} so far). Meridian never does: give the values a TTL, or their namespace a default one.`,
+      others.length > 0 &&
+        `The server also has keys in ${others.join(', ')}. Name each database in a URL of its own, as in redis://HOST:PORT/${others[0]?.slice(2)}.`,
+      info.get('cluster_enabled') === '1' &&
+        'This server is part of a cluster, and has only some of its keys. Repeat the command for each primary.',
+    ].filter((note) => note !== false);
+  }
+
+  async *look(): AsyncIterable<readonly Looked[]> {
+    for await (const [names] of this.#scan(undefined))
+      yield (await this.#measure(names)).filter(({ type }) => type !== 'none');
+  }
+
+  async *read(from: string | undefined): AsyncIterable<Page> {
+    for await (const [names, next] of this.#scan(from))
+      yield { parts: this.#partsOf(names.filter((name) => !obstacleOfName(name, this.#rules))), next };
+  }
+
+  async has(names: readonly Buffer[]): Promise<readonly boolean[]> {
+    // In a cluster, a key of another server is answered with an error.
+    const isThere = (name: Buffer) => this.#redis.send<number>('EXISTS', name).catch(unlessReplied(/: MOVED /, 1));
+    return (await Promise.all(names.map(isThere))).map((count) => count > 0);
+  }
+
+  close(): void {
+    this.#redis.close();
+  }
+
+  async *#scan(from: string | undefined): AsyncIterable<readonly [names: readonly Buffer[], next: string | undefined]> {
+    for (let cursor: string | undefined = from ?? '0'; cursor !== undefined; ) {
+      const [next, names]: [Buffer, Buffer[]] = await this.#redis.send('SCAN', cursor, 'COUNT', SCAN_COUNT);
+      cursor = String(next) === '0' ? undefined : String(next);
+      yield [names, cursor];
+    }
+  }
+
+  #measure(names: readonly Buffer[]): Promise<readonly Measured[]> {
+    const { valueBytesMax } = this.#rules;
+    const measure = async (name: Buffer): Promise<Measured> => {
+      const type = String(await this.#redis.send('TYPE', name));
+      const command = SIZE_COMMANDS[type];
+      if (!command) return { name, type, bytes: 0, obstacle: `are ${TYPE_NAMES[type] ?? `of the type ${type}`}` };
+      const size = await this.#redis.send<number>(command, name).catch(unlessReplied(CHANGED_TYPE, 0));
+      const isString = type === 'string';
+      const bytes = isString ? size : ((await this.#memoryOf(name)) ?? size * ENTRY_BYTES);
+      if (isString) this.#stringBytesMax = Math.max(this.#stringBytesMax, bytes);
+      const isLarge = bytes > (isString ? 1 : OVERHEAD_MAX) * valueBytesMax;
+      const ofSize =
+        !isString && size > COLLECTION_ENTRIES_MAX
+          ? `have more than ${countText(COLLECTION_ENTRIES_MAX)} entries`
+          : isLarge
+            ? `are larger than ${bytesText(valueBytesMax)}`
+            : undefined;
+      return { name, type, bytes, obstacle: obstacleOfName(name, this.#rules) ?? ofSize };
+    };
+    return Promise.all(names.map(measure));
+  }
+
+  async #memoryOf(name: Buffer): Promise<number | null> {
+    if (!this.#tellsMemory) return null;
+    return this.#redis.send<number | null>('MEMORY', 'USAGE', name).catch(() => {
+      this.#tellsMemory = false;
+      return null;
+    });
+  }
+
+  /** Small strings need no measuring: `MGET` answers with nothing for any other type. A cluster takes no `MGET` across its slots. */
+  async *#partsOf(names: readonly Buffer[]): AsyncIterable<readonly Item[]> {
+    let rest = names;
+    if (
+      names.length > 0 &&
+      names.length * this.#stringBytesMax <= PART_BYTES &&
+      this.#info.get('cluster_enabled') !== '1'
+    ) {
+      const values = await this.#redis.send<(Buffer | null)[]>('MGET', ...names);
+      rest = names.filter((_name, at) => values[at] === null);
+      const items = names.flatMap((name, at) =>
+        values[at] ? this.#itemOf(name, { type: 'string', bytes: values[at] }) : [],
+      );
+      yield (await Promise.all(items)).flat();
+    }
+    const movable = (await this.#measure(rest)).filter(({ obstacle }) => obstacle === undefined);
+    for (let from = 0; from < movable.length; ) {
+      let to = from;
+      for (let bytes = 0; to < movable.length && bytes < PART_BYTES; to++) bytes += movable[to]?.bytes ?? 0;
+      yield (await Promise.all(movable.slice(from, to).map((key) => this.#readOne(key)))).flat();
+      from = to;
+    }
+  }
+
+  /** One command reads a whole key. It returns none if the key is gone, or has changed its type. */
+  async #readOne({ name, type }: Measured): Promise<readonly Item[]> {
+    const command = type === 'string' ? 'GET' : type === 'hash' ? 'HGETALL' : 'SMEMBERS';
+    const reply = await this.#redis
+      .send<Buffer | Buffer[] | null>(command, name)
+      .catch(unlessReplied(CHANGED_TYPE, null));
+    if (!Array.isArray(reply)) return reply ? this.#itemOf(name, { type: 'string', bytes: reply }) : [];
+    if (reply.length === 0) return [];
+    if (type === 'set') return this.#itemOf(name, { type, members: reply });
+    const entries = reply.flatMap((field, at) => (at % 2 === 0 ? [[field, reply[at + 1] as Buffer] as const] : []));
+    return this.#itemOf(name, { type: 'hash', entries });
+  }
+
+  async #itemOf(name: Buffer, content: Content): Promise<readonly Item[]> {
+    const leftMs = await this.#redis.send<number>('PTTL', name);
+    return leftMs === GONE ? [] : [{ name, content, expiresAtMs: leftMs < 0 ? null : Date.now() + leftMs }];
+  }
+}
+
+const GONE = -2;
+const CHANGED_TYPE = /: WRONGTYPE /;
+
+function unlessReplied<Value>(reply: RegExp, instead: Value): (error: Error) => Value {
+  return (error) => {
+    if (reply.test(error.message)) return instead;
+    throw error;
+  };
+}

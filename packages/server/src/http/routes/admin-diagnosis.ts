@@ -1,0 +1,67 @@
+import { Type } from 'typebox';
+import type { App, HttpContext } from '../http-context.ts';
+import { jsonHandler } from '../response/handler.ts';
+import { jsonAnswer, responses } from './responses.ts';
+import { Figure, model, NoQuery, nullable } from './schemas.ts';
+
+const MachineFigures = model('MachineFigures', {
+  node: Type.String(),
+  clockMs: Type.Integer({ description: "The node's own clock." }),
+  syncMs: nullable(Type.Number({ description: 'How long a sync takes in the folder of an embedded store.' })),
+  openFiles: Figure,
+  openFilesMax: Figure,
+  certificateExpiresAtMs: Figure,
+  hasAlertWebhook: Type.Boolean(),
+});
+const BusyKey = model('BusyKey', { namespace: Type.String(), key: Type.String(), perSecond: Type.Number() });
+const TestAlert = model('TestAlert', { problem: nullable(Type.String({ description: 'Why it was not delivered.' })) });
+
+const tags = ['Administration'];
+
+export function diagnosisRoutes(app: App, http: HttpContext): void {
+  app.route({
+    method: 'GET',
+    url: '/admin/machine',
+    schema: {
+      tags,
+      operationId: 'getMachine',
+      summary: "Measure this node's clock, disk and open files",
+      querystring: NoQuery,
+      response: responses({ 200: jsonAnswer('A figure is null if it does not apply.', MachineFigures) }),
+    },
+    handler: jsonHandler(http, async (service, options) => {
+      service.permit('monitor', options);
+      return { body: { node: service.node, ...(await http.machine.figures()) } };
+    }),
+  });
+  app.route({
+    method: 'GET',
+    url: '/admin/busy-keys',
+    schema: {
+      tags,
+      operationId: 'getBusiestKeys',
+      summary: 'List the keys that clients of this node use most',
+      description: 'Estimated from samples of the last minute. It has only keys that the client may list.',
+      querystring: NoQuery,
+      response: responses({
+        200: jsonAnswer('The busiest first.', model('BusyKeyList', { keys: Type.Array(BusyKey) })),
+      }),
+    },
+    handler: jsonHandler(http, (service, options) => ({ body: { keys: service.demand.busiestKeys(options) } })),
+  });
+  app.route({
+    method: 'POST',
+    url: '/admin/test-alert',
+    schema: {
+      tags,
+      operationId: 'sendTestAlert',
+      summary: 'Send an alert and its end to the webhook of the cluster file',
+      querystring: NoQuery,
+      response: responses({ 200: jsonAnswer('Whether the webhook has taken them.', TestAlert) }),
+    },
+    handler: jsonHandler(http, async (service, options) => {
+      service.permit('admin', options, 'send test alert');
+      return { body: { problem: (await http.machine.sendTestAlert()) ?? null } };
+    }),
+  });
+}

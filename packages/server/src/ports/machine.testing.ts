@@ -1,0 +1,15 @@
+import type { Machine } from './machine.ts';
+
+/** For a server without a process of its own. */
+export const QUIET_MACHINE: Machine = {
+  precautions: () => ({ hasUnencryptedLinks: false, endingTokens: [] }),
+  figures: async () => ({
+    clockMs: Date.now(),
+    syncMs: null,
+    openFiles: null,
+    openFilesMax: null,
+    certificateExpiresAtMs: null,
+    hasAlertWebhook: false,
+  }),
+  sendTestAlert: async () => 'the cluster file has no alerts.webhook',
+};

@@ -1,0 +1,34 @@
+export interface TokenEnd {
+  readonly id: string;
+  readonly name: string;
+  readonly expiresAtMs: number;
+}
+
+/** What `/health/` adds to the node's own view. */
+export interface Precautions {
+  /** Whether data may go to other nodes without TLS, although they are on other machines or clients use TLS. */
+  readonly hasUnencryptedLinks: boolean;
+  /** The tokens that end within two weeks, the earliest first. */
+  readonly endingTokens: readonly TokenEnd[];
+}
+
+/** What `meridian doctor` asks of each node. A figure is `null` where it does not apply, or the system does not tell it. */
+export interface MachineFigures {
+  /** The node's own clock, and not the cluster's. */
+  readonly clockMs: number;
+  /** The median time of a few small writes with a sync, in the folder of an embedded store. */
+  readonly syncMs: number | null;
+  readonly openFiles: number | null;
+  readonly openFilesMax: number | null;
+  /** The earliest end among the node's certificates. */
+  readonly certificateExpiresAtMs: number | null;
+  readonly hasAlertWebhook: boolean;
+}
+
+/** The surroundings of a node, for operators. */
+export interface Machine {
+  precautions(): Precautions;
+  figures(): Promise<MachineFigures>;
+  /** Sends an alert and its end to the webhook. Resolves with the reason if that fails. */
+  sendTestAlert(): Promise<string | undefined>;
+}

@@ -1,0 +1,75 @@
+import { receiverAt } from '../adapters/alerts/call-receiver.ts';
+import { openFileFigures, syncMsIn } from '../adapters/system/machine-figures.ts';
+import { systemClock } from '../adapters/system/system-clock.ts';
+import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
+import { splitAddress } from '../adapters/tcp/address.ts';
+import type { ClusterFile, ClusterNode } from '../config/cluster-file.ts';
+import { isLoopback } from '../config/loopback.ts';
+import type { NodeSettings } from '../config/settings.ts';
+import { alertMessage } from '../observability/alerts/alert-message.ts';
+import type { Machine, TokenEnd } from '../ports/machine.ts';
+import { EXPIRES_SOON_MS } from './adapter-problems.ts';
+import type { OpenedTls } from './open-tls.ts';
+
+const TOKENS_SHOWN = 20;
+/** Whoever may monitor can ask for the time of a sync, so it is measured at most this often. */
+const SYNC_EVERY_MS = 5_000;
+
+interface Parts {
+  readonly clusterFile: ClusterFile;
+  readonly place: ClusterNode;
+  readonly settings: NodeSettings;
+  readonly tls: OpenedTls | undefined;
+  readonly tokenEnds: () => readonly TokenEnd[];
+}
+
+export function openMachine({ clusterFile, place, settings, tls, tokenEnds }: Parts): Machine {
+  const others = clusterFile.regions.flatMap(({ nodes }) => nodes).filter(({ name }) => name !== place.name);
+  const hasUnencryptedLinks =
+    settings.peerTls !== 'require' &&
+    others.some(({ peer }) => tls !== undefined || !isLoopback(splitAddress(peer).host));
+  const { webhook } = clusterFile.alerts;
+  let sync: { readonly atMs: number; readonly ms: Promise<number | null> } | undefined;
+  return {
+    precautions: () => ({
+      hasUnencryptedLinks,
+      endingTokens: tokenEnds()
+        .filter(({ expiresAtMs }) => expiresAtMs - systemClock.wallMs() < EXPIRES_SOON_MS)
+        .slice(0, TOKENS_SHOWN),
+    }),
+    figures: async () => {
+      const atMs = systemClock.monotonicMs();
+      if (!place.store.includes('://') && (!sync || atMs - sync.atMs > SYNC_EVERY_MS))
+        sync = { atMs, ms: syncMsIn(place.store) };
+      const ends = tls?.files.current.expiries.map(({ expiresAtMs }) => expiresAtMs);
+      return {
+        syncMs: (await sync?.ms) ?? null,
+        ...(await openFileFigures()),
+        certificateExpiresAtMs: ends ? Math.min(...ends) : null,
+        hasAlertWebhook: webhook !== undefined,
+        clockMs: Math.floor(systemClock.wallMs()),
+      };
+    },
+    sendTestAlert: async () => {
+      if (webhook === undefined) return 'the cluster file has no alerts.webhook';
+      const alert = [{ name: 'MeridianTest', subject: place.name, sinceMs: systemClock.wallMs() }];
+      try {
+        for (const changes of [
+          { begun: alert, ended: [] },
+          { begun: [], ended: alert },
+        ]) {
+          const message = alertMessage(
+            clusterFile.cluster,
+            { ...changes, still: [] },
+            systemClock.wallMs(),
+            xxh3Hashes,
+          );
+          await receiverAt(webhook)(new AbortController().signal, message);
+        }
+        return undefined;
+      } catch (error) {
+        return (error as Error).message;
+      }
+    },
+  };
+}

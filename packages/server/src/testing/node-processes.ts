@@ -1,0 +1,121 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+/** The bundle lies as deep in the package as this file. */
+const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), '../../../../bin/meridian');
+const HOST = '127.0.0.1';
+
+export interface NodeProcess {
+  readonly region: string;
+  readonly endpoint: string;
+  readonly redisAddress: string;
+}
+
+/** A node for each region. Each has a channel to this process, and stops when that closes. */
+export class NodeProcesses {
+  readonly nodes: readonly NodeProcess[];
+  readonly #folder = mkdtempSync(join(tmpdir(), 'meridian-test-'));
+  readonly #children: readonly ChildProcess[];
+  readonly #ended: readonly Promise<unknown>[];
+  #hasEnded = false;
+
+  /** `ports` has three free ones for each region. */
+  constructor(regions: readonly string[], rttMs: number, ports: readonly number[]) {
+    const addressOf = (at: number, kind: number): string => `${HOST}:${ports[3 * at + kind]}`;
+    this.nodes = regions.map((region, at) => ({
+      region,
+      endpoint: `http://${addressOf(at, 0)}`,
+      redisAddress: addressOf(at, 2),
+    }));
+    const cluster = {
+      cluster: 'test',
+      secretFile: './secret',
+      regions: regions.map((name, at) => ({
+        name,
+        latitude: 0,
+        longitude: 0,
+        nodes: [{ name, http: addressOf(at, 0), peer: addressOf(at, 1), store: `./data/${name}` }],
+      })),
+      wan: {
+        rtt: Object.fromEntries(
+          regions.flatMap((one, at) => regions.slice(at + 1).map((other) => [`${one}|${other}`, rttMs])),
+        ),
+      },
+    };
+    // JSON is YAML.
+    writeFileSync(join(this.#folder, 'cluster.yaml'), JSON.stringify(cluster));
+    writeFileSync(join(this.#folder, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
+    this.#children = this.nodes.map((node) => this.#start(node));
+    this.#ended = this.#children.map((child) =>
+      new Promise((resolve) => child.once('exit', resolve).once('error', resolve)).then(() => (this.#hasEnded = true)),
+    );
+    process.once('exit', this.#discard);
+  }
+
+  #start({ region, redisAddress }: NodeProcess): ChildProcess {
+    // The settings of the application's own cluster must not reach this one.
+    const env = Object.fromEntries(
+      Object.entries(process.env).filter(([name]) => !/^(?:MERIDIAN_|NODE_OPTIONS$)/.test(name)),
+    );
+    env.PATH = [dirname(process.execPath), env.PATH].join(delimiter);
+    const log = openSync(join(this.#folder, 'log'), 'a');
+    const flags = [
+      '--node',
+      region,
+      '--redis-listen',
+      redisAddress,
+      '--wan-lab',
+      '--log-level',
+      'error',
+      '--queue-ms-max',
+      '0',
+    ];
+    const child = spawn('sh', [PROGRAM, 'serve', ...flags], {
+      cwd: this.#folder,
+      env,
+      stdio: ['ignore', log, log, 'ipc'],
+    });
+    closeSync(log);
+    // A test that forgets `stop` must still end.
+    child.unref();
+    child.channel?.unref();
+    return child;
+  }
+
+  /** What the nodes have said, if one of them has ended. */
+  get failure(): string | undefined {
+    return this.#hasEnded ? readFileSync(join(this.#folder, 'log'), 'utf8').trim() : undefined;
+  }
+
+  async stop(): Promise<void> {
+    process.off('exit', this.#discard);
+    for (const child of this.#children) {
+      child.ref();
+      child.kill('SIGKILL');
+    }
+    await Promise.all(this.#ended);
+    this.#discard();
+  }
+
+  readonly #discard = (): void => {
+    for (const child of this.#children) child.kill('SIGKILL');
+    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 });
+  };
+}
+
+export async function freePorts(count: number): Promise<readonly number[]> {
+  const servers = Array.from({ length: count }, () => createServer());
+  await Promise.all(
+    servers.map(
+      (server) => new Promise<void>((resolve, reject) => server.once('error', reject).listen(0, HOST, resolve)),
+    ),
+  );
+  const ports = servers.map((server) => (server.address() as AddressInfo).port);
+  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
+  return ports;
+}
