@@ -1,6 +1,6 @@
 // `node health-check.mjs [live|ready]` asks the node of this container for its health. The exit code is 0 if it is live
 // or ready, else 1 with one line on stderr. MERIDIAN_CLUSTER and MERIDIAN_NODE name the node, as they do for the node
-// itself. If it uses TLS, the variables or meridian.yaml must say so, not the flags of its command.
+// itself. If it uses TLS or http-listen, the variables or meridian.yaml must say so, not the flags of its command.
 import http from 'node:http';
 import https from 'node:https';
 import { findNode, readClusterFile } from '../packages/server/src/config/cluster-file.ts';
@@ -15,9 +15,11 @@ async function check(probe) {
   const { MERIDIAN_CLUSTER: file = 'cluster.yaml', MERIDIAN_NODE: name = '' } = env;
   const place = findNode(readClusterFile(file), name);
   if (!place) throw new Error(`${file} has no node '${name}'. Set MERIDIAN_NODE to one of its nodes.`);
-  const tls = tlsSettings(readSettings(NODE_SETTINGS, { flags: {}, env, folder: process.cwd() }));
+  const settings = readSettings(NODE_SETTINGS, { flags: {}, env, folder: process.cwd() });
+  const tls = tlsSettings(settings);
+  const address = settings.httpListen?.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:');
   const usesTls = tls !== undefined && tls.http !== 'off';
-  const url = `${usesTls ? 'https' : 'http'}://${place.node.http}/health/${probe}`;
+  const url = `${usesTls ? 'https' : 'http'}://${address ?? place.node.http}/health/${probe}`;
   const status = await statusOf(url, usesTls ? https : http);
   if (status !== 200) throw new Error(`${url} answered with status ${status}.`);
 }

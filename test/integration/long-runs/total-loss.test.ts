@@ -49,7 +49,7 @@ it('the runbook brings back data, tokens and backups after the loss of everythin
   const publicKey = await meridian(cluster, 'backup', 'key', 'backup.key');
   await writeFile(join(cluster.folder, 'admin.token'), ADMIN, { mode: 0o600 });
   const access = { tokens: [{ name: 'admin', tokenFile: './admin.token', roles: ['admin'] }] };
-  const backup = { targets: [{ name: 'nightly', url: join(cluster.folder, 'backups'), publicKey, every: '1s' }] };
+  const backup = { targets: [{ name: 'main', url: join(cluster.folder, 'backups'), publicKey, every: '1s' }] };
   await writeFile(
     cluster.file,
     JSON.stringify({ ...JSON.parse(await readFile(cluster.file, 'utf8')), access, backup }),
@@ -63,7 +63,7 @@ it('the runbook brings back data, tokens and backups after the loss of everythin
 
   for (const round of ['first', 'second']) {
     await shop.put('lock', round);
-    await meridian(cluster, 'backup', 'create', 'nightly');
+    await meridian(cluster, 'backup', 'create', 'main');
     // The backup may lack this one, whose version is known only to the client.
     const { head } = await shop.put('lock', round);
     await loseAndRecover(cluster);
@@ -72,12 +72,12 @@ it('the runbook brings back data, tokens and backups after the loss of everythin
     expect((await shop.put('lock', 'next')).head.version).toBeGreaterThan(head.version ?? Number.NaN);
   }
 
-  const listed = (await meridian(cluster, 'backup', 'list', 'nightly', '--json')).match(/"clusterNumber":\d/g);
+  const listed = (await meridian(cluster, 'backup', 'list', 'main', '--json')).match(/"clusterNumber":\d/g);
   expect(listed?.map((text) => text.at(-1)).join('')).toBe('111222333');
   const first = await meridian(
     cluster,
-    ...'backup get nightly lock --namespace locks --key-file backup.key --cluster-number 1'.split(' '),
+    ...'backup get main lock --namespace locks --key-file backup.key --cluster-number 1'.split(' '),
   );
   expect(first).toBe('"first"');
-  expect(await meridian(cluster, 'status')).toMatch(/all stores were backed up .* ago to nightly/);
+  expect(await meridian(cluster, 'status')).toMatch(/all stores were backed up .* ago to main/);
 });

@@ -87,6 +87,7 @@ class BackupRun {
   readonly #fates: Fate[] = [];
   readonly #seen = new Map<RecordKey, string>();
   readonly #opened = new WeakMap<Uint8Array, readonly StoredSegment[]>();
+  readonly #crashedAtMs = new Map<Member, number>();
   readonly counts = { written: 0, moments: 0, packs: 0 };
   #isOver = false;
   #emptiedAtMs = Number.NEGATIVE_INFINITY;
@@ -301,6 +302,7 @@ class BackupRun {
     else if (kind < 0.8) network.heal();
     else {
       this.#cluster.crash(member);
+      this.#crashedAtMs.set(member, this.#time.nowMs);
       await this.#time.sleep(this.#random.between(0, 1_500));
       await this.#cluster.start(member);
     }
@@ -431,6 +433,8 @@ class BackupRun {
     }
     // What it has lost to other stores may still have a value.
     if ((member.process?.node.layoutProgress.epoch ?? 0) > 0) return;
+    // The last request of a crashed process may arrive late. It tells of its own moment, and the new process has removed keys since.
+    if ((this.#crashedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) >= end.atMs - EPOCH_MS) return;
     for (const [key, record] of left)
       if ((deadFromMs(record) ?? Number.POSITIVE_INFINITY) > EPOCH_MS + this.#time.nowMs)
         throw new InvariantBroken(

@@ -103,7 +103,7 @@ function nameFor(folder: string): string {
 }
 
 function clusterText(name: string, sha256: string): string {
-  return `# Written by \`meridian init\`. docs/reference/settings.md explains each field.
+  return `# Written by \`meridian init\`. The page "Settings" of the manual explains each field.
 cluster: ${name}
 secretFile: ./${SECRET_FILE}
 regions:

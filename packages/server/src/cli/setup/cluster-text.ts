@@ -8,7 +8,8 @@ export function addNodes(document: Document, nodes: readonly NewNode[], joined?:
   for (const { name, region, zone, host, port } of nodes) {
     let at = regions.items.findIndex((item) => isMap(item) && item.get('name') === region);
     if (at < 0) {
-      const { latitude = 0, longitude = 0 } = wanPlace(region) ?? {};
+      // Regions of unknown places stand side by side on the console's map.
+      const { latitude = 0, longitude = ((regions.items.length * 100) % 340) - 170 } = wanPlace(region) ?? {};
       at = regions.items.push(document.createNode({ name: region, latitude, longitude, nodes: [] })) - 1;
     }
     const [http, peer] = [addressOf(host, port), addressOf(host, port + PEER_PORT_OFFSET)];

@@ -102,7 +102,7 @@ export function startLines(
     'On each machine, install Meridian. Then copy each node to its machine, and start it there:',
     ...nodes.map(
       (node) =>
-        `  scp -rp ${quoted(pathOf(node))} ${addressOf(node.host, 0).slice(0, -1)} && ssh -t ${node.host} sudo ${node.name}/install.sh`,
+        `  scp -rp ${quoted(pathOf(node))} ${addressOf(node.host, 0).slice(0, -1)} && ssh -t ${node.host} 'sudo ${node.name}/install.sh && rm -r ${node.name}'`,
     ),
     'Without systemd, run "meridian serve" in the folder of each node.',
   ];

@@ -11,6 +11,7 @@ import { PING_MS } from '../runtime/limits.ts';
 import { inBackground, isDoneWithin, sleep } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { UpgradeService, UpgradeStatus } from '../service/status.ts';
+import { asMeridianError } from '../store/store-errors.ts';
 import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 
@@ -233,7 +234,7 @@ export class Upgrade implements UpgradeService {
     }
     if (waitingFor.length > 0) throw notReady(waitingFor);
     const deadline = new Deadline(clock, options.timeoutMs);
-    await this.#require(this.#newest);
+    await this.#require(this.#newest).catch(asMeridianError);
     for (this.onTick(); !this.isOn(this.#newest); this.onTick()) {
       if (deadline.isOver) throw this.#unconfirmed();
       await sleep(clock, PING_MS / 10);

@@ -28,6 +28,8 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'placemen
  * earlier layouts. 512 rows give an error below 5% with 95% confidence.
  */
 const SAMPLE = { rowsMax: 512, bytesMax: 512 * 1024 };
+/** Enough for about a million new keys. */
+const COUNTING_MS_MAX = 5_000;
 
 /**
  * Computes which data a change of the layout would move, without changing anything. `regions` is the new layout. If it is omitted, the plan
@@ -52,6 +54,7 @@ export async function planChange(
     );
   const before = present(context);
   const wanted = regions && continuedRegions(context, regions);
+  await countRecentWrites(context, Math.min(COUNTING_MS_MAX, options.timeoutMs / 2));
   const namespaces = await measured(context);
   const next = { ...before.layout, regions: wanted ?? (await evened(context, before, namespaces)) };
   const after = await inTimeSlices(clock, before.continuedBy(next, hashes.text));
@@ -80,6 +83,13 @@ async function evened(
 ): Promise<readonly LayoutRegion[]> {
   const { groups } = await inTimeSlices(clock, placementGroups(namespaces, before, self.store));
   return inTimeSlices(clock, evenedRegions(before, groups, hashes.text));
+}
+
+/** Sizes lag behind writes, so a plan that follows an import would otherwise see an empty store. */
+async function countRecentWrites({ storeChunks, clock }: Dependencies, forMs: number): Promise<void> {
+  const untilMs = clock.monotonicMs() + forMs;
+  // Of a store that cannot be read, the plan says that its sizes are unknown.
+  for (const id of storeChunks.namespaces()) await storeChunks.of(id)?.countStale(untilMs).catch(() => undefined);
 }
 
 async function measured(context: Dependencies): Promise<readonly MeasuredNamespace[]> {

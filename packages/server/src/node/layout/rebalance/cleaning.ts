@@ -23,6 +23,8 @@ type Dependencies = Pick<
 
 const PAGE = { rowsMax: 2_000, bytesMax: 4 * 1024 * 1024 };
 const NAMESPACES_AT_ONCE = 4;
+/** Of one namespace. Most of a page's time is spent waiting for other stores, and for the disk. */
+const PAGES_AT_ONCE = 4;
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
 
 /** A row as it was read. It is deleted only if its bytes have not changed since. */
@@ -50,17 +52,21 @@ export async function cleanUp(context: Dependencies, leftoverBytes: LeftoverByte
  * in this region, because the deleted data must then be erased from the store's files too.
  */
 async function cleanNamespace(context: Dependencies, id: NamespaceId, leftoverBytes?: LeftoverBytes): Promise<void> {
-  const { store, catalog, clock } = context;
-  for await (const rows of pagesOf(store, id, PAGE, clock)) {
-    let left: readonly Row[] = rows.filter(({ key }) => !catalog.isHeldHere(key));
-    while (left.length > 0) {
-      // Check only ordinary records with the new replicas. Paxos registers need no check, because the earlier phase `rewriting` has already
-      // proposed their values to the new replicas.
-      const records = left.filter(({ record }) => !isRegisterBytes(record));
-      if (records.length > 0) await confirm(context, records);
-      await leftoverBytes?.expect();
-      left = await deleteRows(context, left);
-    }
+  const pages = pagesOf(context.store, id, PAGE, context.clock);
+  await inParallel(Array.from({ length: PAGES_AT_ONCE }), PAGES_AT_ONCE, async () => {
+    for await (const rows of pages) await cleanPage(context, rows, leftoverBytes);
+  });
+}
+
+async function cleanPage(context: Dependencies, rows: readonly Row[], leftoverBytes?: LeftoverBytes): Promise<void> {
+  let left: readonly Row[] = rows.filter(({ key }) => !context.catalog.isHeldHere(key));
+  while (left.length > 0) {
+    // Check only ordinary records with the new replicas. Paxos registers need no check, because the earlier phase `rewriting` has already
+    // proposed their values to the new replicas.
+    const records = left.filter(({ record }) => !isRegisterBytes(record));
+    if (records.length > 0) await confirm(context, records);
+    await leftoverBytes?.expect();
+    left = await deleteRows(context, left);
   }
 }
 

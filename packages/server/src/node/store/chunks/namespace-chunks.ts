@@ -44,6 +44,13 @@ export class NamespaceChunks {
     return this.#chunkAfter(after);
   }
 
+  /** Counts the stale chunks, until the monotonic clock shows `untilMs`. @throws StoreFailedError */
+  async countStale(untilMs: number): Promise<void> {
+    const { clock } = this.#parts;
+    for (let { after } = this.list.at(0) as PlacedChunk; after !== this.#end && clock.monotonicMs() < untilMs; )
+      after = (await this.next(after)).chunk.upTo;
+  }
+
   #chunkAfter(key: RecordKey): PlacedChunk {
     return this.list.at(this.list.placeOf(above(key))) as PlacedChunk;
   }
