@@ -16,6 +16,10 @@ test('values are checked by a schema of Zod', async () => {
   expect((await client.get('cart', { schema: Cart })).value).toEqual({ items: 1, coupon: 'none' });
   await expect(client.put('cart', { items: 'many' }, { schema: Cart })).rejects.toThrow(/Nothing was written.*items: /);
   await client.update('cart', (cart) => ({ ...cart, items: cart.items + 1 }), { schema: Cart });
+  await client.put('newer', { items: 1, note: 'kept' });
+  await client.update('newer', (cart) => ({ ...cart, items: 2 }), { schema: Cart });
+  expect((await client.get('newer')).value).toEqual({ items: 2, note: 'kept' });
+  await expect(client.put('cart', {}, Cart)).rejects.toThrow('{ schema }');
   await client.put('old', { count: 1 });
   await expect(client.get('old', { schema: Cart })).rejects.toMatchObject({ code: 'SCHEMA_MISMATCH' });
   expect((await cluster.client().get('cart')).value.items).toBe(2);

@@ -1,5 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readdirSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { createInterface } from 'node:readline';
 import { startCluster } from '@meridian/server/testing/index';
 import { createClient } from '@redis/client';
@@ -48,5 +50,9 @@ describe('the cluster of meridian/testing', () => {
     expect(await answers(endpoint)).toBe(true);
     parent.kill('SIGKILL');
     await eventually(async () => !(await answers(endpoint)), { what: 'the end of the node' });
+    const left = () =>
+      readdirSync(tmpdir()).filter((name) => new RegExp(`^meridian-test-\\w*-${parent.pid}-`).test(name));
+    await (await startCluster()).stop();
+    expect(left()).toEqual([]);
   });
 });

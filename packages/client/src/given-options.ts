@@ -53,6 +53,8 @@ export function optionsOf<Options extends object>(
   accepted: Accepted,
 ): Options {
   if (given === undefined || given === null) return {} as Options;
+  if (Object(given)['~standard'])
+    throw refusal('options', `\`${method}\` takes a schema as an option: \`{ schema }\`.`);
   if (typeof given !== 'object' || Array.isArray(given)) {
     checkOtherArgument(method, given, accepted);
     return {} as Options;

@@ -145,10 +145,12 @@ export interface DeletePrefixOptions extends RequestOptions {
   readonly onProgress?: ((deleted: number) => void) | undefined;
 }
 
-export interface UpdateOptions<Value>
-  extends RequestOptions,
-    WithSchema<Value>,
-    Pick<WriteOptions, 'ttl' | 'ttlSeconds'> {
+export interface UpdateOptions<Value> extends RequestOptions, Pick<WriteOptions, 'ttl' | 'ttlSeconds'> {
+  /**
+   * Checks the old and the new value. Your function gets the value as it is stored, because a schema's output may lack fields that it does not
+   * know, and would be transformed again by each update.
+   */
+  readonly schema?: Schema<unknown, Value> | undefined;
   /** The media type of a new value that is text. Without it, the new value is JSON. An old value keeps its type. */
   readonly contentType?: string | undefined;
   /**

@@ -1,8 +1,8 @@
 /** A schema of any library that follows https://standardschema.dev, such as Zod, Valibot or ArkType. */
-export interface Schema<Value = unknown> {
+export interface Schema<Value = unknown, Stored = unknown> {
   readonly '~standard': {
     readonly validate: (value: unknown) => Checked<Value> | Promise<Checked<Value>>;
-    readonly types?: { readonly output: Value } | undefined;
+    readonly types?: { readonly input: Stored; readonly output: Value } | undefined;
   };
 }
 

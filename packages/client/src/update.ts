@@ -1,9 +1,10 @@
 import { backoffMs } from '../../core/src/base/backoff.ts';
 import { MeridianRequestError } from './errors.ts';
-import type { PutOptions, RequestOptions, UpdateOptions, WithSchema } from './options.ts';
+import type { PutOptions, RequestOptions, UpdateOptions } from './options.ts';
 import { pause } from './patience.ts';
 import type { RetryQueue } from './retry-queue.ts';
 import { randomHex } from './runtimes.ts';
+import { checkedEntry } from './schema.ts';
 import { TURN, type WithTurn } from './turn.ts';
 import type { Finding, ReadEntry, Updated, Written } from './types.ts';
 import { contextOfWinner } from './values.ts';
@@ -16,7 +17,7 @@ const PAUSE_MS_MIN = 5;
 const PAUSE_MS_MAX = 500;
 
 interface ReadsAndWrites {
-  read<Value>(key: string, options: RequestOptions & WithSchema<Value>): Promise<Finding<Value>>;
+  read<Value>(key: string, options: RequestOptions): Promise<Finding<Value>>;
   put(key: string, value: unknown, options: PutOptions): Promise<Written>;
   giveTurnBack(options: RequestOptions): Promise<void>;
 }
@@ -43,8 +44,8 @@ export async function update<Value>(
       timeoutMs,
       signal,
       ...turn,
-      ...(options.schema && { schema: options.schema }),
     });
+    if (entry && options.schema) await checkedEntry(options.schema, entry, key);
     const values = entry?.siblings?.map((sibling) => sibling.value);
     const isMerged = merge !== undefined && values !== undefined;
     const value = await change(isMerged ? merged(await merge(values), key) : entry?.value);

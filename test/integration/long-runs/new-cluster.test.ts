@@ -62,7 +62,7 @@ it('goes from init to three secure regions with backups, checks them, and adds a
   for (const secret of [token, 'T0psecret', 'private-']) expect(report).not.toContain(secret);
 
   nodes.get('us-1')?.signal('SIGHUP');
-  expect((await meridian('add-node', 'eu=127.0.0.1', '--base-port', port)).code).toBe(0);
+  expect((await meridian('add-node', 'eu=127.0.0.1')).code).toBe(0);
   start('eu-2');
   await nodes.get('eu-2')?.waitFor('a first line', () => nodes.get('eu-2')?.events().length !== 0);
   const applied = await meridian('layout', 'apply', 'cluster.yaml', '--yes');

@@ -84,6 +84,11 @@ describe('an import from a running Redis', () => {
     onTestFinished(() => moved.destroy());
     expect(await moved.mGet(['text', 'empty'])).toEqual(['grüß', '']);
     expect(await moved.incr('number')).toBe(42);
+    const again = await importFrom(url, 'moved', '--skip-unmovable');
+    expect(again.stderr.join()).toMatch(/Meridian has already: 7 .*--replace/);
+    expect(await moved.get('number')).toBe('42');
+    expect((await importFrom(url, 'moved', '--skip-unmovable', '--replace')).code).toBe(0);
+    expect(await moved.get('number')).toBe('41');
     expect([...((await client.getRaw('bytes'))?.bytes ?? [])]).toEqual([...binary]);
     expect(await moved.sendCommand(['HSTRLEN', 'hash', binary])).toBe(3);
     expect(await moved.hmGet('hash', ['name', '__proto__'])).toEqual(['Ada', '1']);

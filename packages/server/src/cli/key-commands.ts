@@ -146,7 +146,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
       .command('import')
       .argument(
         '[FILE]',
-        'JSON or CSV, may be gzipped; without it, or with -, stdin is read. Or a running server: redis://HOST:PORT, etcd://HOST:PORT',
+        'JSON or CSV, may be gzipped; without it, or with -, stdin is read. Or a running server: redis://HOST:PORT[/DB], etcd://HOST:PORT[?prefix=TEXT]',
       )
       .summary('write many keys from JSON, CSV, Redis or etcd')
       .description(
@@ -164,6 +164,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--encoding <NAME>', 'the character encoding of a file that is not Unicode, such as windows-1252')
     .option('--errors <FILE>', 'write the rows that fail to this file, with the reasons; import can read it')
     .option('--skip-unmovable', 'servers: copy the other keys if some cannot move')
+    .option('--replace', 'servers: overwrite keys that Meridian has already')
     .option('--dry-run', 'servers: only say what cannot move')
     .option('--in-flight <COUNT>', 'how many batches to send at once', '4')
     .option('--json', 'print the summary as JSON')

@@ -9,7 +9,7 @@ const NODES_PER_HOST = [
 ] as const;
 const FIRST_PORT = [
   '--base-port <PORT>',
-  'the first HTTPS port of each machine; peers use 1000 more, Redis clients 3000 more (default: 8001)',
+  'the first HTTPS port of each machine; peers use 1000 more, Redis clients 3000 more (default: 8001, or that of the cluster)',
 ] as const;
 
 export function addNodeCommands(root: Command, dependencies: Dependencies): void {
@@ -79,7 +79,7 @@ export function addNodeCommands(root: Command, dependencies: Dependencies): void
       'after',
       examples(
         'meridian init shop && cd shop && meridian serve',
-        'meridian init shop --host us-east=10.0.1.1 --host eu-central=10.1.1.1 --host ap-northeast=10.2.1.1 --backup s3://backups/shop',
+        'meridian init shop --host us=10.0.1.1 --host eu=10.1.1.1 --host ap=10.2.1.1 --backup s3://shop',
       ),
     )
     .action(async (folder: string, flags) => (await import('./commands/init.ts')).init(folder, flags, dependencies));

@@ -170,6 +170,15 @@ describe('the log', () => {
     ]);
   });
 
+  it('has a line for a delete of many keys, with the time to restore to, and without the prefix', async () => {
+    await closed.call('DELETE', '/kv/?prefix=s3cret&dryRun=true', { headers: as('mrd_shop') });
+    await closed.call('DELETE', '/kv/?prefix=s3cret', { headers: as('mrd_shop') });
+    expect(lines(closed)).toMatchObject([
+      { client: 'token shop', act: 'delete by prefix', target: 'default', beganAt: expect.stringMatching(/Z$/) },
+    ]);
+    expect(JSON.stringify(lines(closed))).not.toContain('s3cret');
+  });
+
   it('says in mode "log" what would be refused, and everything is allowed', async () => {
     for (const headers of [{}, as('wrong'), as('mrd_shop')]) {
       expect((await logOnly.call('PUT', '/namespaces/shop', { headers })).statusCode).toBeLessThan(300);

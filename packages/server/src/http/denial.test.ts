@@ -247,6 +247,9 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
   'GET /admin/history': [{ path: '/admin/history', tells: false }],
   'GET /admin/regions': [{ path: '/admin/regions', tells: false }],
   'GET /admin/requests': [{ path: '/admin/requests', tells: false }],
+  'GET /admin/busy-keys': [{ path: '/admin/busy-keys', tells: false }],
+  'GET /admin/machine': [{ path: '/admin/machine', tells: false }],
+  'POST /admin/test-alert': [{ path: '/admin/test-alert', tells: false }],
   'GET /admin/ring': [
     { path: '/admin/ring?key=hidden-key&namespace=vault' },
     { path: '/admin/ring?key=hidden-key', tells: false },

@@ -24,6 +24,9 @@ export const startCluster: StartCluster = async (options = {}) => {
     new Set(regions).size < regions.length
   )
     throw new TypeError("`regions` is a list of different names of a-z, 0-9 and -, such as ['us', 'eu', 'ap'].");
+  if (Array.isArray(namespaces))
+    throw new TypeError("`namespaces` has settings by name, such as { seats: { mode: 'strong' } }.");
+  if (!(rttMs >= 0)) throw new TypeError('`rttMs` is a number of milliseconds, 0 or more.');
   for (let starts = 1; ; starts++) {
     const cluster = new Cluster(new NodeProcesses(regions, rttMs, await freePorts(3 * regions.length)));
     try {
@@ -63,8 +66,8 @@ class Cluster implements TestCluster {
   split = async (region: string, other?: string): Promise<void> => {
     this.#nodeOf(region);
     const others = other === undefined ? this.regions.filter((name) => name !== region) : [this.#nodeOf(other).region];
-    if (others.length === 0 || other === region)
-      throw new TypeError('A split needs two regions: pass `regions` to startCluster.');
+    if (region === undefined || other === region) throw new TypeError('`split` takes a region, or two different ones.');
+    if (others.length === 0) throw new TypeError('A split needs two regions: pass `regions` to startCluster.');
     const split = others.map((name) => [region, name] as const);
     await Promise.all(this.regions.map((name) => this.client(name).wan({ split })));
     const isSplit = (one: string, two: string): boolean =>

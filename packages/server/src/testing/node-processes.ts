@@ -1,14 +1,16 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
+import { hostname, tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** The bundle lies as deep in the package as this file. */
 const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), '../../../../bin/meridian');
 const HOST = '127.0.0.1';
+/** With the name of the host, because containers that share a temporary folder do not see each other's processes. */
+const FOLDER_PREFIX = `meridian-test-${hostname().replaceAll(/\W/g, '')}-`;
 
 export interface NodeProcess {
   readonly region: string;
@@ -19,7 +21,7 @@ export interface NodeProcess {
 /** A node for each region. Each has a channel to this process, and stops when that closes. */
 export class NodeProcesses {
   readonly nodes: readonly NodeProcess[];
-  readonly #folder = mkdtempSync(join(tmpdir(), 'meridian-test-'));
+  readonly #folder = newFolder();
   readonly #children: readonly ChildProcess[];
   readonly #ended: readonly Promise<unknown>[];
   #hasEnded = false;
@@ -106,6 +108,27 @@ export class NodeProcesses {
     for (const child of this.#children) child.kill('SIGKILL');
     rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 });
   };
+}
+
+/** A process that was killed has left its folder, so each start first removes those of processes that are gone. */
+function newFolder(): string {
+  for (const name of readdirSync(tmpdir())) {
+    const [, pid] = new RegExp(`^${FOLDER_PREFIX}(\\d+)-\\w{6}$`).exec(name) ?? [];
+    try {
+      if (pid !== undefined && !isRunning(Number(pid))) rmSync(join(tmpdir(), name), { recursive: true, force: true });
+    } catch {
+      // It belongs to another user.
+    }
+  }
+  return mkdtempSync(join(tmpdir(), `${FOLDER_PREFIX}${process.pid}-`));
+}
+
+function isRunning(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== 'ESRCH';
+  }
 }
 
 export async function freePorts(count: number): Promise<readonly number[]> {

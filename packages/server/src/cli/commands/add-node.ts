@@ -8,7 +8,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { printLine } from '../output/print.ts';
 import { shellWord } from '../output/printable.ts';
 import { addNodes, textOf } from '../setup/cluster-text.ts';
-import { type HostFlags, nodesOn } from '../setup/hosts.ts';
+import { addressOf, type HostFlags, nodesOn } from '../setup/hosts.ts';
 import { startLines } from '../setup/new-cluster.ts';
 import { NAMES, type NewFile, writeNewFiles } from '../setup/new-files.ts';
 import { nodeFiles } from '../setup/node-folder.ts';
@@ -23,7 +23,7 @@ export async function addNode(
   const read = (name: string): string =>
     readNamedFile(
       join(folder, name),
-      'there is no such file; run this in a folder that "meridian init --host ..." has written',
+      'there is no such file; run this in a folder that "meridian init --host ..." has written, or name it with --folder',
     ).toString();
   const before = read(NAMES.cluster);
   const { cluster, regions } = parseClusterFile(join(folder, NAMES.cluster), before);
@@ -32,7 +32,7 @@ export async function addNode(
   const former = regions.flatMap(({ formerStores }) => formerStores);
   const names = [...present.flatMap(({ name, storeName }) => [name, storeName]), ...former.map(({ name }) => name)];
   const nodes = nodesOn(
-    { ...flags, host: hosts },
+    { basePort: String(Math.min(...present.map(({ http }) => Number(http.split(':').at(-1))))), ...flags, host: hosts },
     { names, addresses: present.flatMap(({ http, peer }) => [http, peer]) },
   );
   const zoneless = nodes.find(
@@ -63,7 +63,7 @@ export async function addNode(
   if (flags.json)
     return printLine(dependencies.stdout, JSON.stringify({ clusterFile: join(folder, NAMES.cluster), nodes }));
   const lines = [
-    `Added ${nodes.map(({ name }) => name).join(', ')} to ${NAMES.cluster}. The file as it was is ${kept}.`,
+    `Added ${nodes.map(({ name, host, port }) => `${name} (${addressOf(host, port)})`).join(', ')} to ${NAMES.cluster}. The file as it was is ${kept}.`,
     '',
     ...startLines(nodes, flags.folder, shellWord),
     '',

@@ -7,7 +7,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printLine, printNote } from '../output/print.ts';
 import { startProgress } from '../transfer/progress.ts';
 import { Bookmark } from '../transfer/servers/bookmark.ts';
-import { type Comparison, type Copying, compare, copy } from '../transfer/servers/copy.ts';
+import { type Comparison, type Copying, compare, copy, keysHere } from '../transfer/servers/copy.ts';
 import { EtcdSource } from '../transfer/servers/etcd-source.ts';
 import { connectToRedis } from '../transfer/servers/redis-connection.ts';
 import { RedisSource } from '../transfer/servers/redis-source.ts';
@@ -18,6 +18,7 @@ export interface ServerImportFlags extends ClientFlags {
   readonly prefix?: string;
   readonly skipUnmovable?: boolean;
   readonly dryRun?: boolean;
+  readonly replace?: boolean;
 }
 
 const FLAGS_OF_FILES = {
@@ -73,6 +74,14 @@ async function report(source: ServerSource, flags: ServerImportFlags, dependenci
   return survey;
 }
 
+/** After a cut-over, Meridian has the newer values. */
+async function refuseToReplace(copying: Copying): Promise<void> {
+  const shared = await keysHere(copying, true);
+  if (shared.count === 0) return;
+  const advice = 'Nothing was written. To overwrite them, add --replace. Or use another --namespace, or a --prefix.';
+  throw new CommandFailure(EXIT.failed, `${shared.line('Meridian has already')}. ${advice}`);
+}
+
 async function move(
   copying: Copying,
   survey: Survey,
@@ -84,6 +93,7 @@ async function move(
   const say = (line: string) => printNote(dependencies.stderr, line, flags);
   const [startedMs, total, reached] = [performance.now(), survey.keys - survey.unmovable, bookmark.read()];
   if (reached) await say(`Going on after ${plural(reached.written, 'key')}. To begin again, delete ${bookmark.name}.`);
+  else if (!flags.replace) await refuseToReplace(copying);
   const before = reached?.written ?? 0;
   let progress = startProgress(dependencies, 'import', total, flags);
   let canResume = reached !== undefined;
@@ -128,7 +138,7 @@ async function move(
 
 function comparisonLines({ compared, differing, onlyHere }: Comparison): readonly string[] {
   const same = `Compared ${plural(compared, 'key')}: both sides have the same values and times of expiry.`;
-  const advice = 'If the source is still being written, stop its writers, and run the command again.';
+  const advice = 'If the source is still being written, stop its writers, and run the command again with --replace.';
   return [
     ...(differing.count === 0 ? [same] : [differing.line('differ now'), advice]),
     ...(onlyHere.count === 0 ? [] : [onlyHere.line('only Meridian has, and that were left alone')]),

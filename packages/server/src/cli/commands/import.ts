@@ -39,10 +39,13 @@ export async function importRows(
   dependencies: Dependencies,
 ): Promise<void> {
   const inFlightMax = inFlightOf(flags);
-  if (file !== undefined && /^(?:rediss?|etcds?):\/\//.test(file))
+  if (file !== undefined && /^(?:rediss?|etcds?):/.test(file))
     return (await import('./import-server.ts')).importServer(file, inFlightMax, flags, dependencies);
-  if (flags.dryRun || flags.skipUnmovable)
-    throw new SettingError(flags.dryRun ? '--dry-run' : '--skip-unmovable', 'is for a server, and not for files');
+  if (file !== undefined && /^(?:[a-z]+:\/\/|[\w.-]+:\d+$)/.test(file))
+    throw new CommandFailure(EXIT.usage, 'Name a file, or a server as redis://HOST:PORT or etcd://HOST:PORT.');
+  const misplaced =
+    (flags.dryRun && '--dry-run') || (flags.skipUnmovable && '--skip-unmovable') || (flags.replace && '--replace');
+  if (misplaced) throw new SettingError(misplaced, 'is for a server, and not for files');
   const source = await sourceOf(file, dependencies);
   try {
     await withClient(flags, dependencies, async (client) => {

@@ -23,6 +23,8 @@ type InitFlags = ClusterFlags & { readonly json?: boolean };
 /** Writes the files of a new cluster with access control. Without hosts, it has one node on this machine. */
 export async function init(given: string, flags: InitFlags, dependencies: Dependencies): Promise<void> {
   const { json, ...ofHosts } = flags;
+  if (flags.host && given.includes('='))
+    throw new SettingError('--host', `each machine needs its own, also '${given}'`);
   if (flags.host) return initOnHosts(given, flags, dependencies);
   if (Object.keys(ofHosts).length > 0)
     throw new SettingError('--host', 'the other flags need it, once for each machine');

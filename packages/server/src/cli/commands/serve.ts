@@ -43,10 +43,13 @@ export async function serve(flags: object, dependencies: Dependencies): Promise<
 }
 
 function reloadFiles(node: RunningNode, file: ClusterFile, textAtStart: string | undefined): void {
-  node.log.info({}, 'reloading after SIGHUP');
+  node.log.info({}, 'reloading the certificates after SIGHUP; changed settings need a restart');
   node.reloadCertificates?.();
   if (textOf(file) !== textAtStart)
-    node.log.warn({}, 'the cluster file has changed, which takes effect only at a restart');
+    node.log.warn(
+      {},
+      'the cluster file has changed; except for a layout that was applied, this takes effect only at a restart',
+    );
 }
 
 function textOf({ path }: ClusterFile): string | undefined {

@@ -112,7 +112,7 @@ function linkFindings({ nodes }: Examination): readonly Found[] {
   const well =
     nodes.length === 1
       ? 'there are none'
-      : `all are up, the longest round trip is ${durationText(Math.round(slowestMs))}`;
+      : `${answering.size === nodes.length ? 'all' : 'those between the nodes that answer'} are up, the longest round trip is ${durationText(Math.round(slowestMs))}`;
   return orElse([...broken, ...(plain.length > 0 ? [unencrypted] : [])], well);
 }
 
@@ -232,17 +232,14 @@ function zoneFindings({ layout: { regions }, namespaces }: Examination): readonl
       'Give each node a "zone", spread them over three, and run "meridian layout apply".',
     );
   });
-  const stores = regions.flatMap((region) => region.stores).length;
-  const few =
-    stores < 3
-      ? [
-          advice(
-            `with ${stores === 1 ? 'one store' : 'two stores'}, the loss of one stops all quorums`,
-            'Run three regions, or three nodes in one.',
-          ),
-        ]
-      : [];
-  return orElse([...few, ...found], 'no two replicas of a key need to share a zone');
+  const replicasOf = ({ placement = 'all' }: NamespaceInfo): number =>
+    placement === 'all' ? regions.length : Object.values(placement).reduce((sum, count) => sum + count, 0);
+  const frail = namespaces.filter((namespace) => replicasOf(namespace) < 3);
+  const few = advice(
+    `the loss of one store can stop quorum and strong requests in ${namesOf(frail)}`,
+    'Keep three replicas: run three regions, or three nodes in one with --placement REGION=3.',
+  );
+  return orElse([...(frail.length > 0 ? [few] : []), ...found], 'no two replicas of a key need to share a zone');
 }
 
 function alertFindings({ nodes }: Examination): readonly Found[] {

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { NAME_PATTERN } from '@meridian/core/base/ids';
+import { isLoopback } from '../../config/loopback.ts';
 import { SettingError } from '../../config/setting-error.ts';
 
 export const PEER_PORT_OFFSET = 1_000;
@@ -42,7 +43,11 @@ export function nodesOn(
   const count = wholeNumber('--nodes-per-host', nodesPerHost, NODES_PER_HOST_MAX);
   const firstPort = wholeNumber('--base-port', basePort, 62_000);
   const [names, addresses] = [new Set(taken.names), new Set(taken.addresses)];
-  return given.map(hostIn).flatMap(({ region, zone, host }) => {
+  const hosts = given.map(hostIn);
+  const local = hosts.find(({ host }) => isLoopback(host));
+  if (local && !hosts.every(({ host }) => isLoopback(host)))
+    throw new SettingError('--host', `the other machines cannot reach ${local.host}`);
+  return hosts.flatMap(({ region, zone, host }) => {
     const nodes = Array.from({ length: count }, () => {
       let [number, port] = [1, firstPort];
       while (names.has(`${region}-${number}`)) number += 1;
@@ -61,7 +66,7 @@ export function nodesOn(
 function hostIn(text: string): Pick<NewNode, 'region' | 'zone' | 'host'> {
   const [, region = '', zone, written = ''] = /^([^/=]+)(?:\/([^/=]+))?=(.+)$/.exec(text) ?? [];
   const host = written.replace(/^\[(.*)\]$/, '$1');
-  if (!isIP(host) && !HOST_NAME.test(host))
+  if (!isIP(host) && (!HOST_NAME.test(host) || /^[\d.]+$/.test(host)))
     throw new SettingError(
       '--host',
       `expected REGION=HOST or REGION/ZONE=HOST without a port, such as us-east/a=10.0.1.1, found '${text}'`,

@@ -89,7 +89,11 @@ async function evened(
 async function countRecentWrites({ storeChunks, clock }: Dependencies, forMs: number): Promise<void> {
   const untilMs = clock.monotonicMs() + forMs;
   // Of a store that cannot be read, the plan says that its sizes are unknown.
-  for (const id of storeChunks.namespaces()) await storeChunks.of(id)?.countStale(untilMs).catch(() => undefined);
+  for (const id of storeChunks.namespaces())
+    await storeChunks
+      .of(id)
+      ?.countStale(untilMs)
+      .catch(() => undefined);
 }
 
 async function measured(context: Dependencies): Promise<readonly MeasuredNamespace[]> {

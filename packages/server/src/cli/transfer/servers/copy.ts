@@ -58,11 +58,9 @@ export interface Comparison {
 }
 
 /** Reads both sides again. */
-export async function compare(
-  { source, client, prefix, sending }: Copying,
-  onProgress: (compared: number) => void,
-): Promise<Comparison> {
-  const [differing, onlyHere] = [new Examples(), new Examples()];
+export async function compare(copying: Copying, onProgress: (compared: number) => void): Promise<Comparison> {
+  const { source, client, prefix, sending } = copying;
+  const differing = new Examples();
   let compared = 0;
   const ahead = new Ahead();
   try {
@@ -83,6 +81,12 @@ export async function compare(
   } finally {
     await ahead.end();
   }
+  return { compared, differing, onlyHere: await keysHere(copying, false) };
+}
+
+/** Meridian's keys under the prefix that the source has too, or those that it does not have. */
+export async function keysHere({ source, client, prefix, sending }: Copying, isInSource: boolean): Promise<Examples> {
+  const keys = new Examples();
   let cursor: string | undefined;
   do {
     const after = cursor;
@@ -91,10 +95,10 @@ export async function compare(
       sending.pause,
     );
     const there = await source.has(page.items.map(({ key }) => Buffer.from(key.slice(prefix.length))));
-    for (const [at, { key }] of page.items.entries()) if (!there[at]) onlyHere.add(key);
+    for (const [at, { key }] of page.items.entries()) if (there[at] === isInSource) keys.add(key);
     ({ cursor } = page);
   } while (cursor !== undefined);
-  return { compared, differing, onlyHere };
+  return keys;
 }
 
 /** The `line` of a row is the index of its item. */

@@ -88,7 +88,7 @@ export class EtcdSource implements ServerSource {
     }
   }
 
-  async has(names: readonly Buffer[]): Promise<readonly boolean[]> {
+  async has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]> {
     const isMeant = (name: Buffer): boolean => name.subarray(0, this.#prefix.length).equals(this.#prefix);
     const meant = names.filter(isMeant);
     const found = new Set<string>();
@@ -96,7 +96,7 @@ export class EtcdSource implements ServerSource {
     if (first && last)
       for await (const [pairs] of this.#pages(first.toString('base64'), Buffer.concat([last, ZERO]), true))
         for (const { key } of pairs) found.add(key);
-    return names.map((name) => !isMeant(name) || found.has(name.toString('base64')));
+    return names.map((name) => (isMeant(name) ? found.has(name.toString('base64')) : undefined));
   }
 
   close(): void {

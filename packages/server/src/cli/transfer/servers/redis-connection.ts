@@ -72,15 +72,23 @@ export async function connectToRedis(
 
 function settingsOf(server: string): RedisSettings {
   try {
-    return parseRedisUrl(server.includes('://') ? server : `redis://${server}`);
+    return parseRedisUrl(/^rediss?:\/|:\/\//.test(server) ? server : `redis://${server}`);
   } catch (error) {
-    throw new CommandFailure(EXIT.usage, `SERVER is HOST:PORT or a URL: ${(error as Error).message}`);
+    const advice = server.includes('@')
+      ? '. Percent-encode special characters of a password, or put it into REDISCLI_AUTH'
+      : '';
+    throw new CommandFailure(EXIT.usage, `SERVER is HOST:PORT or a URL: ${(error as Error).message}${advice}`);
   }
 }
 
 function failureOf({ message, code }: NodeJS.ErrnoException, problem: string, isConnected: boolean): CommandFailure {
   const isLogin = /^(?:NOAUTH|WRONGPASS)/.test(message);
-  const advice = isLogin ? ' Put the password into REDISCLI_AUTH, or into a URL: redis://user:password@HOST:PORT.' : '';
+  const ofProtocol = /closed|timeout/i.test(message)
+    ? ' Check that a Redis runs there, and use rediss:// only if it has TLS.'
+    : '';
+  const advice = isLogin
+    ? ' Put the password into REDISCLI_AUTH, or into a URL: redis://user:password@HOST:PORT.'
+    : ofProtocol;
   const isRefusal = isLogin || isConnected || /^[A-Z]+ /.test(message);
   return new CommandFailure(
     isRefusal ? EXIT.failed : EXIT.unreachable,

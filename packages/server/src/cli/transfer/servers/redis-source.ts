@@ -63,9 +63,9 @@ export class RedisSource implements ServerSource {
     const others = [...info.keys()].filter((name) => /^db\d+$/.test(name) && name !== `db${this.#redis.database}`);
     return [
       evicts &&
-        `The server evicts keys when it is full (${policy}, ${countText(Number(info.get('evicted_keys') ?? 0))} so far). Meridian never does: give the values a TTL, or their namespace a default one.`,
+        `The server evicts keys when it is full (${policy}, ${countText(Number(info.get('evicted_keys') ?? 0))} so far). Meridian never does: give the values a TTL, also before you import them.`,
       others.length > 0 &&
-        `The server also has keys in ${others.join(', ')}. Name each database in a URL of its own, as in redis://HOST:PORT/${others[0]?.slice(2)}.`,
+        `The server also has keys in ${others.join(', ')}. Import each into a namespace of its own, from a URL such as redis://HOST:PORT/${others[0]?.slice(2)}.`,
       info.get('cluster_enabled') === '1' &&
         'This server is part of a cluster, and has only some of its keys. Repeat the command for each primary.',
     ].filter((note) => note !== false);
@@ -81,10 +81,11 @@ export class RedisSource implements ServerSource {
       yield { parts: this.#partsOf(names.filter((name) => !obstacleOfName(name, this.#rules))), next };
   }
 
-  async has(names: readonly Buffer[]): Promise<readonly boolean[]> {
+  async has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]> {
     // In a cluster, a key of another server is answered with an error.
-    const isThere = (name: Buffer) => this.#redis.send<number>('EXISTS', name).catch(unlessReplied(/: MOVED /, 1));
-    return (await Promise.all(names.map(isThere))).map((count) => count > 0);
+    const isThere = (name: Buffer) =>
+      this.#redis.send<number>('EXISTS', name).catch(unlessReplied(/: MOVED /, undefined));
+    return (await Promise.all(names.map(isThere))).map((count) => (count === undefined ? undefined : count > 0));
   }
 
   close(): void {

@@ -39,8 +39,8 @@ export interface ServerSource {
   look(): AsyncIterable<readonly Looked[]>;
   /** Reads the keys that can move, from a place that an earlier page has named. */
   read(from: string | undefined): AsyncIterable<Page>;
-  /** Which of these keys it has. They are sorted. */
-  has(names: readonly Buffer[]): Promise<readonly boolean[]>;
+  /** Which of these sorted keys it has. `undefined` for a key outside of what is copied, such as that of another server of its cluster. */
+  has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]>;
   close(): void;
 }
 
