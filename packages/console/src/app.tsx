@@ -93,7 +93,7 @@ function Views({ endpoint, connection, rights, namespaces }: ViewsProps): VNode 
           go={go}
         />
       )}
-      {view === (allowed.includes('Requests') ? 'Requests' : 'Keys') && <BusyKeys connection={connection} />}
+      {view === 'Requests' && <BusyKeys connection={connection} />}
       {view === 'Requests' && <SlowRequests connection={connection} />}
       {view === 'Backups' && <Backups connection={connection} />}
     </Frame>

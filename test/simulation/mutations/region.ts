@@ -24,6 +24,17 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('region', 'aDeciderThatComesBackKnowsTheLocks'),
   },
+  'no-handover': {
+    rule: 'while two stores decide, each announces its updates to the other',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/handover.ts',
+        find: 'if (keys.some((key) => mayLagNeighbours(this.#context, key))) {',
+        replacement: 'if (keys.length === 0) {',
+      },
+    ],
+    foundBy: scenario('region', 'aRestartLosesNoUpdate'),
+  },
   'writes-ignore-turns': {
     rule: 'writes wait for an update that has its turn',
     edits: [

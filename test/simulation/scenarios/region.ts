@@ -107,6 +107,40 @@ export function everyNodeRestartsInTurn(): Promise<void> {
   });
 }
 
+/** While a node leaves and returns, the others learn of it at different moments, and so disagree about who decides. */
+export function aRestartLosesNoUpdate(): Promise<void> {
+  return onRegion(async (cluster) => {
+    const keys = ['a', 'b', 'c', 'd'];
+    const counts = new Map(keys.map((key) => [key, 0]));
+    let isOver = false;
+    const count = async (node: string, key: string): Promise<void> => {
+      while (!isOver) {
+        const reply = await redis(cluster, node, 'three', ['EVAL', COUNT, '1', key]);
+        ok(!isFailure(reply), `${node} answers ${JSON.stringify(reply)}`);
+        counts.set(key, (counts.get(key) ?? 0) + 1);
+        await cluster.time.sleep(15);
+      }
+    };
+    const clients = Promise.all(['us-3', 'us-5'].flatMap((node) => keys.map((key) => count(node, key))));
+    const restarts = async (): Promise<void> => {
+      for (const node of ['us-1', 'us-2', 'us-4', 'us-6']) {
+        await cluster.time.sleep(100);
+        await cluster.node(node).stop();
+        cluster.crash(node);
+        cluster.passes = (from, to) => !(from === node && to === 'us-5');
+        await cluster.start(node);
+        await cluster.time.sleep(400);
+        cluster.passes = () => true;
+        await cluster.time.sleep(600);
+      }
+      isOver = true;
+    };
+    await Promise.all([clients, restarts()]);
+    for (const [key, count] of counts)
+      deepStrictEqual(await redis(cluster, 'us-3', 'three', ['GET', key]), String(count));
+  });
+}
+
 /** The node that comes back is first on the ring for some of the locks, and has not heard of them. */
 export function aDeciderThatComesBackKnowsTheLocks(): Promise<void> {
   return onRegion(async (cluster) => {

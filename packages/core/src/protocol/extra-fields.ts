@@ -115,6 +115,8 @@ export const EXTRA = {
   hotKeys: 34,
   /** REQUEST with a CONSULT in a turn: the sender wants only the turn, and reads the value itself. The shape is `flag`. */
   turnOnly: 35,
+  /** REQUEST with a FETCH: the sender is about to commit an update of these keys as their decider. The shape is `flag`. */
+  isDeciding: 36,
 } as const;
 /**
  * The versions that a node announces. Fields:

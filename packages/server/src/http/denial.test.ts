@@ -249,7 +249,7 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
   'GET /admin/requests': [{ path: '/admin/requests', tells: false }],
   'GET /admin/busy-keys': [{ path: '/admin/busy-keys', tells: false }],
   'GET /admin/machine': [{ path: '/admin/machine', tells: false }],
-  'POST /admin/test-alert': [{ path: '/admin/test-alert', tells: false }],
+  'POST /admin/test-alert': [{ path: '/admin/test-alert', body: {}, tells: false }],
   'GET /admin/ring': [
     { path: '/admin/ring?key=hidden-key&namespace=vault' },
     { path: '/admin/ring?key=hidden-key', tells: false },

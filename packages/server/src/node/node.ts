@@ -65,6 +65,7 @@ export class MeridianNode {
     identity.start();
     await this.#parts.damagedStore.beginBootstrap();
     await bootstrap.start();
+    lifecycle.startedAtMs = clock.monotonicMs();
     await context.links.open(peerMessages);
     lifecycle.isStarted = true;
     for (const task of this.#tasks) task.start?.();

@@ -6,7 +6,7 @@ import type { NodeContext } from '../store/context.ts';
 /**
  * In each region, one replica of a key is its **decider**: the first on the ring that is up. Whatever reads the key and then writes it goes
  * there, so the clients of a region are served as by one store. Nothing is elected. Each node goes by what it has heard, so two replicas
- * can both decide while one of them comes or goes.
+ * can both decide while one of them comes or goes (`handover.ts`).
  */
 
 export type DeciderContext = Pick<

@@ -1,16 +1,18 @@
 import { sameBytes } from '@meridian/core/base/bytes';
 import type { RecordKey } from '@meridian/core/base/ids';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { SILENCE_MS, SUSPECT_MS } from '../runtime/limits.ts';
+import { isDoneWithin } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { storeWithin } from '../store/readiness.ts';
 import { type DeciderContext, decidersIn, hasChoiceOfDecider } from './deciders.ts';
 
-type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock'>;
+type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle'>;
 
 /**
  * A decider's neighbours are the other replicas of a key in its region. A majority of the region has every acknowledged write, but a store
@@ -18,7 +20,7 @@ type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock'>;
  */
 
 /** A neighbour that takes longer is about to count as down, and the decider goes on without it. */
-const FETCH_MS = SILENCE_MS / 2;
+export const FETCH_MS = SILENCE_MS / 2;
 
 /** Whether a neighbour may have decided something of which this store does not know yet. */
 export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean {
@@ -34,6 +36,20 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
   return !others.every(({ store }) => peers.nodesOf(store).some(isFresh));
 }
 
+/** A node that has just started can be asked to decide before it has met its neighbours. It gives them a moment. */
+export function untilNeighboursAreMet(
+  context: Dependencies,
+  keys: readonly RecordKey[],
+  { deadline }: RunningRequest,
+): Promise<unknown> | undefined {
+  const { clock, lifecycle, peers, self } = context;
+  const leftMs = (lifecycle.startedAtMs ?? 0) + SILENCE_MS - clock.monotonicMs();
+  if (leftMs <= 0) return undefined;
+  const isMet = ({ store }: Replica): boolean => store === self.store || peers.isStoreServing(store, true);
+  const areMet = (): boolean => keys.every((key) => decidersIn(context, key, self.region).every(isMet));
+  return isDoneWithin(clock, Math.min(leftMs, deadline.leftMs / 2), areMet);
+}
+
 /**
  * Merges into this store what a majority of its region has of some keys, or what as many replicas have as answer.
  * @throws if this store cannot take the rows
@@ -43,7 +59,8 @@ export async function catchUpWithNeighbours(
   keys: readonly RecordKey[],
   request: RunningRequest,
 ): Promise<void> {
-  const { catalog, localStore, self } = context;
+  const { catalog, self } = context;
+  await untilNeighboursAreMet(context, keys, request);
   const groups = Map.groupBy(keys, (key) => catalog.replicas(key));
   const fetched = await Promise.all(
     [...groups].map(([replicas, ofGroup]) => {
@@ -54,13 +71,23 @@ export async function catchUpWithNeighbours(
       return fetchFrom(context, neighbours, quorumOf(inRegion.length) - 1, ofGroup, request);
     }),
   );
+  await mergeFetched(context, fetched.flat(), request);
+}
+
+/** Merges what each of some neighbours has answered. */
+export async function mergeFetched(
+  context: Dependencies,
+  answers: readonly RowEntries[],
+  request: RunningRequest,
+): Promise<void> {
+  const { localStore } = context;
   const merge = async (rows: RowEntries): Promise<void> => {
     const own = await localStore.readAllBytes(rows.map(([key]) => key));
     const other = rows.filter(([, bytes], at) => !own[at] || !sameBytes(own[at], bytes));
     if (other.length > 0) await localStore.merge(other.map(([key, bytes]) => ({ key, bytes })));
   };
   // The rows of one neighbour are merged together, because they may be those of one step.
-  await storeWithin(context, request.deadline.leftMs, Promise.all(fetched.flat().map(merge)));
+  await storeWithin(context, request.deadline.leftMs, Promise.all(answers.map(merge)));
 }
 
 /** Resolves with the first `needed` answers, or with fewer once all have answered or failed. */

@@ -104,6 +104,7 @@ export interface BusyKey {
 
 export const DEMAND_RIGHTS: Rights<DemandService> = {
   busiestKeys: {
+    ...SLOW_REQUEST_RIGHTS.list,
     show: ({ grants }, keys: readonly BusyKey[]) => {
       const permissions = permissionsOf(grants);
       return keys.filter(({ namespace, key }) => allows(permissions, 'list', namespace, key));

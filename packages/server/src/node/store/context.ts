@@ -38,6 +38,8 @@ export interface Lifecycle {
   isStarted: boolean;
   /** The node is about to stop. It still serves, but reports that it is not ready. */
   isLeaving: boolean;
+  /** When the node began to connect to the others, on the monotonic clock. */
+  startedAtMs?: number;
   /** Set once shutdown has begun. The node then starts no new work. */
   isStopping: boolean;
 }

@@ -1,5 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { flag } from '@meridian/core/base/shape';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import * as asked from '@meridian/core/protocol/calls';
 import { EXTRA, extraOf, knownValues, requestEpoch } from '@meridian/core/protocol/extra-fields';
@@ -239,7 +240,9 @@ export class PeerCalls {
       case asked.STATUS:
         return status.onStatus();
       case asked.FETCH:
-        return this.#onFetch(call[1]);
+        return extraOf(request, EXTRA.isDeciding, flag)
+          ? recordWrites.handover.onAnnounced(call[1]).then(() => this.#onFetch(call[1]))
+          : this.#onFetch(call[1]);
       case asked.REGISTER:
         return acceptor.onCall(from, call, deadline.leftMs, extraOf(request, EXTRA.known, knownValues));
       case asked.CHANGE:
