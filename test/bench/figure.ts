@@ -8,6 +8,8 @@ export interface Figure {
   readonly what: string;
   readonly unit: Unit;
   readonly measured: number;
+  /** How far the round that differs most lies from `measured`, as a share of it. */
+  readonly spread?: number;
   /** The reference value. `ratio` is `measured` divided by it. */
   readonly beside: { readonly what: string; readonly value: number };
   readonly ratio: number;

@@ -13,6 +13,7 @@ import { getPart } from './parts/get.ts';
 import { growthPart } from './parts/growth.ts';
 import { joinPart } from './parts/join.ts';
 import { lagPart } from './parts/lag.ts';
+import { latencyPart } from './parts/latency.ts';
 import { layoutPart } from './parts/layout.ts';
 import { memoryPart } from './parts/memory.ts';
 import { mergingPart } from './parts/merging.ts';
@@ -50,6 +51,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   scaling: scalingPart,
   quorum: quorumPart,
   strong: strongPart,
+  latency: latencyPart,
   rounds: roundsPart,
   transactions: transactionsPart,
   lag: lagPart,

@@ -14,6 +14,7 @@ export const PARTS = [
   'scaling',
   'quorum',
   'strong',
+  'latency',
   'rounds',
   'transactions',
   'lag',

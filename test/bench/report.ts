@@ -7,7 +7,7 @@ const ALIGN_RIGHT: ReadonlySet<number> = new Set([1, 3, 4]);
 export function reportLines(figures: readonly Figure[]): readonly string[] {
   const rows = figures.map((one) => [
     one.what,
-    amount(one.measured, one.unit),
+    amount(one.measured, one.unit) + (one.spread === undefined ? '' : ` ±${Math.round(100 * one.spread)}%`),
     `${amount(one.beside.value, one.unit)}  ${one.beside.what}`,
     `${one.ratio.toFixed(2)} x`,
     targetText(one.target),

@@ -28,3 +28,9 @@ export async function interleave<Side extends string, Result>(
   }
   return results;
 }
+
+/** The largest distance of a value from the median, as a share of the median. */
+export function spreadOf(values: readonly number[]): number {
+  const middle = median(values);
+  return Math.max(...values.map((value) => Math.abs(value - middle))) / middle;
+}

@@ -9,7 +9,7 @@ import { type Figure, figure } from '../figure.ts';
 import { freeBasePort } from '../ports.ts';
 import { startNode } from '../servers.ts';
 import type { Session } from '../session.ts';
-import { interleave, median } from '../statistics.ts';
+import { interleave, median, spreadOf } from '../statistics.ts';
 import { KEYS } from '../workload.ts';
 import type { Part } from './part.ts';
 
@@ -49,6 +49,7 @@ export const redisPart: Part = async ({ session, options, say }) => {
           what,
           unit: 'requests/s',
           measured: median(meridian),
+          spread: spreadOf(meridian),
           beside: { what: 'Valkey', value: median(beside) },
           target: { atLeast: load.atLeast },
         }),

@@ -84,11 +84,11 @@ async function regionFigures(
 }
 
 /** With three regions, the nearest other region completes the majority. */
-function nearestMs(wan: Wan, region: Region): number {
+export function nearestMs(wan: Wan, region: Region): number {
   return Math.min(...REGIONS.filter((other) => other !== region).map((other) => 2 * wan.oneWayMs(region, other)));
 }
 
-async function timesMs(count: number, work: (at: number) => Promise<unknown>): Promise<readonly number[]> {
+export async function timesMs(count: number, work: (at: number) => Promise<unknown>): Promise<readonly number[]> {
   const times: number[] = [];
   for (let at = 0; at < count; at++) {
     const startMs = performance.now();

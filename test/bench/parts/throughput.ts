@@ -4,7 +4,7 @@ import type { Load, LoadResult } from '../load.ts';
 import type { PartName } from '../options.ts';
 import { processorSeconds } from '../processor-time.ts';
 import { type Server, startBareRoute, startNode } from '../servers.ts';
-import { interleave, median } from '../statistics.ts';
+import { interleave, median, spreadOf } from '../statistics.ts';
 import { KEYS, writeKeys } from '../workload.ts';
 import type { PartContext } from './part.ts';
 
@@ -64,6 +64,7 @@ export function rateFigure(
     what,
     unit: 'requests/s',
     measured: rateOf(measured),
+    spread: spreadOf(measured.map(({ requestsPerSecond }) => requestsPerSecond)),
     beside: { what: beside.what, value: rateOf(beside.results) },
     target,
     ...(cpu.some(Number.isNaN) ? {} : { note: cpuNote(cpu, beside.what) }),

@@ -1,6 +1,7 @@
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { REDIS_PORT_OFFSET } from '../../support/demo.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
@@ -120,6 +121,17 @@ describe('the packages, installed outside of the checkout', () => {
     await demoFrom(project, ['us-east'], {}, async ([endpoint = '']) => {
       expect(await (await fetch(`${endpoint}/health/ready`)).json()).toMatchObject({ status: 'ok' });
     });
+  });
+
+  it('have every file that their pages link to', () => {
+    const installed = join(server, 'node_modules/meridian');
+    const links = globSync(['*.md', 'docs/**/*.md'], { cwd: installed }).flatMap((page) =>
+      Array.from(readFileSync(join(installed, page), 'utf8').matchAll(/\]\(([^)#:\s]+)[#)]/g), ([, target = '']) =>
+        join(dirname(page), target),
+      ),
+    );
+    expect(links).toContain('docs/operations/production.md');
+    expect(links.filter((link) => !existsSync(join(installed, link)))).toEqual([]);
   });
 
   itRunsOnOlderNodes(() => join(server, 'node_modules/.bin/meridian'));
