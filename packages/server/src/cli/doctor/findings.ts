@@ -149,13 +149,16 @@ function openFileFindings({ nodes }: Examination): readonly Found[] {
   const limits = figures(nodes, ({ machine }) => machine?.openFilesMax);
   if (limits.length === 0) return [];
   const remedy = 'Raise the limit: LimitNOFILE=65536 in its unit, or ulimit -n.';
-  const found = limits.flatMap(({ name, value }) => {
+  const full = limits.flatMap(({ name, value }) => {
     const open = nodes.find((node) => node.name === name)?.machine?.openFiles ?? 0;
-    if (open > OPEN_FILES_SHARE_MAX * value)
-      return wrong(`${name} has ${countText(open)} of ${countText(value)} open`, remedy);
-    return value < OPEN_FILES_MIN ? advice(`${name} may open only ${countText(value)}`, remedy) : [];
+    return open > OPEN_FILES_SHARE_MAX * value
+      ? wrong(`${name} has ${countText(open)} of ${countText(value)} open`, remedy)
+      : [];
   });
-  return orElse(found, `each node may open ${countText(Math.min(...limits.map(({ value }) => value)))} or more`);
+  const low = [...Map.groupBy(limits, ({ value }) => value)].flatMap(([value, some]) =>
+    value < OPEN_FILES_MIN ? advice(`${namesOf(some)} may open only ${countText(value)}`, remedy) : [],
+  );
+  return orElse([...full, ...low], `each node may open ${countText(Math.min(...limits.map(({ value }) => value)))} or more`);
 }
 
 function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination): readonly Found[] {
