@@ -143,7 +143,10 @@ describeFrameworks(() => server);
 async function examplesOf(page: string, endpoints: readonly string[]): Promise<string> {
   const guide = await readFile(join(ROOT, `docs/guide/${page}.md`), 'utf8');
   const examples = [...guide.matchAll(/^```ts\n(.*?)^```/gms)].map(([, example]) => example);
-  return examples.join('').replaceAll("'meridian/client'", "'@meridian/client'").replaceAll(/http:\/\/127\.0\.0\.1:800(\d)/g, (_url, node) => endpoints[node % 2] as string);
+  return examples
+    .join('')
+    .replaceAll("'meridian/client'", "'@meridian/client'")
+    .replaceAll(/http:\/\/127\.0\.0\.1:800(\d)/g, (_url, node) => endpoints[node % 2] as string);
 }
 
 async function demoFrom(

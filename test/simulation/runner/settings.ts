@@ -48,7 +48,9 @@ export function layoutWith(has: Run['has']): Layout {
 export function configure(cluster: SimulatedCluster, has: Run['has'], random: SeededRandom): void {
   cluster.removeEveryMs = REMOVE_EVERY_MS;
   // Where replicas miss writes of registers, the others must want to remove tombstones before those writes come.
-  cluster.tombstonesKeptMs = has('missed-registers') ? 250 : random.pick([100, 1_000, 1_000]);
+  const keptMs = has('missed-registers') ? 250 : random.pick([100, 1_000, 1_000]);
+  // A promise must outlast a round trip to a majority, as it does by far in production. Further regions make that longer.
+  cluster.tombstonesKeptMs = has('layout-changes') || has('five-regions') ? Math.max(500, keptMs) : keptMs;
   if (has('frequent-repair')) cluster.compareEveryMs = COMPARE_EVERY_MS;
   if (has('wide-windows')) cluster.streamLimits = WIDE_WINDOWS;
   if (has('large-values')) cluster.streamLimits = { ...WIDE_WINDOWS, windowBytesMax: 4_000_000 };

@@ -122,9 +122,16 @@ function putBelowFloorOfOtherStores(down?: string): Promise<void> {
     await deleteKey(cluster, 'eu-1', 'gone', LOCKS.in);
     await cluster.time.sleep(REMOVAL_MS);
     if (down) cluster.crash(down);
-    for (const key of KEYS) deepStrictEqual(await codeOf(cluster.put('us-1', key, 'value', LOCKS)), 'no error');
+    for (const key of KEYS) {
+      const ms = await msOf(cluster, () => cluster.put('us-1', key, 'value', LOCKS));
+      // Once both regions have refused the first offer, a second one follows at once.
+      ok(down || ms < rttMs('us-1', 'ap-1') + 1.5 * rttMs('us-1', 'eu-1'), `${key} takes ${ms} ms`);
+    }
   };
-  return onCluster({ us: 3, eu: 1, ap: 1 }, play, removeSoon);
+  return onCluster({ us: 3, eu: 1, ap: 1 }, play, (cluster) => {
+    removeSoon(cluster);
+    withDemoDelays(cluster);
+  });
 }
 
 export const newKeyBelowFloorOfOtherStores = () => putBelowFloorOfOtherStores();

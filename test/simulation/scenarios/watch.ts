@@ -151,7 +151,12 @@ export function writeOfLostDisk(): Promise<void> {
 }
 
 /** The row of a register is written again just as its value expires, and still shows the same version. */
-export function rewriteMeetsExpiry(): Promise<void> {
+export async function rewriteMeetsExpiry(): Promise<void> {
+  // The two must meet within a moment, and the time that a write takes varies.
+  for (const aheadMs of [0, 1, 2, 3, 4, 6, 8, 12]) await rewriteBeforeExpiry(aheadMs);
+}
+
+function rewriteBeforeExpiry(aheadMs: number): Promise<void> {
   return onCluster(THREE_REGIONS, async (cluster) => {
     await createStrong(cluster);
     const follower = await new Follower().connect(cluster, 'us-1', 'exact');
@@ -161,7 +166,7 @@ export function rewriteMeetsExpiry(): Promise<void> {
     const expiresAtMs = follower.events.findLast((event) => event.type === 'put')!.values[0]!.expiresAtMs!;
     // The value that is accepted takes the row out of the index of dead rows, and is never chosen.
     cluster.passes = (from, _to, message) => from !== 'us-1' || !(isAccept(message) || message[0] === FRAGMENT);
-    await cluster.time.sleep(expiresAtMs - EPOCH_MS - cluster.time.nowMs - 1);
+    await cluster.time.sleep(expiresAtMs - EPOCH_MS - cluster.time.nowMs - aheadMs);
     // It is too large for an offer, so us-1 accepts it without the others.
     const undecided = Buffer.from(new SeededRandom(1).bytes(70_000)).toString('base64');
     cluster.put('us-1', 'key', undecided, { in: 'exact' }).catch(() => undefined);

@@ -38,9 +38,12 @@ export class Front {
   readonly #random: SeededRandom;
   readonly #trace: Trace;
   readonly #spy = new Spy();
+  readonly #prefix: string;
   #count = 0;
 
-  constructor(cluster: SimulatedCluster, random: SeededRandom, trace: Trace) {
+  /** `prefix` begins the ids of its requests. Two fronts on one cluster need different ones. */
+  constructor(cluster: SimulatedCluster, random: SeededRandom, trace: Trace, prefix = 'c') {
+    this.#prefix = prefix;
     this.cluster = cluster;
     this.#random = random;
     this.#trace = trace;
@@ -62,7 +65,7 @@ export class Front {
     const node = member.process?.node;
     if (!node || member.process?.clock.isPaused) return '-DOWN';
     this.#spy.attach(node);
-    const options = { requestId: `c${++this.#count}`, level, session, timeoutMs: TIMEOUT_MS };
+    const options = { requestId: `${this.#prefix}${++this.#count}`, level, session, timeoutMs: TIMEOUT_MS };
     if (listener) this.#spy.listeners.set(options.requestId, listener);
     let connection: Doors['redis'] | undefined;
     const redis: Doors['redis'] = (...commands) => {

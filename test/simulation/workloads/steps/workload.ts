@@ -28,7 +28,7 @@ export class StepWorkload implements Workload {
 
   constructor(run: Run, random: SeededRandom) {
     [this.#run, this.#random] = [run, random];
-    this.#front = new Front(run.cluster, random.fork(), run.trace);
+    this.#front = new Front(run.cluster, random.fork(), run.trace, 's');
     this.#shop = new Shop(random.fork());
     this.#members = run.cluster.members.filter(({ region }) => region === 'us-east' || region === 'eu-central');
     const shop = { name: EVENTUAL, conflict: 'siblings', mode: 'eventual' } as const;

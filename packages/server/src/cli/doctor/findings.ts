@@ -158,7 +158,10 @@ function openFileFindings({ nodes }: Examination): readonly Found[] {
   const low = [...Map.groupBy(limits, ({ value }) => value)].flatMap(([value, some]) =>
     value < OPEN_FILES_MIN ? advice(`${namesOf(some)} may open only ${countText(value)}`, remedy) : [],
   );
-  return orElse([...full, ...low], `each node may open ${countText(Math.min(...limits.map(({ value }) => value)))} or more`);
+  return orElse(
+    [...full, ...low],
+    `each node may open ${countText(Math.min(...limits.map(({ value }) => value)))} or more`,
+  );
 }
 
 function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination): readonly Found[] {
