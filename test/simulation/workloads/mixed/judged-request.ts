@@ -176,8 +176,11 @@ export class JudgedRequest implements Listener {
       if (before && !read && steps.some(({ kind }) => kind === 'merge' || kind === 'touch'))
         this.#checkMajority(contact, before.vector);
     }
-    // Without a record, the store has removed what the new vector covers.
-    const removed = before ? [] : history.writesIn(after.vector).flatMap(({ facts }) => facts);
+    // Without a record, the store has removed what the new vector covers. A record that came from an empty store may lack that too.
+    const removed = history
+      .writesIn(after.vector)
+      .filter((one) => !before || (covers(history.removed, one.dot) && !covers(before.vector, one.dot)))
+      .flatMap(({ facts }) => facts);
     const known = new Set(history.writesIn(after.vector).flatMap(({ facts }) => facts));
     const effect = effectOf(history.isJudged ? steps : [], history.factsIn(moment.vector), {
       store: dot.store,

@@ -58,7 +58,7 @@ export class ShownObject {
   readonly type: ObjectType;
   readonly root: ObjectNode;
   readonly changes: CrdtTable;
-  /** Whether changes may be left that the client of the put had seen. Such a put belongs to all earlier lives (`lifeOfPut`). */
+  /** Whether changes may be left that the client of the put had seen, itself or through a value that it has replaced, even an expired one. */
   readonly mayHaveSeenChanges: boolean;
   readonly #put: BaseWrite | undefined;
 
@@ -67,7 +67,7 @@ export class ShownObject {
     this.type = type;
     this.changes = changes;
     this.#put = put;
-    this.mayHaveSeenChanges = put?.notes?.life.firstMs === 0 && put.notes.seen.size > 0;
+    this.mayHaveSeenChanges = (put?.notes?.seen.size ?? 0) > 0;
     this.root = { path: rootOf(type), base, below: new ChangesBelow(changes, rootOf(type)) };
   }
 
