@@ -252,6 +252,7 @@ export class Judge {
     const carries = (put: Write) =>
       put === fact.write || (put.body && put.saw.has(fact.write) && (put.isPart || holds(put.body, fact)));
     const isElsewhere = (merge: Write, put: Write) =>
+      put.isOfLoser ||
       [put, ...put.saw].some((other) => !other.met.has(merge) && !merge.met.has(other)) ||
       this.#wholes.some((other) => areConcurrent(other, put) && merge.saw.has(other));
     const merges = this.#writes.filter(({ sets, before }) => sets?.includes(fact.field) && shows(before.values, fact));
