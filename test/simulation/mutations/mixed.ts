@@ -72,7 +72,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'false',
       },
     ],
-    foundBy: seeds('mixed+usual-faults+long-splits'),
+    foundBy: seeds('laws', 60),
   },
   'totals-of-context-ignored': {
     rule: 'a write replaces just the part of a count that its context has seen',

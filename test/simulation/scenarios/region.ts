@@ -177,7 +177,10 @@ export function everyNodeGetsItsTurn(): Promise<void> {
       ...US.map((node) => repeat(node, ['EVAL', COUNT, '1', 'n'])),
       ...US.map((node) => repeat(node, ['INCR', 'n'])),
     ]);
-    ok(Math.min(...counts) >= 5, `the clients got through ${counts.join(', ')} times`);
+    ok(
+      Math.min(...counts) >= Math.max(5, Math.max(...counts) / 2),
+      `the clients got through ${counts.join(', ')} times`,
+    );
     deepStrictEqual(
       await redis(cluster, 'us-1', 'three', ['GET', 'n']),
       String(counts.reduce((sum, count) => sum + count)),
