@@ -5,7 +5,6 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { REGISTER } from '@meridian/core/protocol/calls';
 import { CHOSEN, type Message, PING, PONG, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import {
-  codeOf,
   onCluster,
   optionsOf,
   type Regions,
