@@ -1,4 +1,4 @@
-import { type Mutation, seeds } from './mutation.ts';
+import { type Mutation, scenario, seeds } from './mutation.ts';
 
 /** Bugs in steps on several keys, and in the order of a pipeline. */
 export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -56,7 +56,7 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '#byKey: KeyOrder | undefined = new KeyOrder();',
       },
     ],
-    foundBy: seeds('eventual-steps+shared-store+usual-faults+plain'),
+    foundBy: scenario('pipelines', 'aFlagFollowsItsPage'),
   },
   'watch-ignores-versions': {
     rule: 'EXEC does nothing if a watched key has changed',

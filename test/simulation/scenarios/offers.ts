@@ -103,13 +103,22 @@ export function deleteOfKeyThatNearReplicaLacks(): Promise<void> {
   });
 }
 
-/** ap-1 gets the offer of us-1 after it has made its own, under a higher ballot. Both build on the same value. */
+/** A node gets another's offer after it has made its own. Both build on the same value, and either may have the higher ballot. */
 export function twoOffersCross(): Promise<void> {
   return inBank(async (cluster) => {
-    await leaveBehind(cluster);
-    cluster.passes = (from, to, [kind]) => kind === PING || kind === PONG || !(from === 'us-1' && to === 'eu-1');
-    await Promise.all(['us-1', 'ap-1'].map((node) => increment(cluster, node, 'key')));
-    deepStrictEqual(await numbersIn(cluster, 'ap-1', ['key']), [2]);
+    const nodes = ['us-1', 'ap-1'];
+    for (const unheard of nodes) {
+      const key = `key-${unheard}`;
+      // One offer reaches only the other proposer, and the other one only eu-1.
+      cluster.passes = (from, to, [kind]) =>
+        kind === PING ||
+        kind === PONG ||
+        !((from === unheard && to === 'eu-1') || (to === unheard && kind === REQUEST));
+      await Promise.all(nodes.map((node) => increment(cluster, node, key)));
+      cluster.passes = () => true;
+      deepStrictEqual(await numbersIn(cluster, 'ap-1', [key]), [2]);
+      await cluster.settle();
+    }
   });
 }
 

@@ -29,10 +29,7 @@ const DEPENDS: Readonly<Record<string, string>> = {
 };
 
 /** Commands whose verdict depends on their sender or their arguments, neither of which the statistics show. */
-const DOUBTS: ReadonlyMap<string, string> = new Map([
-  ['config|set', 'only notify-keyspace-events can be set'],
-  ['memory|usage', 'refused; tools send it, but so do some applications'],
-]);
+const DOUBTS: ReadonlyMap<string, string> = new Map([['config|set', 'only notify-keyspace-events can be set']]);
 const OF_OPERATORS =
   /^(?:(?:acl|bg\w+|command|commandlog|config|debug|failover|lastsave|latency|memory|module|monitor|p?sync|replconf|replicaof|save|slaveof|slowlog)(?:\||$)|client\|(?:capa|help|kill|list|maint_notifications|pause|unpause)$)/;
 
