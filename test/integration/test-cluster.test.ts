@@ -18,7 +18,7 @@ const answers = (endpoint: string) =>
 describe('the cluster of meridian/testing', () => {
   it('shows an application what a split does, and has every write everywhere once it is healed', async () => {
     const cluster = await startCluster({ regions: ['us', 'eu', 'ap'], namespaces: { seats: { mode: 'strong' } } });
-    onTestFinished(cluster.stop);
+    onTestFinished(() => cluster.stop());
     await cluster.split('ap');
     await cluster.client('us').put('cart', 'tea');
     await cluster.client('ap').put('cart', 'rice');
