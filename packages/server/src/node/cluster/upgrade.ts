@@ -5,13 +5,13 @@ import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Store } from '../../ports/store.ts';
+import { StoreFailedError, StoreFullError } from '../../ports/store.ts';
 import type { Transport } from '../../ports/transport.ts';
 import { begin, Deadline, type RunningRequest } from '../runtime/deadline.ts';
 import { PING_MS } from '../runtime/limits.ts';
 import { inBackground, isDoneWithin, sleep } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { UpgradeService, UpgradeStatus } from '../service/status.ts';
-import { asMeridianError } from '../store/store-errors.ts';
 import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 
@@ -234,7 +234,13 @@ export class Upgrade implements UpgradeService {
     }
     if (waitingFor.length > 0) throw notReady(waitingFor);
     const deadline = new Deadline(clock, options.timeoutMs);
-    await this.#require(this.#newest).catch(asMeridianError);
+    await this.#require(this.#newest).catch((error: unknown) => {
+      if (!(error instanceof StoreFailedError || error instanceof StoreFullError)) throw error;
+      throw new MeridianError(
+        'STORE_UNAVAILABLE',
+        'The store could not record the upgrade. Its log says why. Try again.',
+      );
+    });
     for (this.onTick(); !this.isOn(this.#newest); this.onTick()) {
       if (deadline.isOver) throw this.#unconfirmed();
       await sleep(clock, PING_MS / 10);
