@@ -26,7 +26,7 @@ export interface Transfer {
   readonly hasBegun: boolean;
   /** Whether it still waits, or is on its way. */
   readonly isMoving: boolean;
-  /** Drops what was not sent yet. Returns whether there was any, because the peer then gets nothing of the message. */
+  /** Drops the part that is still unsent. Returns `true` if there was one: the peer then never receives the message. */
   cancel(): boolean;
 }
 
