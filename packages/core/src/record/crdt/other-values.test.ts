@@ -215,3 +215,21 @@ describe('a field that a store has only from the put of a client, where the last
     expect(replicas.values()).toEqual([]);
   });
 });
+
+describe('a write of a sibling that includes an increment, at a store that has only that increment', () => {
+  it.each([
+    ['a field', add({ n: 1 }), (n: number, by: string) => ({ n, by })],
+    ['a counter', add(1), (n: number, by: string) => n * 100 + by.length],
+  ])('does not add it to %s again', (_name, increment, valueFor) => {
+    const replicas = new Replicas();
+    replicas.write(0, increment);
+    replicas.heal();
+    replicas.write(0, put(valueFor(1, 'a')), put(valueFor(1, 'a')));
+    replicas.write(2, put(valueFor(1, 'bb')));
+    replicas.send(2, 0);
+    replicas.write(0, put(valueFor(1, 'ccc'), undefined, contextOf(replicas, 0, 0)));
+    const context = contextOf(replicas, 0, 0);
+    replicas.write(1, put(valueFor(1, 'dddd'), undefined, context));
+    expect(replicas.values(1)[0]).toEqual(valueFor(1, 'dddd'));
+  });
+});

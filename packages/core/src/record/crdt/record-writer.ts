@@ -17,7 +17,7 @@ import { storedFormOf, type WriteRules } from './draft.ts';
 import { type EditedRecord, editRecord } from './edit-record.ts';
 import { canFold, type Folded, type OtherValues, othersByDigest, othersByDot } from './other-values.ts';
 import { overwrite } from './overwrite.ts';
-import { hasSeenUnknownPart, withoutHiddenTotals } from './seen-counts.ts';
+import { hasSeenUnknownPart, mayHaveSeenCounts, withoutHiddenTotals } from './seen-counts.ts';
 import { touchDeleted } from './touch-deleted.ts';
 import { disputedBy, lifeAfter, lifeOfPut, seenBy, winsBefore } from './write-notes.ts';
 
@@ -93,7 +93,8 @@ export class RecordWriter {
       context?.inherited !== undefined ||
       context?.shownAs === BY_DOT ||
       (context?.shownAs !== undefined && hasTotals(context));
-    const isUnknown = context && record.changes && hasSeenUnknownPart(this.#shown.parts.table, context);
+    const table = context && record.changes && this.#shown.parts.table;
+    const isUnknown = table && (hasSeenUnknownPart(table, context) || mayHaveSeenCounts(table, record.vector, context));
     if (isUnknown && (refusesOverlap || !value.body)) return 'unknown-counts';
     if (!context || (!isUnknown && context.shownAs === undefined)) {
       this.#replace(context, value, this.#notesOf(context, value));

@@ -7,7 +7,8 @@ import { covers, descends, type VersionVector } from '../causality/version-vecto
 import { digestOfText } from '../objects/digests.ts';
 import { KEY_PATH, type Path } from '../objects/paths.ts';
 import { nameOf } from '../view/key-parts.ts';
-import type { Count } from './crdt-entry.ts';
+import { standingCounts } from './counts.ts';
+import { byPath, type Count } from './crdt-entry.ts';
 import { type CrdtTable, changesIn } from './crdt-table.ts';
 import { ALL_FIELDS } from './early-marks.ts';
 
@@ -36,6 +37,16 @@ export function hasSeenUnknownPart(table: CrdtTable, context: Context): boolean 
   const isUnknown = (count: Count): boolean =>
     !covers(context.vector, count.dot) && covers(context.vector, nameOf(count)) && !seenTotalOf(count, context);
   return changesIn(pages).some((change) => change.kind === 'count' && isUnknown(change));
+}
+
+/**
+ * Whether the client has read a single value that the store lacks, and that may include counts of this store's record. The put that made
+ * the value has replaced them where the client read, so the context says nothing about them.
+ */
+export function mayHaveSeenCounts(table: CrdtTable, held: VersionVector, { vector, own, totals }: Context): boolean {
+  if (!own || vector.size > 0 || totals?.size || covers(held, own)) return false;
+  const tallied = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
+  return [table.ofKey, ...byPath(tallied)].some((changes) => standingCounts(changes).length > 0);
 }
 
 /** The counts of fields that a client has seen beyond the vector `held`, each with the digest of its path. */
