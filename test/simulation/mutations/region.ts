@@ -29,11 +29,22 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/handover.ts',
-        find: 'if (keys.some((key) => mayLagNeighbours(this.#context, key))) {',
-        replacement: 'if (keys.length === 0) {',
+        find: 'while (keys.some((key) => mayLagNeighbours(this.#context, key))) {',
+        replacement: 'while (keys.length === 0) {',
       },
     ],
     foundBy: scenario('region', 'aRestartLosesNoUpdate'),
+  },
+  'no-handover-in-a-move': {
+    rule: 'the old and the new replica of a moving key announce their updates to each other',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/deciders.ts',
+        find: 'return catalog.holders(key).filter(',
+        replacement: 'return catalog.replicas(key).filter(',
+      },
+    ],
+    foundBy: scenario('region', 'aMoveLosesNoUpdate'),
   },
   'writes-ignore-turns': {
     rule: 'writes wait for an update that has its turn',

@@ -1,6 +1,17 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
-import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
+import {
+  codeOf,
+  layoutOf,
+  onCluster,
+  optionsOf,
+  type TestCluster,
+  valuesOf,
+} from '../../../packages/server/src/node/cluster.testing.ts';
+import {
+  beginChange,
+  untilStable,
+} from '../../../packages/server/src/node/layout/rebalance/changing-cluster.testing.ts';
 import { withZones } from '../cluster/layouts.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { isFailure, type Reply } from '../workloads/mixed/operation.ts';
@@ -9,6 +20,8 @@ import { connectToRedis } from '../workloads/mixed/redis-door.ts';
 const US = ['us-1', 'us-2', 'us-3', 'us-4', 'us-5', 'us-6'];
 const ZONES = ['a', 'a', 'b', 'b', 'c', 'c'];
 const COUNT = "return redis.call('SET', KEYS[1], (redis.call('GET', KEYS[1]) or 0) + 1)";
+const RACED = ['i', 'j', 'k', 'l'];
+const RACE_EVERY_MS = 20;
 
 /** A region of six stores in three zones, and a distant one. The namespaces are named after their replicas in the large region. */
 function onRegion(play: (cluster: TestCluster) => Promise<void>): Promise<void> {
@@ -107,22 +120,77 @@ export function everyNodeRestartsInTurn(): Promise<void> {
   });
 }
 
+/**
+ * Clients at two nodes race for the same keys while `during` runs: with scripts, with `update` over HTTP, and for locks. Each update must
+ * count, and each lock must have one holder.
+ */
+async function withoutLostUpdate(
+  cluster: TestCluster,
+  nodes: readonly string[],
+  namespace: string,
+  during: () => Promise<void>,
+): Promise<void> {
+  const counts = new Map<string, number>();
+  let isOver = false;
+  const ask = async (node: string, ...command: string[]): Promise<Reply> => {
+    const reply = await redis(cluster, node, namespace, command);
+    ok(!isFailure(reply), `${node} answers ${JSON.stringify(reply)}`);
+    return reply;
+  };
+  const update = async (node: string, key: string): Promise<boolean> => {
+    const read = await cluster.node(node).service.keyValues.get(namespace, key, optionsOf());
+    const next = String(Number(valuesOf(read)[0]) + 1);
+    const code = await codeOf(
+      cluster.put(node, key, next, { in: namespace, context: read.head.context, refusesOverlap: true }),
+    );
+    ok(code === 'no error' || code === 'CONDITION_FAILED', `${node} answers ${code}`);
+    return code === 'no error';
+  };
+  const repeat = async (nameOf: () => string, succeeds: (key: string) => Promise<unknown>): Promise<void> => {
+    while (!isOver) {
+      const key = nameOf();
+      if (await succeeds(key)) counts.set(key, (counts.get(key) ?? 0) + 1);
+      await cluster.time.sleep(RACE_EVERY_MS - (cluster.time.nowMs % RACE_EVERY_MS));
+    }
+  };
+  for (const name of RACED) await cluster.put(nodes[0] as string, `update-${name}`, '0', { in: namespace });
+  await cluster.time.sleep(300);
+  const clients = nodes.flatMap((node) =>
+    RACED.flatMap((name) => [
+      repeat(
+        () => `script-${name}`,
+        (key) => ask(node, 'EVAL', COUNT, '1', key),
+      ),
+      repeat(
+        () => `update-${name}`,
+        (key) => update(node, key),
+      ),
+      repeat(
+        () => `lock-${name}-${Math.round(cluster.time.nowMs / RACE_EVERY_MS)}`,
+        (key) => ask(node, 'SET', key, '1', 'NX'),
+      ),
+    ]),
+  );
+  await Promise.all([
+    ...clients,
+    during().then(() => {
+      isOver = true;
+    }),
+  ]);
+  await cluster.settle();
+  const wrong = await Promise.all(
+    [...counts].map(async ([key, count]) => {
+      const found = await cluster.get(nodes[0] as string, key, { in: namespace });
+      return found.join() === String(count) ? [] : `${key} is ${found.join(' and ')} after ${count} successes`;
+    }),
+  );
+  deepStrictEqual(wrong.flat(), []);
+}
+
 /** While a node leaves and returns, the others learn of it at different moments, and so disagree about who decides. */
 export function aRestartLosesNoUpdate(): Promise<void> {
-  return onRegion(async (cluster) => {
-    const keys = ['a', 'b', 'c', 'd'];
-    const counts = new Map(keys.map((key) => [key, 0]));
-    let isOver = false;
-    const count = async (node: string, key: string): Promise<void> => {
-      while (!isOver) {
-        const reply = await redis(cluster, node, 'three', ['EVAL', COUNT, '1', key]);
-        ok(!isFailure(reply), `${node} answers ${JSON.stringify(reply)}`);
-        counts.set(key, (counts.get(key) ?? 0) + 1);
-        await cluster.time.sleep(15);
-      }
-    };
-    const clients = Promise.all(['us-3', 'us-5'].flatMap((node) => keys.map((key) => count(node, key))));
-    const restarts = async (): Promise<void> => {
+  return onRegion((cluster) =>
+    withoutLostUpdate(cluster, ['us-3', 'us-5'], 'three', async () => {
       for (const node of ['us-1', 'us-2', 'us-4', 'us-6']) {
         await cluster.time.sleep(100);
         await cluster.node(node).stop();
@@ -133,11 +201,20 @@ export function aRestartLosesNoUpdate(): Promise<void> {
         cluster.passes = () => true;
         await cluster.time.sleep(600);
       }
-      isOver = true;
-    };
-    await Promise.all([clients, restarts()]);
-    for (const [key, count] of counts)
-      deepStrictEqual(await redis(cluster, 'us-3', 'three', ['GET', key]), String(count));
+    }),
+  );
+}
+
+/** The only replica of some keys moves to a new store. us-2 learns of each phase later than the others. */
+export function aMoveLosesNoUpdate(): Promise<void> {
+  return onCluster({ us: 2 }, async (cluster) => {
+    const { network } = cluster.simulated;
+    const { delayMs } = network;
+    network.delayMs = (from, to) => delayMs(from, to) + (to === 'us-2' ? 25 : 0);
+    await withoutLostUpdate(cluster, ['us-1', 'us-2'], 'default', async () => {
+      await beginChange(cluster, layoutOf({ us: 5 }).regions);
+      await untilStable(cluster);
+    });
   });
 }
 

@@ -26,6 +26,12 @@ export function hasChoiceOfDecider({ catalog }: Pick<NodeContext, 'catalog'>, ke
   return catalog.hasRegionOfSeveralStores && shareRegion(catalog.replicas(key));
 }
 
+/** The other stores of this region that decide a key at times. In a change of the layout, these are its old and its new replicas. */
+export function neighboursOf({ catalog, self }: DeciderContext, key: RecordKey): readonly Replica[] {
+  if (!catalog.hasRegionOfSeveralStores && !catalog.change) return [];
+  return catalog.holders(key).filter(({ store, region }) => region === self.region && store !== self.store);
+}
+
 /** The replicas of a key in one region, in the order in which they decide. */
 export function decidersIn(context: DeciderContext, key: RecordKey, region: RegionName): readonly Replica[] {
   const { catalog, placement, hashes } = context;

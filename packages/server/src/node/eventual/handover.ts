@@ -1,18 +1,22 @@
-import { type RecordKey, storeNameOf } from '@meridian/core/base/ids';
+import { MeridianError } from '@meridian/core/base/errors';
+import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
-import { EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/version-vector';
+import { NOTHING_SEEN } from '@meridian/core/record/causality/context';
+import type { VersionedRecord } from '@meridian/core/record/causality/record';
+import { isOvertakenAt } from '@meridian/core/record/causality/update';
 import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
+import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { changedSinceRead, type KeyAccess } from '../store/next-record.ts';
-import { type DeciderContext, decidersIn } from './deciders.ts';
+import { changedSinceRead, hasWrittenSince, type KeyAccess } from '../store/next-record.ts';
+import { type DeciderContext, neighboursOf } from './deciders.ts';
 import { FETCH_MS, mayLagNeighbours, mergeFetched, untilNeighboursAreMet } from './neighbours.ts';
 
-type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle'>;
+type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'lifecycle'>;
 
 /** An update between its announcement and its commit. */
 interface Announced {
@@ -22,9 +26,10 @@ interface Announced {
 
 /** A neighbour that has stepped aside is either leaving, and answers at once, or has a stalled disk. */
 const NOT_SERVING_MS = 50;
+const AGAIN_MS = 5;
 
 /**
- * Keeps updates right while the role of decider passes from one running store to another: in a restart, and in a change of the layout.
+ * Keeps updates and creates right while the role of decider passes from one running store to another: in a restart, and in a change of the layout.
  * Nodes learn of that at different moments, so both stores get updates for a while.
  *
  * Each of them announces an update to all its neighbours before it commits. A neighbour first finishes the commits that it has begun,
@@ -40,30 +45,50 @@ export class Handover {
     this.#context = context;
   }
 
-  /** Runs `store`, which commits an update of keys that have several replicas in the region. @throws CONDITION_FAILED */
+  /** Whether a write depends on what its keys hold, and another store of this region may be deciding them. */
+  isNeeded(all: readonly KeyAccess[]): boolean {
+    return all.some(
+      (one) => (hasRead(one) || one.mutation?.kind === 'create') && neighboursOf(this.#context, one.key).length > 0,
+    );
+  }
+
+  /**
+   * Runs `store`, which commits a write for which `isNeeded` holds.
+   * @throws CONDITION_FAILED if its keys must be read again. A write that has read none gets SHUTTING_DOWN or REPLICA_UNAVAILABLE instead.
+   */
   async commit<Result>(
     all: readonly KeyAccess[],
     request: RunningRequest,
     store: () => Promise<Result>,
   ): Promise<Result> {
+    const { clock, lifecycle } = this.#context;
     const keys = all.map(({ key }) => key);
-    const first = keys[0] as RecordKey;
-    if (keys.some((key) => mayLagNeighbours(this.#context, key))) {
+    const read = all.find(hasRead);
+    while (keys.some((key) => mayLagNeighbours(this.#context, key))) {
       const announced = { keys, isOvertaken: false };
       this.#announced.add(announced);
       try {
-        await this.#announce(keys, request);
+        if (!(await this.#announce(keys, request))) announced.isOvertaken = true;
         await this.#refuseIfStale(all);
       } finally {
         this.#announced.delete(announced);
       }
-      if (announced.isOvertaken) throw changedSinceRead(first);
+      if (!announced.isOvertaken) break;
+      if (read) throw changedSinceRead(read.key);
+      // A create has nothing to read again, so it only announces itself anew. The pause keeps two of them from meeting each time.
+      await sleep(clock, AGAIN_MS * this.#rankAmongNeighbours(keys));
+      if (request.deadline.leftMs < request.timeoutMs / 4) throw undecided();
     }
     // The next decider may have begun as soon as this node has said that it stops.
-    if (this.#context.lifecycle.isStopping && this.#neighboursOf(keys).length > 0) throw changedSinceRead(first);
+    if (lifecycle.isStopping && this.#neighboursOf(keys).length > 0)
+      throw read ? changedSinceRead(read.key) : stopping();
     const committing = store();
     this.#committing.add(committing);
     return await committing.finally(() => this.#committing.delete(committing));
+  }
+
+  #rankAmongNeighbours(keys: readonly RecordKey[]): number {
+    return 1 + this.#neighboursOf(keys).filter(({ storeName }) => storeName < this.#context.self.store).length;
   }
 
   /** Resolves once this store's records have every update that it will commit without knowing of the announced one. */
@@ -75,44 +100,61 @@ export class Handover {
   }
 
   #neighboursOf(keys: readonly RecordKey[]): readonly Peer[] {
-    const { peers, self } = this.#context;
-    const stores = new Set(
-      keys.flatMap((key) => decidersIn(this.#context, key, self.region).map(({ store }) => store)),
-    );
+    const { peers } = this.#context;
+    const stores = new Set(keys.flatMap((key) => neighboursOf(this.#context, key).map(({ store }) => store)));
     return [...stores]
-      .flatMap((store) => (store === self.store ? [] : (peers.ofStore(store) ?? [])))
+      .flatMap((store) => peers.ofStore(store) ?? [])
       .filter((peer) => peers.isLive(peer) && !peers.isQuiet(peer) && !peers.isRetired(peer));
   }
 
-  async #announce(keys: readonly RecordKey[], request: RunningRequest): Promise<void> {
+  /** Returns whether every neighbour that may be deciding has answered. If one is gone, the next attempt no longer asks it. */
+  async #announce(keys: readonly RecordKey[], request: RunningRequest): Promise<boolean> {
     const { calls } = this.#context;
+    let isHeard = true;
     const ask = ({ node, isServing }: Peer): Promise<RowEntries> => {
       const timeoutMs = Math.ceil(Math.min(isServing ? FETCH_MS : NOT_SERVING_MS, request.deadline.leftMs / 4));
       return calls
         .call(node, request.requestId, timeoutMs, [FETCH, keys], fetchResult, [[EXTRA.isDeciding, true]])
         .catch((error: unknown) => {
-          // It may be deciding. If it is gone, the next attempt no longer asks it.
-          if (isServing && error instanceof CallFailed) throw changedSinceRead(keys[0] as RecordKey);
+          if (isServing && error instanceof CallFailed) isHeard = false;
           return [];
         });
     };
     await untilNeighboursAreMet(this.#context, keys, request);
     await mergeFetched(this.#context, await Promise.all(this.#neighboursOf(keys).map(ask)), request);
+    return isHeard;
   }
 
   /** The store's own check heeds only its own writes. Here those of its whole region count. */
   async #refuseIfStale(all: readonly KeyAccess[]): Promise<void> {
-    const { localStore, peers, self } = this.#context;
-    const checked = all.filter(({ update }) => update);
+    const { clusterClock, localStore, peers, self } = this.#context;
+    const checked = all.filter(hasRead);
     const records = await localStore.readAllBytes(checked.map(({ key }) => key));
-    for (const [at, { key, context }] of checked.entries()) {
+    for (const [at, { key, update, context = NOTHING_SEEN }] of checked.entries()) {
       const bytes = records[at];
-      for (const [store, sequence] of (bytes && isReadable(bytes) && decodeStored(bytes)?.vector) || EMPTY_VECTOR)
-        if (
-          peers.ofStore(storeNameOf(store))?.region === self.region &&
-          sequence > sequenceIn(context?.vector ?? EMPTY_VECTOR, store)
-        )
-          throw changedSinceRead(key);
+      const record = bytes && isReadable(bytes) ? decodeStored(bytes) : undefined;
+      const hasOvertaken = (store: StoreId): boolean =>
+        peers.ofStore(storeNameOf(store))?.region === self.region &&
+        (update
+          ? hasWrittenSince(record, context, store)
+          : isOvertakenAt(store, record as VersionedRecord, context, clusterClock.wallMs()));
+      if (record?.vector.keys().some(hasOvertaken)) throw changedSinceRead(key);
     }
   }
+}
+
+/** Whether a write holds only if its key is still as it was read. */
+function hasRead({ update, refusesOverlap }: KeyAccess): boolean {
+  return update !== undefined || refusesOverlap === true;
+}
+
+function stopping(): MeridianError {
+  return new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was written. Try another node.');
+}
+
+function undecided(): MeridianError {
+  return new MeridianError(
+    'REPLICA_UNAVAILABLE',
+    'Another replica in this region may be writing this key, and does not answer in time. Nothing was written. Try again later.',
+  );
 }

@@ -10,7 +10,7 @@ import { SILENCE_MS, SUSPECT_MS } from '../runtime/limits.ts';
 import { isDoneWithin } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { storeWithin } from '../store/readiness.ts';
-import { type DeciderContext, decidersIn, hasChoiceOfDecider } from './deciders.ts';
+import { type DeciderContext, decidersIn, hasChoiceOfDecider, neighboursOf } from './deciders.ts';
 
 type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle'>;
 
@@ -24,11 +24,12 @@ export const FETCH_MS = SILENCE_MS / 2;
 
 /** Whether a neighbour may have decided something of which this store does not know yet. */
 export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean {
-  if (!hasChoiceOfDecider(context, key)) return false;
   const { catalog, clock, peers, self } = context;
+  if (catalog.layout.isChanging) return neighboursOf(context, key).length > 0;
+  if (!hasChoiceOfDecider(context, key)) return false;
   const [first, ...others] = decidersIn(context, key, self.region);
   if (others.length === 0) return false;
-  if (first?.store !== self.store || catalog.layout.isChanging) return true;
+  if (first?.store !== self.store) return true;
   const nowMs = clock.monotonicMs();
   // Other nodes may go on sending to the neighbour until they have noticed that this one is back.
   const isFresh = ({ freshAtMs, freshSinceMs = nowMs }: Peer): boolean =>
