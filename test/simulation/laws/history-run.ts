@@ -31,6 +31,8 @@ type Act = (writer: RecordWriter) => ReturnType<RecordWriter['edit' | 'overwrite
 export class HistoryRun {
   /** The first complaint for each broken law. */
   readonly broken = new Map<Law, string>();
+  /** The laws that cannot be kept for sure, because a write in the format of 0.4.0 had no way to note what they need. */
+  readonly lawsOfUnnotedWrites: Law[] = [];
   readonly story: string[] = [];
   readonly #history: History;
   readonly #replicas: readonly Replica[];
@@ -159,6 +161,8 @@ export class HistoryRun {
     const isPart = isUsual && values.length > 1;
     const taken = isPart ? Math.min(rank, values.length - 1) : 0;
     const [value, context] = [values[taken], this.#replicas[at]!.context(isPart ? taken : undefined)];
+    // The `valueContext` of the old format does not say what the client has read either.
+    if (isPart && !this.#replicas[at]!.isUpgraded) this.lawsOfUnnotedWrites.push('alone', 'kept');
     this.#clients[client] = value && { ...value, isPart, isOfLoser: taken > 0, saw: this.#known(at), context };
     this.#tell(`at ${at}: client ${client} reads ${brief(value?.body)}${isPart ? ' with its valueContext' : ''}`);
   }
@@ -214,10 +218,18 @@ export class HistoryRun {
       remakesInner: makesInner && [...met].some(({ sets = [] }) => sets.length > 1),
       replaces: (fact) => makesInner || (about.replaces?.(fact) ?? false),
     };
+    if (!replica.isUpgraded) this.#noteWeaknessOf(write);
     this.#has[at] = new Set([...met, write]);
     this.#tell(`at ${at}: ${name}${until(write.endMs)}`);
     this.#judge(at);
     return write;
+  }
+
+  /** The old format notes neither what a client has read beyond its replica, nor that a key begins anew. */
+  #noteWeaknessOf(write: Write): void {
+    const { body, isPart, saw, met } = write;
+    if (begins(write) && this.#replicas.some(({ isUpgraded }) => isUpgraded)) this.lawsOfUnnotedWrites.push('gone');
+    if (body && (isPart || !saw.isSubsetOf(met))) this.lawsOfUnnotedWrites.push('alone', 'kept');
   }
 
   #send(from: number, to: number): void {

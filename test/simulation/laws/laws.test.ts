@@ -16,6 +16,10 @@ it.each([
   [410_003_715, 'a write-back at a store that lacks the put'],
   [461_025_203, 'a store that loses a field, and one inside it'],
   [880_019_946, 'the same where the last writer wins'],
+  [427_710_026, 'a second delete of a counter whose lifetime came after the first'],
+  [1_000_096_130, 'the same in three regions'],
+  [2_000_057_407, 'a put at a store that knows neither the value nor the changes before it'],
+  [2_000_040_693, 'a loser that an unseen removal has made the winner'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });

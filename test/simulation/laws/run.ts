@@ -16,8 +16,15 @@ export function runSeed(seed: number): Outcome {
 }
 
 export function lawsBrokenBy(history: History): readonly Law[] {
-  const laws = [...new HistoryRun(history).broken.keys()];
-  return laws.length > 0 && isFaultOfOldFormat(history) ? laws.filter((law) => law === 'agree') : laws;
+  const run = new HistoryRun(history);
+  const laws = [...run.broken.keys()];
+  if (laws.length === 0) return laws;
+  if (isFaultOfOldFormat(history)) return laws.filter((law) => law === 'agree');
+  if (history.setting !== 'upgrade') return laws;
+  // While nodes turn the new format on, a write in the old one has the weaknesses of 0.4.0, even if that release would have been lucky.
+  const excused = new Set(run.lawsOfUnnotedWrites);
+  const upgraded = new HistoryRun({ ...history, setting: 'plain' }).broken;
+  return laws.filter((law) => !excused.has(law) || upgraded.has(law));
 }
 
 /** The format of 0.4.0 cannot keep the laws. A history with writes in that format must be right if it is right without the upgrade. */

@@ -17,7 +17,7 @@ export const EARLIEST_LIFE: Life = { firstMs: 0, lastMs: 0 };
 /** The notes of a value or a tombstone. A change notes only its life. */
 export interface Notes {
   readonly life: Life;
-  /** The vector of the put's context. It is empty if the key never had changes. */
+  /** The vector of the put's context. It is empty if the key surely never had changes. */
   readonly seen: VersionVector;
   /**
    * The digests of the paths that the replaced value had changed, in conflict with a change that the put has not seen. If the put sets such

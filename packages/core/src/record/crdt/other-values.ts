@@ -136,7 +136,12 @@ function otherVersions(
   const own = read.find(({ digest }) => digest === version);
   const all = versionsOf(value);
   if (own?.loser !== undefined) return all.filter((one) => one.version?.loser !== own.loser);
-  if (own) return all.slice(1).filter((one) => read.some(({ loser }) => loser === one.version?.loser));
+  if (own) {
+    const losers = all.slice(1).filter((one) => read.some(({ loser }) => loser === one.version?.loser));
+    // An unseen change can turn a conflict around: a party that had lost now wins, and the client's version has become a loser.
+    const hasTurned = losers.length < Math.min(read.length, all.length) - 1;
+    return hasTurned ? [all[0] as WholeValue, ...losers] : losers;
+  }
   return isSettled(present, key, value, vector) ? [] : undefined;
 }
 

@@ -114,6 +114,13 @@ function hideLosers(draft: Draft, context: Context | undefined, seen: Context): 
 /** When the key would have ended without the delete. Increments that the delete has not seen end then too. */
 function formerExpiryOf({ parts, values }: ShownKey): number | null {
   const [winner] = values;
-  if (winner) return winner.expiresAtMs;
+  if (winner) return winner.expiresAtMs ?? (winner.sources.length === 0 ? impliedExpiryIn(parts.changes) : null);
   return parts.ends.length > 0 ? expiryOfEnd(Math.max(...parts.ends)) : null;
+}
+
+/** A touch of a deleted key leaves its end for the edits that outlive the delete (`touch-deleted.ts`). A further delete must hand it on. */
+function impliedExpiryIn(changes: readonly CrdtEntry[]): number | null {
+  const lifetimes = changes.filter((change) => change.kind === 'lifetime');
+  const ends = lifetimes.flatMap(({ endMs }) => expiryOfEnd(endMs) ?? []);
+  return ends.length > 0 && lifetimes.every(({ isImplied }) => isImplied) ? Math.max(...ends) : null;
 }

@@ -170,7 +170,7 @@ export class RecordWriter {
     const record = this.#record ?? EMPTY_RECORD;
     return {
       life: body ? lifeOfPut(this.#lifeOf(true), record, context) : this.#lifeOf(false),
-      seen: seenBy(record, context),
+      seen: seenBy(record, context, body !== null),
       disputed: body && context && record.changes ? disputedBy(this.#shown, context) : NO_PATHS,
       wins:
         body && context && (record.changes || record.siblings.some(hasWins))

@@ -30,12 +30,14 @@ export function lifeOfPut(life: Life, record: VersionedRecord, context: Context 
 }
 
 /** `Notes.seen`. A client has also seen what the values that it has read had seen. The context of a single value does not say so. */
-export function seenBy(record: VersionedRecord, context: Context | undefined): VersionVector {
+export function seenBy(record: VersionedRecord, context: Context | undefined, isPut: boolean): VersionVector {
   const read = context ?? record;
   let seen = context?.inherited ?? EMPTY_VECTOR;
   for (const { dot, notes } of record.siblings)
     if (notes?.seen.size && hasSeen(read, dot)) seen = join(seen, notes.seen);
-  return seen.size > 0 || record.changes || context?.totals ? join(seen, read.vector) : seen;
+  // A store that lacks some of what the client has read cannot tell whether the key has had changes.
+  const mayHaveHadChanges = record.changes || context?.totals || (isPut && !descends(record.vector, read.vector));
+  return seen.size > 0 || mayHaveHadChanges ? join(seen, read.vector) : seen;
 }
 
 /** `Notes.disputed`. */

@@ -67,7 +67,9 @@ export function othersBesideOne(
   const named = seen.version === undefined || own || isSettled ? found : undefined;
   const stays = ({ loser }: Whole) =>
     own && loser !== own.loser && (own.loser !== undefined || asRead?.some((one) => one.loser === loser));
-  const versions = named?.filter(stays) ?? [];
+  const staying = named?.filter(stays) ?? [];
+  const hasTurned = named && own && own === asRead?.[0] && staying.length < Math.min(asRead.length, named.length) - 1;
+  const versions = hasTurned ? [named[0], ...staying] : staying;
   const isUntouched = ([{ changes }]: Versions) =>
     changes.length > 0 && !ofKind(changes, 'field', 'count').some(isSeen);
   const saved = [...values.filter(isUntouched), ...(named && (isPut || versions.length > 0) ? [named] : [])];

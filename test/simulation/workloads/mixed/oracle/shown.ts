@@ -166,7 +166,13 @@ export function hiddenValues(facts: readonly Fact[], nowMs: number): readonly Wh
 /** When the key ends, or has ended. */
 export function endOfKey(facts: readonly Fact[], nowMs: number, isLww: boolean): number {
   const [winner] = wholeValues(facts, nowMs, isLww);
-  if (winner) return winner.endMs;
+  if (winner) {
+    const lifetimes = ofKind(facts, 'lifetime').filter(({ life }) => life[1] >= presentLife(facts)[0]);
+    const ending = lifetimes.every(({ isImplied }) => isImplied)
+      ? lifetimes.filter(({ endMs }) => endMs !== NEVER)
+      : [];
+    return winner.endMs === NEVER && !winner.base && ending.length > 0 ? longest(ending) : winner.endMs;
+  }
   const ended = [...wholeValues(facts, 0, false), ...wholeValues(facts, 0, true)];
   return ended.length > 0 ? longest(ended) : NEVER;
 }
