@@ -7,6 +7,7 @@ import {
   beginChange,
   changeTo,
   expectAll,
+  heldAt,
   KEYS,
   putAll,
   untilPhase,
@@ -41,6 +42,23 @@ function holdBack(cluster: TestCluster, isHeld: (from: string, to: string, messa
 }
 
 describe('a store that gains keys', () => {
+  it('goes on where it was after a call has failed', () =>
+    onCluster({ us: 2 }, async (cluster) => {
+      const keys = Array.from({ length: 5_000 }, (_none, at) => `key-${at}`);
+      await Promise.all(keys.map((key) => cluster.put('us-2', key, 'x')));
+      const starts: string[] = [];
+      cluster.passes = (from, _to, message) => {
+        const start = isScan(from, message) && String((message[4] as readonly unknown[])[1]);
+        // The first request for the second page is lost.
+        return !start || !start.startsWith('default.') || starts.push(start) !== 2;
+      };
+      await beginChange(cluster, withoutStore('us-2', layoutOf({ us: 2 }).regions));
+      await untilStable(cluster);
+      expect(starts.filter((start) => start === starts[0])).toHaveLength(1);
+      expect(starts[2]).toBe(starts[1]);
+      expect(heldAt(cluster, 'us-1')).toBe(keys.length);
+    }));
+
   it('does not take them for deleted if the change is cancelled while it copies', () =>
     onCluster(REGIONS, async (cluster) => {
       await putAll(cluster, 'eu-1', ' one');

@@ -24,7 +24,7 @@ import { withoutPromises } from '../../namespaces/chosen-rows.ts';
 import { inParallel } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { fingerprintOf } from '../../store/fingerprint.ts';
-import { pagesOf } from '../../store/pages.ts';
+import { above, pagesOf } from '../../store/pages.ts';
 import { changePositions } from '../../store/positions.ts';
 import { noteCopied } from './copied-data.ts';
 import { type Fingerprints, fingerprintsAt } from './fingerprints.ts';
@@ -59,6 +59,15 @@ const FETCH_MAX = 256;
  */
 const NOTE = 'layout-arrived';
 
+/** How far a copy has come. After a failed call it goes on from here. */
+interface Progress {
+  /** Names the phase and the state of the sources. If that changes, the copy begins anew. */
+  readonly basis: string;
+  readonly claimedBefore: readonly VersionVector[];
+  /** The next key to copy, by source and namespace. */
+  readonly cursors: Map<string, RecordKey>;
+}
+
 /**
  * Copies the keys that an existing store gains in an online change of the layout. A new store is bootstrapped instead.
  *
@@ -70,6 +79,8 @@ export class Arrivals {
   readonly #context: Dependencies;
   readonly #absentRecords: AbsentRecords;
   #copied = NOTHING;
+  /** It is not stored, because a node cannot know whether a source was bootstrapped again just before a crash. */
+  #progress: Progress | undefined;
 
   constructor(context: Dependencies, absentRecords: AbsentRecords) {
     this.#context = context;
@@ -124,14 +135,14 @@ export class Arrivals {
     if (!change || change.isNew(self.store)) return true;
     const sources = reachable(this.#context, change.storesAtFirst());
     if (this.#isOpen()) {
-      this.#copied = NOTHING;
-      const claimedBefore = sources.map(({ applied }) => applied);
       const reports = () => sources.map(({ storeId, unfilledReports }) => `${storeId} ${unfilledReports}`).join();
       const before = reports();
+      const { claimedBefore, cursors } = this.#progressOn(`${epoch} ${before}`, sources);
       // Copy the catalog first, because this node may not know all namespaces yet.
-      for (const peer of sources) await this.#copyFrom(peer, CATALOG_NAMESPACE, since);
+      for (const peer of sources) await this.#copyFrom(peer, CATALOG_NAMESPACE, since, new Map());
       const gained = this.#gaining().map(({ id }) => id);
-      for (const peer of sources) await inParallel(gained, NAMESPACES_AT_ONCE, (id) => this.#copyFrom(peer, id, since));
+      for (const peer of sources)
+        await inParallel(gained, NAMESPACES_AT_ONCE, (id) => this.#copyFrom(peer, id, since, cursors));
       await lowerClaimsOfRetired(this.#context, claimedBefore);
       // Start over if a source store began to bootstrap again during the copy. `StreamReceiver` skips the gained keys in the stream of such
       // a store, so this store may have missed some of their writes.
@@ -151,15 +162,29 @@ export class Arrivals {
     return true;
   }
 
-  async #copyFrom(peer: Peer, id: NamespaceId, since: number): Promise<void> {
-    for await (const page of fingerprintsAt(this.#context, peer, recordKey(id, ''), endOfNamespace(id))) {
+  #progressOn(basis: string, sources: readonly Peer[]): Progress {
+    if (this.#progress?.basis !== basis) {
+      this.#copied = NOTHING;
+      this.#progress = { basis, claimedBefore: sources.map(({ applied }) => applied), cursors: new Map() };
+    }
+    return this.#progress;
+  }
+
+  async #copyFrom(peer: Peer, id: NamespaceId, since: number, cursors: Progress['cursors']): Promise<void> {
+    const [name, end] = [`${peer.storeName} ${id}`, endOfNamespace(id)];
+    const first = cursors.get(name) ?? recordKey(id, '');
+    if (first === end) return;
+    for await (const page of fingerprintsAt(this.#context, peer, first, end)) {
       const wanted = await this.#differing(page);
       const fetching: Promise<void>[] = [];
       for (let at = 0; at < wanted.length; at += FETCH_MAX)
         fetching.push(this.#fetch(peer, wanted.slice(at, at + FETCH_MAX)));
       await Promise.all(fetching);
       await this.#count(peer, page, since);
+      const last = [...page.keys()].at(-1);
+      if (last) cursors.set(name, above(last));
     }
+    cursors.set(name, end);
   }
 
   /**

@@ -125,6 +125,6 @@ async function deleteRows(
     const writes = left.filter(({ isSame }) => isSame).map(({ key }) => ({ key, record: null }));
     return { writes, result: left.filter(({ isSame }) => !isSame) };
   });
-  storeChunks.onChange(keys);
+  storeChunks.onRemoved(keys);
   return changed;
 }
