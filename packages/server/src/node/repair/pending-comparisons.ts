@@ -3,13 +3,17 @@ import type { LayoutStore } from '@meridian/core/cluster/placement/layout';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Store } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
+import { namespacesLostWith } from '../layout/only-replicas.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import type { StoreComparison } from './compare-stores.ts';
 import type { RegularComparisons } from './regular-comparisons.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'metrics' | 'peers' | 'placement' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'log' | 'metrics' | 'peers' | 'placement' | 'self' | 'store'
+>;
 
 /** The delay before the first anti-entropy comparison after a peer's disk was replaced, and before a failed comparison is retried. */
 const COMPARE_AFTER_MS = 5_000;
@@ -136,10 +140,16 @@ export class PendingComparisons {
   }
 
   onStoreReplaced(peer: Peer, former: StoreId): void {
-    const { metrics, log, store } = this.#context;
+    const { catalog, metrics, log, store } = this.#context;
     metrics.storesReplaced += 1;
     const figures = { peer: peer.node, former, now: peer.storeId };
     log.warn(figures, 'the store of a peer was replaced, so the other stores will be compared');
+    const namespaces = namespacesLostWith(catalog, peer.storeName);
+    if (namespaces.length > 0)
+      log.error(
+        { ...figures, namespaces },
+        'the replaced store was the only replica of some keys, so those that its new disk lacks are lost',
+      );
     const others = this.#others().map(({ name }) => name);
     for (const other of others) {
       this.#pending.add(other);

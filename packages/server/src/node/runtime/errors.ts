@@ -53,7 +53,8 @@ export function outcomeUnknown(reason: string, figures: Figures): MeridianError 
 
 export function noReplicaReached(replicas: readonly Replica[], outcome = 'Nothing was read.'): MeridianError {
   const missingRegions = regionsOf(replicas);
-  const detail = `No replica of this key can be reached in ${missingRegions.join(', ')}. ${outcome} Try again later.`;
+  const stores = replicas.length > 0 ? ` It is stored on ${replicas.map(({ store }) => store).join(', ')}.` : '';
+  const detail = `No replica of this key can be reached in ${missingRegions.join(', ')}.${stores} ${outcome} Try again later.`;
   return new MeridianError('REPLICA_UNAVAILABLE', detail, { missingRegions });
 }
 
