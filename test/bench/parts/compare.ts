@@ -96,7 +96,7 @@ class Side {
     } as unknown as NodeContext;
     const absentRecords = { removeAsAt: async (_peer: unknown, keys: readonly RecordKey[]) => keys };
     this.comparison = new StoreComparison(this.context, undefined as never, absentRecords as unknown as AbsentRecords);
-    store.onCommit(({ rows }) => this.context.storeChunks.onChange(rows.map(({ key }) => key)));
+    this.context.storeChunks.start();
   }
 
   async #call(call: Call): Promise<unknown> {

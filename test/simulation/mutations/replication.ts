@@ -119,11 +119,11 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('replication', 'comparisonFindsOlderValueOfSameKey'),
   },
   'change-not-counted': {
-    rule: 'a digest is counted again after each change of its records',
+    rule: 'a digest follows each change of its records',
     edits: [
       {
         file: 'packages/server/src/node/node.ts',
-        find: 'context.storeChunks.onChange(rows.map(({ key }) => key));',
+        find: 'context.storeChunks.start();',
         replacement: '',
       },
     ],

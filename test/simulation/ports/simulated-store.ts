@@ -22,6 +22,7 @@ import {
   type Decide,
   type PageLimits,
   type RecentRecord,
+  type RowChange,
   type RowPage,
   type ScanLimits,
   type Store,
@@ -287,6 +288,10 @@ export class SimulatedStore implements Store {
 
   onCommit(listener: (commit: Commit) => void): void {
     this.#group.onCommit(listener);
+  }
+
+  onRowChanges(listener: (changes: readonly RowChange[]) => void): void {
+    this.#group.onRowChanges(listener);
   }
 
   close(): Promise<void> {

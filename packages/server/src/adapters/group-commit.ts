@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { type Commit, type Decide, StoreFailedError, StoreFullError } from '../ports/store.ts';
+import { type Commit, type Decide, type RowChange, StoreFailedError, StoreFullError } from '../ports/store.ts';
 import type { Amendment } from './amendments.ts';
 import {
   type BatchedUpdate,
@@ -16,6 +16,8 @@ export interface CommitTarget extends RowSource {
    * @throws StoreFullError, StoreFailedError; none of the changes is visible then
    */
   commit(changes: CommitChanges): Promise<void>;
+  /** If `read` would have to wait for the disk, this brings the rows into memory in the background. It never rejects. */
+  prefetch?(keys: readonly RecordKey[]): Promise<unknown> | undefined;
 }
 
 export interface GroupCommitOptions {
@@ -29,6 +31,8 @@ export interface GroupCommitOptions {
 interface Request extends BatchedUpdate {
   /** Whether this is a removal that is being retried, because it shared a commit that failed on a full disk. */
   isSecondAttempt: boolean;
+  /** Whether its rows are still being read. Later updates wait behind it. */
+  isPrefetching: boolean;
   readonly resolve: (result: never) => void;
   readonly reject: (failure: unknown) => void;
 }
@@ -48,6 +52,7 @@ export class GroupCommit {
   readonly #soon: (fire: () => void) => void;
   readonly #onError: (error: unknown) => void;
   readonly #listeners: ((commit: Commit) => void)[] = [];
+  readonly #rowListeners: ((changes: readonly RowChange[]) => void)[] = [];
   #state: StoreState;
   #queue: Request[] = [];
   /** Whether a commit is scheduled or on its way to disk. */
@@ -76,6 +81,10 @@ export class GroupCommit {
     this.#listeners.push(listener);
   }
 
+  onRowChanges(listener: (changes: readonly RowChange[]) => void): void {
+    this.#rowListeners.push(listener);
+  }
+
   update<Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result> {
     return this.#ask(keys, decide, undefined);
   }
@@ -88,7 +97,7 @@ export class GroupCommit {
   /** Refuses new updates, and resolves once all earlier ones have succeeded or failed. */
   close(): Promise<void> {
     this.#isClosed = true;
-    if (!this.#isBusy) return Promise.resolve();
+    if (!this.#isBusy && this.#queue.length === 0) return Promise.resolve();
     return new Promise((resolve) => this.#whenIdle.push(resolve));
   }
 
@@ -110,7 +119,7 @@ export class GroupCommit {
         reject(new StoreFailedError('the store is closed'));
         return;
       }
-      this.#queue.push({
+      const request: Request = {
         keys,
         decide,
         amend,
@@ -120,9 +129,25 @@ export class GroupCommit {
         hasFailed: false,
         onlyRemoves: false,
         isSecondAttempt: false,
-      });
-      if (!this.#isBusy) this.#schedule();
+        isPrefetching: false,
+      };
+      this.#queue.push(request);
+      const prefetched = this.#target.prefetch?.(keys);
+      if (prefetched) this.#holdUntil(prefetched, request);
+      if (!this.#isBusy && this.#hasReady) this.#schedule();
     });
+  }
+
+  #holdUntil(prefetched: Promise<unknown>, request: Request): void {
+    request.isPrefetching = true;
+    void prefetched.then(() => {
+      request.isPrefetching = false;
+      if (!this.#isBusy && this.#hasReady) this.#schedule();
+    });
+  }
+
+  get #hasReady(): boolean {
+    return this.#queue[0]?.isPrefetching === false;
   }
 
   #schedule(): void {
@@ -156,7 +181,7 @@ export class GroupCommit {
     const queue = this.#queue;
     while (requests.length < queue.length && !batch.isLarge && !batch.hasReadMuch) {
       const request = queue[requests.length] as Request;
-      if (requests[0]?.isSecondAttempt && !request.isSecondAttempt) break;
+      if (request.isPrefetching || (requests[0]?.isSecondAttempt && !request.isSecondAttempt)) break;
       batch.run(request);
       requests.push(request);
     }
@@ -170,7 +195,7 @@ export class GroupCommit {
     if (failure instanceof StoreFullError) requests = this.#withoutRemovals(requests);
     if (changes && !failure) this.#state = changes.after;
     // Start the next commit before answering the callers of this one, so that the disk works while they are answered.
-    const next = this.#queue.length > 0 ? this.#begin() : undefined;
+    const next = this.#hasReady ? this.#begin() : undefined;
     for (const request of requests) {
       if (failure) request.reject(failure);
       else if (request.hasFailed) request.reject(request.result);
@@ -181,12 +206,12 @@ export class GroupCommit {
       this.#await(next);
       return;
     }
-    if (this.#queue.length > 0) {
+    if (this.#hasReady) {
       this.#schedule();
       return;
     }
     this.#isBusy = false;
-    for (const resolve of this.#whenIdle.splice(0)) resolve();
+    if (this.#queue.length === 0) for (const resolve of this.#whenIdle.splice(0)) resolve();
   }
 
   /**
@@ -201,12 +226,17 @@ export class GroupCommit {
     return requests.filter((request) => !removals.includes(request));
   }
 
-  #announce({ before, after, rows }: CommitChanges): void {
+  #announce({ before, after, rows, removed }: CommitChanges): void {
+    if (removed.length > 0) this.#tell(this.#rowListeners, removed);
     if (after.sequence === before.sequence) return;
-    const commit: Commit = { from: before.sequence, upTo: after.sequence, rows, isWhole: true };
-    for (const listener of this.#listeners) {
+    this.#tell(this.#rowListeners, rows);
+    this.#tell(this.#listeners, { from: before.sequence, upTo: after.sequence, rows, isWhole: true });
+  }
+
+  #tell<News>(listeners: readonly ((news: News) => void)[], news: News): void {
+    for (const listener of listeners) {
       try {
-        listener(commit);
+        listener(news);
       } catch (error) {
         this.#onError(error);
       }

@@ -57,6 +57,7 @@ export class MeridianNode {
       (definition) => this.#parts.closedAccess?.learn(definition),
     );
     // Listen before the catalog is read, because another node of this store may commit meanwhile.
+    context.storeChunks.start();
     store.onCommit(this.#onCommit);
     await catalog.load(store);
     store.shared?.onRegressed((seen) => identity.takeNewIdIfBehind(seen, true));
@@ -100,6 +101,8 @@ export class MeridianNode {
     }
     this.#cancelTick();
     await context.links.close();
+    // If the disk takes no write, the next start counts the store again.
+    await context.storeChunks.saveDigests().catch(() => undefined);
     await this.#options.store.close();
   }
 
@@ -108,7 +111,6 @@ export class MeridianNode {
     const { rows } = commit;
     context.catalog.onRows(rows);
     context.localStore.replaced.onCommit(rows);
-    context.storeChunks.onChange(rows.map(({ key }) => key));
     const hasRegisters = rows.some(({ record }) => isRegisterBytes(record));
     if (hasRegisters) {
       for (const row of rows) if (isRegisterBytes(row.record)) context.localStore.recent.onStored(row);

@@ -66,6 +66,13 @@ export interface Commit {
   readonly isWhole: boolean;
 }
 
+/** What a commit did to one key. A removal has no `record`, and a new key no `replaced`. */
+export interface RowChange {
+  readonly key: RecordKey;
+  readonly record?: Uint8Array;
+  readonly replaced: { readonly record: Uint8Array } | undefined;
+}
+
 /** A record, possibly from a cache. */
 export interface RecentRecord {
   readonly record: Uint8Array | undefined;
@@ -319,6 +326,11 @@ export interface Store {
   metrics(): Promise<StoreMetrics>;
   /** Called after each commit that wrote records, in order, when all of it is durable and visible. */
   onCommit(listener: (commit: Commit) => void): void;
+  /**
+   * Called with the rows that a commit has written or removed, in the turn of the event loop in which they became visible. A shared store
+   * omits it, because it does not know which rows other nodes have replaced.
+   */
+  onRowChanges?(listener: (changes: readonly RowChange[]) => void): void;
   /** Finishes the calls that are running, then closes. Later calls fail with StoreFailedError. */
   close(): Promise<void>;
 }

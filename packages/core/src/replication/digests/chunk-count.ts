@@ -1,4 +1,3 @@
-import { MalformedBytes } from '../../base/bytes.ts';
 import { namespaceIdOf, type RecordKey } from '../../base/ids.ts';
 import type { Replica } from '../../cluster/placement/by-distance.ts';
 import { isIdempotencyRecordKey } from '../../consensus/transactions/idempotency-records.ts';
@@ -34,68 +33,32 @@ export interface CountRules {
   readonly onDamaged: (key: RecordKey) => void;
 }
 
-/** Computes the digests, number of keys and size of one chunk from its rows, which must be added in the order of their keys. */
-export class ChunkCount {
-  readonly #rules: CountRules;
-  readonly #wallMs: number;
-  readonly #digests = new Map<readonly Replica[], bigint>();
-  #keys = 0;
-  #bytes = 0;
-  #expiring = 0;
-  #expiresAtMs = Number.POSITIVE_INFINITY;
+/**
+ * Adds a row to the figures of a chunk, or takes it away if `sign` is -1. A value that has expired by `wallMs` does not count towards the
+ * keys and bytes, but it is in the digest for as long as its row exists.
+ * @throws MalformedBytes
+ */
+export function countRow(
+  chunk: Chunk,
+  { key, keyHash, record }: { readonly key: RecordKey; readonly keyHash: bigint; readonly record: Uint8Array },
+  sign: 1 | -1,
+  { hashes, replicas }: CountRules,
+  wallMs: number,
+): void {
+  const agreed = agreedBytes(record);
+  if (!agreed) return;
+  const holders = replicas(key);
+  const [before, digest] = [chunk.digests.get(holders) ?? 0n, rowDigest(keyHash, agreed, hashes)];
+  const sum = BigInt.asUintN(64, sign > 0 ? before + digest : before - digest);
+  if (sum === 0n) chunk.digests.delete(holders);
+  else chunk.digests.set(holders, sum);
 
-  /**
-   * Values that have expired by `wallMs` do not count towards the number of keys and bytes. They are still included in the digests, for as
-   * long as their rows exist.
-   */
-  constructor(rules: CountRules, wallMs: number) {
-    this.#rules = rules;
-    this.#wallMs = wallMs;
-  }
-
-  /** Adds the next row. Returns whether its key is the last of the chunk. */
-  add(key: RecordKey, stored: Uint8Array): boolean {
-    const { hashes, chunkKeys, replicas, onDamaged } = this.#rules;
-    const keyHash = hashes.text(key);
-    const agreed = this.#read(key, stored, onDamaged);
-    if (agreed) {
-      const holders = replicas(key);
-      const sum = (this.#digests.get(holders) ?? 0n) + rowDigest(keyHash, agreed, hashes);
-      this.#digests.set(holders, BigInt.asUintN(64, sum));
-      this.#addUsage(key, stored);
-    }
-    return endsChunk(keyHash, chunkKeys);
-  }
-
-  #read(key: RecordKey, stored: Uint8Array, onDamaged: (key: RecordKey) => void): Uint8Array | undefined {
-    try {
-      return agreedBytes(stored);
-    } catch (error) {
-      if (!(error instanceof MalformedBytes)) throw error;
-      onDamaged(key);
-      return undefined;
-    }
-  }
-
-  #addUsage(key: RecordKey, stored: Uint8Array): void {
-    const expiresAtMs = countedUntilMs(key, stored);
-    if (expiresAtMs <= this.#wallMs) return;
-    this.#bytes += bytesOfRow(key, stored);
-    this.#expiresAtMs = Math.min(this.#expiresAtMs, expiresAtMs);
-    if (isIdempotencyRecordKey(key)) return;
-    this.#keys += 1;
-    if (Number.isFinite(expiresAtMs)) this.#expiring += 1;
-  }
-
-  end(upTo: RecordKey, countedAtMs: number): Chunk {
-    return {
-      upTo,
-      digests: this.#digests,
-      keys: this.#keys,
-      bytes: this.#bytes,
-      expiring: this.#expiring,
-      expiresAtMs: this.#expiresAtMs,
-      countedAtMs,
-    };
-  }
+  // The figures include exactly the values that end at `expiresAtMs` or later.
+  const untilMs = countedUntilMs(key, record);
+  if (untilMs < chunk.expiresAtMs && (sign < 0 || untilMs <= wallMs)) return;
+  chunk.expiresAtMs = Math.min(chunk.expiresAtMs, untilMs);
+  chunk.bytes += sign * bytesOfRow(key, record);
+  if (isIdempotencyRecordKey(key)) return;
+  chunk.keys += sign;
+  if (Number.isFinite(untilMs)) chunk.expiring += sign;
 }

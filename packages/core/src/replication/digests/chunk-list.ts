@@ -1,5 +1,11 @@
-import { compareKeys, endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '../../base/ids.ts';
-import type { Replica } from '../../cluster/placement/by-distance.ts';
+import {
+  compareKeys,
+  endOfNamespace,
+  type NamespaceId,
+  type RecordKey,
+  recordKey,
+  type StoreName,
+} from '../../base/ids.ts';
 import type { ChunkReading } from './chunk-reading.ts';
 
 /**
@@ -13,16 +19,28 @@ export interface Chunk {
    * The sum of the rows' digests, kept separately for each set of replicas, so that two stores can compare only the keys that
    * both hold.
    */
-  readonly digests: ReadonlyMap<readonly Replica[], bigint>;
-  /** How many keys had a live value when the chunk was last scanned. `bytes` is the size of their rows, with values uncompressed. */
-  readonly keys: number;
-  readonly bytes: number;
+  readonly digests: Map<readonly { readonly store: StoreName }[], bigint>;
+  /** How many keys have a live value. `bytes` is the size of their rows, with values uncompressed. */
+  keys: number;
+  bytes: number;
   /** How many of these keys have a lifetime. */
-  readonly expiring: number;
-  /** The earliest expiry time among the chunk's live values, by the wall clock. Infinite if none expires. */
-  readonly expiresAtMs: number;
+  expiring: number;
+  /** None of these values ends before this time of the wall clock. It is infinite if none has had a lifetime since the last scan. */
+  expiresAtMs: number;
   /** When the chunk's rows were last scanned to compute these figures, by the monotonic clock. */
   readonly countedAtMs: number;
+}
+
+export function emptyChunk(upTo: RecordKey, countedAtMs: number): Chunk {
+  return {
+    upTo,
+    digests: new Map(),
+    keys: 0,
+    bytes: 0,
+    expiring: 0,
+    expiresAtMs: Number.POSITIVE_INFINITY,
+    countedAtMs,
+  };
 }
 
 export interface PlacedChunk {
@@ -37,8 +55,8 @@ export interface PlacedChunk {
  * The chunks of one namespace in the order of their keys. To *count* a chunk is to scan its rows and compute its digests and
  * sizes.
  *
- * Invariants: the chunks cover the whole namespace without overlap, and a chunk that may have changed since it was counted is
- * flagged as stale.
+ * Invariants: the chunks cover the whole namespace without overlap, and a chunk that may have changed since it was counted has
+ * either been adjusted, or is flagged as stale.
  */
 export class ChunkList {
   /**
@@ -59,15 +77,7 @@ export class ChunkList {
   /** The list starts as one stale chunk that covers the whole namespace. */
   constructor(namespace: NamespaceId) {
     this.#start = recordKey(namespace, '');
-    const uncounted: Chunk = {
-      upTo: endOfNamespace(namespace),
-      digests: new Map(),
-      keys: 0,
-      bytes: 0,
-      expiring: 0,
-      expiresAtMs: Number.POSITIVE_INFINITY,
-      countedAtMs: Number.NEGATIVE_INFINITY,
-    };
+    const uncounted = emptyChunk(endOfNamespace(namespace), Number.NEGATIVE_INFINITY);
     this.#chunks = [uncounted];
     this.#stale.add(uncounted);
   }
@@ -76,7 +86,7 @@ export class ChunkList {
     return this.#chunks.length;
   }
 
-  /** The number of keys with a live value, as of the last scan of each chunk. */
+  /** The number of keys with a live value. Stale chunks count as they were. */
   get keys(): number {
     return this.#keys;
   }
@@ -86,7 +96,7 @@ export class ChunkList {
     return this.#expiring;
   }
 
-  /** The size of all live rows, as of the last scan of each chunk, plus the growth that `onGrowth` has reported since. */
+  /** The size of all live rows. Stale chunks count as they were, plus the growth that `onGrowth` has reported since. */
   get bytes(): number {
     return Math.max(0, this.#bytes + this.#grownBytes);
   }
@@ -119,6 +129,28 @@ export class ChunkList {
   onChange(key: RecordKey): void {
     if (this.#stale.size < this.#chunks.length) this.#stale.add(this.#chunks[this.placeOf(key)] as Chunk);
     this.reading?.onChange(key);
+  }
+
+  /**
+   * Has `adjust` bring the chunk of a key up to date with a change of its row. If the chunk is stale, or `adjust` returns false, this is
+   * the same as `onChange`. Returns whether the chunk is up to date.
+   */
+  adjust(key: RecordKey, adjust: (chunk: Chunk) => boolean): boolean {
+    this.reading?.onChange(key);
+    if (this.#stale.size === this.#chunks.length) return false;
+    const chunk = this.#chunks[this.placeOf(key)] as Chunk;
+    if (this.#stale.has(chunk)) return false;
+    this.#addFigures(chunk, -1);
+    const isAdjusted = adjust(chunk);
+    this.#addFigures(chunk, 1);
+    if (!isAdjusted) this.#stale.add(chunk);
+    return isAdjusted;
+  }
+
+  #addFigures({ keys, bytes, expiring }: Chunk, sign: 1 | -1): void {
+    this.#keys += sign * keys;
+    this.#bytes += sign * bytes;
+    this.#expiring += sign * expiring;
   }
 
   /** Notes that a key's record has grown by `bytes`, or shrunk if that is negative, and flags its chunk as stale. */
@@ -154,13 +186,9 @@ export class ChunkList {
     for (const chunk of replaced) {
       this.#stale.delete(chunk);
       this.#setGrown(chunk, 0);
-      this.#keys -= chunk.keys;
-      this.#bytes -= chunk.bytes;
-      this.#expiring -= chunk.expiring;
+      this.#addFigures(chunk, -1);
     }
-    this.#keys += counted.keys;
-    this.#bytes += counted.bytes;
-    this.#expiring += counted.expiring;
+    this.#addFigures(counted, 1);
     if (isStale) this.#stale.add(counted);
     const next = this.#chunks[from + 1];
     // If `counted` ends inside the next chunk, the figures of that chunk still include keys that now belong to `counted`.

@@ -12,8 +12,8 @@ import type { Replica } from '../../cluster/placement/by-distance.ts';
 import { testHash } from '../../cluster/placement/hash.testing.ts';
 import { dot, record, sibling } from '../../record/causality/record.testing.ts';
 import { encodeRecord } from '../../record/codec/record-codec.ts';
-import { ChunkCount, type CountRules } from './chunk-count.ts';
-import { type Chunk, ChunkList } from './chunk-list.ts';
+import { type CountRules, countRow, endsChunk } from './chunk-count.ts';
+import { type Chunk, ChunkList, emptyChunk } from './chunk-list.ts';
 import { decodeRanges, differingRanges, encodeRanges, type Pair, rangesOf } from './range-digests.ts';
 
 const ID = 'shop.1' as NamespaceId;
@@ -42,14 +42,17 @@ type Rows = ReadonlyMap<RecordKey, number>;
 function chunksOf(rows: Rows, store: StoreName): readonly Chunk[] {
   const list = new ChunkList(ID);
   let after = START;
-  let count = new ChunkCount(rules, 0);
+  let chunk = emptyChunk(START, 0);
   for (const [key, version] of [...rows].sort(([left], [right]) => compareKeys(left, right))) {
-    if (!isOn(key, store) || !count.add(key, encodeRecord(record([sibling(dot('a.1', version))])))) continue;
-    list.put(after, count.end(key, 0), false);
+    if (!isOn(key, store)) continue;
+    const keyHash = hashes.text(key);
+    countRow(chunk, { key, keyHash, record: encodeRecord(record([sibling(dot('a.1', version))])) }, 1, rules, 0);
+    if (!endsChunk(keyHash, rules.chunkKeys)) continue;
+    list.put(after, { ...chunk, upTo: key }, false);
     after = key;
-    count = new ChunkCount(rules, 0);
+    chunk = emptyChunk(START, 0);
   }
-  list.put(after, count.end(endOfNamespace(ID), 0), false);
+  list.put(after, { ...chunk, upTo: endOfNamespace(ID) }, false);
   return Array.from({ length: list.length }, (_none, at) => list.at(at)?.chunk as Chunk);
 }
 

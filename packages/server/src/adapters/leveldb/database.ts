@@ -208,17 +208,25 @@ export class Database {
     };
   }
 
-  /** Reads a row. A batch that was written since the last `settle` may not show yet. */
+  /** `false` if the key surely has no row, which is known without a look at the files. */
+  mayHold(key: RecordKey): boolean {
+    return this.#keys?.mayHold(key) !== false;
+  }
+
+  /** Reads a row from the files. A batch that was written since the last `settle` may not show yet. */
   read(key: RecordKey): Row | undefined {
-    if (this.#keys?.mayHold(key) === false) return undefined;
     const value = this.#tables.find(KIND.record + key);
     return value && rowOf(key, value);
   }
 
-  /** Has a thread of the pool read the blocks of a row, so that `read` finds them in memory. It is `read` that reports any damage. */
-  async prefetch(key: RecordKey): Promise<void> {
-    if (this.#keys?.mayHold(key) !== false)
-      await this.#level.get(KIND.record + key, { fillCache: false }).catch(() => undefined);
+  /** Has a thread of the pool read the blocks of these rows, so that `read` finds them in memory. It is `read` that reports any damage. */
+  async prefetch(keys: readonly RecordKey[]): Promise<void> {
+    await this.#level
+      .getMany(
+        keys.map((key) => KIND.record + key),
+        { fillCache: false },
+      )
+      .catch(() => undefined);
   }
 
   /** Whether `read` shows all batches that were written. */

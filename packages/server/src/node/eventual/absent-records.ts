@@ -99,7 +99,7 @@ export class AbsentRecords {
     if (keys.length === 0 || claims.size === 0) return new Set();
     const { localStore, storeChunks } = this.#context;
     const removed = await localStore.update(keys, (view) => this.#decide(view, keys, claims));
-    storeChunks.onChange(removed);
+    storeChunks.onRemoved(removed);
     return removed;
   }
 

@@ -138,7 +138,7 @@ export class Handover {
         (update
           ? hasWrittenSince(record, context, store)
           : isOvertakenAt(store, record as VersionedRecord, context, clusterClock.wallMs()));
-      if (record?.vector.keys().some(hasOvertaken)) throw changedSinceRead(key);
+      if ([...(record?.vector.keys() ?? [])].some(hasOvertaken)) throw changedSinceRead(key);
     }
   }
 }

@@ -271,7 +271,7 @@ export class GarbageCollector {
     const keys = removable.map(({ key }) => key);
     const removed = await this.#context.store.update(keys, (view) => this.#decide(view, removable, atMs));
     this.#removed += removed.length;
-    this.#context.storeChunks.onChange(removed.map(({ key }) => key));
+    this.#context.storeChunks.onRemoved(removed.map(({ key }) => key));
     this.#parts.removedKeys.add(
       removed.map(({ key, sequence, vector }) => ({
         key,

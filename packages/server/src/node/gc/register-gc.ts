@@ -203,7 +203,7 @@ export class RegisterGc {
     const { localStore, storeChunks } = this.#context;
     const keys = tombstones.map(({ row }) => row.key);
     const removed = await localStore.update(keys, (view) => this.#decide(view, id, tombstones, isCurrent));
-    storeChunks.onChange(removed.map(({ row }) => row.key));
+    storeChunks.onRemoved(removed.map(({ row }) => row.key));
     // This store remembers in memory that the tombstone was chosen by Paxos. Forget that now. With the row gone, it would look as if this
     // store had missed a chosen value.
     for (const { row, ballot } of removed) this.#parts.chosenFlags.onRow(row.key, ballot, ballot);

@@ -152,7 +152,7 @@ async function remove(context: Dependencies, id: NamespaceId, removable: readonl
     const untraced = writes.length > 0 ? [untracedRemoval(clusterClock.wallMs())] : [];
     return { writes, notes: new Map([...raisedFloor(view, id, floor), ...untraced]), result: undefined };
   });
-  storeChunks.onChange(keys);
+  storeChunks.onRemoved(keys);
 }
 
 /**

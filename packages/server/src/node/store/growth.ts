@@ -18,16 +18,29 @@ export function growthOf(
   catalog: Catalog,
   wallMs: number,
 ): readonly Growth[] {
-  const hasQuota = ({ key }: RecordWrite): boolean => {
-    const namespace = catalog.byId(namespaceIdOf(key));
-    return namespace !== undefined && namespace !== 'dropped' && namespace.quotaBytes !== undefined;
-  };
-  if (!writes.some(hasQuota)) return [];
+  if (!writes.some(({ key }) => hasQuota(key, catalog))) return [];
   const places = new Map(keys.map((key, at) => [key, at]));
-  return writes.filter(hasQuota).map(({ key, record }) => {
-    const before = view.record(places.get(key) as number);
-    return { key, bytes: liveBytes(key, record, wallMs) - liveBytes(key, before, wallMs) };
-  });
+  return writes.flatMap(
+    ({ key, record }) => growthBy(key, view.record(places.get(key) as number), record, catalog, wallMs) ?? [],
+  );
+}
+
+/** The same for one change of a row. */
+export function growthBy(
+  key: RecordKey,
+  before: Uint8Array | undefined,
+  after: Uint8Array | null | undefined,
+  catalog: Catalog,
+  wallMs: number,
+): Growth | undefined {
+  return hasQuota(key, catalog)
+    ? { key, bytes: liveBytes(key, after, wallMs) - liveBytes(key, before, wallMs) }
+    : undefined;
+}
+
+function hasQuota(key: RecordKey, catalog: Catalog): boolean {
+  const namespace = catalog.byId(namespaceIdOf(key));
+  return namespace !== undefined && namespace !== 'dropped' && namespace.quotaBytes !== undefined;
 }
 
 /**

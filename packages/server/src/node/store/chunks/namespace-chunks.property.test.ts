@@ -25,9 +25,9 @@ function slowReader({ store, time }: StoreAlone): Store {
   return { scan } as Store;
 }
 
-function chunksOn(alone: StoreAlone, store: Store = alone.store): NamespaceChunks {
+function chunksOn(alone: StoreAlone, store: Store = alone.store, wallMs = () => 0): NamespaceChunks {
   const rules = { hashes: xxh3Hashes, chunkKeys: 4, replicas: () => REPLICAS, onDamaged: () => undefined };
-  return new NamespaceChunks(ID, { store, clock: alone.clock, wallMs: () => 0, rules });
+  return new NamespaceChunks(ID, { store, clock: alone.clock, wallMs, rules });
 }
 
 async function upToDate(chunks: NamespaceChunks): Promise<readonly Omit<Chunk, 'countedAtMs'>[]> {
@@ -74,5 +74,39 @@ describe('the chunks of a namespace', () => {
         expect(keys).toBe((await alone.store.metrics()).records);
       });
     await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 80 }), play), { numRuns: 300 });
+  });
+
+  it('are the same whether commits adjust them or they are counted anew', async () => {
+    const step = fc.tuple(fc.nat(40), fc.nat(3), fc.nat(60), fc.constantFrom('write', 'write', 'count', 'all', 'wait'));
+    let adjusted = 0;
+    const play = (steps: readonly [number, number, number, string][]) =>
+      onStore(async (alone) => {
+        const { store, time } = alone;
+        const chunks = chunksOn(alone, slowReader(alone), () => time.nowMs);
+        store.onRowChanges?.((changes) => {
+          for (const change of changes) adjusted += Number(chunks.adjust(change, true));
+        });
+        const running: Promise<unknown>[] = [];
+        for (const [at, version, ms, action] of steps) {
+          const key = recordKey(ID, `key-${at}`);
+          const value = {
+            ...sibling(dot('a.1', version || 1)),
+            expiresAtMs: ms % 2 ? null : Math.floor(time.nowMs) + ms,
+          };
+          const writes = [{ key, record: version === 0 ? null : encodeRecord(record([value])) }];
+          if (action === 'write') running.push(store.update([key], () => ({ writes, result: undefined })));
+          else if (action === 'count') running.push(chunks.count(key, version));
+          else await (action === 'all' ? upToDate(chunks) : time.sleep(ms));
+        }
+        await Promise.all(running);
+        // A chunk has the values that end at its `expiresAtMs` or later. The background task counts it again when that time has come.
+        for (const { upTo, digests, keys, bytes, expiring, expiresAtMs } of await upToDate(chunks)) {
+          const anew = await upToDate(chunksOn(alone, store, () => Math.min(expiresAtMs - 1, Number.MAX_VALUE)));
+          expect(anew.find((chunk) => chunk.upTo === upTo)).toMatchObject({ digests, keys, bytes, expiring });
+        }
+        expect(chunks.list.keys).toBe((await upToDate(chunks)).reduce((sum, { keys }) => sum + keys, 0));
+      });
+    await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 80, size: 'max' }), play), { numRuns: 100 });
+    expect(adjusted).toBeGreaterThan(200);
   });
 });

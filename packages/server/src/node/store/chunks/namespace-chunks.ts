@@ -1,9 +1,10 @@
+import { MalformedBytes } from '@meridian/core/base/bytes';
 import { endOfNamespace, type NamespaceId, type RecordKey } from '@meridian/core/base/ids';
-import { ChunkCount, type CountRules } from '@meridian/core/replication/digests/chunk-count';
-import { ChunkList, type PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
+import { type CountRules, countRow, endsChunk } from '@meridian/core/replication/digests/chunk-count';
+import { type Chunk, ChunkList, emptyChunk, type PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
 import { ChunkReading } from '@meridian/core/replication/digests/chunk-reading';
 import type { Clock } from '../../../ports/clock.ts';
-import type { Store } from '../../../ports/store.ts';
+import type { RowChange, Store } from '../../../ports/store.ts';
 import { yieldToOthers } from '../../runtime/timing.ts';
 import { above } from '../pages.ts';
 
@@ -20,7 +21,7 @@ export interface CountParts {
 
 /**
  * Keeps the digests and sizes of one namespace, in chunks of adjacent keys. To "count" a chunk is to scan its records and compute these
- * figures. A chunk that was written to is stale until it is counted again.
+ * figures. A write either adjusts them, or leaves its chunk stale until that is counted again.
  */
 export class NamespaceChunks {
   readonly list: ChunkList;
@@ -51,6 +52,38 @@ export class NamespaceChunks {
       after = (await this.next(after)).chunk.upTo;
   }
 
+  /** Adjusts a chunk by a change of one of its rows, or only flags it as stale unless there `isTime`. Returns whether the chunk is up to date. */
+  adjust(change: RowChange, isTime: boolean): boolean {
+    return this.list.adjust(change.key, (chunk) => isTime && this.#adjust(chunk, change));
+  }
+
+  #adjust(chunk: Chunk, { key, record, replaced }: RowChange): boolean {
+    const { hashes, chunkKeys } = this.#parts.rules;
+    const keyHash = hashes.text(key);
+    // A key that ends a chunk splits or joins chunks when it comes or goes.
+    if (!(record && replaced) && endsChunk(keyHash, chunkKeys)) return false;
+    if (replaced && !this.#countRow(chunk, key, keyHash, replaced.record, -1)) return false;
+    return !record || this.#countRow(chunk, key, keyHash, record, 1);
+  }
+
+  /** Returns false for a damaged row. */
+  #countRow(
+    chunk: Chunk,
+    key: RecordKey,
+    keyHash: bigint,
+    record: Uint8Array,
+    sign: 1 | -1,
+    wallMs = this.#parts.wallMs(),
+  ): boolean {
+    try {
+      countRow(chunk, { key, keyHash, record }, sign, this.#parts.rules, wallMs);
+      return true;
+    } catch (error) {
+      if (!(error instanceof MalformedBytes)) throw error;
+      return false;
+    }
+  }
+
   #chunkAfter(key: RecordKey): PlacedChunk {
     return this.list.at(this.list.placeOf(above(key))) as PlacedChunk;
   }
@@ -66,40 +99,37 @@ export class NamespaceChunks {
   }
 
   async #count({ chunk, after }: PlacedChunk, forMs: number): Promise<void> {
-    const { store, clock } = this.#parts;
+    const { store, clock, rules } = this.#parts;
     const untilMs = clock.monotonicMs() + forMs;
     const reading = new ChunkReading(after);
     this.list.reading = reading;
     try {
       let end = chunk.upTo;
-      let counted = this.#newCount();
+      let counted = emptyChunk(end, 0);
       let begins = after;
+      const put = (upTo: RecordKey): void => {
+        this.list.put(begins, { ...counted, upTo, countedAtMs: clock.monotonicMs() }, reading.endChunk(upTo));
+        [begins, counted] = [upTo, emptyChunk(end, 0)];
+      };
       while (begins !== end) {
         reading.isReading = true;
         const { rows, isComplete } = await store.scan(above(reading.upTo), end === this.#end ? end : above(end), PAGE);
         reading.isReading = false;
+        const wallMs = this.#parts.wallMs();
         for (const { key, record } of rows) {
           reading.upTo = key;
-          if (!counted.add(key, record)) continue;
-          this.list.put(begins, counted.end(key, clock.monotonicMs()), reading.endChunk(key));
-          begins = key;
-          counted = this.#newCount();
+          const keyHash = rules.hashes.text(key);
+          if (!this.#countRow(counted, key, keyHash, record, 1, wallMs)) rules.onDamaged(key);
+          if (endsChunk(keyHash, rules.chunkKeys)) put(key);
         }
         if (begins !== after && clock.monotonicMs() >= untilMs) return;
         if (!isComplete) await yieldToOthers(clock);
-        else if (end === this.#end) {
-          this.list.put(begins, counted.end(end, clock.monotonicMs()), reading.endChunk(end));
-          return;
-        }
+        else if (end === this.#end) put(end);
         // The key that ended this chunk has been removed, so the chunk now extends to the end of the next one.
         else if (begins !== end) end = this.#chunkAfter(end).chunk.upTo;
       }
     } finally {
       this.list.reading = undefined;
     }
-  }
-
-  #newCount(): ChunkCount {
-    return new ChunkCount(this.#parts.rules, this.#parts.wallMs());
   }
 }

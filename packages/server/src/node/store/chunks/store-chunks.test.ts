@@ -1,8 +1,66 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
 
 const usageOf = async (cluster: TestCluster, node: string, namespace: string) =>
   (await cluster.node(node).service.status.health()).namespaces.find(({ name }) => name === namespace);
+
+const KEYS = Array.from({ length: 200 }, (_none, at) => `key-${at}`);
+
+/** Compares the stores, and returns how many pages us-1 has read for that, and how many records it has got. */
+async function compare(cluster: TestCluster) {
+  const scan = vi.spyOn(cluster.member('us-1').process!.store, 'scan');
+  const { recordsReceived } = await cluster
+    .node('us-1')
+    .service.storeComparison.compareRegions(undefined, 'default', optionsOf());
+  const pages = scan.mock.calls.filter(([from]) => from.startsWith('default.')).length;
+  scan.mockRestore();
+  return { pages, recordsReceived };
+}
+
+describe('a comparison of stores', () => {
+  const onCounted = (play: (cluster: TestCluster) => Promise<void>) =>
+    onCluster({ us: 1, eu: 1 }, async (cluster) => {
+      await Promise.all(KEYS.map((key) => cluster.put('eu-1', key, 'first')));
+      await cluster.settle();
+      await compare(cluster);
+      await play(cluster);
+    });
+
+  async function restart(cluster: TestCluster): Promise<void> {
+    await cluster.node('us-1').stop();
+    cluster.crash('us-1');
+    await cluster.start('us-1');
+    await cluster.time.sleep(400);
+  }
+
+  it('reads no record again after overwrites', () =>
+    onCounted(async (cluster) => {
+      await Promise.all(KEYS.map((key) => cluster.put('eu-1', key, 'second')));
+      await cluster.time.sleep(400);
+      expect(await compare(cluster)).toEqual({ pages: 0, recordsReceived: 0 });
+    }));
+
+  it('reads no record again after a restart', () =>
+    onCounted(async (cluster) => {
+      await restart(cluster);
+      expect(await compare(cluster)).toEqual({ pages: 0, recordsReceived: 0 });
+      expect(await usageOf(cluster, 'us-1', 'default')).toMatchObject({ keys: KEYS.length });
+    }));
+
+  it('does not trust the saved digests of a store that was written since', () =>
+    onCounted(async (cluster) => {
+      await cluster.node('us-1').stop();
+      const saved = cluster.member('us-1').process!.store.note('namespace-chunks') as string;
+      cluster.crash('us-1');
+      await cluster.start('us-1');
+      await cluster.put('us-1', 'one-more', 'first');
+      await cluster.member('us-1').process!.store.setNote('namespace-chunks', saved);
+      cluster.crash('us-1');
+      await cluster.start('us-1');
+      await cluster.settle();
+      expect(await usageOf(cluster, 'us-1', 'default')).toMatchObject({ keys: KEYS.length + 1 });
+    }));
+});
 
 describe('the keys and bytes of a namespace', () => {
   it('follow writes, deletes, expiry and drops in each store', () =>

@@ -1,14 +1,28 @@
 import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreId } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
+import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { CHUNK_KEYS } from '@meridian/core/replication/digests/chunk-count';
 import type { Clock, WallClock } from '../../../ports/clock.ts';
 import type { Hashes } from '../../../ports/hash.ts';
-import type { Store } from '../../../ports/store.ts';
+import type { Commit, RowChange, Store } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog.ts';
-import type { Growth } from '../growth.ts';
+import { type Growth, growthBy } from '../growth.ts';
 import { type CountParts, NamespaceChunks } from './namespace-chunks.ts';
+import {
+  forgetChunks,
+  restoreChunks,
+  type SavedNamespace,
+  saveChunks,
+  savedChunks,
+  savedFormOf,
+} from './saved-chunks.ts';
 import { type SavedSize, savedSizes, saveSizes } from './saved-sizes.ts';
+
+/** Commits may spend so much time on adjusting digests in each period. A store with more writes is cheaper to read again. */
+const ADJUSTING = { forMs: 200, periodMs: 10_000 };
+/** A smaller namespace is counted faster than its rules are checked. */
+const SAVED_CHUNKS_MIN = 4;
 
 /** The size of a namespace in this node's store. */
 export interface Usage {
@@ -41,8 +55,8 @@ interface Counted {
 /**
  * Keeps digests, key counts and sizes for this node's whole store, in chunks of adjacent keys. Anti-entropy and quotas use them.
  *
- * A commit only flags its chunks as stale, and they are scanned ("counted") again later. So writes cost nothing extra, and the same code
- * serves every storage engine.
+ * Digests are sums, so a commit adjusts them by the rows that it replaces. In a flood of writes, and in a shared store, it only flags its
+ * chunks as stale, and they are scanned ("counted") again later.
  */
 export class StoreChunks {
   readonly #store: Store;
@@ -53,12 +67,16 @@ export class StoreChunks {
   /** The sizes from before the start, or before the latest phase of a change of the layout. They stand in until a scan has ended. */
   #former: Map<NamespaceId, SavedSize>;
   #haveKeysMoved = false;
+  /** The chunks from before the start, until their namespaces are first used. */
+  readonly #saved: Map<NamespaceId, SavedNamespace>;
+  #adjusting = { leftMs: 0, untilMs: Number.NEGATIVE_INFINITY };
 
   constructor({ store, catalog, clock, clusterClock, hashes, chunkKeys, onDamaged }: StoreChunksOptions) {
     this.#store = store;
     this.#catalog = catalog;
     this.#countedId = store.id;
     this.#former = savedSizes(store);
+    this.#saved = savedChunks(store);
     const rules = {
       hashes,
       chunkKeys: chunkKeys ?? CHUNK_KEYS,
@@ -67,6 +85,31 @@ export class StoreChunks {
     };
     this.#parts = { store, clock, wallMs: () => clusterClock.wallMs(), rules };
   }
+
+  /** Follows the store's commits from now on. */
+  start(): void {
+    const store = this.#store;
+    if (store.onRowChanges) store.onRowChanges(this.#onRowChanges);
+    else store.onCommit(({ rows }: Commit) => this.#flag(rows.map(({ key }) => key)));
+    // A full disk is reported elsewhere. A digest that still has a removed row only makes a comparison count its chunk again.
+    forgetChunks(store).catch(() => undefined);
+  }
+
+  readonly #onRowChanges = (changes: readonly RowChange[]): void => {
+    const { clock } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    if (nowMs >= this.#adjusting.untilMs)
+      this.#adjusting = { leftMs: ADJUSTING.forMs, untilMs: nowMs + ADJUSTING.periodMs };
+    const hasTime = this.#adjusting.leftMs > 0;
+    for (const change of changes) {
+      const id = namespaceIdOf(change.key);
+      const chunks = this.#namespaces.get(id)?.chunks ?? (this.#saved.has(id) ? this.of(id) : undefined);
+      if (chunks?.adjust(change, hasTime) || !this.#catalog.mayHaveQuotas) continue;
+      const growth = growthBy(change.key, change.replaced?.record, change.record, this.#catalog, this.#parts.wallMs());
+      if (growth) this.onGrowth(growth);
+    }
+    if (hasTime) this.#adjusting.leftMs -= clock.monotonicMs() - nowMs;
+  };
 
   /**
    * Discards all digests and sizes after the layout has changed, because digests are kept per set of replicas, and keys may now have other
@@ -84,6 +127,34 @@ export class StoreChunks {
     return saveSizes(this.#store, this.#sizes());
   }
 
+  /** Keeps the digests for the next start. Call it when nothing writes any more. A shared store changes while this node is away. */
+  async saveDigests(): Promise<void> {
+    if (!this.#store.onRowChanges) return;
+    // Wait for the commits that are on their way.
+    await this.#store.update([], () => ({ writes: [], result: undefined }));
+    await saveChunks(this.#store, this.#toSave());
+  }
+
+  *#toSave(): Generator<SavedNamespace> {
+    for (const id of this.namespaces()) {
+      const list = this.of(id)?.list;
+      const rules = list?.isCounted && list.length >= SAVED_CHUNKS_MIN && this.#rulesOf(id);
+      if (rules) yield savedFormOf(id, rules, list, this.#wallAheadMs);
+    }
+  }
+
+  /** A digest of all that decides the chunks of a namespace, beside its rows. There is none while keys move. */
+  #rulesOf(id: NamespaceId): string | undefined {
+    const namespace = this.#catalog.byId(id);
+    if (!namespace || namespace === 'dropped' || this.#catalog.change) return undefined;
+    const stores = ALL_PARTITIONS.map((one) => this.#catalog.replicasAt(namespace, one).map(({ store }) => store));
+    return this.#parts.rules.hashes.text(JSON.stringify([this.chunkKeys, stores])).toString(16);
+  }
+
+  get #wallAheadMs(): number {
+    return this.#parts.wallMs() - this.#parts.clock.monotonicMs();
+  }
+
   #sizes(): Map<NamespaceId, SavedSize> {
     const ids = new Set([...this.#former.keys(), ...this.#namespaces.keys()]);
     ids.delete(CATALOG_NAMESPACE);
@@ -95,10 +166,12 @@ export class StoreChunks {
     return this.#parts.rules.chunkKeys;
   }
 
-  /**
-   * Flags the chunks of these keys as stale. Code that removes records must call it, because the store's `onCommit` reports no removals.
-   */
-  onChange(keys: Iterable<RecordKey>): void {
+  /** Code that removes records must call it, because a shared store reports no removals. It flags the chunks of these keys as stale. */
+  onRemoved(keys: Iterable<RecordKey>): void {
+    if (!this.#store.onRowChanges) this.#flag(keys);
+  }
+
+  #flag(keys: Iterable<RecordKey>): void {
     for (const key of keys) this.#namespaces.get(namespaceIdOf(key))?.chunks.list.onChange(key);
   }
 
@@ -119,14 +192,20 @@ export class StoreChunks {
   of(id: NamespaceId): NamespaceChunks | undefined {
     // Discard all digests and sizes if the store has a new id, because its data may have been replaced by an older copy, without any commit
     // that would have flagged them as stale.
-    if (this.#store.id !== this.#countedId) this.#namespaces.clear();
+    if (this.#store.id !== this.#countedId) {
+      this.#namespaces.clear();
+      this.#saved.clear();
+    }
     this.#countedId = this.#store.id;
     const placement = this.#placementOf(id);
     const known = this.#namespaces.get(id);
     if (known && placement && isSamePlacement(known.placement, placement)) return known.chunks;
     this.#namespaces.delete(id);
+    const saved = this.#saved.get(id);
+    this.#saved.delete(id);
     if (placement === undefined) return undefined;
     const chunks = new NamespaceChunks(id, this.#parts);
+    if (saved && saved.rules === this.#rulesOf(id)) restoreChunks(chunks.list, saved, this.#wallAheadMs);
     this.#namespaces.set(id, { placement, chunks });
     return chunks;
   }
@@ -138,8 +217,8 @@ export class StoreChunks {
   }
 
   /**
-   * The keys and bytes of a namespace in this store. The figures normally lag behind the writes by a few seconds. In a large store with
-   * constant writes all over the key space, they lag by a few minutes for each million keys.
+   * The keys and bytes of a namespace in this store. Stale chunks make the figures lag behind the writes by a few seconds. In a large store with
+   * a flood of writes all over the key space, they lag by a few minutes for each million keys.
    */
   usage(id: NamespaceId): Usage {
     const chunks = this.of(id);
