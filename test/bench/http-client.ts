@@ -13,16 +13,19 @@ export interface Answer {
  */
 export class HttpClient {
   readonly #agent: Agent;
+  readonly #timeoutMs: number;
 
-  constructor(connectionsMax: number) {
+  constructor(connectionsMax: number, timeoutMs = TIMEOUT_MS) {
+    this.#timeoutMs = timeoutMs;
     this.#agent = new Agent({ keepAlive: true, maxSockets: connectionsMax });
   }
 
-  /** @throws Error if there is no answer within 10 s */
-  send(method: string, url: string, body?: string): Promise<Answer> {
+  /** A text is sent as JSON. @throws Error if there is no answer in time */
+  send(method: string, url: string, body?: string | Uint8Array): Promise<Answer> {
     return new Promise((resolve, reject) => {
-      const headers = body === undefined ? {} : { 'Content-Type': 'application/json', 'Content-Length': body.length };
-      const outgoing = request(url, { method, agent: this.#agent, headers, timeout: TIMEOUT_MS }, (response) => {
+      const type = typeof body === 'string' ? 'application/json' : 'application/octet-stream';
+      const headers = body === undefined ? {} : { 'Content-Type': type, 'Content-Length': body.length };
+      const outgoing = request(url, { method, agent: this.#agent, headers, timeout: this.#timeoutMs }, (response) => {
         let text = '';
         response.setEncoding('latin1');
         response.on('data', (chunk: string) => {
@@ -31,7 +34,9 @@ export class HttpClient {
         response.once('error', reject);
         response.once('end', () => resolve({ status: response.statusCode ?? 0, text }));
       });
-      outgoing.once('timeout', () => outgoing.destroy(new Error(`${method} ${url}: no answer in ${TIMEOUT_MS} ms`)));
+      outgoing.once('timeout', () =>
+        outgoing.destroy(new Error(`${method} ${url}: no answer in ${this.#timeoutMs} ms`)),
+      );
       outgoing.once('error', reject);
       outgoing.end(body, 'latin1');
     });

@@ -28,6 +28,7 @@ import { redisScriptsPart } from './parts/redis-scripts.ts';
 import { regionsPart } from './parts/regions.ts';
 import { roundsPart } from './parts/rounds.ts';
 import { scalingPart } from './parts/scaling.ts';
+import { sizePart } from './parts/size.ts';
 import { strongPart } from './parts/strong.ts';
 import { tlsPart } from './parts/tls.ts';
 import { transactionsPart } from './parts/transactions.ts';
@@ -64,6 +65,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   memory: memoryPart,
   postgres: postgresPart,
   growth: growthPart,
+  size: sizePart,
   backup: backupPart,
   compression: compressionPart,
 };

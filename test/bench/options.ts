@@ -27,6 +27,7 @@ export const PARTS = [
   'memory',
   'postgres',
   'growth',
+  'size',
   'backup',
   'compression',
 ] as const;
@@ -58,13 +59,15 @@ export interface Options {
   readonly comparedKeys: number;
   /** For each of these, a new node is loaded with so many keys. */
   readonly growthKeys: readonly number[];
+  /** The sizes of two stores whose upkeep is compared. */
+  readonly sizesGiB: readonly [small: number, large: number];
   readonly backupKeys: number;
   readonly isJson: boolean;
 }
 
 export const HELP = `Compares Meridian with a bare Fastify route, with Garage and Valkey, and with etcd and pgbench if they are installed, and prints the ratios.
 
-  npm run bench                    run all parts, in about an hour
+  npm run bench                    run all parts, in about 80 minutes
   npm run bench -- --quick         run all parts faster, and less precisely
   npm run bench -- --only put      run one part, or several: --only get --only put
                                    (${PARTS.join(', ')})
@@ -90,6 +93,7 @@ const FULL = {
   changeSeconds: 20,
   comparedKeys: 1_000_000,
   growthKeys: [100_000, 1_000_000],
+  sizesGiB: [2, 20] as const,
   backupKeys: 1_000_000,
 };
 const QUICK = {
@@ -106,6 +110,7 @@ const QUICK = {
   changeSeconds: 15,
   comparedKeys: 100_000,
   growthKeys: [100_000],
+  sizesGiB: [0.1, 1] as const,
   backupKeys: 100_000,
 };
 

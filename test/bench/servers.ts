@@ -69,6 +69,26 @@ export async function startRegion(
   return Promise.all(nodes.map((node) => startIn(session, folder, 'cluster.yaml', node, args, release)));
 }
 
+/** A node that can be started again after it was stopped. */
+export interface Restartable {
+  readonly storePath: string;
+  /** It resolves when the node is ready, or with `isEarly` when it answers. */
+  start(isEarly?: boolean): Promise<Server>;
+}
+
+/** Prepares two regions of one embedded store each, without delays between them. */
+export async function twoRegions(session: Session): Promise<readonly [Restartable, Restartable]> {
+  const { port, folder } = await regionFolder(session, 2);
+  const near = { ...placeOf(port, 0), store: './us-1' };
+  const far = { ...placeOf(port, 1), name: 'ap-1', store: './ap-1' };
+  writeClusterFile(folder, 'cluster.yaml', [near], undefined, [far]);
+  const restartable = (node: typeof near): Restartable => ({
+    storePath: join(folder, node.store),
+    start: (isEarly) => startIn(session, folder, 'cluster.yaml', node, [], undefined, isEarly),
+  });
+  return [restartable(near), restartable(far)];
+}
+
 /** A region that has room for one more store. */
 export interface GrowingRegion {
   readonly servers: readonly Server[];
@@ -141,6 +161,7 @@ async function startIn(
   { name, http, joined }: PlacedNode & { readonly joined?: number },
   args: readonly string[],
   release?: Release,
+  isEarly = joined !== undefined,
 ): Promise<Server> {
   const serve = ['serve', '--cluster', file, '--node', name, ...args];
   const program = release === undefined ? MERIDIAN : await releasedProgram(release);
@@ -148,7 +169,7 @@ async function startIn(
   const url = `http://${http}`;
   const client = new HttpClient(1);
   // A node that joins is not ready until the layout has it.
-  await until(child, folder, () => isReady(client, url, joined === undefined ? 'ready' : 'live'));
+  await until(child, folder, () => isReady(client, url, isEarly ? 'live' : 'ready'));
   client.close();
   return { url, pid: child.pid ?? 0, stop: () => session.stop(child) };
 }
