@@ -48,9 +48,9 @@ describe('a store that gains keys', () => {
       await Promise.all(keys.map((key) => cluster.put('us-2', key, 'x')));
       const starts: string[] = [];
       cluster.passes = (from, _to, message) => {
-        const start = isScan(from, message) && String((message[4] as readonly unknown[])[1]);
+        const start = isScan(from, message) ? String((message[4] as readonly unknown[])[1]) : '';
         // The first request for the second page is lost.
-        return !start || !start.startsWith('default.') || starts.push(start) !== 2;
+        return !start.startsWith('default.') || starts.push(start) !== 2;
       };
       await beginChange(cluster, withoutStore('us-2', layoutOf({ us: 2 }).regions));
       await untilStable(cluster);

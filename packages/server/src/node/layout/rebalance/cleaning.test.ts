@@ -61,7 +61,7 @@ it('also deletes a register that changes just before it is deleted', async () =>
       layout: {},
     },
     store,
-    storeChunks: { onChange: () => {} },
+    storeChunks: { onRemoved: () => {} },
     clock: { monotonicMs: () => 0, timer: (_ms: number, done: () => void) => void setImmediate(done) },
   } as unknown as NodeContext;
   await cleanUp(context, new LeftoverBytes(context));
