@@ -47,7 +47,9 @@ const PASS_SHARE = 0.1;
  */
 const LOOK_AGAIN_MS = 600_000;
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
-const REGISTERS_AT_ONCE = 2_048;
+const REGISTERS_AT_ONCE = 4_096;
+/** About the processor time for one register. The rest of a page's time is spent waiting for other stores, and needs no pause. */
+const REGISTER_WORK_MS = 0.1;
 /** The name of the task of removing records. If several nodes share the store, `LinkOwner` picks one to do it. */
 const TASK = 'removal';
 
@@ -97,6 +99,8 @@ export class GarbageCollector {
   #startedOverAtMs = Number.NEGATIVE_INFINITY;
   #waiting = new WaitingRows();
   #removed = 0;
+  /** How many expired registers were replaced by tombstones, which a later pass removes. */
+  #replaced = 0;
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
 
@@ -130,10 +134,10 @@ export class GarbageCollector {
     if (this.#isStopped) return;
     this.#cancelTimer = clock.timer(delayMs, () => {
       const startedAtMs = clock.monotonicMs();
-      const removedBefore = this.#removed;
+      const doneBefore = this.#removed + this.#replaced;
       const passed = this.#pass().finally(() => {
         const tookMs = clock.monotonicMs() - startedAtMs;
-        const isWorthIt = this.#removed - removedBefore >= this.#waiting.keys;
+        const isWorthIt = this.#removed + this.#replaced - doneBefore >= this.#waiting.keys;
         const pauseMs = Math.min(Math.max(this.#parts.everyMs, tookMs / PASS_SHARE), REMOVE_EVERY_MS_MAX);
         this.#passAfter(isWorthIt ? this.#parts.everyMs : pauseMs);
       });
@@ -223,7 +227,9 @@ export class GarbageCollector {
       } else waiting.add(left);
       if (page.next === undefined) break;
       place = page.next;
-      await restAfter(clock, startedAtMs);
+      const hasRegisters = rows.some(({ record }) => isRegisterBytes(record));
+      const workFromMs = hasRegisters ? clock.monotonicMs() - rows.length * REGISTER_WORK_MS : startedAtMs;
+      await restAfter(clock, Math.max(startedAtMs, workFromMs));
     }
     return place;
   }
@@ -255,6 +261,7 @@ export class GarbageCollector {
     const registers = rows.filter(({ record }) => isRegisterBytes(record));
     const ofRegisters = await this.#parts.registerGc.removeFrom(registers, () => this.#mayRemove());
     this.#removed += ofRegisters.removed;
+    this.#replaced += ofRegisters.replaced;
     const sorted = sortDeadRows(this.#context, this.#parts.reports, rows);
     const confirmed = await confirmOverdue(this.#context, this.#parts.reports, sorted.waiting, atMs);
     const removable = [...sorted.removable, ...confirmed];

@@ -36,6 +36,17 @@ async function proposedAgain(cluster: TestCluster, node: string, proposer: Propo
 }
 
 describe('deleted and expired registers', () => {
+  it('are gone within a minute, also if thousands expire at once on distant stores', () =>
+    onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
+      cluster.simulated.network.delayMs = () => 150;
+      for (let from = 0; from < 3_000; from += 500) {
+        const many = Array.from({ length: 500 }, (_none, at) => `key-${from + at}`);
+        await Promise.all(many.map((key) => clients.put('us-1', key, 'x', undefined, { ttlSeconds: 5 })));
+      }
+      await cluster.time.sleep(5_000 + REMOVED_MS);
+      expect(held(cluster).map(({ length }) => length)).toEqual([0, 0, 0]);
+    }));
+
   it('can be written again at the first attempt, after a busier key has raised the floor', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       for (const key of ['lock', 'kept']) await clients.put('us-1', key, 'x');

@@ -23,6 +23,7 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { StoredRow, UpdateDecision, UpdateView } from '../../ports/store.ts';
 import { FLOW } from '../links/traffic.ts';
 import { Deadline } from '../runtime/deadline.ts';
+import { inParallel } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { countedRemoval, floorOfNamespace, raisedFloor } from '../store/register-floors.ts';
 import { removedOf } from '../store/removed-notes.ts';
@@ -38,7 +39,9 @@ type Dependencies = Pick<
 >;
 
 const READ_TIMEOUT_MS = 5_000;
-/** How many registers are read or removed in one batch. It is small enough that client requests do not wait long behind a batch. */
+/** How many expired values are being replaced at any moment. Each takes round trips to other regions, so fewer would fall behind the writes. */
+const EXPIRING_AT_ONCE = 1_024;
+/** How many registers are removed in one batch. It is small enough that client requests do not wait long behind a batch. */
 const AT_ONCE = 256;
 /** While large requests arrive, a row with only a promise stays for this long. The accept may take minutes on a thin link. */
 const PROMISES_KEPT_MS_MAX = 15 * 60_000;
@@ -105,8 +108,14 @@ export class RegisterGc {
     this.#old = new OldRows(parts.keptMs);
   }
 
-  /** Removes those of `rows` that may be removed, and returns the rest. Each row must be a register without a live value. */
-  async removeFrom(rows: readonly StoredRow[], mayRemove: () => boolean): Promise<Outcome> {
+  /**
+   * Removes those of `rows` that may be removed, and returns the rest. Each row must be a register without a live value.
+   * `replaced` is the number of expired values that it has replaced by tombstones.
+   */
+  async removeFrom(
+    rows: readonly StoredRow[],
+    mayRemove: () => boolean,
+  ): Promise<Outcome & { readonly replaced: number }> {
     const { clock, store, links } = this.#context;
     for (const old of [this.#old, this.#veryOld]) old.note(clock.monotonicMs(), store.sequence);
     // Without its row, a promise could give way to a higher floor, and the store would refuse the value that is on its way.
@@ -127,11 +136,12 @@ export class RegisterGc {
       if (isEarly || (state.accepted && !tombstone)) left.push({ ...row, waitsFor: [] });
       else addTo(groups, this.#storesOf(row.key), { row, state, ballot: tombstone?.ballot });
     }
-    await this.#deleteExpired(expired);
+    const replaced = await this.#deleteExpired(expired);
     const outcomes = await Promise.all([...groups.values()].map((group) => this.#removeGroup(group, mayRemove)));
     return {
       left: [...left, ...outcomes.flatMap((outcome) => outcome.left)],
       removed: outcomes.reduce((sum, { removed }) => sum + removed, 0),
+      replaced,
     };
   }
 
@@ -149,17 +159,16 @@ export class RegisterGc {
    * Turns expired values into tombstones. A strong read of an expired key does that as a side effect, so this reads each key. To avoid
    * duplicate work, a key is read only by its first live replica.
    */
-  async #deleteExpired(keys: readonly RecordKey[]): Promise<void> {
-    const { self, peers } = this.#context;
+  async #deleteExpired(keys: readonly RecordKey[]): Promise<number> {
+    const { clock, self, peers } = this.#context;
     const own = keys.filter(
       (key) => this.#storesOf(key).find((store) => store === self.store || peers.isStoreLive(store)) === self.store,
     );
-    for (let at = 0; at < own.length; at += AT_ONCE) {
-      const reads = own
-        .slice(at, at + AT_ONCE)
-        .map((key) => this.#parts.registers.read(key, 'removal', new Deadline(this.#context.clock, READ_TIMEOUT_MS)));
-      await Promise.allSettled(reads);
-    }
+    let failed = 0;
+    await inParallel(own, EXPIRING_AT_ONCE, async (key) => {
+      await this.#parts.registers.read(key, 'removal', new Deadline(clock, READ_TIMEOUT_MS)).catch(() => failed++);
+    });
+    return own.length - failed;
   }
 
   async #removeGroup({ id, stores, tombstones }: Group, mayRemove: () => boolean): Promise<Outcome> {
