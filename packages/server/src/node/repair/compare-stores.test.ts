@@ -20,6 +20,17 @@ async function leaveWith(cluster: TestCluster, node: string, added: readonly str
 const keys = Array.from({ length: 40 }, (_none, at) => `key-${at}`);
 
 describe('a comparison of stores', () => {
+  it('waits for a store that takes longer to read a chunk than a request may take', () =>
+    onCluster({ us: 1, eu: 1 }, async (cluster) => {
+      const { store } = cluster.member('eu-1').process!;
+      const scan = store.scan.bind(store);
+      store.scan = (...page) => cluster.time.sleep(3_000).then(() => scan(...page));
+      await Promise.all(keys.map((key) => cluster.put('us-1', key, 'x')));
+      await cluster.time.sleep(500);
+      const compared = cluster.node('us-1').service.storeComparison.compareRegions('eu', 'default', optionsOf());
+      expect(await compared).toMatchObject({ partitionsDifferent: 0 });
+    }));
+
   it('repairs both stores and counts the records sent each way', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.passes = (_from, _to, message) => !(message[0] === REQUEST && message[4][0] === MERGE);

@@ -30,6 +30,8 @@ const CHUNKS_JOINED = 256;
  * caller asks again for the rest.
  */
 const COUNT_MS = 500;
+/** An answer covers at least one chunk, and one of large values can have gigabytes. A call ends earlier if the connection does. */
+const ANSWER_MS_MIN = 120_000;
 /** The time within which a write normally reaches all reachable stores. Differences that last longer are not just writes in flight. */
 const REPLICATED_MS = 2_000;
 /** After computing digests for this long, the node pauses for the same time, so that client requests are served. */
@@ -80,9 +82,10 @@ async function* compare(
   const { calls, store, storeChunks } = context;
   const keys = chunksJoined * storeChunks.chunkKeys;
   const pair = pairWith(context, peer.storeName);
+  const patience = { timeoutMs: Math.max(timeoutMs, ANSWER_MS_MIN) };
   for (let begun = after; begun !== upTo; ) {
     const call = [DIGESTS, begun, upTo, keys] as const;
-    const [, answeredUpTo, bytes] = await calls.call(peer.node, requestId, { timeoutMs }, call, digestsResult);
+    const [, answeredUpTo, bytes] = await calls.call(peer.node, requestId, patience, call, digestsResult);
     await store.shared?.refresh().catch(asMeridianError);
     const { chunks } = await readChunks(context, { after: begun, upTo: answeredUpTo }, Number.POSITIVE_INFINITY, pair);
     yield* differingRanges({ after: begun, upTo: answeredUpTo }, chunks, decodeRanges(bytes), pair);
