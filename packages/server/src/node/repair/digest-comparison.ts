@@ -9,6 +9,7 @@ import {
   type Pair,
   rangesOf,
 } from '@meridian/core/replication/digests/range-digests';
+import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -17,7 +18,7 @@ import { asMeridianError } from '../store/store-errors.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'calls' | 'catalog' | 'clock' | 'hashes' | 'placement' | 'self' | 'store' | 'storeChunks'
+  'calls' | 'catalog' | 'clock' | 'hashes' | 'peers' | 'placement' | 'self' | 'store' | 'storeChunks'
 >;
 
 /**
@@ -30,8 +31,8 @@ const CHUNKS_JOINED = 256;
  * caller asks again for the rest.
  */
 const COUNT_MS = 500;
-/** An answer covers at least one chunk, and one of large values can have gigabytes. A call ends earlier if the connection does. */
-const ANSWER_MS_MIN = 120_000;
+/** An answer covers at least one chunk, and one of large values can have gigabytes. So a running peer is asked again for this long. */
+const ASK_AGAIN_MS = 120_000;
 /** The time within which a write normally reaches all reachable stores. Differences that last longer are not just writes in flight. */
 const REPLICATED_MS = 2_000;
 /** After computing digests for this long, the node pauses for the same time, so that client requests are served. */
@@ -77,19 +78,35 @@ async function* compare(
   peer: Peer,
   { after, upTo }: KeyRange,
   chunksJoined: number,
-  { requestId, timeoutMs }: RequestOptions,
+  options: RequestOptions,
 ): AsyncGenerator<KeyRange> {
-  const { calls, store, storeChunks } = context;
+  const { store, storeChunks } = context;
   const keys = chunksJoined * storeChunks.chunkKeys;
   const pair = pairWith(context, peer.storeName);
-  const patience = { timeoutMs: Math.max(timeoutMs, ANSWER_MS_MIN) };
   for (let begun = after; begun !== upTo; ) {
     const call = [DIGESTS, begun, upTo, keys] as const;
-    const [, answeredUpTo, bytes] = await calls.call(peer.node, requestId, patience, call, digestsResult);
+    const [, answeredUpTo, bytes] = await askDigests(context, peer, call, options);
     await store.shared?.refresh().catch(asMeridianError);
     const { chunks } = await readChunks(context, { after: begun, upTo: answeredUpTo }, Number.POSITIVE_INFINITY, pair);
     yield* differingRanges({ after: begun, upTo: answeredUpTo }, chunks, decodeRanges(bytes), pair);
     begun = answeredUpTo;
+  }
+}
+
+/** The peer goes on counting after a call has timed out, so a later one finds the digests ready. */
+async function askDigests(
+  { calls, clock, peers }: Dependencies,
+  peer: Peer,
+  call: DigestsCall,
+  { requestId, timeoutMs }: RequestOptions,
+) {
+  for (const untilMs = clock.monotonicMs() + ASK_AGAIN_MS; ; ) {
+    try {
+      return await calls.call(peer.node, requestId, { timeoutMs }, call, digestsResult);
+    } catch (error) {
+      const mayBeCounting = error instanceof CallFailed && error.wasSent && peers.isLive(peer) && peer.isServing;
+      if (!mayBeCounting || clock.monotonicMs() >= untilMs) throw error;
+    }
   }
 }
 

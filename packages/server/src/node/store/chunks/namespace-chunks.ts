@@ -41,7 +41,9 @@ export class NamespaceChunks {
    * @throws StoreFailedError
    */
   async next(after: RecordKey): Promise<PlacedChunk> {
-    if (this.#chunkAfter(after).isStale) await this.count(after, 0);
+    const isStale = (): boolean => this.#chunkAfter(after).isStale;
+    // A scan that is under way may be of this very chunk.
+    if (isStale()) await this.#inTurn(async () => isStale() && this.#count(this.#chunkAfter(after), 0));
     return this.#chunkAfter(after);
   }
 
@@ -93,7 +95,11 @@ export class NamespaceChunks {
    * that case the scan goes on through them for about `forMs`, and leaves the remaining ones for later. @throws StoreFailedError
    */
   count(after: RecordKey, forMs: number): Promise<void> {
-    const counted = this.#lastCount.then(() => this.#count(this.#chunkAfter(after), forMs));
+    return this.#inTurn(() => this.#count(this.#chunkAfter(after), forMs));
+  }
+
+  #inTurn<Result>(count: () => Promise<Result>): Promise<Result> {
+    const counted = this.#lastCount.then(count);
     this.#lastCount = counted.catch(() => undefined);
     return counted;
   }
