@@ -99,8 +99,8 @@ export class GarbageCollector {
   #startedOverAtMs = Number.NEGATIVE_INFINITY;
   #waiting = new WaitingRows();
   #removed = 0;
-  /** How many expired registers were replaced by tombstones, which a later pass removes. */
-  #replaced = 0;
+  /** Counts the registers that passes have found nearly ready for removal. Those are no reason for a long pause. */
+  #onTheirWay = 0;
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
 
@@ -134,10 +134,10 @@ export class GarbageCollector {
     if (this.#isStopped) return;
     this.#cancelTimer = clock.timer(delayMs, () => {
       const startedAtMs = clock.monotonicMs();
-      const doneBefore = this.#removed + this.#replaced;
+      const doneBefore = this.#removed + this.#onTheirWay;
       const passed = this.#pass().finally(() => {
         const tookMs = clock.monotonicMs() - startedAtMs;
-        const isWorthIt = this.#removed + this.#replaced - doneBefore >= this.#waiting.keys;
+        const isWorthIt = this.#removed + this.#onTheirWay - doneBefore >= this.#waiting.keys;
         const pauseMs = Math.min(Math.max(this.#parts.everyMs, tookMs / PASS_SHARE), REMOVE_EVERY_MS_MAX);
         this.#passAfter(isWorthIt ? this.#parts.everyMs : pauseMs);
       });
@@ -261,7 +261,7 @@ export class GarbageCollector {
     const registers = rows.filter(({ record }) => isRegisterBytes(record));
     const ofRegisters = await this.#parts.registerGc.removeFrom(registers, () => this.#mayRemove());
     this.#removed += ofRegisters.removed;
-    this.#replaced += ofRegisters.replaced;
+    this.#onTheirWay += ofRegisters.onTheirWay;
     const sorted = sortDeadRows(this.#context, this.#parts.reports, rows);
     const confirmed = await confirmOverdue(this.#context, this.#parts.reports, sorted.waiting, atMs);
     const removable = [...sorted.removable, ...confirmed];

@@ -110,12 +110,12 @@ export class RegisterGc {
 
   /**
    * Removes those of `rows` that may be removed, and returns the rest. Each row must be a register without a live value.
-   * `replaced` is the number of expired values that it has replaced by tombstones.
+   * `onTheirWay` is the number of rows that will be ready in seconds: new tombstones, also those that it has made of expired values.
    */
   async removeFrom(
     rows: readonly StoredRow[],
     mayRemove: () => boolean,
-  ): Promise<Outcome & { readonly replaced: number }> {
+  ): Promise<Outcome & { readonly onTheirWay: number }> {
     const { clock, store, links } = this.#context;
     for (const old of [this.#old, this.#veryOld]) old.note(clock.monotonicMs(), store.sequence);
     // Without its row, a promise could give way to a higher floor, and the store would refuse the value that is on its way.
@@ -123,6 +123,7 @@ export class RegisterGc {
     const left: WaitingRow[] = [];
     const groups = new Map<string, Group>();
     const expired: RecordKey[] = [];
+    let young = 0;
     for (const row of rows) {
       const namespace = this.#context.catalog.byId(namespaceIdOf(row.key));
       // Skip the catalog's definitions, which are never removed, and rows of dropped namespaces, which are purged separately.
@@ -130,6 +131,7 @@ export class RegisterGc {
       const state = this.#context.localStore.addChosen(row.key, decodeRegister(row.record));
       const tombstone = removableProposal(state);
       if (state.accepted?.value?.body) expired.push(row.key);
+      if (tombstone && row.sequence > this.#old.upTo) young += 1;
       const isEarly =
         row.sequence > (state.accepted ? this.#old.upTo : promisesUpTo) ||
         (tombstone?.value && this.#isRemembering(tombstone.value));
@@ -141,7 +143,7 @@ export class RegisterGc {
     return {
       left: [...left, ...outcomes.flatMap((outcome) => outcome.left)],
       removed: outcomes.reduce((sum, { removed }) => sum + removed, 0),
-      replaced,
+      onTheirWay: replaced + young,
     };
   }
 
