@@ -94,6 +94,7 @@ export interface GrowingRegion {
   readonly servers: readonly Server[];
   /** Starts the node of the new store, which waits until the cluster takes it in. */
   startJoining(): Promise<Server>;
+  plan(): Promise<LayoutPlan>;
   /** Lets the cluster begin to take it in, and returns the plan. */
   grow(): Promise<LayoutPlan>;
 }
@@ -110,16 +111,19 @@ export async function startGrowingRegion(session: Session, stores: number, hasFa
   const servers = await Promise.all(
     [...nodes, ...far].map((node) => startIn(session, folder, 'before.yaml', node, args)),
   );
-  const grow = async (): Promise<LayoutPlan> => {
+  const ask = async (more: object): Promise<LayoutPlan> => {
     const http = new HttpClient(1);
-    const change = `${(servers[0] as Server).url}/admin/rebalance`;
     const layout = await layoutIn(join(folder, 'after.yaml'));
-    const plan = await http.json<LayoutPlan>('POST', change, { dryRun: true, layout });
-    await http.json('POST', change, { dryRun: false, version: plan.version, layout });
-    http.close();
-    return plan;
+    const url = `${(servers[0] as Server).url}/admin/rebalance`;
+    return http.json<LayoutPlan>('POST', url, { layout, ...more }).finally(() => http.close());
   };
-  return { servers, startJoining: () => startIn(session, folder, 'after.yaml', joining, args), grow };
+  const plan = () => ask({ dryRun: true });
+  const grow = async (): Promise<LayoutPlan> => {
+    const planned = await plan();
+    await ask({ dryRun: false, version: planned.version });
+    return planned;
+  };
+  return { servers, startJoining: () => startIn(session, folder, 'after.yaml', joining, args), plan, grow };
 }
 
 type PlacedNode = ReturnType<typeof placeOf>;

@@ -18,10 +18,10 @@ import { balanceOf, type RegionBalance } from './store-balance.ts';
 import { type ZoneLoss, zoneLosses } from './zone-losses.ts';
 
 /**
- * How many keys a second a store is assumed to take in, for estimating the duration of a change. It is about a quarter of what
- * the benchmark `catch-up` measures with small values, because disks and links may be slower.
+ * How many keys a second a store is assumed to take in, for estimating the duration of a change. It includes the time in which
+ * the old replicas check and delete their copies. The benchmark `join` measures it with small values.
  */
-export const BOOTSTRAP_KEYS_PER_SECOND = 20_000;
+export const BOOTSTRAP_KEYS_PER_SECOND = 10_000;
 /**
  * How many bytes a second a store is assumed to take in: a link of 100 Mbit/s. With large values, this rate decides the estimated duration
  * of a change.
