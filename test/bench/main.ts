@@ -36,7 +36,7 @@ import { watchPart } from './parts/watch.ts';
 import { reportLines } from './report.ts';
 import { Session } from './session.ts';
 
-const RUN_MS_MAX = 120 * 60_000;
+const RUN_MS_MAX = 180 * 60_000;
 const EXIT = { done: 0, failed: 1, usage: 2, interrupted: 130 } as const;
 const PART: Readonly<Record<PartName, Part>> = {
   get: getPart,

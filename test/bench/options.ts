@@ -67,7 +67,7 @@ export interface Options {
 
 export const HELP = `Compares Meridian with a bare Fastify route, with Garage and Valkey, and with etcd and pgbench if they are installed, and prints the ratios.
 
-  npm run bench                    run all parts, in about 80 minutes
+  npm run bench                    run all parts, in about two hours
   npm run bench -- --quick         run all parts faster, and less precisely
   npm run bench -- --only put      run one part, or several: --only get --only put
                                    (${PARTS.join(', ')})
