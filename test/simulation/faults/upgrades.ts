@@ -69,12 +69,25 @@ export class Upgrades implements Fault {
   }
 
   async finish(): Promise<void> {
-    await untilLagEnds(this.#cluster, 'all nodes to hear from each other');
+    await this.#untilHeard();
     await this.#tryToFinish();
     const isFinished = () => this.#open.length === 0;
     await until(this.#cluster.time, 'the upgrade to be finished at', RECOVERY_MS, isFinished, () =>
       this.#open.join(', '),
     );
+  }
+
+  /** A change of the layout may still be under way, with faults of its own. As long as it makes progress, the wait begins anew. */
+  async #untilHeard(): Promise<void> {
+    const epochOf = () =>
+      Math.max(...this.#cluster.members.map(({ process }) => process?.node.layoutProgress.epoch ?? 0));
+    const before = epochOf();
+    try {
+      await untilLagEnds(this.#cluster, 'all nodes to hear from each other');
+    } catch (error) {
+      if (epochOf() <= before) throw error;
+      await this.#untilHeard();
+    }
   }
 
   /** Nodes where the upgrade is not finished. */
