@@ -3,9 +3,9 @@ import { type NodeName, type StoreId, type StoreName, storeNameOf } from '@merid
 import { type LayoutDefinition, withRetired } from '@meridian/core/cluster/definitions/layout-definition';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
+import { namespacesLostWith } from '../store/only-replicas.ts';
 import type { KnownStores } from '../strong/registers/known-stores.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
-import { namespacesLostWith } from './only-replicas.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'coverage' | 'peers' | 'placement' | 'self'>;
 

@@ -17,8 +17,8 @@ import { problemOfRegions, problemsOfHistory } from '@meridian/core/cluster/plac
 import type { RequestOptions } from '../../service/request.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { layoutProgress } from '../../store/layout-notes.ts';
+import { namespacesLostWith } from '../../store/only-replicas.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
-import { namespacesLostWith } from '../only-replicas.ts';
 import { isStranded, losesDropped, refuseStranded } from '../stranded-namespaces.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'peers' | 'placement' | 'self' | 'store'>;

@@ -2,7 +2,7 @@ import type { StoreName } from '@meridian/core/base/ids';
 import type { Side } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
-import type { Catalog } from '../store/catalog.ts';
+import type { Catalog } from './catalog.ts';
 
 /**
  * Returns the namespaces that lose keys if `store` is retired (declared lost), because any other replicas of those keys are retired
