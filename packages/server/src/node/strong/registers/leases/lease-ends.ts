@@ -1,3 +1,4 @@
+import { MeridianError } from '@meridian/core/base/errors';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import type { OpenLease } from '@meridian/core/consensus/paxos/readers';
 import { END_LEASE, type EndLeaseCall, endLeaseResult } from '@meridian/core/protocol/calls';
@@ -62,7 +63,13 @@ export class LeaseEnds {
   async #ask(key: RecordKey, { grantor, reader }: OpenLease, requestId: string): Promise<boolean> {
     const { self, peers, calls } = this.#context;
     const call: EndLeaseCall = [END_LEASE, reader, namespaceIdOf(key)];
-    if (grantor.name === self.store) return (await this.#grants.onEnd(call)) === grantor.id;
+    try {
+      if (grantor.name === self.store) return (await this.#grants.onEnd(call)) === grantor.id;
+    } catch (error) {
+      // A shared store keeps its leases in the database, which can fail like a call.
+      if (error instanceof MeridianError) return false;
+      throw error;
+    }
     const node = peers.ofStore(grantor.name)?.node;
     const answer = node && calls.call(node, requestId, 2 * LEASE_KEPT_MS, call, endLeaseResult).catch(() => undefined);
     return (await answer) === grantor.id;

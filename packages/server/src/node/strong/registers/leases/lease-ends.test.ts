@@ -1,0 +1,11 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { type NamespaceId, recordKey } from '@meridian/core/base/ids';
+import { expect, it } from 'vitest';
+import { LeaseEnds } from './lease-ends.ts';
+
+it('takes a failure of its own database for a call that has failed', async () => {
+  const onEnd = () => Promise.reject(new MeridianError('STORE_UNAVAILABLE', 'The store failed.'));
+  const ends = new LeaseEnds({ self: { store: 'us-1' } } as never, { onEnd } as never);
+  const lease = { grantor: { name: 'us-1', id: 'us-1.a' }, reader: 'eu-1.a' };
+  expect(await ends.end(recordKey('shop.1' as NamespaceId, 'key'), lease as never, 'test')).toBe(false);
+});
