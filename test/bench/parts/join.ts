@@ -31,7 +31,7 @@ async function figuresOf({ session, options, say }: PartContext, namespaces: num
     for (const url of urls) await bulkLoad(http, url, 0, options.joinedKeys / namespaces);
     await until(async () => (await keysHeld(http, far.url)) >= options.joinedKeys);
     // The sizes of a store lag behind an import, and each plan counts on.
-    await until(async () => (await region.plan()).refill.keys > 0.45 * options.joinedKeys);
+    await until(async () => (await region.plan()).refill.keys > 0.9 * options.joinedKeys);
     const joining = await region.startJoining();
     const startedAtMs = performance.now();
     const plan = await region.grow();
