@@ -26,6 +26,7 @@ interface Announced {
 
 /** A neighbour that has stepped aside is either leaving, and answers at once, or has a stalled disk. */
 const NOT_SERVING_MS = 50;
+/** The shortest pause before a create is announced again. */
 const AGAIN_MS = 5;
 
 /**

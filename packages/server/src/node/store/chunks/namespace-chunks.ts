@@ -54,7 +54,7 @@ export class NamespaceChunks {
       after = (await this.next(after)).chunk.upTo;
   }
 
-  /** Adjusts a chunk by a change of one of its rows, or only flags it as stale unless there `isTime`. Returns whether the chunk is up to date. */
+  /** Adjusts a chunk by a change of one of its rows, or only flags it as stale if `isTime` is false. Returns whether the chunk is up to date. */
   adjust(change: RowChange, isTime: boolean): boolean {
     return this.list.adjust(change.key, (chunk) => isTime && this.#adjust(chunk, change));
   }

@@ -21,7 +21,7 @@ import { type SavedSize, savedSizes, saveSizes } from './saved-sizes.ts';
 
 /** Commits may spend so much time on adjusting digests in each period. A store with more writes is cheaper to read again. */
 const ADJUSTING = { forMs: 200, periodMs: 10_000 };
-/** A smaller namespace is counted faster than its rules are checked. */
+/** A namespace with fewer chunks is not saved, because checking the replicas of all its partitions usually costs more than a scan. */
 const SAVED_CHUNKS_MIN = 4;
 
 /** The size of a namespace in this node's store. */
@@ -143,7 +143,7 @@ export class StoreChunks {
     }
   }
 
-  /** A digest of all that decides the chunks of a namespace, beside its rows. There is none while keys move. */
+  /** Hashes the chunk size and the replicas of each partition, on which saved digests depend. It is `undefined` while keys move. */
   #rulesOf(id: NamespaceId): string | undefined {
     const namespace = this.#catalog.byId(id);
     if (!namespace || namespace === 'dropped' || this.#catalog.change) return undefined;
