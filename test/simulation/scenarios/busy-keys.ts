@@ -12,6 +12,8 @@ import {
   transact,
   withDemoDelays,
 } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
+import { createLocks, deleteKey, LOCKS, removeSoon } from './staging.testing.ts';
+import { Watcher } from './watcher.testing.ts';
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
 const STRONG = { in: 'bank', level: 'strong', timeoutMs: 5_000 } as const;
@@ -233,6 +235,33 @@ export function vanishedWaitersHoldUpTheNextOnce(): Promise<void> {
     const ms = await msOf(cluster, () => unlock(cluster, 'us-1').then(() => next));
     ok(ms < 1_200, `the lock is handed over after ${ms} ms`);
   });
+}
+
+/** Proposers often find a value chosen that their own store lacks, or is no replica for. That must not hold back others' watchers. */
+export function watcherMovesBesideBusyKeys(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    await createLocks(cluster);
+    const watcher = new Watcher(cluster, LOCKS.in);
+    await cluster.time.sleep(20_000);
+    await watcher.connect('us-1');
+    const busy = ratesOf(cluster, 3, 45, (node, name, client) =>
+      transaction(cluster, node, name, [['a', `cart-${client}`]], ['a', `cart-${client}`], 500),
+    );
+    await cluster.put('us-1', 'lock', 'holder', LOCKS);
+    await deleteKey(cluster, 'us-1', 'lock', LOCKS.in);
+    await cluster.time.sleep(40_000);
+    const { stalenessMs } = watcher;
+    ok(stalenessMs !== null && stalenessMs < 12_000, `a watcher may be ${stalenessMs} ms behind`);
+    await watcher.connect('eu-1');
+    deepStrictEqual(watcher.resets, ['start'], 'a watcher that has kept up is reset');
+    await busy;
+  };
+  const prepare = (cluster: TestCluster): void => {
+    withDemoDelays(cluster);
+    removeSoon(cluster);
+    cluster.simulated.keepDeletedMs = 30_000;
+  };
+  return inBank(play, {}, prepare, { us: 2, eu: 1, ap: 1 });
 }
 
 export function waitersMoveOnWhenTheirNodeStops(): Promise<void> {

@@ -6,6 +6,8 @@ const CLIENT = { checkAhead: () => undefined };
 
 /** A client that follows which keys a namespace has. It takes its keys and its cursor from one connection to the next. */
 export class Watcher {
+  readonly resets: string[] = [];
+  stalenessMs: number | null = null;
   readonly #cluster: TestCluster;
   readonly #namespace: string;
   readonly #keys = new Set<string>();
@@ -60,6 +62,8 @@ export class Watcher {
 
   #take(event: WatchEvent): void {
     if (event.type === 'reset') this.#keys.clear();
+    if (event.type === 'reset') this.resets.push(event.reason);
+    if ('stalenessMs' in event) this.stalenessMs = event.stalenessMs;
     if (event.type === 'put') this.#keys.add(event.key);
     if (event.type === 'delete') this.#keys.delete(event.key);
   }

@@ -13,8 +13,8 @@ type Dependencies = Pick<
   'catalog' | 'clock' | 'localStore' | 'peers' | 'placement' | 'store' | 'unstreamed'
 >;
 
-/** More than are taken while one of them waits for `UNFLAGGED_MS`. */
-const REPORTS_MAX = (2 * UNFLAGGED_MS) / PING_MS;
+/** More than are taken while one of them waits for `UNFLAGGED_MS`, in a store that may be as much behind. */
+const REPORTS_MAX = (3 * UNFLAGGED_MS) / PING_MS;
 /** These are always tracked. Their cuts hold for fewer regions too, so a new namespace has one at once. */
 const EVERYWHERE = {
   eventual: { mode: 'eventual', placement: 'all' },
@@ -85,8 +85,7 @@ export class Cuts {
     const { namespace } = tracked;
     const isStrong = namespace.mode === 'strong';
     const isInDoubt = ({ records, registers }: Unstreamed): boolean => records || (isStrong && registers);
-    const isOfDoubt = (peer: Peer): boolean =>
-      peer.isUp && (isInDoubt(peer.unstreamed) || (isStrong && peer.hasUntold));
+    const isOfDoubt = (peer: Peer): boolean => peer.isUp && isInDoubt(peer.unstreamed);
     if (isInDoubt(own) || [...peers.all()].some(isOfDoubt)) {
       tracked.reports = [];
       return;

@@ -3,6 +3,7 @@ import type { NodeName, RecordKey, StoreId } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import {
   bytesOnceChosen,
+  decodeBallots,
   decodeRegister,
   encodeRegister,
   encodeRegisterValue,
@@ -307,6 +308,17 @@ export class DurableAcceptor {
   /** Reads this replica's state of a register, including the in-memory knowledge that its value is chosen. */
   async held(key: RecordKey): Promise<RegisterState> {
     return this.#registerOf(key, await this.#context.localStore.readBytes(key)) ?? EMPTY_REGISTER;
+  }
+
+  /** Whether this store has accepted the ballot or a later one, as far as the node can tell without waiting for a disk or a database. */
+  isKnownToHave(key: RecordKey, ballot: Ballot): boolean {
+    try {
+      const bytes = this.#context.localStore.readBytesAtHand(key);
+      return compareBallots((bytes && decodeBallots(bytes).accepted) ?? ZERO_BALLOT, ballot) >= 0;
+    } catch {
+      // The row is damaged, which the next question about it will report.
+      return false;
+    }
   }
 
   /**

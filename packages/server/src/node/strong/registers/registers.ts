@@ -8,7 +8,7 @@ import { cannotBeRemoved } from '@meridian/core/consensus/paxos/cache-entry';
 import type { ChangeRequest, Verdict } from '@meridian/core/consensus/paxos/change';
 import type { Found, Transition } from '@meridian/core/consensus/paxos/operation';
 import { startChanges, startIdentity, startRead } from '@meridian/core/consensus/paxos/proposer';
-import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
+import type { RegisterState, RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { addReply, replyAt } from '@meridian/core/consensus/paxos/tally';
 import { valueIn } from '@meridian/core/record/mutation';
 import type { Random } from '../../../ports/random.ts';
@@ -217,12 +217,12 @@ export class Registers {
   }
 
   #announced({ key }: OperationCall, outcome: RunOutcome): RunOutcome {
-    const { catalog, peers, self } = this.#context;
-    const { chosen, behind } = outcome.done;
-    if (chosen) this.#notices.tell(key, chosen, behind.includes(self.store));
-    if (!outcome.chosenButNotHere) return outcome;
-    peers.onUntold();
-    if (catalog.isReplicaHere(key)) this.#notices.noteOnlyHere(key, outcome.chosenButNotHere);
+    const { done, chosenButNotHere } = outcome;
+    const chosen = done.chosen ?? chosenButNotHere;
+    if (!chosen) return outcome;
+    // This store answers first, and has often got the value by the time that the others have answered.
+    const wasMissing = chosenButNotHere !== undefined || done.behind.includes(this.#context.self.store);
+    this.#notices.tell(key, chosen, wasMissing && !this.#acceptor.isKnownToHave(key, chosen));
     return outcome;
   }
 
@@ -271,14 +271,16 @@ export class Registers {
    * or may lack the value itself. So this node proposes the value again if necessary, which makes its own store the one that replicates
    * it.
    *
-   * Returns the ballot of a value that this store may still have missed, if there is one.
+   * Returns the state of this store's row afterwards. The row says at once that its value is chosen, because replication waits for that.
    * @throws QUORUM_UNAVAILABLE
    */
-  async settle(key: RecordKey, noted: Ballot, requestId: string, deadline: Deadline): Promise<Ballot | undefined> {
+  async settle(key: RecordKey, noted: Ballot, requestId: string, deadline: Deadline): Promise<RegisterState> {
     // This brings the row to hand, so that the other replicas need not send a value that this store has.
     if (this.#context.store.shared) await this.#acceptor.held(key);
     await this.#settle(key, noted, requestId, deadline);
-    return (await this.#acceptor.held(key)).missed;
+    const state = await this.#acceptor.held(key);
+    if (state.committed) await this.#acceptor.flagAsChosen(new Map([[key, state.committed.ballot]]));
+    return state;
   }
 
   async #settle(key: RecordKey, noted: Ballot, requestId: string, deadline: Deadline): Promise<void> {

@@ -47,7 +47,7 @@ export class ChosenNotices {
   tell(key: RecordKey, ballot: Ballot, isMissingHere = false): void {
     const { catalog, peers } = this.#context;
     const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
-    this.#flags.add(key, ballot, isOwn && !isMissingHere);
+    if (!isMissingHere || catalog.isReplicaHere(key)) this.#flags.add(key, ballot, isOwn && !isMissingHere);
     // If this store proposed the value but has not accepted it, do not tell the replicas that it is chosen. They would rely on this
     // store to replicate the value, which it cannot do. Left untold, one of them proposes the value again (`UnfinishedProposals`).
     if (isOwn && isMissingHere) {
@@ -59,11 +59,6 @@ export class ChosenNotices {
     for (const { store } of catalog.holders(key)) {
       for (const peer of peers.nodesOf(store)) if (peer.isUp) this.#add(peer.node, key, ballot);
     }
-  }
-
-  /** Flags a chosen ballot that this store lacks, so that its own reads know that they are behind. */
-  noteOnlyHere(key: RecordKey, ballot: Ballot): void {
-    this.#flags.add(key, ballot, false);
   }
 
   #add(node: NodeName, key: RecordKey, { round, proposer }: Ballot): void {

@@ -6,7 +6,7 @@ import type { CancelTimer } from '../../../../ports/clock.ts';
 import type { Random } from '../../../../ports/random.ts';
 import type { StoredRow } from '../../../../ports/store.ts';
 import { Deadline } from '../../../runtime/deadline.ts';
-import { LARGE_BYTES } from '../../../runtime/limits.ts';
+import { LARGE_BYTES, UNFLAGGED_MS } from '../../../runtime/limits.ts';
 import { yieldToOthers } from '../../../runtime/timing.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { pagesOf } from '../../../store/pages.ts';
@@ -22,6 +22,8 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'bootstrap' | 'links
  */
 const UNSETTLED_MS = 3_000;
 const LOOK_MS = 1_000;
+/** A proposal that is finished within this time of being accepted is replicated within `UNFLAGGED_MS`, like any other. */
+const IN_TIME_MS = UNFLAGGED_MS - 1_000;
 /** How many unfinished proposals are resolved concurrently. The number is low, so that client requests are not slowed down. */
 const AT_ONCE = 64;
 /** How many unfinished proposals are tracked in memory. Any beyond that are found later, by a scan of the store. */
@@ -40,6 +42,8 @@ interface Unsettled {
    */
   readonly isMissed: boolean;
   readonly seenAtMs: number;
+  /** Whether a commit has accepted the proposal at that time. Otherwise its value may have been chosen long before. */
+  readonly isNew: boolean;
 }
 
 /**
@@ -58,7 +62,8 @@ export class UnfinishedProposals {
   #isScanning = false;
   /** The proposals that are being finished. */
   readonly #running = new Map<RecordKey, Unsettled>();
-  #settledAtMs = Number.NEGATIVE_INFINITY;
+  /** When an attempt to finish a proposal last failed, or ended late. */
+  #lateAtMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
   /** Called with each page of a scan, so that others need no scan of their own. */
@@ -91,8 +96,12 @@ export class UnfinishedProposals {
 
   /** Whether a value may have been chosen long ago, although no store replicates it yet. That holds until after the retry of a failure. */
   get isOverdue(): boolean {
-    const hasJustSettled = this.#context.clock.monotonicMs() - this.#settledAtMs < UNSETTLED_MS + 2 * LOOK_MS;
-    return !this.knowsAll || this.#running.size > 0 || hasJustSettled;
+    const wasJustLate = this.#context.clock.monotonicMs() - this.#lateAtMs < UNSETTLED_MS + 2 * LOOK_MS;
+    return !this.knowsAll || wasJustLate || this.#running.values().some((unsettled) => this.#isLate(unsettled));
+  }
+
+  #isLate({ isNew, seenAtMs }: Unsettled): boolean {
+    return !isNew || this.#context.clock.monotonicMs() - seenAtMs > IN_TIME_MS;
   }
 
   /** Whether `keys` has every unfinished proposal of the store. */
@@ -121,11 +130,15 @@ export class UnfinishedProposals {
   }
 
   note(key: RecordKey, ballot: Ballot, isMissed = false): void {
+    this.#note(key, ballot, isMissed, false);
+  }
+
+  #note(key: RecordKey, ballot: Ballot, isMissed: boolean, isNew: boolean): void {
     const before = this.#unsettled.get(key);
     if (sameBallot(before?.ballot, ballot) && before?.isMissed === isMissed) return;
     if (before) this.#unsettled.delete(key);
     if (this.#unsettled.size >= KEYS_MAX) this.#hasMore = true;
-    else this.#unsettled.set(key, { ballot, isMissed, seenAtMs: this.#context.clock.monotonicMs() });
+    else this.#unsettled.set(key, { ballot, isMissed, isNew, seenAtMs: this.#context.clock.monotonicMs() });
   }
 
   /**
@@ -149,7 +162,8 @@ export class UnfinishedProposals {
       if (!isRegisterBytes(record)) continue;
       const { accepted, committed, missed } = decodeBallots(record);
       if (missed) this.note(key, missed, true);
-      else if (accepted && accepted !== committed && !this.#flags().has(key, accepted)) this.note(key, accepted);
+      else if (accepted && accepted !== committed && !this.#flags().has(key, accepted))
+        this.#note(key, accepted, false, !this.#running.has(key));
       else if (!sameBallot(this.#unsettled.get(key)?.ballot, accepted)) this.#unsettled.delete(key);
       this.#flags().onRow(key, accepted, committed);
     }
@@ -190,18 +204,22 @@ export class UnfinishedProposals {
     }
     this.#running.set(key, unsettled);
     const deadline = new Deadline(clock, this.#mayBeLarge(key, unsettled) ? TIMEOUT_MS.large : TIMEOUT_MS.small);
-    this.#registers
+    void this.#registers
       .settle(key, ballot, 'settle', deadline)
       .then(
-        (missed) => {
+        ({ missed, accepted, committed }) => {
           if (missed) this.note(key, missed, true);
+          return !missed && accepted === committed;
         },
-        // If no majority answers, the proposal is tracked again and retried later.
-        () => this.note(key, ballot, isMissed),
+        () => {
+          // If no majority answers, the proposal is tracked again and retried later.
+          this.note(key, ballot, isMissed);
+          return false;
+        },
       )
-      .finally(() => {
+      .then((isFinished) => {
         this.#running.delete(key);
-        this.#settledAtMs = this.#context.clock.monotonicMs();
+        if (!isFinished || this.#isLate(unsettled)) this.#lateAtMs = clock.monotonicMs();
         this.#settleDue();
       });
   }

@@ -48,8 +48,8 @@ export interface OperationCall {
 export interface RunOutcome {
   readonly done: Done;
   /**
-   * The chosen ballot, if this node's own store has not accepted its value and so cannot replicate it. `done.chosen` is then `null`, so
-   * that the other replicas are not notified, and one of them proposes the value again.
+   * The chosen ballot, if this node's own store has not accepted its value and so cannot replicate it. `done.chosen` is then `null`.
+   * `ChosenNotices` decides whether the other replicas may be told.
    */
   readonly chosenButNotHere?: Ballot | undefined;
   readonly hops: readonly Hop[];
