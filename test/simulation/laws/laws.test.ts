@@ -20,6 +20,7 @@ it.each([
   [1_000_096_130, 'the same in three regions'],
   [2_000_057_407, 'a put at a store that knows neither the value nor the changes before it'],
   [2_000_040_693, 'a loser that an unseen removal has made the winner'],
+  [3_000_119_026, 'a write-back of what a concurrent removal saw lose'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });
