@@ -62,7 +62,7 @@ const WINS_MAX = 8;
 
 type Notes = Pick<Written, 'past' | 'disputed' | 'wins'>;
 type Overwrite = Extract<Step, { kind: 'put' | 'delete' }>;
-type Unstated<Some = Fact> = Some extends Fact ? Omit<Some, 'store' | 'order' | 'life'> : never;
+type Unstated<Some = Fact> = Some extends Fact ? Omit<Some, 'store' | 'order' | 'step' | 'life'> : never;
 
 /** Rules 2, 3, 8 and 9: what the steps of one write do to the facts that stand at its store. */
 export function effectOf(steps: readonly Step[], facts: readonly Fact[], writer: Writer): WriteEffect {
@@ -99,6 +99,7 @@ class Write {
   readonly #writer: Writer;
   #standing: readonly Fact[];
   #life: Life = [0, 0];
+  #step = 0;
 
   constructor(standing: readonly Fact[], writer: Writer) {
     this.#standing = standing;
@@ -106,6 +107,7 @@ class Write {
   }
 
   take(step: Step): void {
+    this.#step = this.#writer.nextOrder();
     this.#life = presentLife(this.#standing);
     const birthMs = Math.max(Math.floor(this.#writer.nowMs), this.#life[1] + 1);
     if (step.kind !== 'delete' && step.kind !== 'touch' && this.#values().length === 0) this.#life = [birthMs, birthMs];
@@ -129,7 +131,13 @@ class Write {
   }
 
   #state(unstated: Unstated): void {
-    const fact = { ...unstated, store: this.#writer.store, order: this.#writer.nextOrder(), life: this.#life };
+    const fact = {
+      ...unstated,
+      store: this.#writer.store,
+      order: this.#writer.nextOrder(),
+      step: this.#step,
+      life: this.#life,
+    };
     this.facts.push(fact);
     this.#standing = [fact, ...this.#standing];
   }

@@ -14,6 +14,8 @@ interface Stated {
   readonly store: string;
   /** Stands for the time. The writes of a key are made one after the other, so right clocks give them this order. */
   readonly order: number;
+  /** The same order, but the facts of one step are equal in it. */
+  readonly step: number;
   readonly life: Life;
 }
 

@@ -6,7 +6,6 @@ import {
   type Form,
   firstUnseen,
   hasFound,
-  latestFirst,
   ofKind,
   sumOf,
   type Written,
@@ -29,7 +28,7 @@ type Change = FieldChange | Count;
 /** Somebody who wants a field to hold `to`: a store by its changes, or the PUT. */
 interface Rival {
   readonly party: string;
-  readonly order: number;
+  readonly step: number;
   readonly to: Json | undefined;
 }
 
@@ -79,7 +78,12 @@ export function decideObject(
     const outer = new Set(own.map((one) => one.path.length));
     return outer.has(path.length) && outer.size > 1 ? `${party} ${outer.size - 1}` : party;
   };
-  const parties = new Set(losers.sort(latestFirst).map((one) => partyOf(one, one.path)));
+  const ranked = losers.map((one) => ({ step: one.step, party: partyOf(one, one.path) }));
+  const parties = new Set(
+    ranked
+      .sort((one, other) => other.step - one.step || one.party.localeCompare(other.party))
+      .map(({ party }) => party),
+  );
   const lost = [...parties].map((party) =>
     version((rivals, path) => rivals.findLast((one) => partyOf(one, path) === party) ?? rivals[0]),
   );
@@ -147,7 +151,7 @@ class ChangedObject {
     if (!latest) return value;
     const sum = sumOf(counts);
     const isLoser = counted(this.#type, first.to, sum) === undefined;
-    const alone = { party: latest.store, order: latest.order, to: counted(this.#type, undefined, sum) };
+    const alone = { party: latest.store, step: latest.step, to: counted(this.#type, undefined, sum) };
     return (
       counted(this.#type, value, sum) ?? (isLoser ? pick([{ ...first, party: PUT, to: value }, alone], path).to : value)
     );
@@ -160,7 +164,7 @@ class ChangedObject {
     sets: readonly FieldChange[],
     below: readonly Change[],
   ): readonly Rival[] {
-    const ofPut = { party: PUT, order: this.#put?.order ?? 0, to: held };
+    const ofPut = { party: PUT, step: this.#put?.step ?? 0, to: held };
     const makesObject = sets.find(({ to }) => isObject(to)) ?? below.find(givesValue);
     const latest = sets[0] ?? makesObject;
     if (!latest || (sets.length === 0 && isObject(held))) return [ofPut];
@@ -186,7 +190,7 @@ class ChangedObject {
     const isStale = sets.some(({ earlier }) =>
       earlier.some(({ change }) => !this.#past.has(change) || isCarried(change)),
     );
-    return ofPut.order > latest.order && !isStale ? [ofPut, ...rivals] : [...rivals, ofPut];
+    return ofPut.step > latest.step && !isStale ? [ofPut, ...rivals] : [...rivals, ofPut];
   }
 
   /** Whether one of these changes had seen the PUT, or the PUT has left the field alone or has written the same. */
@@ -214,8 +218,8 @@ class ChangedObject {
   }
 }
 
-function rivalOf({ store, order }: Change, to: Json | undefined): Rival {
-  return { party: store, order, to };
+function rivalOf({ store, step }: Change, to: Json | undefined): Rival {
+  return { party: store, step, to };
 }
 
 export function givesValue(change: Change): boolean {
