@@ -9,7 +9,7 @@ import { releasedPastOf } from '../legacy/left-alone.ts';
 import { isPlain } from '../legacy/sibling-kinds.ts';
 import { digestOfJson, NO_DIGEST, UNKNOWN_DIGEST } from '../objects/digests.ts';
 import { type ObjectType, releasedCollectionOf } from '../objects/object-types.ts';
-import { type Path, pathOf } from '../objects/paths.ts';
+import { namesIn, type Path, pathOf } from '../objects/paths.ts';
 import type { ShownObject } from '../objects/shown-object.ts';
 import { blanked, storedAt } from '../objects/stored-fields.ts';
 import { CONTEXT_TALLIES_MAX } from '../view/contexts.ts';
@@ -61,6 +61,10 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
     object.type !== 'json' ? 0 : key.parts.table.bytes < SMALL_TABLE_BYTES ? EARLIER_MAX : EARLIER_MAX_IF_LARGE;
   let lastPlace = pages.reduce((last, { summary }) => Math.max(last, summary.lastPlace), 0);
   const spare: FieldEntry[] = [];
+  const written = new Set<Path>();
+  // The members of a replaced object are gone, whether this store has blanked them or not.
+  const isReplaced = (path: Path): boolean =>
+    written.has(path) || (over[0] !== undefined && wasReplaced(over[0], draft.at(path)));
   for (const step of steps) {
     const { path } = step;
     const here = draft.at(path);
@@ -72,7 +76,9 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
     // A field that is missing already may still be in conflict, if a removal has won it.
     const isUnknown = step.before === undefined && others.length === 0 && !here.some(({ kind }) => kind === 'field');
     // What is blanked in the stored value must lie under a change.
-    if (!step.value && isUnknown && !stored[0]?.has(path)) continue;
+    if (!step.value && isUnknown && (!stored[0]?.has(path) || pathsAround(object.type, path).some(isReplaced)))
+      continue;
+    written.add(path);
     draft.drop(here);
     // The winner has no object in this field, but another value may. That object must keep its members, so the change ignores that value.
     const keeping = step.value === EMPTY_OBJECT ? others.filter((other) => other.object.hasObjectAt(path)) : [];
@@ -117,6 +123,12 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
 /** Whether a change has replaced what a stored value has in this field. That may be blanked, so it must never show again. */
 function wasReplaced(value: CrdtEntry['dot'], here: readonly CrdtEntry[]): boolean {
   return here.some((change) => change.kind === 'field' && change.over.some((dot) => sameDot(dot, value)));
+}
+
+/** The paths of the objects that a field lies in, without the outermost. */
+function pathsAround(type: ObjectType, path: Path): readonly Path[] {
+  const names = namesIn(path);
+  return names.slice(1).map((_name, at) => pathOf(type, names.slice(0, at + 1)));
 }
 
 function isLarge(before: SetStep['before']): boolean {

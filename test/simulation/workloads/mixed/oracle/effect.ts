@@ -289,7 +289,13 @@ class Write {
     const earlier = ofKind(this.#standing, 'field').find((fact) => isInside(fact) && fact.path.length === path.length);
     const hasOthers = values.some(({ base, value }) => base !== winner?.base && value.type === type);
     // There is nothing to remove.
-    const isStored = winner?.base && fieldOf(formOf(winner.base, this.#standing).value, path) !== undefined;
+    const stored = winner?.base;
+    const isStored =
+      stored &&
+      fieldOf(formOf(stored, this.#standing).value, path) !== undefined &&
+      !ofKind(this.#standing, 'field').some(
+        (one) => one.type === type && isWithin(path, one.path) && one.saw.has(stored),
+      );
     if (to === undefined && shown === undefined && !earlier && !hasOthers && !isStored) return;
     if (this.#writer.isLww && winner?.conflicts?.some((conflict) => isWithin(conflict.split('.'), path)))
       this.ledger.push(...losersAmong(values).filter(({ base, value }) => base === winner.base && value.type === type));
