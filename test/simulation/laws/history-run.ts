@@ -228,7 +228,8 @@ export class HistoryRun {
   /** The old format notes neither what a client has read beyond its replica, nor that a key begins anew. */
   #noteWeaknessOf(write: Write): void {
     const { body, isPart, saw, met } = write;
-    if (begins(write) && this.#replicas.some(({ isUpgraded }) => isUpgraded)) this.lawsOfUnnotedWrites.push('gone');
+    if (begins(write) && this.#replicas.some(({ isUpgraded }) => isUpgraded))
+      this.lawsOfUnnotedWrites.push('gone', 'kept');
     if (body && (isPart || !saw.isSubsetOf(met))) this.lawsOfUnnotedWrites.push('alone', 'kept');
   }
 

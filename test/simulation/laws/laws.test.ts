@@ -21,6 +21,9 @@ it.each([
   [2_000_057_407, 'a put at a store that knows neither the value nor the changes before it'],
   [2_000_040_693, 'a loser that an unseen removal has made the winner'],
   [3_000_119_026, 'a write-back of what a concurrent removal saw lose'],
+  [5_000_189_351, 'the same with a merge, where the last writer wins'],
+  [5_000_100_039, 'a second write-back of an object that has had many counters'],
+  [5_000_144_016, 'a change that shows only in a value which its client has not chosen'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });

@@ -179,9 +179,8 @@ export class Judge {
 
     if (values[0] && !isUnclear && this.#isOrderly()) {
       const wins = holds(values[0].body, fact);
-      const staysReplaced = (one: Write) =>
-        one.sets && !this.#hasRival(one, fact.field) && !this.#isDisputedWinner(fact, one);
-      if (wins && isCopied && replacers.some(staysReplaced)) yield ['alone', `${write.name} was replaced and is back`];
+      if (wins && isCopied && replacers.some((one) => one.sets && !this.#hasRival(one, fact.field)))
+        yield ['alone', `${write.name} was replaced and is back`];
       if (!wins && shows(all, fact) && replacers.length === 0 && !this.#hasRival(write, fact.field))
         yield ['alone', `${write.name} has lost without a rival`];
     }
@@ -217,20 +216,6 @@ export class Judge {
     if (this.#clocks.skewMs > 0 && this.#wholes.some(({ saw, met }) => !saw.isSubsetOf(met))) return false;
     const ofAllFields = this.#writes.filter(({ isWhole, sets = [] }) => isWhole || sets.length > 1);
     return !ofAllFields.some((one) => this.#wholes.some((other) => areConcurrent(one, other)));
-  }
-
-  /**
-   * A merge saw the fact lose a conflict. A client saw it win, and wrote it back at a store that lacked what it had read. That store cannot
-   * tell this from a change by the client, so the two may compete, but only in a conflict that shows.
-   */
-  #isDisputedWinner(fact: WrittenFact, merge: Write): boolean {
-    const isWrittenBack = (put: Write) =>
-      put.body && holds(put.body, fact) && areConcurrent(put, merge) && !put.saw.isSubsetOf(put.met);
-    return (
-      !shows(merge.before.values.slice(0, 1), fact) &&
-      this.#wholes.some(isWrittenBack) &&
-      this.#view.values[0]!.conflicts.includes(fact.field)
-    );
   }
 
   #hasRival(of: Write, field: string): boolean {

@@ -8,6 +8,7 @@ import {
   sequenceIn,
   type VersionVector,
 } from '@meridian/core/record/causality/version-vector';
+import { UNKNOWN_DIGEST } from '@meridian/core/record/objects/digests';
 import type { ListAnswer, ReadAnswer, WriteAnswer } from '@meridian/server/node/service/key-values';
 import { contextIn } from '../../cluster/requests.ts';
 import { type Route, UNKNOWN } from './front.ts';
@@ -192,6 +193,7 @@ export class JudgedRequest implements Listener {
       read: read && seenIn(history, read.vector),
       knows: (fact) => known.has(fact),
       isBehindClient: after.siblings[0]?.notes?.life.firstMs === 0,
+      lacksWins: after.siblings[0]?.notes?.wins.includes(UNKNOWN_DIGEST) ?? false,
       past: seenIn(history, before ? before.vector : after.vector).facts,
     });
     const replaces = [...effect.replaces, ...removed];

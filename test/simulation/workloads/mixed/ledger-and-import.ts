@@ -10,6 +10,7 @@ import type { Front, Route } from './front.ts';
 import { describeShown, type KeyHistory, SHOWN } from './key-history.ts';
 import { isFailure, type Operation } from './operation.ts';
 import { type Loser, losersAmong } from './oracle/effect.ts';
+import { ofKind } from './oracle/facts.ts';
 import { hiddenValues, wholeValues } from './oracle/shown.ts';
 import { describe, fieldOf, isObject, isSame, type Path, type Shown } from './oracle/values.ts';
 import { shownOf } from './reads.ts';
@@ -45,7 +46,7 @@ export async function checkLedger(
   const losers: readonly Loser[] = [
     ...losersAmong(wholeValues(facts, nowMs, true)).map((loser) => asListedBeside(loser, moved)),
     ...hiddenValues(facts, nowMs),
-    ...moved.map((loser, at) => withEarliestEnd(withoutObjectsLostBefore(loser, moved.slice(0, at)), moved)),
+    ...moved.map((loser, at) => withEarliestEnd(withoutFieldsLostBefore(loser, moved.slice(0, at)), moved)),
   ];
   const missing = losers.find(
     (loser) => loser.endMs > nowMs && !formsOf(loser, moved).some((form) => isListed(form, listed)),
@@ -85,9 +86,15 @@ function asListedBeside({ lostAt, ...loser }: Loser, moved: readonly Loser[]): L
 /** If two stores move the same value to the ledger at once, one entry stays, with the lifetime that its store knew. */
 function withEarliestEnd(loser: Loser, moved: readonly Loser[]): Loser {
   const hasLostWhole = !!loser.base && !loser.lostAt;
-  const same = moved.filter(
-    ({ base, value, lostAt }) => base === loser.base && ((hasLostWhole && !lostAt) || isSame(value, loser.value)),
-  );
+  const hasLostSame = ({ value, lostAt }: Loser): boolean =>
+    lostAt
+      ? lostAt.some(
+          (path) =>
+            loser.lostAt?.some((own) => own.join() === path.join()) &&
+            isSame(fieldOf(value, path), fieldOf(loser.value, path)),
+        )
+      : hasLostWhole;
+  const same = moved.filter((one) => one.base === loser.base && (hasLostSame(one) || isSame(one.value, loser.value)));
   return { ...loser, endMs: Math.min(loser.endMs, ...same.map(({ endMs }) => endMs)) };
 }
 
@@ -97,11 +104,15 @@ function formsOf(loser: Loser, moved: readonly Loser[]): readonly Loser[] {
   return [loser, ...moved.filter(({ base, lostAt }) => base === loser.base && !lostAt)];
 }
 
-/** A write has one entry in the ledger, its first. So an object that it has lost is there without the later edits of its members. */
-function withoutObjectsLostBefore(loser: Loser, earlier: readonly Loser[]): Loser {
-  const hasLostObject = ({ value, lostAt, base }: Loser, path: Path): boolean =>
-    base === loser.base && isObject(fieldOf(value, path)) && !!lostAt?.some((lost) => lost.join() === path.join());
-  const isNew = (path: Path) => !hasLostObject(loser, path) || !earlier.some((one) => hasLostObject(one, path));
+/** A write has one entry in the ledger, its first. So what it has lost is there without later increments, or edits of its members. */
+function withoutFieldsLostBefore(loser: Loser, earlier: readonly Loser[]): Loser {
+  const isCounted = (path: Path): boolean =>
+    ofKind(loser.changes ?? [], 'count').some((count) => count.path.join() === path.join());
+  const hasLost = ({ value, lostAt, base }: Loser, path: Path): boolean =>
+    base === loser.base &&
+    (isObject(fieldOf(value, path)) || isCounted(path)) &&
+    !!lostAt?.some((lost) => lost.join() === path.join());
+  const isNew = (path: Path) => !hasLost(loser, path) || !earlier.some((one) => hasLost(one, path));
   return loser.lostAt ? { ...loser, lostAt: loser.lostAt.filter(isNew) } : loser;
 }
 

@@ -26,7 +26,8 @@ export interface Notes {
   readonly disputed: readonly number[];
   /**
    * The last few fields that earlier puts had won against a change, as `digestOfWin` names them. A put that still holds such a value has only
-   * carried it along. So it loses to the successors of that change, as the earlier put would have.
+   * carried it along. So it loses to the successors of that change, as the earlier put would have. `UNKNOWN_DIGEST` says that its
+   * store lacked some of what the client had read, so that any field may be such a win.
    */
   readonly wins: readonly number[];
   /** The time of the last write that has folded changes into this value, or 0. */

@@ -13,6 +13,7 @@ const EARLIER_TOTALS_MAX = 8;
 /**
  * Adds to the count that the writing store has at a path, or starts one. The record must have that store's last count: otherwise the new
  * one starts at zero, and replaces the earlier increments on other replicas. With `keepsEarlier`, the count remembers its last totals.
+ * It goes on with that when the object has shrunk, because clients may still hold contexts without totals.
  */
 export function addCount(
   draft: Draft,
@@ -38,7 +39,7 @@ export function addCount(
     start: own?.start ?? dot.sequence,
     total: (own?.total ?? 0n) + by,
     earlier:
-      own && keepsEarlier
+      own && (keepsEarlier || own.earlier.length > 0)
         ? [...own.earlier, { sequence: own.dot.sequence, total: own.total }].slice(-EARLIER_TOTALS_MAX)
         : [],
     place: rest.place,

@@ -44,7 +44,7 @@ export interface Count extends Written {
   readonly start: Sequence;
   /** The sum of the store's increments since `start`. */
   readonly total: Amount;
-  /** The totals before the last few increments, the oldest first. Only an object with more counts than a context can carry has them. */
+  /** The totals before the last few increments, the oldest first. Only an object that has had more counts than a context can carry has them. */
   readonly earlier: readonly Total[];
   readonly place: number;
   /** When the key would have ended as the writer saw it. Only a count of the key itself has an end and a session. */

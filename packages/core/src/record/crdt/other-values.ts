@@ -80,7 +80,8 @@ export function othersByDot(present: ShownKey, context: Context, isPut: boolean)
   const others = key.values.filter(
     (one) => one !== named && (one.sources.length > 0 || !isUntouched(one) || covers(context.vector, one.dot)),
   );
-  const kept = keepingDots(key, others, new Set(saved.map((value) => rootOfChanges(key, value))));
+  const roots = saved.filter((value) => showsAllChanges(key, value)).map((value) => rootOfChanges(key, value));
+  const kept = keepingDots(key, others, new Set(roots));
   return {
     context,
     isFound: named !== undefined,
@@ -102,9 +103,18 @@ function keepingDots(
   return values.filter((value) => {
     const root = rootOfChanges(key, value);
     const isSaved = root === undefined || saved.has(root);
-    saved.add(root);
+    if (showsAllChanges(key, value)) saved.add(root);
     return isSaved && value.sources.length > 0;
   });
+}
+
+/** A change that the client of a put had read elsewhere can only lose against that value, and may not show in it at all. */
+function showsAllChanges({ parts }: ShownKey, { object, sources: [source] }: ShownValue): boolean {
+  const seen = source?.notes?.seen;
+  if (!object || !seen?.size) return true;
+  return !changesIn(parts.table.pagesOfFields(object.root.path)).some(
+    ({ kind, dot }) => kind === 'field' && covers(seen, dot),
+  );
 }
 
 /** How the paths of the changes that apply to a value begin. `undefined` if none apply. */

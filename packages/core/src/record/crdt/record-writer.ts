@@ -4,7 +4,7 @@ import { BY_DOT, type Context, NOTHING_SEEN } from '../causality/context.ts';
 import type { Dot } from '../causality/dot.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { EARLIEST_LIFE, type Life, lifeOf, NO_PATHS, type Notes } from '../causality/notes.ts';
-import { EMPTY_RECORD, hasNotes, type Sibling, type VersionedRecord } from '../causality/record.ts';
+import { EMPTY_RECORD, hasNotes, type VersionedRecord } from '../causality/record.ts';
 import { isOvertakenAt, type NewValue, updateRecord, type Writing } from '../causality/update.ts';
 import type { VersionVector } from '../causality/version-vector.ts';
 import { descends, join, meet } from '../causality/version-vector.ts';
@@ -172,10 +172,7 @@ export class RecordWriter {
       life: body ? lifeOfPut(this.#lifeOf(true), record, context) : this.#lifeOf(false),
       seen: seenBy(record, context, body !== null),
       disputed: body && context && record.changes ? disputedBy(this.#shown, context) : NO_PATHS,
-      wins:
-        body && context && (record.changes || record.siblings.some(hasWins))
-          ? winsBefore(this.#shown, context)
-          : NO_PATHS,
+      wins: body && context ? winsBefore(record, context, () => this.#shown) : NO_PATHS,
       foldedMs: 0,
     };
   }
@@ -206,10 +203,6 @@ export class RecordWriter {
     this.#key = undefined;
     this.#steps += 1;
   }
-}
-
-function hasWins({ notes }: Sibling): boolean {
-  return Boolean(notes?.wins.length);
 }
 
 function hasTotals({ totals, fieldTotals }: Context): boolean {

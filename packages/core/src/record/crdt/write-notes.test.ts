@@ -48,3 +48,16 @@ describe('merges that a put has replaced at a store that lacks them', () => {
     expect(replicas.values()).toEqual([{ ...json, paid: true }]);
   });
 });
+
+it('lets a put win a field, though an unseen put has taken away all changes that its client had read', () => {
+  const replicas = started(true);
+  replicas.write(1, merge({ size: 'S' }));
+  replicas.heal();
+  replicas.write(1, merge({ size: 'M' }));
+  replicas.write(0, put({ size: 'S' }));
+  const context = replicas.context(0);
+  replicas.write(0, put({}));
+  replicas.write(0, put({ size: 'XL' }, undefined, context));
+  replicas.heal();
+  expect(replicas.values()[0]).toEqual({ size: 'XL' });
+});

@@ -6,7 +6,7 @@ import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { type Life, NO_PATHS } from '../causality/notes.ts';
 import type { VersionedRecord } from '../causality/record.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
-import { digestOfJson, digestOfText } from '../objects/digests.ts';
+import { digestOfJson, digestOfText, UNKNOWN_DIGEST } from '../objects/digests.ts';
 import { JsonBase } from '../objects/object-base.ts';
 import type { Path } from '../objects/paths.ts';
 import { digestOfWin, firstUnseen, PUT_PARTY, type Rival } from '../objects/shown-object.ts';
@@ -35,8 +35,9 @@ export function seenBy(record: VersionedRecord, context: Context | undefined, is
   let seen = context?.inherited ?? EMPTY_VECTOR;
   for (const { dot, notes } of record.siblings)
     if (notes?.seen.size && hasSeen(read, dot)) seen = join(seen, notes.seen);
+  const hasHadChanges = record.changes || context?.totals || record.siblings.some(({ notes }) => notes?.seen.size);
   // A store that lacks some of what the client has read cannot tell whether the key has had changes.
-  const mayHaveHadChanges = record.changes || context?.totals || (isPut && !descends(record.vector, read.vector));
+  const mayHaveHadChanges = hasHadChanges || (isPut && !descends(record.vector, read.vector));
   return seen.size > 0 || mayHaveHadChanges ? join(seen, read.vector) : seen;
 }
 
@@ -65,9 +66,18 @@ export function disputedBy(key: ShownKey, context: Context): readonly number[] {
 }
 
 /** `Notes.wins`: those of the replaced value, and the fields that it has won against changes that the client has seen. */
-export function winsBefore(key: ShownKey, context: Context): readonly number[] {
+export function winsBefore(
+  { vector, changes, siblings }: VersionedRecord,
+  context: Context,
+  shown: () => ShownKey,
+): readonly number[] {
+  const known = changes || siblings.some(({ notes }) => notes?.wins.length) ? knownWins(shown(), context) : NO_PATHS;
+  return descends(vector, vectorBeyond(context)) ? known : [...known, UNKNOWN_DIGEST];
+}
+
+function knownWins(key: ShownKey, context: Context): readonly number[] {
   const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
-  const former = replaced?.notes?.wins ?? NO_PATHS;
+  const former = replaced?.notes?.wins.filter((win) => win !== UNKNOWN_DIGEST) ?? NO_PATHS;
   if (object?.type !== 'json' || !replaced) return former;
   const mayHaveLost = (one: CrdtEntry): boolean =>
     one.kind === 'field' && covers(context.vector, one.dot) && !one.over.some((dot) => sameDot(dot, replaced.dot));

@@ -9,7 +9,7 @@ import type { CrdtTable } from '../crdt/crdt-table.ts';
 import type { Amount } from '../edits/amount.ts';
 import { isObject } from '../edits/json-members.ts';
 import { guessedRead } from '../legacy/left-alone.ts';
-import { digestOfJson, digestOfText, NO_DIGEST } from './digests.ts';
+import { digestOfJson, digestOfText, NO_DIGEST, UNKNOWN_DIGEST } from './digests.ts';
 import { amountInField, fieldOfAmount } from './field-amounts.ts';
 import { JsonBase, type MemberChanges, MembersBase, type ObjectBase } from './object-base.ts';
 import type { ObjectType } from './object-types.ts';
@@ -241,9 +241,9 @@ export class ShownObject {
       const isStale = fields.some(({ earlier }) =>
         earlier.some((one) => (notes ? !covers(notes.seen, one.dot) : one.was === putDigest)),
       );
-      const isCarried =
-        !!notes?.wins.length &&
-        fields.some(({ earlier }) => earlier.some((one) => notes.wins.includes(digestOfWin(path, putDigest, one.dot))));
+      const mayHaveWon = (against: Dot) => (win: number) =>
+        win === UNKNOWN_DIGEST || win === digestOfWin(path, putDigest, against);
+      const isCarried = fields.some(({ earlier }) => earlier.some((one) => notes?.wins.some(mayHaveWon(one.dot))));
       const isLater = (timeMs - latest.timeMs || compareDots(dot, latest.dot)) > 0;
       const putWins = !isStale && !isCarried && isLater;
       rivals.splice(putWins ? 0 : rivals.length, 0, put);

@@ -43,6 +43,7 @@ export interface Writer {
   readonly knows: (fact: Fact) => boolean;
   /** Whether the client has read more than the store has, of this key or of removed ones. */
   readonly isBehindClient: boolean;
+  readonly lacksWins: boolean;
   /** All that the record had seen before the write. */
   readonly past: ReadonlySet<Fact>;
 }
@@ -51,6 +52,7 @@ export interface Writer {
 export interface Loser extends Shown {
   readonly lostAt?: readonly Path[];
   readonly base?: Fact | undefined;
+  readonly changes?: readonly Fact[];
 }
 
 export interface WriteEffect extends Effect {
@@ -60,7 +62,7 @@ export interface WriteEffect extends Effect {
 
 const WINS_MAX = 8;
 
-type Notes = Pick<Written, 'past' | 'disputed' | 'wins'>;
+type Notes = Pick<Written, 'past' | 'disputed' | 'wins' | 'lacksWins'>;
 type Overwrite = Extract<Step, { kind: 'put' | 'delete' }>;
 type Unstated<Some = Fact> = Some extends Fact ? Omit<Some, 'store' | 'order' | 'step' | 'life'> : never;
 
@@ -198,7 +200,8 @@ class Write {
       values.find(({ base }) => base && base === seen?.own) ??
       values.find(({ base, changes }) => isRead(base ?? changes[0]));
     const base = last?.base;
-    if (!base) return { past, disputed: [], wins: [] };
+    const lacksWins = seen !== undefined && this.#writer.lacksWins;
+    if (!base) return { past, disputed: [], wins: [], lacksWins };
     const form = formOf(base, facts);
     const disputed = ofKind(last.changes, 'field').flatMap((change) => {
       const [first, name] = [firstUnseen(change, read), [change.type, ...change.path].join()];
@@ -216,7 +219,7 @@ class Write {
       )
       .sort((one, other) => one.path.join().localeCompare(other.path.join()))
       .map((against) => ({ against, held: fieldOf(last.value, against.path) }));
-    return { past, disputed, wins: [...base.wins, ...wins].slice(-WINS_MAX) };
+    return { past, disputed, wins: [...base.wins, ...wins].slice(-WINS_MAX), lacksWins };
   }
 
   #writeBeside(step: Overwrite, seen: Seen, notes: Notes): void {

@@ -33,6 +33,8 @@ export interface Written extends Stated, Form {
   readonly disputed: readonly string[];
   /** The last changes that the values before it had won against, each with what that value held in the field. */
   readonly wins: readonly { readonly against: FieldChange; readonly held: Json | undefined }[];
+  /** Whether its store lacked some of what the client had read, and so cannot know these. */
+  readonly lacksWins: boolean;
 }
 
 /** Gives a value another form, which has taken in changes. It matters for as long as that value stands. */

@@ -181,6 +181,7 @@ class ChangedObject {
     if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));
     if (!hasPutChanged || areJoined) return rivals;
     const isCarried = (change: Fact) =>
+      this.#put?.lacksWins ||
       this.#put?.wins.some(
         (win) =>
           win.against === change &&

@@ -1,6 +1,6 @@
 // Rule 8: what becomes of the values that a write does not replace, if it replaces changes that they share.
 
-import { type Fact, type FieldChange, ofKind, type Seen } from './facts.ts';
+import { type Fact, type FieldChange, formOf, ofKind, type Seen } from './facts.ts';
 import { type Whole, wholeValues } from './shown.ts';
 import { describe, isObject, isWithin, type Value } from './values.ts';
 
@@ -18,12 +18,20 @@ function versionsIn(facts: readonly Fact[], nowMs: number): readonly Versions[] 
 }
 
 /** Stored values keep their place, but the changes of each type must be in one value that is written anew. */
-function keeping(values: readonly Versions[], saved: Set<Value['type']>): readonly Versions[] {
-  return values.filter(([{ value, changes, base }]) => {
+function keeping(values: readonly Versions[], saved: Set<Value['type']>, facts: readonly Fact[]): readonly Versions[] {
+  return values.filter(([winner]) => {
+    const { value, changes, base } = winner;
     const isSaved = changes.length === 0 || saved.has(value.type);
-    if (changes.length > 0) saved.add(value.type);
+    if (showsChanges(winner, facts)) saved.add(value.type);
     return isSaved && base;
   });
+}
+
+/** Whether a value has changes, and its writer had read none of them. */
+function showsChanges({ base, changes }: Whole, facts: readonly Fact[]): boolean {
+  return (
+    changes.length > 0 && !(base && ofKind(changes, 'field').some((change) => formOf(base, facts).past.has(change)))
+  );
 }
 
 export function othersBesideContent(content: Value, facts: readonly Fact[], nowMs: number): OtherValues {
@@ -32,6 +40,7 @@ export function othersBesideContent(content: Value, facts: readonly Fact[], nowM
   const kept = keeping(
     values.filter((versions) => !versions.includes(named!)),
     new Set(),
+    facts,
   );
   return {
     folded: kept.map(([winner]) => winner),
@@ -78,7 +87,8 @@ export function othersBesideOne(
   );
   const kept = keeping(
     others,
-    new Set(saved.filter(([{ changes }]) => changes.length > 0).map(([{ value }]) => value.type)),
+    new Set(saved.filter(([winner]) => showsChanges(winner, facts)).map(([{ value }]) => value.type)),
+    facts,
   );
   return {
     folded: kept.map(([winner]) => winner),
