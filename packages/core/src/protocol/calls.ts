@@ -395,11 +395,18 @@ const countedValue = nullable(text(1_000_000));
 /** The subtotals of a counter as a client saw them. Each entry has a store id, that store's sequence, and its subtotal at that write. */
 export const sentTotals = list(tuple(storeId, sequence, text(64)), 4096);
 export type SentTotals = ValueOf<typeof sentTotals>;
+const sentFieldTotals = list(tuple(whole, sentTotals), 4096);
 /** `Context.fieldTotals` and `Context.shownAs`. */
-export const sentFieldContext = tuple(nullable(list(tuple(whole, sentTotals), 4096)), nullable(whole));
+export const sentFieldContext = tuple(nullable(sentFieldTotals), nullable(whole));
 export type SentFieldContext = ValueOf<typeof sentFieldContext>;
-/** Appended to the result of an edit: the counter's new value, and each store's share of the counter, for the writer's new context. */
-const counted = tuple(countedValue, nullable(sentTotals));
+/**
+ * Appended to the result of an edit: the counter's new value, and each store's share of the counter, for the writer's new context.
+ * From version 13 on, that of a put or delete also has the totals of fields.
+ */
+export const ofCounter = tuple(countedValue, nullable(sentTotals));
+export const counted = extended(ofCounter, sentFieldTotals) as Shape<
+  readonly [...ValueOf<typeof ofCounter>, ValueOf<typeof sentFieldTotals>?]
+>;
 export const editedWriteResult = extended(writeResult, counted) as Shape<
   readonly [...WriteResult, ValueOf<typeof counted>?]
 >;

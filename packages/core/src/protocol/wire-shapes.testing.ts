@@ -4,6 +4,7 @@ import {
   backupResult,
   changeResult,
   consultResult,
+  counted,
   digestsResult,
   editedChangeResult,
   editedWriteResult,
@@ -15,6 +16,7 @@ import {
   leaseResult,
   listedResult,
   mergeResult,
+  ofCounter,
   readManyResult,
   readResult,
   readStepResult,
@@ -35,7 +37,7 @@ import {
 } from './calls.ts';
 import { announcedVersions, sentDetails } from './extra-fields.ts';
 import { messageIn } from './messages.ts';
-import { REGIONS_SINCE } from './protocol.ts';
+import { LIVES_SINCE, REGIONS_SINCE } from './protocol.ts';
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
 export function wireShapes(version: number): string {
@@ -75,6 +77,6 @@ export function wireShapes(version: number): string {
     subscribersResult,
     ...(version < REGIONS_SINCE ? [] : [shortRegisterResult, readStepResult, writeStepResult]),
   ]
-    .map((shape) => shape.name)
+    .map(({ name }) => (version < LIVES_SINCE ? name.replace(counted.name, ofCounter.name) : name))
     .join('\n');
 }

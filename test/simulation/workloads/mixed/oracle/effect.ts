@@ -223,11 +223,11 @@ class Write {
   }
 
   #writeBeside(step: Overwrite, seen: Seen, notes: Notes): void {
-    const { nowMs, past, isBehindClient } = this.#writer;
+    const { nowMs, past, lacksWins } = this.#writer;
     const [facts, isPut] = [this.#standing, step.kind === 'put'];
     const { folded, rewritten } = seen.named
       ? othersBesideContent(seen.named, facts, nowMs)
-      : othersBesideOne(seen, isPut, facts, nowMs, isBehindClient);
+      : othersBesideOne(seen, isPut, facts, nowMs, lacksWins || !seen.past!.isSubsetOf(past));
     this.#dropUnshown();
     const isIncluded = (count: Count) => !seen.isOfOne || !seen.type || count.type === seen.type || past.has(count);
     this.replaces.push(...ofKind([...seen.facts], 'count').filter(isIncluded));
