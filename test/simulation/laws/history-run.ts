@@ -9,7 +9,7 @@ import { holdsValue } from '@meridian/core/record/view/key-parts';
 import type { WholeValue } from '@meridian/core/record/view/whole-values';
 import { FIELDS, type History, type Step } from './histories.ts';
 import { begins, holds, Judge, type Law, type Value, type View, type Write } from './laws.ts';
-import { isDead, Replica } from './replica.ts';
+import { isDead, Replica, withoutEndingLosers } from './replica.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const STEP_MS = 30;
@@ -248,7 +248,8 @@ export class HistoryRun {
     for (const to of [1, 2]) this.#send(0, to);
     const records = [inOtherOrder, ...this.#replicas.map(({ bytes }) => bytes)];
     const mayBeRemoved = this.#history.setting === 'removal' && records.every((one) => isDead(one, this.#nowMs));
-    if (!mayBeRemoved && new Set(records.map((bytes) => bytes?.toBase64())).size > 1)
+    const compared = this.#history.setting === 'clocks' ? records.map(withoutEndingLosers) : records;
+    if (!mayBeRemoved && new Set(compared.map((bytes) => bytes?.toBase64())).size > 1)
       this.#complain('agree', 'the records differ');
   }
 

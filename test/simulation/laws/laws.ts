@@ -258,6 +258,8 @@ export class Judge {
     // The versions that a put keeps beside its own are made of what its store has.
     const isMissed = (merge: Write, put: Write) => !put.saw.has(merge) || (put.isPart && !put.met.has(merge));
     const merges = this.#writes.filter(({ sets, before }) => sets?.includes(fact.field) && shows(before.values, fact));
-    return this.#wholes.some((put) => carries(put) && merges.some((one) => isMissed(one, put) && isElsewhere(one, put)));
+    return this.#wholes.some(
+      (put) => carries(put) && merges.some((one) => isMissed(one, put) && isElsewhere(one, put)),
+    );
   }
 }

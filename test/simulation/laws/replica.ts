@@ -94,3 +94,11 @@ export class Replica {
 export function isDead(bytes: Uint8Array | undefined, nowMs: number): boolean {
   return !bytes || (recordDeadFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= nowMs;
 }
+
+/** Clocks that differ end a value in the ledger at different moments. Until the next comparison, one replica may then still list it. */
+export function withoutEndingLosers(bytes: Uint8Array | undefined): Uint8Array | undefined {
+  const record = bytes && decodeRecord(bytes);
+  return (
+    record && encodeRecord({ ...record, ledger: record.ledger.filter(({ sibling }) => sibling.expiresAtMs === null) })
+  );
+}

@@ -8,7 +8,8 @@ import {
   sequenceIn,
   type VersionVector,
 } from '@meridian/core/record/causality/version-vector';
-import { UNKNOWN_DIGEST } from '@meridian/core/record/objects/digests';
+import { digestOfText, UNKNOWN_DIGEST } from '@meridian/core/record/objects/digests';
+import { pathOf } from '@meridian/core/record/objects/paths';
 import type { ListAnswer, ReadAnswer, WriteAnswer } from '@meridian/server/node/service/key-values';
 import { contextIn } from '../../cluster/requests.ts';
 import { type Route, UNKNOWN } from './front.ts';
@@ -194,6 +195,8 @@ export class JudgedRequest implements Listener {
       knows: (fact) => known.has(fact),
       isBehindClient: after.siblings[0]?.notes?.life.firstMs === 0,
       lacksWins: after.siblings[0]?.notes?.wins.includes(UNKNOWN_DIGEST) ?? false,
+      disputes: ({ type, path }) =>
+        after.siblings[0]?.notes?.disputed.includes(digestOfText(pathOf(type, path))) ?? false,
       past: seenIn(history, before ? before.vector : after.vector).facts,
     });
     const replaces = [...effect.replaces, ...removed];

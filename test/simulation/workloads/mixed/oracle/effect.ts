@@ -5,6 +5,7 @@ import {
   type Earlier,
   type Effect,
   type Fact,
+  type FieldChange,
   firstUnseen,
   formOf,
   hasFound,
@@ -44,6 +45,8 @@ export interface Writer {
   /** Whether the client has read more than the store has, of this key or of removed ones. */
   readonly isBehindClient: boolean;
   readonly lacksWins: boolean;
+  /** Whether the product has noted a field as disputed. It decides only where a stored field may have been blanked. */
+  readonly disputes: (change: FieldChange) => boolean;
   /** All that the record had seen before the write. */
   readonly past: ReadonlySet<Fact>;
 }
@@ -207,6 +210,7 @@ class Write {
       const [first, name] = [firstUnseen(change, read), [change.type, ...change.path].join()];
       if (read.has(change) || first?.change !== firstUnseen(change, form.past)?.change) return [];
       if (change.saw.has(base) && (first?.change === change || !seen?.own)) return [];
+      if (change.saw.has(base) && this.#writer.disputes(change)) return name;
       return base.disputed.includes(name) || !hasFound(first, fieldOf(form.value, change.path)) ? name : [];
     });
     const wins = ofKind(last.changes, 'field')
