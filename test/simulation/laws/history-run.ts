@@ -111,8 +111,11 @@ export class HistoryRun {
       const about = { isWhole: true, creates: true, setsEnd: true, endMs, facts, replaces: () => true };
       this.#write(at, `put ${brief(body)}`, this.#overwrite(body, endMs), about);
     },
-    delete: ({ at }) =>
-      holdsValue(this.#replicas[at]!.record) && this.#write(at, 'delete', this.#overwrite(null, NEVER), DELETE),
+    delete: ({ at }) => {
+      // Where the last writer wins, no write replaces what its replica lacks. So a delete has not seen that through an earlier put.
+      const about = this.#history.isLww ? { ...DELETE, saw: this.#has[at]! } : DELETE;
+      if (holdsValue(this.#replicas[at]!.record)) this.#write(at, 'delete', this.#overwrite(null, NEVER), about);
+    },
     read: (step) => this.#read(step),
     save: (step) => this.#save(step),
     update: (step) => {

@@ -253,6 +253,9 @@ export class Judge {
       put === fact.write || (put.body && put.saw.has(fact.write) && (put.isPart || holds(put.body, fact)));
     const isElsewhere = (merge: Write, put: Write) =>
       put.isOfLoser ||
+      this.#wholes.some(
+        (other) => put.previous && other.met.has(put.previous) && put.met.has(other) && !put.saw.has(other),
+      ) ||
       [put, ...put.saw].some((other) => !other.met.has(merge) && !merge.met.has(other)) ||
       this.#wholes.some((other) => areConcurrent(other, put) && merge.saw.has(other));
     // The versions that a put keeps beside its own are made of what its store has.

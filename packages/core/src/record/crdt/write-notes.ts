@@ -55,6 +55,8 @@ export function disputedBy(key: ShownKey, context: Context): readonly number[] {
   );
   const { seen = EMPTY_VECTOR, disputed = NO_PATHS } = replaced.notes ?? {};
   const isDisputed = (change: FieldEntry): boolean => {
+    // In the format of 0.4.0, neither of the two tells whether the client has read an earlier change.
+    if (!change.life && !replaced.notes) return false;
     const first = firstUnseen(change, context.vector);
     // The client has read the field again since the replaced value was written.
     if (first !== firstUnseen(change, seen)) return false;
