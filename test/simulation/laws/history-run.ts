@@ -23,6 +23,8 @@ interface Held extends Value {
   readonly isPart: boolean;
   readonly isOfLoser: boolean;
   readonly own?: Write;
+  /** Its context lacks some of what it has seen, because the replica that gave it did. */
+  readonly hasLessContext: boolean;
 }
 
 type Act = (writer: RecordWriter) => ReturnType<RecordWriter['edit' | 'overwrite']>;
@@ -166,7 +168,9 @@ export class HistoryRun {
     const [value, context] = [values[taken], this.#replicas[at]!.context(isPart ? taken : undefined)];
     // The `valueContext` of the old format does not say what the client has read either.
     if (isPart && !this.#replicas[at]!.isUpgraded) this.lawsOfUnnotedWrites.push('alone', 'kept');
-    this.#clients[client] = value && { ...value, isPart, isOfLoser: taken > 0, saw: this.#known(at), context };
+    const saw = this.#known(at);
+    const hasLessContext = !saw.isSubsetOf(this.#has[at]!);
+    this.#clients[client] = value && { ...value, isPart, isOfLoser: taken > 0, saw, context, hasLessContext };
     this.#tell(`at ${at}: client ${client} reads ${brief(value?.body)}${isPart ? ' with its valueContext' : ''}`);
   }
 
@@ -179,7 +183,17 @@ export class HistoryRun {
     const body = { ...held.body, [field]: value };
     const name = `client ${client} saves ${brief(body)}${asksRefusal ? ' unless that is a conflict' : ''}`;
     const own = this.#write(at, name, this.#overwrite(body, endMs, context, asksRefusal), {
-      ...{ isWhole: true, creates: true, isPart, isOfLoser, body, saw, endMs, previous: held.own },
+      ...{
+        isWhole: true,
+        creates: true,
+        isPart,
+        isOfLoser,
+        body,
+        saw,
+        endMs,
+        previous: held.own,
+        hasLessContext: held.hasLessContext,
+      },
       facts: held.body[field] === value ? [] : [{ field, value }],
       replaces: (fact) => !holds(body, fact) && (!isPart || holds(held.body, fact)),
     });
@@ -189,6 +203,7 @@ export class HistoryRun {
         body,
         own,
         saw: new Set([...saw, own]),
+        hasLessContext: held.hasLessContext || !saw.isSubsetOf(own.met),
         context: replica.contextAfter(context),
       };
     else if (!asksRefusal) this.#complain('taken', `${name} is refused`);
@@ -201,16 +216,14 @@ export class HistoryRun {
     return (writer) => writer.overwrite(context, value, asksRefusal);
   }
 
-  #write(at: number, name: string, act: Act, about: Partial<Write>): Write | undefined {
+  #write(at: number, name: string, act: Act, about: Partial<Write & Pick<Held, 'hasLessContext'>>): Write | undefined {
     const [replica, met, before] = [this.#replicas[at]!, this.#has[at]!, this.#view(at)];
     // An edit that has to make the object around its field writes that object again, which ends a conflict about it.
     const makesInner = this.#history.workload.isNested && !about.isWhole && !jsonOf(replica.values()[0])?.inner;
     const { answer, isStored } = replica.write(act);
     if (!isStored) {
       this.#tell(`at ${at}: ${name} is refused`);
-      // The context in the answer to a write leaves out what that replica lacked, so the client has to read it again.
-      const hasLessContext = about.previous && !about.previous.saw.isSubsetOf(about.previous.met);
-      if (about.saw?.symmetricDifference(met).size === 0 && !hasLessContext)
+      if (about.saw?.symmetricDifference(met).size === 0 && !about.hasLessContext)
         this.#complain('taken', `${name} is refused`);
       return undefined;
     }
