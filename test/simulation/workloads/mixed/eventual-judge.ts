@@ -12,7 +12,7 @@ import { decodeRecord, decodeVector } from '@meridian/core/record/codec/record-c
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import type { RecordWrite, UpdateView } from '@meridian/server/ports/store';
-import type { Member } from '../../cluster/member.ts';
+import { isWhole, type Member } from '../../cluster/member.ts';
 import { keyIn } from '../../cluster/targets.ts';
 import type { UpdateWatcher } from '../../cluster/watched-store.ts';
 import { type Front, type Route, UNKNOWN } from './front.ts';
@@ -70,7 +70,11 @@ export class EventualJudge {
         this.#front.nowMs,
         `${route.member.name} ${operation.isRedis ? 'redis' : route.level}: ${operation.text}`,
       );
-      this.#writers.set(history, [...(this.#writers.get(history) ?? []), request]);
+      const open = this.#writers.get(history) ?? [];
+      // Nodes of a database that is being bootstrapped forward to each other, so a write cannot be told from that of a twin.
+      if (open.some((one) => one.route.member.disk === route.member.disk) && !isWhole(route.member))
+        history.isJudged = false;
+      this.#writers.set(history, [...open, request]);
     }
     const reply = await this.#front.send(route, operation.send, request);
     for (const history of written)
