@@ -104,15 +104,20 @@ function formsOf(loser: Loser, moved: readonly Loser[]): readonly Loser[] {
   return [loser, ...moved.filter(({ base, lostAt }) => base === loser.base && !lostAt)];
 }
 
-/** A write has one entry in the ledger, its first. So what it has lost is there without later increments, or edits of its members. */
+/** A write has one entry in the ledger, its first. What it has lost is there with the increments and edits of members of that moment. */
 function withoutFieldsLostBefore(loser: Loser, earlier: readonly Loser[]): Loser {
-  const isCounted = (path: Path): boolean =>
-    ofKind(loser.changes ?? [], 'count').some((count) => count.path.join() === path.join());
-  const hasLost = ({ value, lostAt, base }: Loser, path: Path): boolean =>
-    base === loser.base &&
-    (isObject(fieldOf(value, path)) || isCounted(path)) &&
-    !!lostAt?.some((lost) => lost.join() === path.join());
-  const isNew = (path: Path) => !hasLost(loser, path) || !earlier.some((one) => hasLost(one, path));
+  const isListedAs = (first: Loser, path: Path): boolean => {
+    const [both, isHere] = [[first, loser], (other: Path) => other.join() === path.join()];
+    const isCounted = both.some(({ changes = [] }) => ofKind(changes, 'count').some((count) => isHere(count.path)));
+    // With its increments, the field of the first may be the same as the winner's.
+    if (isCounted && first.loser !== undefined && first.loser === loser.loser) return first.base === loser.base;
+    return (
+      first.base === loser.base &&
+      !!first.lostAt?.some(isHere) &&
+      both.every(({ value }) => isObject(fieldOf(value, path)))
+    );
+  };
+  const isNew = (path: Path) => !earlier.some((one) => isListedAs(one, path));
   return loser.lostAt ? { ...loser, lostAt: loser.lostAt.filter(isNew) } : loser;
 }
 

@@ -56,6 +56,8 @@ export interface Loser extends Shown {
   readonly lostAt?: readonly Path[];
   readonly base?: Fact | undefined;
   readonly changes?: readonly Fact[];
+  /** `Whole.loser`. */
+  readonly loser?: string | undefined;
 }
 
 export interface WriteEffect extends Effect {
