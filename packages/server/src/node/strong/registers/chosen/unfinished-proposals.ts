@@ -97,7 +97,7 @@ export class UnfinishedProposals {
   /** Whether a value may have been chosen long ago, although no store replicates it yet. That holds until after the retry of a failure. */
   get isOverdue(): boolean {
     const wasJustLate = this.#context.clock.monotonicMs() - this.#lateAtMs < UNSETTLED_MS + 2 * LOOK_MS;
-    return !this.knowsAll || wasJustLate || this.#running.values().some((unsettled) => this.#isLate(unsettled));
+    return !this.knowsAll || wasJustLate || [...this.#running.values()].some((unsettled) => this.#isLate(unsettled));
   }
 
   #isLate({ isNew, seenAtMs }: Unsettled): boolean {
