@@ -31,6 +31,7 @@ export class LayoutChanges implements Fault {
   #epoch = 0;
   #isOver = false;
   #isChanging = false;
+  #isInjecting = false;
 
   constructor({ cluster, tell, onWipe, workloads }: Run, random: SeededRandom) {
     this.#cluster = cluster;
@@ -40,8 +41,10 @@ export class LayoutChanges implements Fault {
     this.#faults = new LayoutFaults(cluster, random.fork(), tell, onWipe, this.#quietKeys);
   }
 
-  finish(): Promise<void> {
-    return untilChanged(this.#cluster, () => !this.#isChanging);
+  /** A fault that waits for a phase can outlast all others, so the time for the change counts from its end. */
+  async finish(): Promise<void> {
+    await untilChanged(this.#cluster, () => !this.#isInjecting);
+    await untilChanged(this.#cluster, () => !this.#isChanging);
   }
 
   stop(): void {
@@ -85,7 +88,7 @@ export class LayoutChanges implements Fault {
       this.#quietKeys.run(isOver),
       this.#isOver
         ? undefined
-        : this.#faults.inject({ phase, isDone, isOver, before: storesOf(before), after: storesOf(after) }),
+        : this.#inject({ phase, isDone, isOver, before: storesOf(before), after: storesOf(after) }),
     ]);
     played.catch(() => undefined);
     while (!reached) {
@@ -100,6 +103,13 @@ export class LayoutChanges implements Fault {
     }
     this.#cluster.endChange(reached);
     this.#tell(`the layout is ${describe(reached)}`);
+  }
+
+  async #inject(change: Parameters<LayoutFaults['inject']>[0]): Promise<void> {
+    this.#isInjecting = true;
+    await this.#faults.inject(change).finally(() => {
+      this.#isInjecting = false;
+    });
   }
 
   #progress() {
