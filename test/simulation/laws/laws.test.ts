@@ -25,6 +25,7 @@ it.each([
   [5_000_100_039, 'a second write-back of an object that has had many counters'],
   [5_000_144_016, 'a change that shows only in a value which its client has not chosen'],
   [7_000_209_839, 'a write-back of a hash whose put and change have the old format'],
+  [386_493_004, 'a put after one of the old format, which has replaced changes'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });

@@ -36,8 +36,9 @@ export function seenBy(record: VersionedRecord, context: Context | undefined, is
   for (const { dot, notes } of record.siblings)
     if (notes?.seen.size && hasSeen(read, dot)) seen = join(seen, notes.seen);
   const hasHadChanges = record.changes || context?.totals || record.siblings.some(({ notes }) => notes?.seen.size);
-  // A store that lacks some of what the client has read cannot tell whether the key has had changes.
-  const mayHaveHadChanges = hasHadChanges || (isPut && !descends(record.vector, read.vector));
+  // A store cannot tell whether the key has had changes if it lacks some of what the client has read, or that has no notes.
+  const cannotTell = context && (!descends(record.vector, read.vector) || record.siblings.some(({ notes }) => !notes));
+  const mayHaveHadChanges = hasHadChanges || (isPut && cannotTell);
   return seen.size > 0 || mayHaveHadChanges ? join(seen, read.vector) : seen;
 }
 
