@@ -1,4 +1,4 @@
-import { type RecordKey, recordKey, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { type RecordKey, recordKey, type Sequence, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { parseSegmentName, type SegmentName } from '@meridian/core/protocol/backup-names';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import { openedAt, pointAt, type StorePoint } from '@meridian/server/cli/restore/restore-point';
@@ -435,8 +435,12 @@ class BackupRun {
     if ((member.process?.node.layoutProgress.epoch ?? 0) > 0) return;
     // The last request of a crashed process may arrive late. It tells of its own moment, and the new process has removed keys since.
     if ((this.#crashedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) >= end.atMs - EPOCH_MS) return;
+    // Another node of a shared store may have overtaken this segment, and copied the deletion.
+    const latest = this.#copied({ ...end, upTo: Number.MAX_SAFE_INTEGER as Sequence });
+    const hasValue = (record: Uint8Array) =>
+      (deadFromMs(record) ?? Number.POSITIVE_INFINITY) > EPOCH_MS + this.#time.nowMs;
     for (const [key, record] of left)
-      if ((deadFromMs(record) ?? Number.POSITIVE_INFINITY) > EPOCH_MS + this.#time.nowMs)
+      if (hasValue(record) && hasValue(latest.get(key)!))
         throw new InvariantBroken(
           6,
           `${member.storeName} has removed ${JSON.stringify(key)}, and its copy up to ${end.upTo} still has a value`,
