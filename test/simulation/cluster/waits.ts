@@ -31,14 +31,14 @@ export async function until(
 }
 
 /** Waits until there is no lag for a while: a store may only just be about to find that it lacks something. */
-export function untilLagEnds(cluster: SimulatedCluster, what: string): Promise<void> {
+export function untilLagEnds(cluster: SimulatedCluster, what: string, lagOf = lagIn): Promise<void> {
   const { time } = cluster;
   let laggedAtMs = time.nowMs;
   const isQuiet = (): boolean => {
-    if (lagIn(cluster).length > 0) laggedAtMs = time.nowMs;
+    if (lagOf(cluster).length > 0) laggedAtMs = time.nowMs;
     return time.nowMs - laggedAtMs > QUIET_MS;
   };
-  return until(time, what, recoveryMsOf(cluster), isQuiet, () => lagIn(cluster).join(', '));
+  return until(time, what, recoveryMsOf(cluster), isQuiet, () => lagOf(cluster).join(', '));
 }
 
 /** Waits until a change of the layout has ended. */
@@ -46,6 +46,15 @@ export function untilChanged({ time, members }: SimulatedCluster, hasEnded: () =
   const progress = () =>
     members.map(({ name, process }) => `${name} ${JSON.stringify(process?.node.layoutProgress)}`).join(', ');
   return until(time, 'the layout to be changed:', CHANGED_MS, hasEnded, progress);
+}
+
+/** Only the nodes that are not filled or not connected. The upkeep after a workload can keep the streams busy for a long time. */
+export function silenceIn({ members }: SimulatedCluster): string[] {
+  return members.flatMap(({ name, process }) => {
+    const figures = process?.node.metrics();
+    if (!figures?.isFilled) return `${name} is not filled`;
+    return figures.peers.flatMap(({ node, reachable }) => (reachable ? [] : `${name} does not reach ${node}`));
+  });
 }
 
 function lagIn({ members }: SimulatedCluster): string[] {

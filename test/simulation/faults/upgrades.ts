@@ -2,10 +2,11 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Member } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import { RECOVERY_MS, until, untilLagEnds } from '../cluster/waits.ts';
+import { RECOVERY_MS, silenceIn, until, untilLagEnds } from '../cluster/waits.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run } from '../runner/parts.ts';
 
+const FINISH_TRIES = 3;
 const FINISH_MS = 5_000;
 
 /**
@@ -46,15 +47,18 @@ export class Upgrades implements Fault {
     await this.#cluster.start(member);
   }
 
-  async #tryToFinish(): Promise<void> {
+  /** Returns whether a node has taken the request. */
+  async #tryToFinish(): Promise<boolean> {
     const node = this.#random.pick(this.#cluster.members).process?.node;
-    if (!node) return;
+    if (!node) return false;
     this.#tell(`${node.service.node} finishes the upgrade`);
-    await node.service.upgrade
-      .finish({ requestId: 'upgrade', level: 'strong', timeoutMs: FINISH_MS })
-      .catch((error: unknown) => {
+    return node.service.upgrade.finish({ requestId: 'upgrade', level: 'strong', timeoutMs: FINISH_MS }).then(
+      () => true,
+      (error: unknown) => {
         if (!(error instanceof MeridianError)) throw error;
-      });
+        return false;
+      },
+    );
   }
 
   /** All nodes run the new version then, and the upgrade can be finished. */
@@ -69,8 +73,11 @@ export class Upgrades implements Fault {
   }
 
   async finish(): Promise<void> {
-    await this.#untilHeard();
-    await this.#tryToFinish();
+    // A fault of a change of the layout may still strike. An operator would try again.
+    for (let tries = 0; tries < FINISH_TRIES; tries++) {
+      await this.#untilHeard();
+      if (await this.#tryToFinish()) break;
+    }
     const isFinished = () => this.#open.length === 0;
     await until(this.#cluster.time, 'the upgrade to be finished at', RECOVERY_MS, isFinished, () =>
       this.#open.join(', '),
@@ -83,7 +90,7 @@ export class Upgrades implements Fault {
       Math.max(...this.#cluster.members.map(({ process }) => process?.node.layoutProgress.epoch ?? 0));
     const before = epochOf();
     try {
-      await untilLagEnds(this.#cluster, 'all nodes to hear from each other');
+      await untilLagEnds(this.#cluster, 'all nodes to hear from each other', silenceIn);
     } catch (error) {
       if (epochOf() <= before) throw error;
       await this.#untilHeard();
