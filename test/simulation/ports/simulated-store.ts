@@ -75,6 +75,7 @@ export class SimulatedDisk {
     if (this.birth === undefined) copied.birth = undefined;
     copied.#image = this.#image.copy();
     copied.#state = this.#state;
+    copied.versionNeeded = this.versionNeeded;
     return copied;
   }
 
