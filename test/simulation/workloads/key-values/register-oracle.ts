@@ -331,7 +331,8 @@ export class RegisterOracle {
     if (message[0] !== ANSWER || message[2] !== null) return;
     const asked = this.#asked.get(`${to} ${message[1]}`);
     this.#asked.delete(`${to} ${message[1]}`);
-    if (!asked) return;
+    // `lossy-calls` sends answers late. One from a disk that was lost meanwhile says nothing about the new disk.
+    if (!asked || (from.process && (message[3] as RegisterResult)[0] !== from.process.store.id)) return;
     const [, keys, bytes] = asked;
     const questions = decodeQuestions(bytes, keys.length);
     const replies = decodeReplies((message[3] as RegisterResult)[1], questions);
