@@ -13,7 +13,7 @@ const EARLIER_TOTALS_MAX = 8;
 /**
  * Adds to the count that the writing store has at a path, or starts one. The record must have that store's last count: otherwise the new
  * one starts at zero, and replaces the earlier increments on other replicas. With `keepsEarlier`, the count remembers its last totals.
- * It goes on with that when the object has shrunk, because clients may still hold contexts without totals.
+ * It keeps doing so when the object has fewer counts again, because clients may still hold contexts without totals.
  */
 export function addCount(
   draft: Draft,

@@ -9,7 +9,7 @@ import { releasedPastOf } from '../legacy/left-alone.ts';
 import { isPlain } from '../legacy/sibling-kinds.ts';
 import { digestOfJson, NO_DIGEST, UNKNOWN_DIGEST } from '../objects/digests.ts';
 import { type ObjectType, releasedCollectionOf } from '../objects/object-types.ts';
-import { namesIn, type Path, pathOf } from '../objects/paths.ts';
+import { nameBelow, type Path, pathOf, rootOf } from '../objects/paths.ts';
 import type { ShownObject } from '../objects/shown-object.ts';
 import { blanked, storedAt } from '../objects/stored-fields.ts';
 import { CONTEXT_TALLIES_MAX } from '../view/contexts.ts';
@@ -127,8 +127,9 @@ function wasReplaced(value: CrdtEntry['dot'], here: readonly CrdtEntry[]): boole
 
 /** The paths of the objects that a field lies in, without the outermost. */
 function pathsAround(type: ObjectType, path: Path): readonly Path[] {
-  const names = namesIn(path);
-  return names.slice(1).map((_name, at) => pathOf(type, names.slice(0, at + 1)));
+  const paths: Path[] = [];
+  for (let outer = rootOf(type); outer !== path; outer += nameBelow(outer, path)) paths.push(outer);
+  return paths.slice(1);
 }
 
 function isLarge(before: SetStep['before']): boolean {

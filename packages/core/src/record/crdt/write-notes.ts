@@ -36,7 +36,7 @@ export function seenBy(record: VersionedRecord, context: Context | undefined, is
   for (const { dot, notes } of record.siblings)
     if (notes?.seen.size && hasSeen(read, dot)) seen = join(seen, notes.seen);
   const hasHadChanges = record.changes || context?.totals || record.siblings.some(({ notes }) => notes?.seen.size);
-  // A store cannot tell whether the key has had changes if it lacks some of what the client has read, or that has no notes.
+  // A store cannot tell whether the key has had changes if it lacks some of what the client has read, or a value is in the old format.
   const cannotTell = context && (!descends(record.vector, read.vector) || record.siblings.some(({ notes }) => !notes));
   const mayHaveHadChanges = hasHadChanges || (isPut && cannotTell);
   return seen.size > 0 || mayHaveHadChanges ? join(seen, read.vector) : seen;
@@ -56,7 +56,7 @@ export function disputedBy(key: ShownKey, context: Context): readonly number[] {
   );
   const { seen = EMPTY_VECTOR, disputed = NO_PATHS } = replaced.notes ?? {};
   const isDisputed = (change: FieldEntry): boolean => {
-    // In the format of 0.4.0, neither of the two tells whether the client has read an earlier change.
+    // If both the value and the change are in the format of 0.4.0, nothing says whether the client has read an earlier change.
     if (!change.life && !replaced.notes) return false;
     const first = firstUnseen(change, context.vector);
     // The client has read the field again since the replaced value was written.

@@ -13,7 +13,7 @@ type Dependencies = Pick<
   'catalog' | 'clock' | 'localStore' | 'peers' | 'placement' | 'store' | 'unstreamed'
 >;
 
-/** More than are taken while one of them waits for `UNFLAGGED_MS`, in a store that may be as much behind. */
+/** A report can wait for twice `UNFLAGGED_MS` if the store lags. This keeps more reports than are taken in that time. */
 const REPORTS_MAX = (3 * UNFLAGGED_MS) / PING_MS;
 /** These are always tracked. Their cuts hold for fewer regions too, so a new namespace has one at once. */
 const EVERYWHERE = {

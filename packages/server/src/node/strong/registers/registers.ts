@@ -220,7 +220,7 @@ export class Registers {
     const { done, chosenButNotHere } = outcome;
     const chosen = done.chosen ?? chosenButNotHere;
     if (!chosen) return outcome;
-    // This store answers first, and has often got the value by the time that the others have answered.
+    // This store replies first, so its reply may be outdated: the value often arrives before the other replicas have replied.
     const wasMissing = chosenButNotHere !== undefined || done.behind.includes(this.#context.self.store);
     this.#notices.tell(key, chosen, wasMissing && !this.#acceptor.isKnownToHave(key, chosen));
     return outcome;
@@ -271,7 +271,7 @@ export class Registers {
    * or may lack the value itself. So this node proposes the value again if necessary, which makes its own store the one that replicates
    * it.
    *
-   * Returns the state of this store's row afterwards. The row says at once that its value is chosen, because replication waits for that.
+   * Returns the state of this store's row afterwards. Its chosen flag is written at once, because replication waits for that.
    * @throws QUORUM_UNAVAILABLE
    */
   async settle(key: RecordKey, noted: Ballot, requestId: string, deadline: Deadline): Promise<RegisterState> {

@@ -42,7 +42,7 @@ interface Unsettled {
    */
   readonly isMissed: boolean;
   readonly seenAtMs: number;
-  /** Whether a commit has accepted the proposal at that time. Otherwise its value may have been chosen long before. */
+  /** Whether this store accepted the proposal at `seenAtMs`. If it was found later, its value may have been chosen long before. */
   readonly isNew: boolean;
 }
 
