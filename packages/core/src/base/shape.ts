@@ -51,12 +51,12 @@ export function tuple<const Fields extends readonly Shape<unknown>[]>(...fields:
   return { name, check, length: fields.length };
 }
 
-/** A tuple that may have one more field at its end. */
-export function extended<Value>(of: TupleShape<Value>, more: Shape<unknown>): Shape<Value> {
-  return shape(`${of.name} + ${more.name}`, (value) => {
+/** A tuple that may have further fields at its end, as many of `more` as it needs. */
+export function extended<Value>(of: TupleShape<Value>, ...more: readonly Shape<unknown>[]): Shape<Value> {
+  return shape([of, ...more].map(({ name }) => name).join(' + '), (value) => {
     if (of.check(value)) return true;
-    if (!Array.isArray(value) || value.length !== of.length + 1) return false;
-    return more.check(value[of.length]) && of.check(value.slice(0, -1));
+    if (!Array.isArray(value) || value.length <= of.length) return false;
+    return value.slice(of.length).every((field, at) => more[at]?.check(field)) && of.check(value.slice(0, of.length));
   });
 }
 

@@ -407,8 +407,12 @@ export const ofCounter = tuple(countedValue, nullable(sentTotals));
 export const counted = extended(ofCounter, sentFieldTotals) as Shape<
   readonly [...ValueOf<typeof ofCounter>, ValueOf<typeof sentFieldTotals>?]
 >;
-export const editedWriteResult = extended(writeResult, counted) as Shape<
-  readonly [...WriteResult, ValueOf<typeof counted>?]
+/** When the life of a key began, and one more than the time at which it ends, or 0 if it has no end. */
+export const sentLife = tuple(whole, whole);
+export type SentLife = ValueOf<typeof sentLife>;
+/** From version 13 on, the life of the key may follow. */
+export const editedWriteResult = extended(writeResult, counted, sentLife) as Shape<
+  readonly [...WriteResult, ValueOf<typeof counted>?, SentLife?]
 >;
 export type EditedWriteResult = ValueOf<typeof editedWriteResult>;
 /** The result of each call in a READ_MANY or WRITE_MANY. `null` says that nothing was done, and that this call must be sent alone. */

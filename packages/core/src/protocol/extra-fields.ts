@@ -117,6 +117,8 @@ export const EXTRA = {
   turnOnly: 35,
   /** REQUEST with a FETCH: the sender is about to commit an update of these keys as their decider. The shape is `flag`. */
   isDeciding: 36,
+  /** REQUEST with a WRITE: `Context.life`, in the shape `sentLife` (`calls.ts`). */
+  life: 37,
 } as const;
 /**
  * The versions that a node announces. Fields:

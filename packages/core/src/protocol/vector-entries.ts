@@ -1,9 +1,10 @@
 import type { Sequence, StoreId } from '../base/ids.ts';
-import { BY_DOT, type Context } from '../record/causality/context.ts';
+import { BY_DOT, type Context, type SeenLife } from '../record/causality/context.ts';
 import type { Totals } from '../record/causality/totals.ts';
 import { EMPTY_VECTOR, sequenceIn, type VersionVector } from '../record/causality/version-vector.ts';
+import { NEVER } from '../record/crdt/crdt-entry.ts';
 import { amountOf, amountText } from '../record/edits/amount.ts';
-import type { SentFieldContext, SentTotals } from './calls.ts';
+import type { SentFieldContext, SentLife, SentTotals } from './calls.ts';
 import type { ContextEntries, VectorEntries } from './message-fields.ts';
 
 export function vectorEntries(vector: VersionVector): VectorEntries {
@@ -69,4 +70,12 @@ export function fieldContextOf([fields, shownAs]: SentFieldContext): Pick<
   const fieldTotals = fields ? new Map(fields.map(([path, totals]) => [path, totalsOf(totals)])) : undefined;
   if (shownAs && shownAs >= VERSIONS_FROM) return { fieldTotals, shownAs: BY_DOT, version: shownAs - VERSIONS_FROM };
   return { fieldTotals, shownAs: shownAs ?? undefined };
+}
+
+export function lifeEntries({ firstMs, endMs }: SeenLife): SentLife {
+  return [firstMs, endMs === NEVER ? 0 : endMs + 1];
+}
+
+export function lifeOfEntries([firstMs, end]: SentLife): SeenLife {
+  return { firstMs, endMs: end === 0 ? NEVER : end - 1 };
 }

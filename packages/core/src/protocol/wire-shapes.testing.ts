@@ -25,6 +25,7 @@ import {
   resolveResult,
   scanResult,
   sentFieldContext,
+  sentLife,
   sentTotals,
   shortRegisterResult,
   statusResult,
@@ -77,6 +78,8 @@ export function wireShapes(version: number): string {
     subscribersResult,
     ...(version < REGIONS_SINCE ? [] : [shortRegisterResult, readStepResult, writeStepResult]),
   ]
-    .map(({ name }) => (version < LIVES_SINCE ? name.replace(counted.name, ofCounter.name) : name))
+    .map(({ name }) =>
+      version < LIVES_SINCE ? name.replace(`${counted.name} + ${sentLife.name}`, ofCounter.name) : name,
+    )
     .join('\n');
 }

@@ -193,7 +193,7 @@ export class JudgedRequest implements Listener {
       nextOrder: history.nextOrder,
       read: read && seenIn(history, read.vector),
       knows: (fact) => known.has(fact),
-      isBehindClient: after.siblings[0]?.notes?.life.firstMs === 0,
+      joinedMs: after.siblings[0]?.notes?.life.firstMs,
       lacksWins: after.siblings[0]?.notes?.wins.includes(UNKNOWN_DIGEST) ?? false,
       disputes: ({ type, path }) =>
         after.siblings[0]?.notes?.disputed.includes(digestOfText(pathOf(type, path))) ?? false,

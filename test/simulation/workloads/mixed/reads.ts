@@ -83,12 +83,12 @@ export function keepContext(history: KeyHistory, { token, seen, ...rest }: KeptC
   const { contexts, key } = history;
   if (contexts.at(-1)?.token === token) return;
   const context = contextIn(key, token);
-  const { totals, fieldTotals, vector, shownAs } = context;
+  const { totals, fieldTotals, vector, shownAs, life } = context;
   const [past, isOfOne] = [seenIn(history, vector).facts, shownAs === BY_DOT];
   const facts = new Set([...(isOfOne ? past : seen.facts), ...markedCounts(history, seen, context)]);
   const hasTotals = Boolean(totals?.size || fieldTotals);
   const inherited = context.inherited && seenIn(history, context.inherited).facts;
-  contexts.push({ ...rest, token, seen: { ...seen, facts, past, inherited, isOfOne, hasTotals } });
+  contexts.push({ ...rest, token, seen: { ...seen, facts, past, inherited, life, isOfOne, hasTotals } });
   if (contexts.length > CONTEXTS_KEPT) contexts.shift();
 }
 

@@ -92,8 +92,8 @@ export class StrongJudge {
       return { draftOf, reply: isGivenUp ? null : replyOf(() => operation.play(draftOf, told)) };
     };
     for (let atMs = fromMs; atMs <= toMs; atMs++) {
-      // A key may be found just before its end, and get a lifetime that counts from a moment later.
-      yield* [play(atMs, atMs), play(atMs, atMs, fromMs)];
+      // A lifetime may count from another moment of the request than the one at which the key is found, or found to have ended.
+      yield* [play(atMs, atMs), play(atMs, atMs, fromMs), play(atMs, atMs, toMs)];
       if (operation.keys.length > 1 && !operation.isOneStep) yield* [play(fromMs, atMs), play(toMs, atMs)];
     }
   }

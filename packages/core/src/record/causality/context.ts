@@ -31,6 +31,15 @@ export interface Context {
    * neither waits for it nor replaces it.
    */
   readonly inherited?: VersionVector | undefined;
+  /** The life of the key that the client read, if the record had notes. A store that lacks the record goes on with that life. */
+  readonly life?: SeenLife | undefined;
+}
+
+export interface SeenLife {
+  /** As `Life.firstMs`. */
+  readonly firstMs: number;
+  /** From when the key shows nothing: 0 if it is deleted, and infinite if it has no end. */
+  readonly endMs: number;
 }
 
 /** As `shownAs`: the context is that of the whole read, and `own` names the value, unless only changes make it. */

@@ -1,6 +1,6 @@
 import type { Sequence } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
-import { BY_DOT, type Context, NOTHING_SEEN } from '../causality/context.ts';
+import { BY_DOT, type Context, NOTHING_SEEN, type SeenLife, vectorBeyond } from '../causality/context.ts';
 import type { Dot } from '../causality/dot.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { EARLIEST_LIFE, type Life, lifeOf, NO_PATHS, type Notes } from '../causality/notes.ts';
@@ -19,7 +19,7 @@ import { canFold, type Folded, type OtherValues, othersByDigest, othersByDot } f
 import { overwrite } from './overwrite.ts';
 import { hasSeenUnknownPart, mayHaveSeenCounts, withoutHiddenTotals } from './seen-counts.ts';
 import { touchDeleted } from './touch-deleted.ts';
-import { disputedBy, lifeAfter, lifeOfPut, seenBy, winsBefore } from './write-notes.ts';
+import { disputedBy, lifeAfter, lifeWith, seenBy, winsBefore } from './write-notes.ts';
 
 export interface WriteSetting extends WriteRules {
   /** The dot of the first step. Each further step takes the next sequence. */
@@ -90,14 +90,14 @@ export class RecordWriter {
     }
     // Such a context proves that the upgrade is finished too.
     this.#writesNotes ||=
-      context?.inherited !== undefined ||
+      context?.life !== undefined ||
       context?.shownAs === BY_DOT ||
       (context?.shownAs !== undefined && hasTotals(context));
     const table = context && record.changes && this.#shown.parts.table;
     const isUnknown = table && (hasSeenUnknownPart(table, context) || mayHaveSeenCounts(table, record.vector, context));
     if (isUnknown && (refusesOverlap || !value.body)) return 'unknown-counts';
     if (!context || (!isUnknown && context.shownAs === undefined)) {
-      this.#replace(context, value, this.#notesOf(context, value));
+      this.#replace(context, value, this.#notesOf(context, value, context?.life));
       return undefined;
     }
 
@@ -116,7 +116,8 @@ export class RecordWriter {
       totals: isByDigest ? totals : undefined,
       fieldTotals,
     };
-    if (value.body || others.isFound) this.#writeBeside(all ? { ...others, context: all } : others, value);
+    if (value.body || others.isFound)
+      this.#writeBeside(all ? { ...others, context: all } : others, value, context.life);
     return undefined;
   }
 
@@ -151,9 +152,9 @@ export class RecordWriter {
     else this.#advance(overwrite(this.#shown, context, value, writing, rules, folded));
   }
 
-  #writeBeside({ context, folded, rewritten }: OtherValues, value: NewValue): void {
+  #writeBeside({ context, folded, rewritten }: OtherValues, value: NewValue, read: SeenLife | undefined): void {
     const { compression, session } = this.#setting;
-    const notes = this.#notesOf(context, value);
+    const notes = this.#notesOf(context, value, read);
     // The other values lack what the client has read beyond this store, so that must still apply to them when it arrives.
     const ofOthers = notes && { ...notes, seen: meet(notes.seen, this.#shown.record.vector) };
     // The winner is written last, so that it is the latest.
@@ -165,11 +166,13 @@ export class RecordWriter {
     for (const one of later) this.#replace(NOTHING_SEEN, one, one === value ? notes : ofOthers);
   }
 
-  #notesOf(context: Context | undefined, { body }: NewValue): Notes | undefined {
+  #notesOf(context: Context | undefined, { body }: NewValue, read: SeenLife | undefined): Notes | undefined {
     if (!this.#writesNotes) return undefined;
     const record = this.#record ?? EMPTY_RECORD;
+    const life = this.#lifeOf(body !== null);
+    const isBehind = body && context && !descends(record.vector, vectorBeyond(context));
     return {
-      life: body ? lifeOfPut(this.#lifeOf(true), record, context) : this.#lifeOf(false),
+      life: isBehind ? lifeWith(life, this.#setting.wallMs, read) : life,
       seen: seenBy(record, context, body !== null),
       disputed: body && context && record.changes ? disputedBy(this.#shown, context) : NO_PATHS,
       wins: body && context ? winsBefore(record, context, () => this.#shown) : NO_PATHS,

@@ -1,6 +1,6 @@
 // Works out the notes of a write (causality/notes.ts).
 
-import { type Context, hasSeen, vectorBeyond } from '../causality/context.ts';
+import { type Context, hasSeen, type SeenLife, vectorBeyond } from '../causality/context.ts';
 import { sameDot } from '../causality/dot.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { type Life, NO_PATHS } from '../causality/notes.ts';
@@ -12,11 +12,13 @@ import type { Path } from '../objects/paths.ts';
 import { digestOfWin, firstUnseen, PUT_PARTY, type Rival } from '../objects/shown-object.ts';
 import { storedAt } from '../objects/stored-fields.ts';
 import { ShownKey, type ShownValue } from '../view/shown-key.ts';
-import type { CrdtEntry, FieldEntry } from './crdt-entry.ts';
+import { type CrdtEntry, type FieldEntry, NEVER } from './crdt-entry.ts';
 import { changesIn } from './crdt-table.ts';
 
 /** Each put hands its wins on to the next, at seven bytes each. The latest are the likeliest to meet another change. */
 const WINS_MAX = 8;
+/** A context without a life comes from a record without notes. */
+const ANY_LIFE: SeenLife = { firstMs: 0, endMs: NEVER };
 
 /** The life that follows `former`, whatever the clock says. */
 export function lifeAfter(former: Life, wallMs: number): Life {
@@ -24,9 +26,9 @@ export function lifeAfter(former: Life, wallMs: number): Life {
   return { firstMs: atMs, lastMs: atMs };
 }
 
-/** A client that has read more than this store has may write back a value of any earlier life. */
-export function lifeOfPut(life: Life, record: VersionedRecord, context: Context | undefined): Life {
-  return !context || descends(record.vector, vectorBeyond(context)) ? life : { firstMs: 0, lastMs: life.lastMs };
+/** A put at a store that lacks what its client has read joins the life of that, unless it has ended. `life` is what the store would choose. */
+export function lifeWith(life: Life, wallMs: number, { firstMs, endMs }: SeenLife = ANY_LIFE): Life {
+  return endMs > wallMs && firstMs < life.firstMs ? { firstMs, lastMs: life.lastMs } : life;
 }
 
 /** `Notes.seen`. A client has also seen what the values that it has read had seen. The context of a single value does not say so. */

@@ -1,13 +1,20 @@
 // The contexts that clients get with the values that they are shown.
 
 import type { StoreId } from '../../base/ids.ts';
-import { BY_DOT, type Context, contextOfOne, NOTHING_SEEN, OF_OTHER_VALUE } from '../causality/context.ts';
+import {
+  BY_DOT,
+  type Context,
+  contextOfOne,
+  NOTHING_SEEN,
+  OF_OTHER_VALUE,
+  type SeenLife,
+} from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { hasNotes, type VersionedRecord } from '../causality/record.ts';
 import type { Total, Totals } from '../causality/totals.ts';
 import { descends, EMPTY_VECTOR, join, meet } from '../causality/version-vector.ts';
 import { type Decompress, decompressed } from '../codec/compressed-value.ts';
-import type { CrdtEntry } from '../crdt/crdt-entry.ts';
+import { type CrdtEntry, endOfExpiry } from '../crdt/crdt-entry.ts';
 import { type CrdtTable, changesIn, totalOf } from '../crdt/crdt-table.ts';
 import { digestOfPath, isEarlyPath } from '../crdt/early-marks.ts';
 import { amountIn } from '../edits/amount.ts';
@@ -28,7 +35,9 @@ export const CONTEXT_TALLIES_MAX = 48;
  */
 export function contextOfAll(record: VersionedRecord | undefined, mayRead = true): Context {
   if (!record) return NOTHING_SEEN;
-  return isPlainRecord(record) && !inheritedIn(record) ? record : new ContextOfChanges(record, mayRead);
+  if (!isPlainRecord(record) || inheritedIn(record)) return new ContextOfChanges(record, mayRead);
+  const life = lifeIn(record);
+  return life ? { vector: record.vector, life } : record;
 }
 
 class ContextOfChanges implements Context {
@@ -53,6 +62,20 @@ class ContextOfChanges implements Context {
   get inherited(): Context['inherited'] {
     return inheritedIn(this.#record);
   }
+
+  get life(): Context['life'] {
+    return lifeIn(this.#record);
+  }
+}
+
+function lifeIn(record: VersionedRecord): SeenLife | undefined {
+  const [only] = record.siblings;
+  // A shortcut for the usual record, because this runs for every read.
+  if (only && record.siblings.length === 1 && isPlainRecord(record))
+    return only.notes && { firstMs: only.notes.life.firstMs, endMs: only.body ? endOfExpiry(only.expiresAtMs) : 0 };
+  if (!hasNotes(record)) return undefined;
+  const { life, ends } = new KeyParts(record);
+  return { firstMs: life.firstMs, endMs: Math.max(0, ...ends) };
 }
 
 function inheritedIn({ vector, siblings }: VersionedRecord): Context['inherited'] {
@@ -68,6 +91,16 @@ export function contextOfValue(
   value: WholeValue,
   decompress: Decompress,
   mayWriteNotes = false,
+): Context {
+  const [context, life] = [contextNaming(record, value, decompress, mayWriteNotes), lifeIn(record)];
+  return life ? { ...context, life } : context;
+}
+
+function contextNaming(
+  record: VersionedRecord,
+  value: WholeValue,
+  decompress: Decompress,
+  mayWriteNotes: boolean,
 ): Context {
   if (isPlainRecord(record)) return contextOfOne(value);
   const parts = new KeyParts(record);
@@ -119,7 +152,8 @@ export function contextAfter(record: VersionedRecord, before: Context | undefine
     const all = contextOfAll(record, false);
     // The totals that the client has sent are no secret to it, and a store that lacks this write needs them.
     if (!before?.fieldTotals?.size || !all.fieldTotals?.size) return all;
-    return { vector: all.vector, totals: all.totals, fieldTotals: withAmountsOf(before.fieldTotals, all.fieldTotals) };
+    const { vector, totals, life } = all;
+    return { vector, totals, fieldTotals: withAmountsOf(before.fieldTotals, all.fieldTotals), life };
   }
   return {
     vector: meet(before.vector, record.vector),
@@ -127,6 +161,7 @@ export function contextAfter(record: VersionedRecord, before: Context | undefine
     totals: before.totals,
     fieldTotals: before.fieldTotals,
     shownAs: before.shownAs === BY_DOT ? BY_DOT : undefined,
+    life: lifeIn(record),
   };
 }
 

@@ -38,3 +38,13 @@ it.each<readonly [string, Context]>([
   const context = { ...plain, inherited: new Map([['eu.a' as StoreId, 3 as Sequence]]) };
   expect(tokens.openContext(KEY, tokens.context(KEY, context))).toEqual(context);
 });
+
+it.each<readonly [string, Context]>([
+  ['a value without an end', { vector, life: { firstMs: 1_767_225_600_000, endMs: Number.POSITIVE_INFINITY } }],
+  ['a deleted key', { vector, life: { firstMs: 0, endMs: 0 } }],
+  ['one of several values', { vector: EMPTY_VECTOR, own, life: { firstMs: 5, endMs: 9 } }],
+  ['an object with counts', { vector, totals, fieldTotals, inherited: vector, life: { firstMs: 5, endMs: 9 } }],
+])('brings back the life in the context of %s', (_name, context) => {
+  const tokens = new Tokens(UNSIGNED);
+  expect(tokens.openContext(KEY, tokens.context(KEY, context))).toEqual(context);
+});

@@ -2,7 +2,9 @@ import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { KeyMap } from '@meridian/core/base/key-map';
+import { lifeEntries, lifeOfEntries } from '@meridian/core/protocol/vector-entries';
 import { BY_DOT, type Context, NOTHING_SEEN } from '@meridian/core/record/causality/context';
+import type { Dot } from '@meridian/core/record/causality/dot';
 import { NO_TOTALS, readTotals, type Totals, writeTotals } from '@meridian/core/record/causality/totals';
 import { EMPTY_VECTOR, join, sameVector, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { readVector, writeVector } from '@meridian/core/record/codec/vector-codec';
@@ -30,6 +32,8 @@ const BY_DOT_WITHOUT_COUNTS = 2;
 const WITH_VERSION = 3;
 /** Says that `Context.inherited` follows, and then whatever else stands in this place, if anything. */
 const WITH_INHERITED = 4;
+/** As the sequence of a dot without a store, says that `Context.life` follows, and then whatever else follows the vector, if anything. */
+const WITH_LIFE = 1;
 
 /** The signed tokens of a key that is read often. */
 export interface SignedRead {
@@ -70,7 +74,7 @@ export class Tokens implements SessionService {
 
   /**
    * Saves signing for keys that are read often. Nothing has to tell it of writes, because they change the vector. A context that carries more
-   * than its vector is never kept.
+   * than its vector and its life is never kept.
    */
   ofRead(key: RecordKey, context: Context): SignedRead | undefined {
     if ('totals' in context) return undefined;
@@ -90,11 +94,16 @@ export class Tokens implements SessionService {
     return signed;
   }
 
-  context(key: RecordKey, { vector, own, totals, fieldTotals, shownAs, version, inherited }: Context): string {
+  context(key: RecordKey, { vector, own, totals, fieldTotals, shownAs, version, inherited, life }: Context): string {
     let bytes = this.#bytesOf(vector);
     const hasFields = fieldTotals !== undefined || shownAs !== undefined;
-    if (own || totals || hasFields || inherited) {
-      writer.raw(bytes);
+    const hasMore = own || totals || hasFields || inherited;
+    if (life || hasMore) writer.raw(bytes);
+    if (life) {
+      writer.shortText('');
+      for (const number of [WITH_LIFE, ...lifeEntries(life)]) writer.varint(number);
+    }
+    if (hasMore) {
       // Optional fields follow the version vector: the dot of the client's last write, the counter subtotals that it has seen, and what it
       // has seen of changes in fields. Their positions are fixed, so a missing dot is written as an empty store id with sequence 0.
       writer.shortText(own?.store ?? '');
@@ -106,8 +115,8 @@ export class Tokens implements SessionService {
       }
       if (version !== undefined) for (const number of [WITH_VERSION, version]) writer.varint(number);
       if (hasFields) writeFieldContext(fieldTotals, shownAs);
-      bytes = writer.take();
     }
+    if (life || hasMore) bytes = writer.take();
     return this.#seal.seal(`context\0${key}`, bytes);
   }
 
@@ -212,7 +221,17 @@ function flat(text: string): string {
 export function readContext(reader: ByteReader): Context {
   const vector = readVector(reader);
   if (reader.isAtEnd) return { vector };
-  const named = { store: reader.shortText() as StoreId, sequence: reader.varint() as Sequence };
+  const named = readDot(reader);
+  if (named.store !== '' || named.sequence !== WITH_LIFE) return withOwn(vector, named, reader);
+  const life = lifeOfEntries([reader.varint(), reader.varint()]);
+  return reader.isAtEnd ? { vector, life } : { ...withOwn(vector, readDot(reader), reader), life };
+}
+
+function readDot(reader: ByteReader): Dot {
+  return { store: reader.shortText() as StoreId, sequence: reader.varint() as Sequence };
+}
+
+function withOwn(vector: VersionVector, named: Dot, reader: ByteReader): Context {
   const own = named.store === '' ? undefined : named;
   if (reader.isAtEnd) return { vector, own };
   const totals = readTotals(reader);

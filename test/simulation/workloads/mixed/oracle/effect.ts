@@ -42,8 +42,8 @@ export interface Writer {
   readonly read: Seen | undefined;
   /** Whether the record has this fact in its past after the write. A context may name a value that its store cannot get. */
   readonly knows: (fact: Fact) => boolean;
-  /** Whether the client has read more than the store has, of this key or of removed ones. */
-  readonly isBehindClient: boolean;
+  /** The earliest life that the product has noted. It decides only whether a PUT has joined the life that its client has read. */
+  readonly joinedMs: number | undefined;
   readonly lacksWins: boolean;
   /** Whether the product has noted a field as disputed. It decides only where a stored field may have been blanked. */
   readonly disputes: (change: FieldChange) => boolean;
@@ -118,7 +118,7 @@ class Write {
     this.#life = presentLife(this.#standing);
     const birthMs = Math.max(Math.floor(this.#writer.nowMs), this.#life[1] + 1);
     if (step.kind !== 'delete' && step.kind !== 'touch' && this.#values().length === 0) this.#life = [birthMs, birthMs];
-    if (step.kind === 'put' && step.context && this.#writer.isBehindClient) this.#life = [0, this.#life[1]];
+    if (step.kind === 'put' && step.context) this.#joinLifeOf(step.context);
     if (step.kind === 'put' || step.kind === 'delete') {
       this.#overwrite(step);
       return;
@@ -131,6 +131,13 @@ class Write {
       const endMs = counterAmong(values, step.needsWhole)?.endMs ?? this.#setLifetime(step.endMs);
       this.#state({ kind: 'count', type: undefined, path: [], by: step.by, endMs });
     } else this.#editFields(step, values);
+  }
+
+  #joinLifeOf(context: Seen | 'read'): void {
+    const { joinedMs, nowMs } = this.#writer;
+    if (joinedMs === undefined || joinedMs >= this.#life[0]) return;
+    const read = context === 'read' ? undefined : context.life;
+    if (!read || (read.firstMs === joinedMs && read.endMs > nowMs)) this.#life = [joinedMs, this.#life[1]];
   }
 
   #values(): readonly Whole[] {

@@ -119,6 +119,8 @@ export interface Seen {
   readonly past?: ReadonlySet<Fact>;
   /** What the writers of its values had seen, if its record lacked some of that. */
   readonly inherited?: ReadonlySet<Fact> | undefined;
+  /** The life that its token names. */
+  readonly life?: { readonly firstMs: number; readonly endMs: number } | undefined;
   /** The one value that it names besides. */
   readonly own?: Fact | undefined;
   /** Whether it replaces no other value than `own`, or than the object that only changes make. */
