@@ -486,7 +486,7 @@ class BackupRun {
     const { rows: merged } = await readSimulated(this.#cluster, timeMs);
     try {
       if (merged.brokenStores.size > 0)
-        throw new InvariantBroken(1, `the copy of ${[...merged.brokenStores].join()} has a gap`);
+        throw new InvariantBroken(1, `the copy of ${[...merged.brokenStores.keys()].join()} has a gap`);
       const present = new Map<RecordKey, string>();
       for (const namespace of await merged.namespaces())
         for await (const { key, values } of merged.keys(namespace))

@@ -105,7 +105,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/cli/restore/merged-rows.ts',
-        find: 'if (!found) merged.brokenStores.add(storeNameOf(segment.store));',
+        find: 'if (!found) merged.#noteDamage(storeNameOf(segment.store), segment.upTo);',
         replacement: 'if (!found) break;',
       },
     ],

@@ -45,7 +45,7 @@ function warningText(warning: Warning): string {
     case 'cut-behind':
       return `The namespace ${warning.namespace} is restored as it was at ${new Date(warning.atMs).toISOString()}, so that each transaction is whole. Its stores were not copied together after that, and later writes are left out.`;
     case 'store-broken':
-      return `A part of the store ${warning.store} is missing or damaged, and the rest of it is used. Writes that no other store had yet may be missing, and deleted keys may come back. --without-store ${warning.store} leaves it out.`;
+      return `A part of the store ${warning.store} is missing or damaged, and the rest of it is used. Writes that no other store had yet may be missing, and in rare cases a deleted key may come back. --without-store ${warning.store} leaves it out.`;
     case 'store-retired':
       return `The store ${warning.store} had been retired, so it is left out: it could bring deleted keys back. --with-retired reads it.`;
     case 'dated-ahead':

@@ -43,8 +43,9 @@ import { ClassicLevel, type Iterator } from 'classic-level';
 import { decompress } from '../../adapters/compression/codings.ts';
 import { type BackupRow, isTransacted } from '../../node/backup/segment.ts';
 import type { Backup } from '../../ports/backup-target.ts';
+import type { OutdatedRows } from './outdated-rows.ts';
 import { readSegments } from './read-segments.ts';
-import { isWhole, type StorePoint } from './restore-point.ts';
+import { lastGapOf, type StorePoint } from './restore-point.ts';
 
 const ROWS_AT_ONCE = 2_000;
 const BYTES_AT_ONCE = 1024 * 1024;
@@ -98,14 +99,14 @@ export class MergedRows {
   earliestAtMs: number;
   /** How many rows a disk had damaged before they were copied. They are left out. */
   damaged = 0;
-  /** The stores of which an object is missing or damaged. Their other objects were read. */
-  readonly brokenStores: Set<StoreName>;
+  /** The stores of which an object is missing or damaged, each with the sequence at which the last damage ends. Their other objects were read. */
+  readonly brokenStores = new Map<StoreName, number>();
 
   private constructor(folder: string, rows: Rows, point: readonly StorePoint[], wants: Wants) {
     this.#wants = wants;
     this.#folder = folder;
     this.#rows = rows;
-    this.brokenStores = new Set(point.filter((store) => !isWhole(store)).map(({ store }) => store));
+    for (const one of point) if (lastGapOf(one) > 0) this.#noteDamage(one.store, lastGapOf(one));
     const times = point.map(({ atMs }) => atMs);
     this.atMs = Math.max(...times);
     this.earliestAtMs = Math.min(...times);
@@ -122,6 +123,7 @@ export class MergedRows {
     wants: Wants,
     parentFolder: string,
     onRead: (bytes: number) => void = () => {},
+    outdated?: OutdatedRows,
   ): Promise<MergedRows> {
     const folder = await mkdtemp(join(parentFolder, 'meridian-restore-'));
     const rows = new ClassicLevel<RecordKey, Uint8Array>(folder, LEVEL_OPTIONS);
@@ -130,12 +132,12 @@ export class MergedRows {
       await rows.open();
       const wanted: BackupRow[] = [];
       let wantedBytes = 0;
-      const listed = point.flatMap(({ segments }) => segments);
+      const listed = (outdated?.point ?? point).flatMap(({ segments }) => segments);
       for await (const { segment, rows: found, bytes } of readSegments(backup, listed)) {
-        if (!found) merged.brokenStores.add(storeNameOf(segment.store));
+        if (!found) merged.#noteDamage(storeNameOf(segment.store), segment.upTo);
         const before = wanted.length;
         for (const row of found ?? []) {
-          if (!merged.#keeps(row)) continue;
+          if (outdated?.isOutdated(segment, row) || !merged.#keeps(row)) continue;
           if (isReadable(row.record)) wanted.push(row);
           else merged.damaged += 1;
         }
@@ -153,6 +155,10 @@ export class MergedRows {
       await merged.close();
       throw error;
     }
+  }
+
+  #noteDamage(store: StoreName, upTo: number): void {
+    this.brokenStores.set(store, Math.max(upTo, this.brokenStores.get(store) ?? 0));
   }
 
   /** A key that has been in a transaction is kept even if it is not wanted, because it may decide the intent of one that is. */

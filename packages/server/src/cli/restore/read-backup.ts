@@ -1,4 +1,5 @@
-import { storeNameOf } from '@meridian/core/base/ids';
+import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import { retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
 import { isCovered, settingsOf } from '../../node/backup/copy-notes.ts';
 import type { Listing, Segment } from '../../node/backup/listing.ts';
@@ -7,6 +8,7 @@ import { hasEveryKey } from './coverage.ts';
 import { takeFromCuts } from './cut-points.ts';
 import { clusterAt, listClusters } from './listed-clusters.ts';
 import { type BackupNamespace, MergedRows, type Wants } from './merged-rows.ts';
+import { OutdatedRows } from './outdated-rows.ts';
 import { RestoreRefused } from './restore-errors.ts';
 import { absentFrom, momentsIn, openedAt, pointAt, type StorePoint } from './restore-point.ts';
 import type { Observer, Warning } from './surroundings.ts';
@@ -58,12 +60,18 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
   let segments = await chosenSegments(source, listing, observer);
   for (;;) {
     const point = pointIn(segments, source);
-    const rows = await merge(source, point, wants, observer);
+    let rows = await merge(source, point, wants, observer);
     try {
       // Which stores were retired is known only now, from the rows.
       const layout = source.withRetired ? undefined : await rows.layout();
       const retired = point.filter(({ id }) => retirementOf(layout, id));
       if (retired.length === 0 || retired.length === point.length) {
+        // Damage shows only during the read, so a damaged backup is read twice.
+        const outdated = await outdatedIn(point, rows);
+        if (outdated) {
+          await rows.close();
+          rows = await merge(source, point, wants, observer, outdated);
+        }
         for (const warning of warningsAbout(point, segments, rows)) await observer.warn(warning);
         const readCut = (cut: readonly StorePoint[], names: readonly string[]): Promise<MergedRows> =>
           merge(source, cut, (namespace, key) => names.includes(namespace) && wants(namespace, key), observer);
@@ -116,9 +124,31 @@ function warningsAbout(
   const behind = point
     .filter(({ atMs }) => lastMs - atMs > BEHIND_MS_MAX)
     .map(({ store, atMs }): Warning => ({ kind: 'store-behind', store, behindMs: lastMs - atMs }));
-  const broken = [...rows.brokenStores].map((store): Warning => ({ kind: 'store-broken', store }));
+  const broken = [...rows.brokenStores.keys()].map((store): Warning => ({ kind: 'store-broken', store }));
   const damaged: readonly Warning[] = rows.damaged > 0 ? [{ kind: 'records-damaged', records: rows.damaged }] : [];
   return [...absent, ...behind, ...broken, ...damaged];
+}
+
+/** The stores that could not be read whole. */
+function lackingStores(
+  layout: LayoutDefinition | undefined,
+  point: readonly StorePoint[],
+  { brokenStores }: MergedRows,
+): ReadonlySet<StoreName> {
+  const all = layout?.regions.flatMap(({ stores }) => stores.map(({ name }) => name)) ?? [];
+  const unread = all.filter((name) => !point.some(({ store }) => store === name));
+  return new Set([...unread, ...brokenStores.keys()]);
+}
+
+/** `undefined` if no store is damaged, or if the others cannot stand in for it. */
+async function outdatedIn(point: readonly StorePoint[], rows: MergedRows): Promise<OutdatedRows | undefined> {
+  if (rows.brokenStores.size === 0) return undefined;
+  const layout = await rows.layout();
+  const lacking = lackingStores(layout, point, rows);
+  const covered = (await rows.namespaces()).filter(({ definition }) => hasEveryKey(definition, layout, lacking));
+  return covered.length > 0
+    ? new OutdatedRows(point, rows.brokenStores, new Set(covered.map(({ id }) => id)))
+    : undefined;
 }
 
 async function judged(
@@ -128,9 +158,7 @@ async function judged(
   rows: MergedRows,
 ): Promise<ReadBackup> {
   const layout = await rows.layout();
-  const all = layout?.regions.flatMap(({ stores }) => stores.map(({ name }) => name)) ?? [];
-  const unread = all.filter((name) => !point.some(({ store }) => store === name));
-  const lacking = new Set([...unread, ...rows.brokenStores]);
+  const lacking = lackingStores(layout, point, rows);
   const copies = point.flatMap(({ segments }) => segments.slice(0, 1));
   const settings = await Promise.all(copies.map((copy) => settingsOf(backup.target, copy, listing)));
   const region = settings.find((one) => one.region !== undefined)?.region;
@@ -139,7 +167,7 @@ async function judged(
     const { name, definition } = namespace;
     if (!isHeld(namespace)) throw new RestoreRefused({ kind: 'never-held', namespace: name, region: String(region) });
     if (hasEveryKey(definition, layout, lacking)) return true;
-    const [store] = rows.brokenStores;
+    const [store] = rows.brokenStores.keys();
     if (store === undefined || allowsMissing) return false;
     throw new RestoreRefused({ kind: 'keys-missing', store, namespace: name });
   };
@@ -151,6 +179,7 @@ async function merge(
   point: readonly StorePoint[],
   wants: Wants,
   observer: Observer,
+  outdated?: OutdatedRows,
 ): Promise<MergedRows> {
   const totalBytes = point.flatMap(({ segments }) => segments).reduce((sum, { object }) => sum + object.bytes, 0);
   const progress = observer.progress('read', totalBytes);
@@ -165,7 +194,7 @@ async function merge(
     progress.update(Math.floor(bytes), rows);
   };
   try {
-    return await MergedRows.read(backup, point, countAndSelect, scratchFolder, onRead);
+    return await MergedRows.read(backup, point, countAndSelect, scratchFolder, onRead, outdated);
   } finally {
     progress.stop();
   }

@@ -1,6 +1,6 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf } from '@meridian/core/protocol/backup-names';
-import { isChain, type Segment } from '../../node/backup/listing.ts';
+import type { Segment } from '../../node/backup/listing.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import { openPack } from './open-pack.ts';
 
@@ -80,7 +80,16 @@ export function absentFrom(point: readonly StorePoint[], segments: readonly Segm
   return [...names].filter((name) => !point.some(({ store }) => store === name));
 }
 
-/** Whether no segment is missing: each begins where an earlier one ends. */
-export function isWhole({ segments, isCutShort }: StorePoint): boolean {
-  return !isCutShort && isChain(segments);
+/** The sequence at which the last missing segment ends, or 0 if each segment begins where an earlier one ends. */
+export function lastGapOf({ segments, isCutShort }: StorePoint): number {
+  let [reached, gapEnd] = [0, 0];
+  for (const { after, upTo } of segments) {
+    if (after > reached) gapEnd = after;
+    reached = Math.max(reached, upTo);
+  }
+  return isCutShort ? Number.POSITIVE_INFINITY : gapEnd;
+}
+
+export function isWhole(point: StorePoint): boolean {
+  return lastGapOf(point) === 0;
 }
