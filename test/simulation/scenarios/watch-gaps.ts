@@ -1,8 +1,15 @@
 // Changes at a time when a watcher, or a read that waits, is not listening.
 
 import { deepStrictEqual, ok } from 'node:assert';
+import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import type { Waiting } from '@meridian/server/node/service/watch';
-import { onCluster, optionsOf, THREE_REGIONS, valuesOf } from '../../../packages/server/src/node/cluster.testing.ts';
+import {
+  codeOf,
+  onCluster,
+  optionsOf,
+  THREE_REGIONS,
+  valuesOf,
+} from '../../../packages/server/src/node/cluster.testing.ts';
 import { createNamespace, KEYS, removeSoon, untilRemoved } from './staging.testing.ts';
 import { Watcher } from './watcher.testing.ts';
 
@@ -62,6 +69,31 @@ export function writeComesWhileReadBeginsToWait(): Promise<void> {
       ]);
       deepStrictEqual(valuesOf(answer), ['value'], 'a read that waits misses a write');
       ok(time.nowMs - beganAtMs < 2_000, `a read waits on after a write that came ${delayMs} ms after it`);
+    }
+  });
+}
+
+/** A region has two replicas. A read begins to wait at one of them, when only the other, which its watch follows, has a write. */
+export function replicaLagsWhenReadBeginsToWait(): Promise<void> {
+  return onCluster({ us: 2, eu: 1 }, async (cluster) => {
+    const { time } = cluster;
+    await createNamespace(cluster, 'double', { placement: { us: 2 } });
+    const waiting: Waiting = {
+      waitMs: 8_000,
+      isNews: ({ values }) => values.length > 0,
+      reidentify: () => ({ checkAhead: () => undefined }),
+      ended: new Promise(() => undefined),
+    };
+    for (const key of KEYS) {
+      await cluster.settle();
+      const beganAtMs = time.nowMs;
+      cluster.passes = (from, _to, [kind]) =>
+        from !== 'us-1' || (kind !== REPLICATION_BATCH && kind !== REQUEST) || time.nowMs > beganAtMs + 300;
+      const written = codeOf(cluster.put('us-1', key, 'value', { in: 'double' }));
+      await time.sleep(50);
+      await cluster.node('us-2').service.watches.readWhenChanged('double', key, waiting, optionsOf());
+      ok(time.nowMs - beganAtMs < 6_000, 'a read waits on after a write that its replica got late');
+      await written;
     }
   });
 }

@@ -12,6 +12,8 @@ import type { RightsCheck, WaitedAnswer, Waiting, Watch, WatchSink } from '../se
  * the event came from, or to a cache, and so miss the change.
  */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [25, 10_000];
+/** The replica that is read may get a change only after the watch has begun beyond it. So the pauses after a start begin at 800 ms. */
+const PAUSES_SKIPPED = 5;
 /** How often the key is read while its replica is behind the client, or while it cannot be watched because a store is down. */
 const POLL_MS = 250;
 
@@ -131,7 +133,8 @@ class Alarm implements WatchSink {
 
   readonly send: WatchSink['send'] = (events) => {
     if (events.every(({ type }) => type === 'progress')) return;
-    if (events.some((event) => 'key' in event)) this.#pausesSinceEvent = 0;
+    const skipped = events.some((event) => 'key' in event) ? 0 : PAUSES_SKIPPED;
+    this.#pausesSinceEvent = Math.min(this.#pausesSinceEvent, skipped);
     this.#isDue = true;
     this.#wake();
   };
