@@ -27,6 +27,7 @@ it.each([
   [7_000_209_839, 'a write-back of a hash whose put and change have the old format'],
   [386_493_004, 'a put after one of the old format, which has replaced changes'],
   [469_887_743, 'an expired count, and a write-back of the next life at a store that lacks both'],
+  [422_773_380, 'a write with the context of one value, at a store that lacks it'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });

@@ -27,7 +27,7 @@ export interface Context {
   /** Beside `BY_DOT`, if fields of the value were in conflict: the digest of the version that the client replaces (`Version.digest`). */
   readonly version?: number | undefined;
   /**
-   * What the writers of the values had seen, if the record that the client read lacks some of it. A write notes that (`Notes.seen`), but
+   * What the writers of the values had seen, if `vector` lacks some of it. A write notes that (`Notes.seen`), but
    * neither waits for it nor replaces it.
    */
   readonly inherited?: VersionVector | undefined;

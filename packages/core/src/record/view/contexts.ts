@@ -78,9 +78,10 @@ function lifeIn(record: VersionedRecord): SeenLife | undefined {
   return { firstMs: life.firstMs, endMs: Math.max(0, ...ends) };
 }
 
-function inheritedIn({ vector, siblings }: VersionedRecord): Context['inherited'] {
+/** `vector` is that of the context. */
+function inheritedIn(record: VersionedRecord, vector = record.vector): Context['inherited'] {
   let inherited: Context['inherited'];
-  for (const { notes } of siblings)
+  for (const { notes } of record.siblings)
     if (notes?.seen.size && !descends(vector, notes.seen)) inherited = join(inherited ?? EMPTY_VECTOR, notes.seen);
   return inherited;
 }
@@ -102,7 +103,7 @@ function contextNaming(
   decompress: Decompress,
   mayWriteNotes: boolean,
 ): Context {
-  if (isPlainRecord(record)) return contextOfOne(value);
+  if (isPlainRecord(record)) return { ...contextOfOne(value), inherited: inheritedIn(record, EMPTY_VECTOR) };
   const parts = new KeyParts(record);
   const [stamp] = parts.stamps;
   if (stamp) {
@@ -132,7 +133,8 @@ function contextNaming(
     };
   }
   // Counts are shown as part of a number, so only the context of a number covers them.
-  return contextOfOne(value, amountIn(value.body) === undefined ? undefined : totalsOf(parts.changes));
+  const totals = amountIn(value.body) === undefined ? undefined : totalsOf(parts.changes);
+  return { ...contextOfOne(value, totals), inherited: inheritedIn(record, EMPTY_VECTOR) };
 }
 
 export function digestOfValue(value: WholeValue, decompress: Decompress): number {
