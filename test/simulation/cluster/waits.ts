@@ -8,6 +8,7 @@ export const RECOVERY_MS = 20_000;
 const CHANGED_MS = 60_000;
 const POLL_MS = 100;
 const QUIET_MS = 1_500;
+const NOT_FILLED = 'is not filled';
 
 /** On thin links, a store that was away or is new also needs the time to get the data, which may come from several others. */
 export function recoveryMsOf({ network }: SimulatedCluster): number {
@@ -31,8 +32,17 @@ export async function until(
 }
 
 /** Waits until there is no lag for a while: a store may only just be about to find that it lacks something. */
-export function untilLagEnds(cluster: SimulatedCluster, what: string, lagOf = lagIn): Promise<void> {
+export async function untilLagEnds(cluster: SimulatedCluster, what: string, lagOf = lagIn): Promise<void> {
   const { time } = cluster;
+  // A store that is filled anew settles its registers only afterwards, so that gets its own time.
+  const unfilled = () => lagOf(cluster).filter((lag) => lag.endsWith(NOT_FILLED));
+  await until(
+    time,
+    what,
+    recoveryMsOf(cluster),
+    () => unfilled().length === 0,
+    () => unfilled().join(', '),
+  );
   let laggedAtMs = time.nowMs;
   const isQuiet = (): boolean => {
     if (lagOf(cluster).length > 0) laggedAtMs = time.nowMs;
@@ -52,7 +62,7 @@ export function untilChanged({ time, members }: SimulatedCluster, hasEnded: () =
 export function silenceIn({ members }: SimulatedCluster): string[] {
   return members.flatMap(({ name, process }) => {
     const figures = process?.node.metrics();
-    if (!figures?.isFilled) return `${name} is not filled`;
+    if (!figures?.isFilled) return `${name} ${NOT_FILLED}`;
     return figures.peers.flatMap(({ node, reachable }) => (reachable ? [] : `${name} does not reach ${node}`));
   });
 }
@@ -61,7 +71,7 @@ function lagIn({ members }: SimulatedCluster): string[] {
   const lagging: string[] = [];
   for (const { name, process } of members) {
     const figures = process?.node.metrics();
-    if (!figures?.isFilled) lagging.push(`${name} is not filled`);
+    if (!figures?.isFilled) lagging.push(`${name} ${NOT_FILLED}`);
     for (const peer of figures?.peers ?? [])
       if (!peer.reachable || peer.lagMs !== 0) lagging.push(`${name} > ${peer.node}: ${peer.lagMs} ms`);
     if ((figures?.unsettled ?? 0) > 0) lagging.push(`${name} has ${figures?.unsettled} unsettled registers`);
