@@ -123,6 +123,24 @@ export function plainWritesOfOneKeyShareRounds(): Promise<void> {
   });
 }
 
+/** The first writes of a key compete where they were sent, while the later ones already go to the meeting node. */
+export function fiveRegionsBeginToWriteOneKey(): Promise<void> {
+  const regions = { us: 1, eu: 1, ap: 1, sa: 1, au: 1 };
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const tookMs: number[] = [];
+    for (let key = 0; key < 8; key++) {
+      const endMs = cluster.time.nowMs + 3_000;
+      const keepWriting = async (region: string): Promise<void> => {
+        const write = () => cluster.put(`${region}-1`, `key-${key}`, region, STRONG);
+        while (cluster.time.nowMs < endMs) tookMs.push(await msOf(cluster, write));
+      };
+      await Promise.all(Object.keys(regions).map(keepWriting));
+    }
+    ok(Math.max(...tookMs) < 2_000, `a write has taken ${Math.max(...tookMs)} ms`);
+  };
+  return inBank(play, {}, withDemoDelays, regions);
+}
+
 export function twentyClientsUpdateOneKey(): Promise<void> {
   return inDemo(async (cluster) => {
     let count = 0;

@@ -76,9 +76,11 @@ export class DefinitionRegisters<Stored extends object = Definition> {
         verdict,
         value: current,
         chosen,
-      } = await this.#registers.change(key, proposed, request.requestId, request.deadline).catch((error: unknown) => {
-        throw isUnknown(error) ? undecided(error) : error;
-      });
+      } = await this.#registers
+        .change({ key, requestId: request.requestId, deadline: request.deadline }, proposed)
+        .catch((error: unknown) => {
+          throw isUnknown(error) ? undecided(error) : error;
+        });
       this.#learn(name, current);
       if (verdict.kind !== 'changed' && verdict.kind !== 'repeated') continue;
       if (chosen) await broadcastDefinition(this.#context, chosenRow(key, chosen, current), request);

@@ -30,7 +30,7 @@ export function connectLayout(
   context: NodeContext,
   { transport }: NodeOptions,
   { identity, receiver, linkOwner }: Streams,
-  { registers, acceptor, chosenFlags, absentRecords, grants, knownStores }: RegisterParts,
+  { registers, acceptor, chosenFlags, absentRecords, grants, knownStores, unfinished }: RegisterParts,
 ) {
   const { bootstrap, log } = context;
   const definitions = new DefinitionRegisters(context, registers);
@@ -65,7 +65,7 @@ export function connectLayout(
         await rewriteMoved(context, registers);
         return true;
       },
-      switched: ({ epoch }) => Promise.resolve(caughtUp.isSince(epoch)),
+      switched: ({ epoch }) => Promise.resolve(caughtUp.isSince(epoch) && unfinished.hasHandedOver),
       cleaning: async () => {
         await cleanUp(context, leftoverBytes);
         return true;

@@ -105,19 +105,19 @@ export class LocalRequests {
   }
 
   change(call: LocalCall, request: ChangeRequest): Promise<ChangeAnswer> {
-    const { key, requestId, deadline, from } = call;
+    const { key, from } = call;
     const { registers, hotKeys, turns } = this.#parts;
-    if (!hotKeys.isHot(key) && !turns.isHeld(key)) return registers.change(key, request, requestId, deadline);
+    if (!hotKeys.isHot(key) && !turns.isHeld(key)) return registers.change(call, request);
     hotKeys.onAsked(key, from, true);
     const again = async () => (await this.refusal(call, request)) ?? this.#inTurn(call, request);
     return this.#inTurn(call, request, isConditional(request) ? again : undefined);
   }
 
   #inTurn(call: LocalCall, request: ChangeRequest, ifOvertaken?: () => Promise<ChangeAnswer>): Promise<ChangeAnswer> {
-    const { key, requestId, deadline } = call;
+    const { key } = call;
     const name = nameOf(call);
     const run = async (): Promise<ChangeAnswer> => {
-      const changing = this.#parts.registers.change(key, request, requestId, deadline);
+      const changing = this.#parts.registers.change(call, request);
       if (request.mutation.kind === 'delete') this.#lockWaiters.callNext(key);
       const answer = await changing;
       if (name && answer.verdict.kind === 'changed') this.#lockWaiters.leave(key, name);

@@ -29,6 +29,7 @@ import type { NodeContext } from '../../store/context.ts';
 import type { HotKeys } from '../busy-keys/hot-keys.ts';
 import { type Counts, changeCall, changeIn, sentVerdict, verdictIn } from './forwarded-change.ts';
 import { isConditional, isLarge, type LocalCall, type LocalRequests } from './local-requests.ts';
+import { GaveWay, type Meeting } from './proposing/operation-run.ts';
 import type { RegisterAnswer } from './registers.ts';
 
 type Dependencies = Pick<
@@ -40,6 +41,7 @@ type Dependencies = Pick<
 const TURN_SHARE = 0.9;
 /** The time for the way to the meeting node and back, for a waiter of a lock. */
 const TRAVEL_MS = 1_000;
+const TURN_NAME_LENGTH = 64;
 
 export interface ReadAnswer {
   readonly value: RegisterValue | null;
@@ -66,6 +68,7 @@ export class RegisterRequests {
   readonly #context: Dependencies;
   readonly #local: LocalRequests;
   readonly #hotKeys: HotKeys;
+  #ownTurns = 0;
 
   constructor(context: Dependencies, local: LocalRequests, hotKeys: HotKeys) {
     this.#context = context;
@@ -154,21 +157,46 @@ export class RegisterRequests {
     if (meeting && isLarge(valueIn(proposed.mutation)?.body)) return this.#changeBesideTurn(call, proposed);
     // Only the meeting node knows whether it is the caller's turn.
     const mayRefuse = isHere && isConditional(proposed) && !(meeting && call.turn);
-    let answer = mayRefuse ? await this.#local.refusal(call, proposed) : undefined;
+    const answer = mayRefuse ? await this.#local.refusal(call, proposed) : undefined;
     if (!answer && (meeting || !isHere)) {
       const forwarding = this.#forwardChange(call, proposed, meeting);
       const forwarded = await (meeting ? forwarding.catch(unlessNothingDone) : forwarding);
       if (forwarded) return forwarded;
     }
-    answer ??= await this.#local.change(call, proposed);
-    return { verdict: answer.verdict, served: this.#servedHere(answer) };
+    if (answer) return { verdict: answer.verdict, served: this.#servedHere(answer) };
+    return meeting ? this.#changeHere(call, proposed) : this.#changeUntilHot(call, proposed);
+  }
+
+  /** A change that gives way is routed again, and so are those that shared its proposal. */
+  #changeHere(call: Routed, proposed: ChangeRequest, meeting?: Meeting): Promise<ChangeAnswer> {
+    return this.#local.change(meeting ? { ...call, meeting } : call, proposed).then(
+      (answer) => ({ verdict: answer.verdict, served: this.#servedHere(answer) }),
+      (error: unknown) => (error instanceof GaveWay ? this.#change(call, proposed) : Promise.reject(error)),
+    );
+  }
+
+  /** Makes a change here, of a key that may get another meeting node meanwhile. */
+  async #changeUntilHot(call: Routed, proposed: ChangeRequest): Promise<ChangeAnswer> {
+    let turn: string | undefined;
+    const meeting: Meeting = {
+      isElsewhere: () => this.#meetingPeer(call) !== undefined,
+      askForTurn: async () => {
+        turn ??= call.turn ?? `${++this.#ownTurns} ${this.#context.self.node}`.slice(0, TURN_NAME_LENGTH);
+        const asking = { ...call, turn, isTurnOnly: true, deadline: call.deadline.share(1 / 2) };
+        return (await this.#takeTurn(asking, null).catch(unlessFailed)) !== undefined;
+      },
+    };
+    try {
+      return await this.#changeHere(call, proposed, meeting);
+    } finally {
+      if (turn !== undefined) void this.waitInLine(call.key, 0, { requestId: call.requestId, turn });
+    }
   }
 
   /** Makes a change here, and then gives back the turn that the caller may have at the meeting node. */
   async #changeBesideTurn(call: Routed, proposed: ChangeRequest): Promise<ChangeAnswer> {
     try {
-      const answer = await this.#local.change(call, proposed);
-      return { verdict: answer.verdict, served: this.#servedHere(answer) };
+      return await this.#changeHere(call, proposed);
     } finally {
       void this.waitInLine(call.key, 0, call);
     }

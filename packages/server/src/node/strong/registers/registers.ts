@@ -8,8 +8,9 @@ import { cannotBeRemoved } from '@meridian/core/consensus/paxos/cache-entry';
 import type { ChangeRequest, Verdict } from '@meridian/core/consensus/paxos/change';
 import type { Found, Transition } from '@meridian/core/consensus/paxos/operation';
 import { startChanges, startIdentity, startRead } from '@meridian/core/consensus/paxos/proposer';
-import type { RegisterState, RegisterValue } from '@meridian/core/consensus/paxos/register';
+import { isAbsent, type RegisterState, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { addReply, replyAt } from '@meridian/core/consensus/paxos/tally';
+import { hasTraces } from '@meridian/core/consensus/transactions/traces';
 import { valueIn } from '@meridian/core/record/mutation';
 import type { Random } from '../../../ports/random.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
@@ -147,6 +148,7 @@ export class Registers {
       isWritableHere: () => localStore.failure === undefined,
       endLease: (...lease) => leaseEnds.end(...lease),
       decide: (attempt, call) => this.decisions.decide(attempt, call),
+      promisedRound: (key, deadline) => this.#promisedRound(key, deadline),
       onConflict: (key) => this.onConflict(key),
     };
     this.statusCache = this.#identity.statusCache;
@@ -221,9 +223,16 @@ export class Registers {
     const chosen = done.chosen ?? chosenButNotHere;
     if (!chosen) return outcome;
     // This store replies first, so its reply may be outdated: the value often arrives before the other replicas have replied.
-    const wasMissing = chosenButNotHere !== undefined || done.behind.includes(this.#context.self.store);
+    const wasMissing =
+      chosenButNotHere !== undefined || done.behind.includes(this.#context.self.store) || this.#hasGivenUp(key);
     this.#notices.tell(key, chosen, wasMissing && !this.#acceptor.isKnownToHave(key, chosen));
     return outcome;
+  }
+
+  /** Whether a change of the layout has taken this key from this store, which then accepts none of its own proposals. */
+  #hasGivenUp(key: RecordKey): boolean {
+    const { catalog } = this.#context;
+    return catalog.layout.isChanging && !isInCatalog(key) && !catalog.isReplicaHere(key);
   }
 
   /**
@@ -258,6 +267,14 @@ export class Registers {
     });
   }
 
+  /**
+   * Proposes a register's value again from a store that is no replica of it any more. The replicas are not told that it is chosen, so one of
+   * them settles it, and replicates it to the others. @throws QUORUM_UNAVAILABLE
+   */
+  async handOver(key: RecordKey, requestId: string, deadline: Deadline): Promise<void> {
+    await this.#queues.run(key, deadline, () => this.#proposeAgain({ key, requestId, deadline }));
+  }
+
   /** Drops all cached ballots when the layout changes. They were promised by the old replicas, and the new ones have promised nothing. */
   onLayoutChange(): void {
     this.#cache.clear();
@@ -285,11 +302,14 @@ export class Registers {
 
   async #settle(key: RecordKey, noted: Ballot, requestId: string, deadline: Deadline): Promise<void> {
     const { chosen, result } = (await this.#read({ key, requestId, deadline })).done;
-    const isAbsent = !chosen && result.kind === 'read' && result.value === null;
+    const isGone = result.kind === 'read' && isAbsent(result.value) && !hasTraces(result.value);
     const { accepted, committed } = await this.#acceptor.held(key);
     // Propose nothing for an absent key. Its rows may have been removed, and the replicas would create them again to store their
-    // promises.
-    if (isAbsent && !accepted) return this.#acceptor.forgetMissed(key, noted);
+    // promises. A new tombstone would also begin the removal anew at all replicas.
+    if (isGone && !accepted) {
+      if (chosen) this.#notices.forget(key, chosen);
+      return this.#acceptor.forgetMissed(key, noted);
+    }
     const ballot = chosen ?? noted;
     const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
     // Skip the new proposal if it is not needed. A value that this store proposed is replicated from here, but only while the local row's
@@ -305,27 +325,21 @@ export class Registers {
    * condition fails. Queued changes share one proposal, because otherwise a busy key could take only one for each round trip.
    * @throws QUORUM_UNAVAILABLE if nothing can have happened, OUTCOME_UNKNOWN, RATE_LIMITED
    */
-  change(key: RecordKey, request: ChangeRequest, requestId: string, deadline: Deadline): Promise<ChangeAnswer> {
+  change(call: OperationCall, request: ChangeRequest): Promise<ChangeAnswer> {
+    const { key, deadline } = call;
     const bytes = bytesOf(request);
     // Whoever changes a definition needs the very value that it has made.
     const mayShare = this.#queues.isBusy(key) && bytes < LARGE_BYTES && !request.past && !isInCatalog(key);
-    const work = () =>
-      mayShare
-        ? this.#changeWithOthers(key, request, requestId, deadline)
-        : this.#change(key, [request], requestId, deadline).then(firstOf);
+    const work = () => (mayShare ? this.#changeWithOthers(call, request) : this.#change(call, [request]).then(firstOf));
     return this.#queues.run(key, deadline, work, { bytes, change: mayShare ? request : undefined });
   }
 
-  #changeWithOthers(
-    key: RecordKey,
-    request: ChangeRequest,
-    requestId: string,
-    deadline: Deadline,
-  ): Promise<ChangeAnswer> {
+  #changeWithOthers(call: OperationCall, request: ChangeRequest): Promise<ChangeAnswer> {
+    const { key, deadline } = call;
     const countMax = Math.min(CHANGES_TOGETHER_MAX - 1, Math.floor(EDITED_BYTES_MAX / this.#cache.bytesOf(key)));
     const others = this.#queues.companions<ChangeRequest, ChangeAnswer>(key, deadline, countMax);
     const requests = [request, ...others.map(({ change }) => change)];
-    const answers = this.#change(key, requests, requestId, deadline);
+    const answers = this.#change(call, requests);
     for (const [at, other] of others.entries()) {
       const answer = answers.then((all) => all[at + 1] as ChangeAnswer);
       const late = () =>
@@ -336,12 +350,8 @@ export class Registers {
   }
 
   /** Proposes a batch of changes of one key as a single value, and returns one answer for each request. */
-  async #change(
-    key: RecordKey,
-    requests: readonly ChangeRequest[],
-    requestId: string,
-    deadline: Deadline,
-  ): Promise<readonly ChangeAnswer[]> {
+  async #change(call: OperationCall, requests: readonly ChangeRequest[]): Promise<readonly ChangeAnswer[]> {
+    const { key, deadline } = call;
     const replicas = this.#replicasOf(key);
     replicas.ensureReachable('Nothing was written.');
     const entry = this.#cache.take(key);
@@ -360,7 +370,6 @@ export class Registers {
       mayOffer ? replicas.attemptNear(aboveRound, key) : replicas.attempt(aboveRound),
       cached,
     );
-    const call = { key, requestId, deadline };
     const outcome = await this.#run(replicas, call, first);
     const { result, cache } = outcome.done;
     if (cache) this.#cache.put(key, cache);

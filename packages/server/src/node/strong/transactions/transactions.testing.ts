@@ -5,7 +5,13 @@ import type { RequestOptions } from '../../service/request.ts';
 import type { Service } from '../../service/service.ts';
 import type { TransactionAnswer } from '../../service/transactions.ts';
 
-const PLACES: Readonly<Record<string, string>> = { us: 'us-east', eu: 'eu-central', ap: 'ap-northeast' };
+const PLACES: Readonly<Record<string, string>> = {
+  us: 'us-east',
+  eu: 'eu-central',
+  ap: 'ap-northeast',
+  sa: 'sa-east',
+  au: 'ap-southeast',
+};
 
 /** The round trip between two nodes in the demo. */
 export function rttMs(from: string, to: string): number {

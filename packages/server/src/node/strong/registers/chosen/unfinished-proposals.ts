@@ -1,7 +1,7 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { CATALOG_NAMESPACE, isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { type Ballot, compareBallots, sameBallot } from '@meridian/core/consensus/paxos/ballot';
+import { type Ballot, compareBallots, proposerStoreOf, sameBallot } from '@meridian/core/consensus/paxos/ballot';
 import type { CancelTimer } from '../../../../ports/clock.ts';
 import type { Random } from '../../../../ports/random.ts';
 import type { StoredRow } from '../../../../ports/store.ts';
@@ -109,6 +109,17 @@ export class UnfinishedProposals {
     return !this.#hasMore && !this.#isScanning;
   }
 
+  /** Whether a change of the layout may let this store go. Until then, it may have a chosen value that no other store would replicate. */
+  get hasHandedOver(): boolean {
+    return this.knowsAll && ![...this.#unsettled, ...this.#running].some((entry) => this.#mustHandOver(...entry));
+  }
+
+  #mustHandOver(key: RecordKey, { ballot, isMissed }: Unsettled): boolean {
+    const { catalog, store } = this.#context;
+    const isOwn = !isMissed && proposerStoreOf(ballot.proposer) === store.id;
+    return isOwn && !isInCatalog(key) && !catalog.isReplicaHere(key) && catalog.isHeldHere(key);
+  }
+
   *keys(): Generator<RecordKey> {
     yield* this.#unsettled.keys();
     yield* this.#running.keys();
@@ -196,7 +207,8 @@ export class UnfinishedProposals {
   #settle(key: RecordKey, unsettled: Unsettled): void {
     const { catalog, clock } = this.#context;
     const { ballot, isMissed } = unsettled;
-    if (!catalog.isReplicaHere(key)) {
+    const isHandedOver = this.#mustHandOver(key, unsettled);
+    if (!isHandedOver && !catalog.isReplicaHere(key)) {
       // This store is not a replica of the key, so it cannot resolve the proposal. But a layout change may be about to make it one, if it
       // already receives the key's rows. In that case, keep tracking a value that it may have missed.
       if (isMissed && catalog.isHeldHere(key)) this.note(key, ballot, true);
@@ -204,19 +216,18 @@ export class UnfinishedProposals {
     }
     this.#running.set(key, unsettled);
     const deadline = new Deadline(clock, this.#mayBeLarge(key, unsettled) ? TIMEOUT_MS.large : TIMEOUT_MS.small);
-    void this.#registers
-      .settle(key, ballot, 'settle', deadline)
-      .then(
-        ({ missed, accepted, committed }) => {
+    const finishing = isHandedOver
+      ? this.#registers.handOver(key, 'settle', deadline).then(() => true)
+      : this.#registers.settle(key, ballot, 'settle', deadline).then(({ missed, accepted, committed }) => {
           if (missed) this.note(key, missed, true);
           return !missed && accepted === committed;
-        },
-        () => {
-          // If no majority answers, the proposal is tracked again and retried later.
-          this.note(key, ballot, isMissed);
-          return false;
-        },
-      )
+        });
+    void finishing
+      .catch(() => {
+        // If no majority answers, the proposal is tracked again and retried later.
+        this.note(key, ballot, isMissed);
+        return false;
+      })
       .then((isFinished) => {
         this.#running.delete(key);
         if (!isFinished || this.#isLate(unsettled)) this.#lateAtMs = clock.monotonicMs();

@@ -35,6 +35,8 @@ export interface RunContext {
   readonly endLease: (key: RecordKey, lease: OpenLease, requestId: string) => Promise<boolean>;
   /** Decides the attempt of a transaction whose intent is in the way. */
   readonly decide: (attempt: TransactionAttempt, call: OperationCall) => Promise<unknown>;
+  /** The round that this node's own store has promised. */
+  readonly promisedRound: (key: RecordKey, deadline: Deadline) => Promise<number>;
   /** Called when a change has lost against another proposer. */
   readonly onConflict?: (key: RecordKey) => void;
 }
@@ -43,7 +45,22 @@ export interface OperationCall {
   readonly key: RecordKey;
   readonly requestId: string;
   readonly deadline: Deadline;
+  readonly meeting?: Meeting | undefined;
 }
+
+/**
+ * For a change that began here before its key was hot. It competes with all writes at the key's meeting node, and a distant change would
+ * seldom win.
+ */
+export interface Meeting {
+  /** Whether the key has a meeting node now, and that is another one. */
+  isElsewhere(): boolean;
+  /** Resolves with whether the writes at that node now wait for this change. */
+  askForTurn(): Promise<boolean>;
+}
+
+/** A change has had no effect, and belongs at the meeting node. */
+export class GaveWay extends Error {}
 
 export interface RunOutcome {
   readonly done: Done;
@@ -82,6 +99,7 @@ export class OperationRun implements Participant {
   readonly #context: RunContext;
   readonly #replicas: ReplicaSet;
   readonly deadline: Deadline;
+  readonly #meeting: Meeting | undefined;
   readonly #hops: Hop[] = [];
   #asked: Members = [];
   readonly #answered: StoreName[] = [];
@@ -109,7 +127,7 @@ export class OperationRun implements Participant {
   private constructor(
     context: RunContext,
     replicas: ReplicaSet,
-    { key, requestId, deadline }: OperationCall,
+    { key, requestId, deadline, meeting }: OperationCall,
     first: Transition,
   ) {
     this.key = key;
@@ -117,12 +135,13 @@ export class OperationRun implements Participant {
     this.#context = context;
     this.#replicas = replicas;
     this.deadline = deadline;
+    this.#meeting = meeting;
     this.#operation = first.operation;
   }
 
   /**
    * Runs an operation from its `first` step, and resolves with its outcome.
-   * @throws QUORUM_UNAVAILABLE or RATE_LIMITED if nothing can have happened, otherwise OUTCOME_UNKNOWN
+   * @throws QUORUM_UNAVAILABLE or RATE_LIMITED if nothing can have happened, otherwise OUTCOME_UNKNOWN; GaveWay if the call has a `meeting`
    */
   static run(context: RunContext, replicas: ReplicaSet, call: OperationCall, first: Transition): Promise<RunOutcome> {
     const run = new OperationRun(context, replicas, call, first);
@@ -229,7 +248,8 @@ export class OperationRun implements Participant {
    * retry would only delay the error. An intent is never proposed again.
    */
   #retry(aboveRound: number, reason: RetryReason): void {
-    if (reason === 'refused' && this.#operation.changes.length > 0) this.#context.onConflict?.(this.key);
+    const hasLost = reason === 'refused' && this.#operation.changes.length > 0;
+    if (hasLost) this.#context.onConflict?.(this.key);
     if (this.#operation.intentOperation === 'propose' || (reason === 'failed' && !this.#replicas.isReachable)) {
       this.#giveUp();
       return;
@@ -238,9 +258,31 @@ export class OperationRun implements Participant {
     this.#retries += 1;
     const bound = this.#backoffBoundMs();
     const ahead = ROUNDS_AHEAD * 2 ** Math.min(this.#retries, RETRIES_AHEAD_MAX);
-    this.#after((this.#context.random.uint32() / 2 ** 32) * bound, () =>
-      this.#take(retry(this.#operation, this.#replicas.attempt(aboveRound + ahead))),
-    );
+    const again = (above = 0): void =>
+      this.#take(retry(this.#operation, this.#replicas.attempt(Math.max(above, aboveRound) + ahead)));
+    const backOff = (): void =>
+      this.#after((this.#context.random.uint32() / 2 ** 32) * bound, () => (hasLost && this.#givesWay()) || again());
+    if (hasLost && this.#givesWay()) return;
+    if (hasLost && this.#retries > 1 && this.#meeting?.isElsewhere())
+      this.#inTurn(this.#meeting, again, backOff).catch(this.#outcome.reject);
+    else backOff();
+  }
+
+  /** Ends a change that can still move to the meeting node, because no replica was asked to accept it. */
+  #givesWay(): boolean {
+    if (outcomeIfStopped(this.#operation) === 'unknown' || !this.#meeting?.isElsewhere()) return false;
+    this.#end();
+    this.#outcome.reject(new GaveWay());
+    return true;
+  }
+
+  async #inTurn(meeting: Meeting, again: (aboveRound: number) => void, otherwise: () => void): Promise<void> {
+    this.#cancelTimer?.();
+    const hasTurn = await meeting.askForTurn();
+    const round = await this.#context.promisedRound(this.key, this.deadline).catch(() => 0);
+    if (this.isOver) return;
+    if (hasTurn) again(round);
+    else otherwise();
   }
 
   /**
