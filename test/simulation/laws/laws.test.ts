@@ -28,6 +28,7 @@ it.each([
   [386_493_004, 'a put after one of the old format, which has replaced changes'],
   [469_887_743, 'an expired count, and a write-back of the next life at a store that lacks both'],
   [422_773_380, 'a write with the context of one value, at a store that lacks it'],
+  [320_252_346, 'a delete of an increment that only a write-back has brought to its store'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });

@@ -235,6 +235,11 @@ export class Judge {
     // It was gone already where somebody wrote, and that was judged then.
     if (writes.some(({ met, before }) => met.has(write) && (!shows(before.all, fact) || before.values.length === 0)))
       return true;
+    // A delete has seen it in a value that a client had read elsewhere and written back.
+    if (
+      this.#deletes.some(({ saw }) => [...saw].some((put) => put.body && put.saw.has(write) && holds(put.body, fact)))
+    )
+      return true;
     // A plain merge needs its key. So it goes with a delete that it had not seen, or if somebody saw the key end.
     const endsKey = (one: Write) => one.deletes || (begins(one) && one.met.size > 0);
     if (!write.creates && writes.some((one) => endsKey(one) && !write.saw.has(one))) return true;
