@@ -170,7 +170,12 @@ function isSettled(present: ShownKey, key: ShownKey, value: ShownValue, read: Ve
     ...group.filter(isSeenValue),
     ...standingCounts(group),
   ]);
-  const edits = changesIn(present.parts.table.pagesOfFields()).filter((one) => one.kind === 'field' && !isSeen(one));
+  const edits = changesIn(present.parts.table.pagesOfFields()).filter(
+    (one): one is FieldEntry => one.kind === 'field' && !isSeen(one),
+  );
+  // The stored value may be one of the rivals.
+  const [stored] = value.sources;
+  if (stored && !edits.every(({ over }) => over.some((dot) => sameDot(dot, stored.dot)))) return false;
   return versionsIn(present, value).length === 1 && !hasWithin(seen, edits) && !hasWithin(edits, seen);
 }
 

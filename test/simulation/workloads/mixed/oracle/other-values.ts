@@ -70,7 +70,9 @@ export function othersBesideOne(
   const isSettled =
     !isBehind &&
     ofKind(all, 'value', 'tombstone').every(isSeen) &&
-    !ofKind(all, 'field').some((edit) => !isSeen(edit) && meetsSeenValue(edit, seen, all)) &&
+    !ofKind(all, 'field').some(
+      (edit) => !isSeen(edit) && (meetsSeenValue(edit, seen, all) || (seen.own && !edit.saw.has(seen.own))),
+    ) &&
     versionsIn(all, nowMs).find(isNamed)?.length === 1 &&
     !ofKind(all, 'fold').some(({ of }) => of === seen.own);
   const named = seen.version === undefined || own || isSettled ? found : undefined;
