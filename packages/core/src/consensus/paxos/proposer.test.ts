@@ -86,6 +86,12 @@ describe('a read', () => {
     });
   });
 
+  it('tells of a tombstone only if a replica has an older value', () => {
+    const tombstone = held({ ballot: ballot(4), value: value(4, { body: null }) }, { committed: ballot(4) });
+    expect(feed(read(), [A, tombstone], [B, held()])).toMatchObject({ kind: 'done', chosen: null });
+    expect(feed(read(), [A, tombstone], [B, held(proposal(3))])).toMatchObject({ kind: 'done', chosen: ballot(4) });
+  });
+
   it('of a key never written finds nothing', () => {
     expect(resultOf(feed(read(), [A, held()], [B, held()]))).toEqual({ kind: 'read', value: null, rounds: 1 });
   });

@@ -2,12 +2,13 @@
 // the highest proposal back to a majority.
 
 import type { StoreName } from '../../base/ids.ts';
+import { hasTraces } from '../transactions/traces.ts';
 import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
 import type { AcceptReply, Held, Member, QueryReply } from './messages.ts';
 import { ended, type Operation, type Phase, retrying, sending, type Transition, waiting } from './operation.ts';
 import { isAcceptance, startPrepare, whileUndecided } from './proposal-rounds.ts';
 import { isFenced } from './readers.ts';
-import type { Proposal, RegisterValue } from './register.ts';
+import { isAbsent, type Proposal, type RegisterValue } from './register.ts';
 import { chosenBy, heldOf, highestAccepted, isExpiredBy, isHolding } from './register-read.ts';
 import { addReply, isImpossible, isQuorum, openCount, repliesOf, replyAt, startTally, type Tally } from './tally.ts';
 
@@ -85,7 +86,7 @@ function found(operation: Operation, queries: Tally<QueryReply>, proposal: Propo
     operation,
     { kind: 'read', value, rounds: operation.rounds, ballot: proposal?.ballot },
     {
-      chosen: proposal && isNews(held, proposal.ballot) ? proposal.ballot : null,
+      chosen: proposal && isNews(held, proposal) ? proposal.ballot : null,
       found: { queries, ballot: proposal?.ballot },
       behind: proposal ? behind(queries, proposal) : NOBODY,
       isSpread:
@@ -99,9 +100,15 @@ function isGone(held: readonly Held[], { body, expiresAtMs, traces }: RegisterVa
   return body !== null && isExpiredBy(held, expiresAtMs) && !traces?.intent;
 }
 
-/** Whether a replica that replied does not know yet that this ballot is chosen. */
-function isNews(held: readonly Held[], ballot: Ballot): boolean {
-  return held.some(({ committed }) => !sameBallot(committed, ballot));
+/**
+ * Whether a replica that replied does not know yet that this proposal is chosen. A tombstone is no news for one without a value. That one
+ * would take it for missed, and read it again, and so tell the others.
+ */
+function isNews(held: readonly Held[], { ballot, value }: Proposal): boolean {
+  const isNothing = isAbsent(value) && !hasTraces(value);
+  return held.some(
+    ({ accepted, committed }) => !sameBallot(committed, ballot) && (accepted !== undefined || !isNothing),
+  );
 }
 
 function isAtLeast(accepted: Proposal | undefined, ballot: Ballot): boolean {

@@ -306,10 +306,7 @@ export class Registers {
     const { accepted, committed } = await this.#acceptor.held(key);
     // Propose nothing for an absent key. Its rows may have been removed, and the replicas would create them again to store their
     // promises. A new tombstone would also begin the removal anew at all replicas.
-    if (isGone && !accepted) {
-      if (chosen) this.#notices.forget(key, chosen);
-      return this.#acceptor.forgetMissed(key, noted);
-    }
+    if (isGone && !accepted) return this.#acceptor.forgetMissed(key, noted);
     const ballot = chosen ?? noted;
     const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
     // Skip the new proposal if it is not needed. A value that this store proposed is replicated from here, but only while the local row's

@@ -61,11 +61,6 @@ export class ChosenNotices {
     }
   }
 
-  /** Takes back this node's own flag, which would otherwise look like a value that its store has missed. */
-  forget(key: RecordKey, ballot: Ballot): void {
-    this.#flags.onRow(key, ballot, ballot);
-  }
-
   #add(node: NodeName, key: RecordKey, { round, proposer }: Ballot): void {
     const byNode = this.#pending.open();
     const byProposer = byNode.get(node) ?? new Map<ProposerId, Entries>();
