@@ -30,6 +30,7 @@ it.each([
   [422_773_380, 'a write with the context of one value, at a store that lacks it'],
   [320_252_346, 'a delete of an increment that only a write-back has brought to its store'],
   [10_000_263_479, 'a write-back of a loser, after a removal that has not seen the winning put'],
+  [11_000_143_232, 'an increment at a store that lacks the value which is written back there'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });

@@ -181,7 +181,10 @@ export class Judge {
       const wins = holds(values[0].body, fact);
       if (wins && isCopied && replacers.some((one) => one.sets && !this.#hasRival(one, fact.field)))
         yield ['alone', `${write.name} was replaced and is back`];
-      if (!wins && shows(all, fact) && replacers.length === 0 && !this.#hasRival(write, fact.field))
+      // A replica that lacks the single value which a client has read cannot tell which increments that includes either.
+      const mayBeIncluded =
+        fact.by && this.#wholes.some(({ isPart, saw, met }) => isPart && met.has(write) && !saw.isSubsetOf(met));
+      if (!wins && !mayBeIncluded && shows(all, fact) && replacers.length === 0 && !this.#hasRival(write, fact.field))
         yield ['alone', `${write.name} has lost without a rival`];
     }
     if (!shows(all, fact) && replacers.length === 0 && !this.#mayBeGone(fact)) yield ['kept', `${write.name} is lost`];

@@ -14,7 +14,6 @@ import {
   canonical,
   counted,
   type Fields,
-  fieldAt,
   isObject,
   isSame,
   isWithin,
@@ -43,7 +42,7 @@ export interface DecidedObject {
   readonly conflicts: readonly string[];
   /** Those of the conflicts that the PUT wins. */
   readonly wonByPut: readonly string[];
-  /** For each version, what it has in the fields that are in conflict. */
+  /** For each version, what its rivals have written in the fields that are in conflict. */
   readonly names: readonly string[];
   /** The object if the PUT wins wherever it competes. */
   readonly asPut: () => Fields;
@@ -61,8 +60,18 @@ export function decideObject(
   changes: readonly Change[],
 ): DecidedObject {
   const object = new ChangedObject(type, put, form?.past ?? new Set());
-  const version = (pick: Pick) =>
-    object.members([], form && 'fields' in form.value ? form.value.fields : {}, changes, pick);
+  const held = form && 'fields' in form.value ? form.value.fields : {};
+  const names: string[] = [];
+  const version = (pick: Pick) => {
+    const picked: string[] = [];
+    const fields = object.members([], held, changes, (rivals, path) => {
+      const rival = pick(rivals, path);
+      picked.push(`${path.join('.')} ${canonical(rival.to)}`);
+      return rival;
+    });
+    names.push(picked.sort().join());
+    return fields;
+  };
   const conflicts = new Set<string>();
   const losers: (Rival & { readonly path: Path })[] = [];
   const wonByPut: string[] = [];
@@ -90,13 +99,11 @@ export function decideObject(
   const paths = [...conflicts].sort();
   return {
     versions: [winner, ...lost],
-    names: [winner, ...lost].map((fields) =>
-      paths.map((path) => `${path} ${canonical(fieldAt(fields, path.split('.')))}`).join(),
-    ),
+    names,
     losers: [...parties],
     conflicts: paths,
     wonByPut,
-    asPut: () => version(AS_PUT),
+    asPut: () => object.members([], held, changes, AS_PUT),
   };
 }
 
