@@ -195,7 +195,9 @@ export class KeyValueWorkload implements Workload {
         const key = `after-${member.name}`;
         const isWritten = await clients.write(member, namespace, key, level);
         const answer = await clients.read(member, namespace, key, level);
-        if (!isWritten || !answer?.values.length) fail(`${namespace.name} at level ${level}`);
+        // From a region without a replica, a write and an eventual read may go to different ones.
+        const mayMiss = level === 'eventual' && answer !== undefined && answer.head.receipt.region !== member.region;
+        if (!isWritten || !(answer?.values.length || mayMiss)) fail(`${namespace.name} at level ${level}`);
       }
     }
     for (const namespace of ALL_NAMESPACES) {
