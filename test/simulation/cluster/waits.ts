@@ -9,6 +9,7 @@ const CHANGED_MS = 60_000;
 const POLL_MS = 100;
 const QUIET_MS = 1_500;
 const NOT_FILLED = 'is not filled';
+const UNSETTLED = 'unsettled registers';
 
 /** On thin links, a store that was away or is new also needs the time to get the data, which may come from several others. */
 export function recoveryMsOf({ network }: SimulatedCluster): number {
@@ -48,7 +49,12 @@ export async function untilLagEnds(cluster: SimulatedCluster, what: string, lagO
     if (lagOf(cluster).length > 0) laggedAtMs = time.nowMs;
     return time.nowMs - laggedAtMs > QUIET_MS;
   };
-  return until(time, what, recoveryMsOf(cluster), isQuiet, () => lagOf(cluster).join(', '));
+  // The traces of transactions are swept in several passes, and each may leave registers that are settled some seconds later.
+  const limitAtMs = time.nowMs + recoveryMsOf(cluster);
+  const isOnlyUpkeep = (): boolean => time.nowMs >= limitAtMs && lagOf(cluster).every((lag) => lag.endsWith(UNSETTLED));
+  const detail = (): string => lagOf(cluster).join(', ');
+  await until(time, what, recoveryMsOf(cluster), () => isQuiet() || isOnlyUpkeep(), detail);
+  await until(time, what, recoveryMsOf(cluster), isQuiet, detail);
 }
 
 /** Waits until a change of the layout has ended. */
@@ -74,7 +80,7 @@ function lagIn({ members }: SimulatedCluster): string[] {
     if (!figures?.isFilled) lagging.push(`${name} ${NOT_FILLED}`);
     for (const peer of figures?.peers ?? [])
       if (!peer.reachable || peer.lagMs !== 0) lagging.push(`${name} > ${peer.node}: ${peer.lagMs} ms`);
-    if ((figures?.unsettled ?? 0) > 0) lagging.push(`${name} has ${figures?.unsettled} unsettled registers`);
+    if ((figures?.unsettled ?? 0) > 0) lagging.push(`${name} has ${figures?.unsettled} ${UNSETTLED}`);
     if ((figures?.stalenessMs ?? 10_000) > 3_000) lagging.push(`${name} is ${figures?.stalenessMs} ms behind`);
   }
   return lagging;
