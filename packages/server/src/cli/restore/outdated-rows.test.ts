@@ -32,7 +32,8 @@ async function restoredKeys(isCovered: boolean): Promise<readonly string[]> {
   await first.close();
   const outdated = new OutdatedRows(point, first.brokenStores, new Set(isCovered ? [DEFAULT.id] : []));
   const rows = await MergedRows.read(target, point, () => true, tmpdir(), undefined, outdated);
-  const keys = await Array.fromAsync(rows.keys(DEFAULT), ({ key }) => key);
+  const keys: string[] = [];
+  for await (const { key } of rows.keys(DEFAULT)) keys.push(key);
   await rows.close();
   return keys;
 }

@@ -146,6 +146,7 @@ class Bench {
       rounds,
       endLease: async () => false,
       decide: async () => undefined,
+      promisedRound: async () => 0,
       isWritableHere: () => true,
     };
   }
