@@ -103,7 +103,7 @@ export async function forwardWrite<Result>(
  * Yields one node for each replica, nearest first. Replicas that have gone quiet, and may just have stopped, come last. Whether a replica
  * can serve is checked only when the caller asks for the next one.
  */
-function* targetsOf({ catalog, peers, self }: Dependencies, key: RecordKey): Generator<Peer> {
+export function* targetsOf({ catalog, peers, self }: Dependencies, key: RecordKey): Generator<Peer> {
   const replicas = preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region));
   const isHeard = ({ store }: Replica): boolean => {
     const peer = peers.ofStore(store);

@@ -57,6 +57,20 @@ describe('two nodes on one store', () => {
       expect(unheardMs()).toBeLessThan(2_000);
     }));
 
+  it('show no later write before one that went to another region while the database was away', () =>
+    onCluster(ONE_SHARED, async (cluster) => {
+      database(cluster).stop();
+      await cluster.time.sleep(3_000);
+      let last = 0;
+      const write = async () => (await cluster.put('eu-2', `key-${++last}`, 'value')).head.receipt.region;
+      expect(await write()).not.toBe('eu');
+      database(cluster).isDown = false;
+      const behindUntilMs = cluster.time.nowMs + 3_000;
+      cluster.passes = (_from, _to, [kind]) => kind !== REPLICATION_BATCH || cluster.time.nowMs > behindUntilMs;
+      while ((await write()) !== 'eu');
+      expect(await cluster.get('eu-2', `key-${last - 1}`)).toEqual(['value']);
+    }));
+
   it('receive and send each change once, not twice', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       const before = ['eu-1', 'eu-2'].map((node) => [merged(cluster, node), sent(cluster, node)]);

@@ -1,0 +1,64 @@
+import { type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
+import type { WriteOutcome } from '../routing/outcomes.ts';
+import type { Deadline } from '../runtime/deadline.ts';
+import { sleep } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'clock' | 'coverage' | 'peers'>;
+
+/** How long a write waits before it is diverted too. Without that pause, the database would never catch up with a busy client. */
+const WAIT_MS = 1_000;
+/** On a link that stays behind, the node goes back to its own database after this time. */
+const PATIENCE_MS = 10_000;
+const LOOK_MS = 10;
+
+/**
+ * The writes that this node has sent to other regions while its database was away. When the database is back, it takes no write of this node
+ * until it has those. Otherwise readers here would see a client's writes in the wrong order.
+ */
+export class DivertedWrites {
+  readonly #context: Dependencies;
+  readonly #last = new Map<StoreId, Sequence>();
+  #arriving: Promise<void> | undefined;
+  #givesUpAtMs: number | undefined;
+
+  constructor(context: Dependencies) {
+    this.#context = context;
+  }
+
+  /** Whether the database still lacks one, which can still arrive. */
+  get areMissing(): boolean {
+    if (this.#last.size === 0) return false;
+    const { clock, coverage, peers } = this.#context;
+    const isLate = this.#givesUpAtMs !== undefined && clock.monotonicMs() > this.#givesUpAtMs;
+    for (const [store, last] of this.#last) {
+      const isReached =
+        peers.isStoreServing(storeNameOf(store)) && peers.ofStore(storeNameOf(store))?.storeId === store;
+      if (isLate || !isReached || coverage.appliedOf(store) >= last) this.#last.delete(store);
+    }
+    if (this.#last.size === 0) this.#givesUpAtMs = undefined;
+    return this.#last.size > 0;
+  }
+
+  note({ served: { store }, sequence }: WriteOutcome): void {
+    if (sequence > (this.#last.get(store) ?? 0)) this.#last.set(store, sequence);
+  }
+
+  /** Waits a moment for them, once the database is back. Those who wait go on in the order in which they came. Never rejects. */
+  wait(deadline: Deadline): Promise<void> {
+    this.#givesUpAtMs ??= this.#context.clock.monotonicMs() + PATIENCE_MS;
+    this.#arriving ??= this.#look().finally(() => {
+      this.#arriving = undefined;
+    });
+    return deadline
+      .share(1 / 2)
+      .race(this.#arriving, () => new Error('the diverted writes are late'))
+      .catch(() => undefined);
+  }
+
+  async #look(): Promise<void> {
+    const { clock } = this.#context;
+    const untilMs = clock.monotonicMs() + WAIT_MS;
+    while (this.areMissing && clock.monotonicMs() < untilMs) await sleep(clock, LOOK_MS);
+  }
+}
