@@ -13,6 +13,13 @@ import {
 import { createNamespace, KEYS, removeSoon, untilRemoved } from './staging.testing.ts';
 import { Watcher } from './watcher.testing.ts';
 
+const waitingForValue = (waitMs: number): Waiting => ({
+  waitMs,
+  isNews: ({ values }) => values.length > 0,
+  reidentify: () => ({ checkAhead: () => undefined }),
+  ended: new Promise(() => undefined),
+});
+
 /** A value expires and is removed while its watcher is away. The watcher must not keep it when it resumes. */
 export function valueExpiresWhileWatcherIsAway(): Promise<void> {
   return onCluster(
@@ -55,12 +62,7 @@ export function writeComesWhileReadBeginsToWait(): Promise<void> {
   return onCluster(THREE_REGIONS, async (cluster) => {
     const { time } = cluster;
     await createNamespace(cluster, 'far', { placement: { us: 1 } });
-    const waiting: Waiting = {
-      waitMs: 5_000,
-      isNews: ({ values }) => values.length > 0,
-      reidentify: () => ({ checkAhead: () => undefined }),
-      ended: new Promise(() => undefined),
-    };
+    const waiting = waitingForValue(5_000);
     for (let delayMs = 0; delayMs <= 300; delayMs += 25) {
       const [key, beganAtMs] = [`after-${delayMs}`, time.nowMs];
       const [answer] = await Promise.all([
@@ -78,12 +80,7 @@ export function replicaLagsWhenReadBeginsToWait(): Promise<void> {
   return onCluster({ us: 2, eu: 1 }, async (cluster) => {
     const { time } = cluster;
     await createNamespace(cluster, 'double', { placement: { us: 2 } });
-    const waiting: Waiting = {
-      waitMs: 8_000,
-      isNews: ({ values }) => values.length > 0,
-      reidentify: () => ({ checkAhead: () => undefined }),
-      ended: new Promise(() => undefined),
-    };
+    const waiting = waitingForValue(8_000);
     for (const key of KEYS) {
       await cluster.settle();
       const beganAtMs = time.nowMs;

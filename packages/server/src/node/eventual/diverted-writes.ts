@@ -26,7 +26,7 @@ export class DivertedWrites {
     this.#context = context;
   }
 
-  /** Whether the database still lacks one, which can still arrive. */
+  /** Whether the database lacks a diverted write that can still arrive. Forgets all others. */
   get areMissing(): boolean {
     if (this.#last.size === 0) return false;
     const { clock, coverage, peers } = this.#context;

@@ -12,7 +12,10 @@ import type { RightsCheck, WaitedAnswer, Waiting, Watch, WatchSink } from '../se
  * the event came from, or to a cache, and so miss the change.
  */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [25, 10_000];
-/** The replica that is read may get a change only after the watch has begun beyond it. So the pauses after a start begin at 800 ms. */
+/**
+ * A new watch has no event for a change that its replica already had, but the replica that is read may get that change later. So the key is
+ * also read again after the watch is ready, with pauses that begin at 800 ms.
+ */
 const PAUSES_SKIPPED = 5;
 /** How often the key is read while its replica is behind the client, or while it cannot be watched because a store is down. */
 const POLL_MS = 250;

@@ -175,7 +175,7 @@ export class RegisterRequests {
     );
   }
 
-  /** Makes a change here, of a key that may get another meeting node meanwhile. */
+  /** Makes a change here. If its key becomes hot meanwhile, the change moves to the meeting node, or takes a turn there. */
   async #changeUntilHot(call: Routed, proposed: ChangeRequest): Promise<ChangeAnswer> {
     let turn: string | undefined;
     const meeting: Meeting = {

@@ -49,8 +49,8 @@ export interface OperationCall {
 }
 
 /**
- * For a change that began here before its key was hot. It competes with all writes at the key's meeting node, and a distant change would
- * seldom win.
+ * Connects a change that began here, before its key was hot, with the key's meeting node. Otherwise it would compete with all writes at that
+ * node, and seldom win.
  */
 export interface Meeting {
   /** Whether the key has a meeting node now, and that is another one. */
