@@ -4,7 +4,7 @@ import type { Deadline } from '../runtime/deadline.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'coverage' | 'peers'>;
+type Dependencies = Pick<NodeContext, 'clock' | 'coverage' | 'peers' | 'store'>;
 
 /** How long a write waits before it is diverted too. Without that pause, the database would never catch up with a busy client. */
 const WAIT_MS = 1_000;
@@ -13,7 +13,7 @@ const PATIENCE_MS = 10_000;
 const LOOK_MS = 10;
 
 /**
- * The writes that this node has sent to other regions while its database was away. When the database is back, it takes no write of this node
+ * The writes that this node has sent to other regions while its database was away or took none. When the database is back, it takes no write of this node
  * until it has those. Otherwise readers here would see a client's writes in the wrong order.
  */
 export class DivertedWrites {
@@ -40,7 +40,9 @@ export class DivertedWrites {
     return this.#last.size > 0;
   }
 
+  /** Does nothing on a node with an embedded store, whose own writes always go to that store below level quorum. */
   note({ served: { store }, sequence }: WriteOutcome): void {
+    if (!this.#context.store.shared) return;
     if (sequence > (this.#last.get(store) ?? 0)) this.#last.set(store, sequence);
   }
 

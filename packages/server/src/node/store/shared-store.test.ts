@@ -2,7 +2,7 @@ import { COMMITTED, GREETING, type Message, REPLICATION_BATCH } from '@meridian/
 import { describe, expect, it, vi } from 'vitest';
 import type { Process } from '../../../../../test/simulation/cluster/member.ts';
 import { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
-import type { Shared } from '../../ports/store.ts';
+import { type Shared, StoreFullError } from '../../ports/store.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
 import type { RequestOptions } from '../service/request.ts';
 
@@ -57,18 +57,40 @@ describe('two nodes on one store', () => {
       expect(unheardMs()).toBeLessThan(2_000);
     }));
 
+  /** Writes one key after another until the database takes one again, while it hears nothing from other regions for a time. */
+  async function expectOrderAfter(cluster: TestCluster, recover: () => unknown): Promise<void> {
+    let last = 0;
+    const write = async () => (await cluster.put('eu-2', `key-${++last}`, 'value')).head.receipt.region;
+    const behindUntilMs = cluster.time.nowMs + 3_000;
+    cluster.passes = (_from, _to, [kind]) => kind !== REPLICATION_BATCH || cluster.time.nowMs > behindUntilMs;
+    expect(await write()).not.toBe('eu');
+    await recover();
+    while ((await write()) !== 'eu');
+    expect(await cluster.get('eu-2', `key-${last - 1}`)).toEqual(['value']);
+  }
+
   it('show no later write before one that went to another region while the database was away', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       database(cluster).stop();
       await cluster.time.sleep(3_000);
-      let last = 0;
-      const write = async () => (await cluster.put('eu-2', `key-${++last}`, 'value')).head.receipt.region;
-      expect(await write()).not.toBe('eu');
-      database(cluster).isDown = false;
-      const behindUntilMs = cluster.time.nowMs + 3_000;
-      cluster.passes = (_from, _to, [kind]) => kind !== REPLICATION_BATCH || cluster.time.nowMs > behindUntilMs;
-      while ((await write()) !== 'eu');
-      expect(await cluster.get('eu-2', `key-${last - 1}`)).toEqual(['value']);
+      await expectOrderAfter(cluster, () => {
+        database(cluster).isDown = false;
+      });
+    }));
+
+  it('show no later write before one that went to another region after the database refused it as full', () =>
+    onCluster(ONE_SHARED, async (cluster) => {
+      for (const node of ['eu-1', 'eu-2']) {
+        const { store } = cluster.member(node).process!;
+        const update = store.update.bind(store);
+        vi.spyOn(store, 'update').mockImplementation((keys, decide) =>
+          keys.some((key) => key.endsWith('key-1')) ? Promise.reject(new StoreFullError()) : update(keys, decide),
+        );
+      }
+      await expectOrderAfter(cluster, () => {
+        vi.restoreAllMocks();
+        return cluster.time.sleep(1_500);
+      });
     }));
 
   it('receive and send each change once, not twice', () =>
