@@ -16,6 +16,7 @@ import { createLocks, deleteKey, LOCKS, removeSoon } from './staging.testing.ts'
 import { Watcher } from './watcher.testing.ts';
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
+const FIVE_REGIONS = { us: 1, eu: 1, ap: 1, sa: 1, au: 1 };
 const STRONG = { in: 'bank', level: 'strong', timeoutMs: 5_000 } as const;
 const ABSENT = { ifNoneMatch: '*' };
 
@@ -125,7 +126,6 @@ export function plainWritesOfOneKeyShareRounds(): Promise<void> {
 
 /** The first writes of a key compete where they were sent, while the later ones already go to the meeting node. */
 export function fiveRegionsBeginToWriteOneKey(): Promise<void> {
-  const regions = { us: 1, eu: 1, ap: 1, sa: 1, au: 1 };
   const play = async (cluster: TestCluster): Promise<void> => {
     const tookMs: number[] = [];
     for (let key = 0; key < 8; key++) {
@@ -134,11 +134,35 @@ export function fiveRegionsBeginToWriteOneKey(): Promise<void> {
         const write = () => cluster.put(`${region}-1`, `key-${key}`, region, STRONG);
         while (cluster.time.nowMs < endMs) tookMs.push(await msOf(cluster, write));
       };
-      await Promise.all(Object.keys(regions).map(keepWriting));
+      await Promise.all(Object.keys(FIVE_REGIONS).map(keepWriting));
     }
     ok(Math.max(...tookMs) < 2_000, `a write has taken ${Math.max(...tookMs)} ms`);
   };
-  return inBank(play, {}, withDemoDelays, regions);
+  return inBank(play, {}, withDemoDelays, FIVE_REGIONS);
+}
+
+/** An increment that competes with later ones moves to the meeting node, or takes a turn there if a replica may have accepted it. */
+export function incrementsCountOnceWhileKeyBecomesHot(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    for (let round = 0; round < 16; round++) {
+      const [key, endMs] = [`key-${round}`, cluster.time.nowMs + 2_000];
+      let count = 0;
+      const keepCounting = async (region: string, place: number): Promise<void> => {
+        const { keyValues } = cluster.node(`${region}-1`).service;
+        await cluster.time.sleep(((round + 1) * place * 70) % 400);
+        for (; cluster.time.nowMs < endMs; count++)
+          await keyValues.edit(
+            'bank',
+            key,
+            { kind: 'increment', by: 1 },
+            optionsOf({ level: 'strong', timeoutMs: 10_000 }),
+          );
+      };
+      await Promise.all(Object.keys(FIVE_REGIONS).map(keepCounting));
+      deepStrictEqual(await cluster.get('us-1', key, STRONG), [String(count)]);
+    }
+  };
+  return inBank(play, {}, withDemoDelays, FIVE_REGIONS);
 }
 
 export function twentyClientsUpdateOneKey(): Promise<void> {

@@ -2,7 +2,8 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import type { Proposal, RegisterState } from '@meridian/core/consensus/paxos/register';
-import { REQUEST } from '@meridian/core/protocol/messages';
+import { EXTRA, extraOf, toldUnstreamed } from '@meridian/core/protocol/extra-fields';
+import { PING, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import type { Process } from '../../../../../../../test/simulation/cluster/member.ts';
 import { codeOf, type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
@@ -128,6 +129,36 @@ describe('the last proposal of a dead proposer', () => {
       await cluster.settle();
       for (const node of ['eu-1', 'ap-1']) expect(await clients.relaxed(node, 'key')).toBe('two');
     }));
+});
+
+describe('a node that finishes the proposal of another', () => {
+  /** Whether eu-1 warns in its pings, for the next ten seconds, that its stream may lack a chosen value. */
+  async function warns(cluster: TestCluster): Promise<boolean> {
+    let hasWarned = false;
+    cluster.passes = (from, _to, message) => {
+      if (from === 'eu-1' && message[0] === PING)
+        hasWarned ||= extraOf(message, EXTRA.unstreamed, toldUnstreamed)?.[1] === true;
+      return true;
+    };
+    await cluster.time.sleep(10_000);
+    return hasWarned;
+  }
+
+  it.each([
+    { cutOffMs: 0, isLate: false },
+    { cutOffMs: 15_000, isLate: true },
+  ])('warns its peers only if it is late: cut off for $cutOffMs ms', ({ cutOffMs, isLate }) =>
+    onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
+      await clients.put('us-1', 'key', 'one');
+      await cluster.settle();
+      await dieProposing(clients, cluster, 'key', 'two', ['eu-1']);
+      cluster.passes = (_from, _to, [kind]) => kind !== REQUEST;
+      await cluster.time.sleep(cutOffMs);
+      expect(await warns(cluster)).toBe(isLate);
+      expect(await clients.relaxed('ap-1', 'key')).toBe('two');
+      expect(await warns(cluster)).toBe(false);
+    }),
+  );
 });
 
 describe('a value that its proposer could not store itself', () => {
