@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { CodedBackup } from '../../adapters/backup/coded-backup.ts';
 import { listBackup } from '../../node/backup/listing.ts';
-import { writePack } from '../../node/backup/pack-segments.ts';
+import { needlessOriginals, writePack } from '../../node/backup/pack-segments.ts';
 import { readBackup } from './read-backup.ts';
 import { writeSegment } from './segments.testing.ts';
 import type { Observer } from './surroundings.ts';
@@ -71,4 +71,23 @@ it('a pack without originals gives the segments before the place where it was cu
     keys: ['a', 'b', 'e'],
     isBroken: true,
   });
+});
+
+it('a segment that another node wrote during the time of a pack stays, and is read', async () => {
+  const target = new SimulatedTarget();
+  const backup = new CodedBackup(target, {});
+  const write = (key: string, after: number, upTo: number, atMs: number) =>
+    writeSegment(
+      backup,
+      { copy: AT_MS, atMs: AT_MS + atMs, after: after as Sequence, upTo: upTo as Sequence },
+      { [key]: record([sibling(dot('us.abc', upTo), 1, { body: Buffer.from(key) })]) },
+    );
+  await write('a', 0, 1, 1);
+  await write('d', 1, 4, 4);
+  await writePack(target, (await listBackup(target)).segments);
+  await write('b', 1, 2, 2);
+  const [pack] = (await listBackup(target)).segments;
+  for (const { object } of await needlessOriginals(target, pack!)) await target.remove(object.name);
+  expect(target.objects.size).toBe(2);
+  expect(await read(backup, AT_MS + 3)).toEqual({ keys: ['a', 'b'], isBroken: false });
 });

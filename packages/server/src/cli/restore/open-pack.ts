@@ -6,7 +6,7 @@ import type { BackupTarget } from '../../ports/backup-target.ts';
 
 /* The objects that a pack was made of stay if the node may not delete them, or has found the pack damaged. They then make up for damage. */
 
-/** The segments of a pack, in order. Those that it has lost are taken from its originals. @throws BackupTargetError */
+/** The segments of a pack, in order. Those that it has lost, or never had, are taken from its originals. @throws BackupTargetError */
 export async function openPack(
   target: BackupTarget,
   pack: Segment,
@@ -16,11 +16,16 @@ export async function openPack(
   const members = stored ? segmentsOfPack({ ...pack, stored }) : [];
   if (!originals) return members;
   const isWhole = members.length === pack.pack?.segments;
-  const all = isWhole ? members : [...(await segmentsIn(target, originals)), ...members];
+  const ends = new Set(members.map(endOf));
+  const lacking = isWhole ? originals.filter((original) => !ends.has(endOf(original))) : originals;
+  const all = [...(await segmentsIn(target, lacking)), ...members];
   return [...new Map(all.map((member) => [member.object.name, { ...member, originals }])).values()].sort((a, b) =>
     a.object.name < b.object.name ? -1 : 1,
   );
 }
+
+/** A pack ends where its last segment does. */
+const endOf = ({ upTo, atMs }: Segment): string => `${upTo} ${atMs}`;
 
 /** The other copies of a segment that was taken out of a pack. @throws BackupTargetError */
 export async function sparesOf(target: BackupTarget, segment: Segment): Promise<readonly StoredSegment[]> {

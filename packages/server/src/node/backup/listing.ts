@@ -5,7 +5,10 @@ export interface Segment extends SegmentName {
   readonly object: BackupObject;
   /** Its bytes, if they were taken out of a pack. No object of its name needs to exist then. */
   readonly stored?: Uint8Array;
-  /** Of a pack and its segments: the objects that the pack was made of, as far as they were not removed. */
+  /**
+   * Of a pack and its segments: the objects that the pack was made of, as far as they were not removed. What another node of a shared store
+   * wrote at the same time has such a name too. It is not in the pack, and stays, because that node's later segments build on it.
+   */
   readonly originals?: readonly Segment[];
 }
 

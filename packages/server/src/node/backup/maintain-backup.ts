@@ -4,7 +4,7 @@ import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
 import { namesToPrune } from './copy-notes.ts';
 import { listBackup, type Segment } from './listing.ts';
-import { hasAll, type PackPeriods, runsToPack, writePack } from './pack-segments.ts';
+import { needlessOriginals, type PackPeriods, runsToPack, writePack } from './pack-segments.ts';
 import { removeAll } from './side-by-side.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'peers' | 'self' | 'store'>;
@@ -40,11 +40,8 @@ export async function maintainBackup(
     });
   };
   await remove([...pruned]);
-  for (const pack of listing.segments) {
-    const { originals } = pack;
-    if (originals && !refusal && isKept(pack) && (await hasAll(target, pack, originals)))
-      await remove(namesOf(originals));
-  }
+  for (const pack of listing.segments)
+    if (pack.originals && !refusal && isKept(pack)) await remove(namesOf(await needlessOriginals(target, pack)));
   for (const run of runsToPack(listing.segments.filter(isKept), nowMs, periods).toReversed()) {
     ensureGoingOn();
     if (await writePack(target, run)) await remove(namesOf(run));

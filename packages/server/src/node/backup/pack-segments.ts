@@ -63,18 +63,22 @@ export async function writePack(target: BackupTarget, run: readonly Segment[]): 
   throw new BackupTargetError('DAMAGED', `The target has changed the object ${name} that was just written.`);
 }
 
-/** Whether a pack has the same bytes as these objects, which are left because its writer was interrupted. @throws BackupTargetError */
-export async function hasAll(target: BackupTarget, pack: Segment, left: readonly Segment[]): Promise<boolean> {
+/**
+ * Returns the originals of a pack that may go, because it has the same bytes. They are left if its writer was interrupted. None may go if the
+ * pack is damaged. @throws BackupTargetError
+ */
+export async function needlessOriginals(target: BackupTarget, pack: Segment): Promise<readonly Segment[]> {
   const members = segmentsOfPack({ ...pack, stored: await target.read(pack.object.name) });
-  if (members.length !== pack.pack?.segments) return false;
+  if (members.length !== pack.pack?.segments) return [];
   const bytesOf = new Map(members.map(({ object, stored }) => [object.name, stored]));
-  for await (const [segment, stored] of readInOrder(target, left)) {
+  const needless: Segment[] = [];
+  for await (const [segment, stored] of readInOrder(target, pack.originals ?? [])) {
     if (!stored) continue;
-    // What another node of a shared store has written at the same time is not in the pack, and not needed either.
-    for (const one of segment.pack ? segmentsOfPack({ ...segment, stored }) : [{ ...segment, stored }])
-      if (!sameBytes(bytesOf.get(one.object.name) ?? one.stored, one.stored)) return false;
+    const all = segment.pack ? segmentsOfPack({ ...segment, stored }) : [{ ...segment, stored }];
+    if (all.some((one) => !sameBytes(bytesOf.get(one.object.name) ?? one.stored, one.stored))) return [];
+    if (all.every(({ object }) => bytesOf.has(object.name))) needless.push(segment);
   }
-  return true;
+  return needless;
 }
 
 function nameOfPack(run: readonly Segment[]): SegmentName {
