@@ -85,7 +85,7 @@ export class RecordWriter {
     const { firstDot, wallMs } = this.#setting;
     const context = sent && withoutHiddenTotals(sent, record.vector);
     if (context && refusesOverlap) {
-      if (isOvertakenAt(firstDot.store, record, context, wallMs)) return 'overtaken';
+      if (isOvertakenAt(firstDot.store, record, context, wallMs) || this.#isNewKeyAfter(context)) return 'overtaken';
       if (context.fieldTotals?.size === 0 && !descends(record.vector, context.vector)) return 'unknown-counts';
     }
     // Such a context proves that the upgrade is finished too.
@@ -140,6 +140,12 @@ export class RecordWriter {
   get #shown(): ShownKey {
     this.#key ??= new ShownKey(this.#record ?? EMPTY_RECORD, this.#showing);
     return this.#key;
+  }
+
+  /** Whether the key that the client read has expired, and was created again. Its old content would mix with the changes of the new key. */
+  #isNewKeyAfter({ life }: Context): boolean {
+    const hasExpired = life !== undefined && life.endMs > 0 && life.endMs <= this.#setting.wallMs;
+    return hasExpired && this.hasValue && this.#lifeOf(false).firstMs > life.firstMs;
   }
 
   #replace(context: Context | undefined, given: NewValue, notes: Notes | undefined, folded?: readonly Folded[]): void {

@@ -62,6 +62,24 @@ describe('a write that refuses overlaps', () => {
       expect(await after(replacedElsewhere)).toBe('CONDITION_FAILED');
       expect(await codeOf(cluster.put('us-1', 'k', '{}', { refusesOverlap: true }))).toBe('INVALID_PARAMETER');
     }));
+
+  it.each([
+    ['is absent', undefined, 'no error', '100'],
+    ['was created again here', 'us-1', 'CONDITION_FAILED', '1'],
+    ['was created again elsewhere', 'eu-1', 'CONDITION_FAILED', '1'],
+  ])('of a value that has expired is refused only if there is a new key: it %s', (_how, node, code, shown) =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      const count = (at: string, by: number) =>
+        keysAt(cluster, at).edit('default', 'k', { kind: 'increment', by, ttlMs: 2_000 }, optionsOf());
+      await count('us-1', 100);
+      const context = await contextAt(cluster, 'us-1');
+      await cluster.time.sleep(3_000);
+      if (node) await count(node, 1);
+      await cluster.time.sleep(500);
+      expect(await codeOf(cluster.put('us-1', 'k', '100', { context, refusesOverlap: true }))).toBe(code);
+      expect(await cluster.get('us-1', 'k')).toEqual([shown]);
+    }),
+  );
 });
 
 it.each([0, 1])('replaces version %i of an object through any node of a region', async (rank) => {
