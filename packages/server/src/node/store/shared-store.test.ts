@@ -514,6 +514,13 @@ describe('a database that is away', () => {
       }),
   );
 
+  it('has a write made in another region that began before the node noticed', () =>
+    onCluster(ONE_SHARED, async (cluster) => {
+      database(cluster).stop();
+      const written = await cluster.put('eu-2', 'key', 'value', { timeoutMs: 5_000 });
+      expect(written.head.receipt.region).not.toBe('eu');
+    }));
+
   it('makes its nodes ask others for strong keys, also for reads at local latency', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('exact', { mode: 'strong' }, optionsOf());
