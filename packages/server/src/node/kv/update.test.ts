@@ -62,6 +62,22 @@ describe('updates of one key', () => {
       expect(text.split('').sort()).toEqual(['a', 'e', 'u']);
     }));
 
+  it('are repeated if their edits no longer fit after a write of another region', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await cluster.put('us-1', 'k', '1');
+      await cluster.settle();
+      const counting: Updater<string> = {
+        decide: async (found) => {
+          const [text = ''] = valuesOf(found);
+          if (text !== '1') return { result: text };
+          await cluster.put('eu-1', 'k', 'no number');
+          await cluster.time.sleep(500);
+          return { result: text, edits: [{ kind: 'increment', by: 1 }] };
+        },
+      };
+      expect(await update(cluster, 'us-1', 'default', counting)).toBe('no number');
+    }));
+
   it('give up at their deadline if another write always comes between', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await createStrong(cluster);
