@@ -184,7 +184,14 @@ export class Judge {
       // A replica that lacks the single value which a client has read cannot tell which increments that includes either.
       const mayBeIncluded =
         fact.by && this.#wholes.some(({ isPart, saw, met }) => isPart && met.has(write) && !saw.isSubsetOf(met));
-      if (!wins && !mayBeIncluded && shows(all, fact) && replacers.length === 0 && !this.#hasRival(write, fact.field))
+      // A put takes in the increments that it has read, so they lose with it to a new object.
+      const losesWithPut =
+        fact.by &&
+        this.#wholes.some(
+          (put) => put.saw.has(write) && this.#writes.some((one) => one.remakesInner && areConcurrent(one, put)),
+        );
+      const mayLose = mayBeIncluded || losesWithPut || replacers.length > 0;
+      if (!wins && !mayLose && shows(all, fact) && !this.#hasRival(write, fact.field))
         yield ['alone', `${write.name} has lost without a rival`];
     }
     if (!shows(all, fact) && replacers.length === 0 && !this.#mayBeGone(fact)) yield ['kept', `${write.name} is lost`];
