@@ -247,6 +247,9 @@ export class HistoryRun {
     if (begins(write) && this.#replicas.some(({ isUpgraded }) => isUpgraded))
       this.lawsOfUnnotedWrites.push('gone', 'kept');
     if (body && (isPart || !saw.isSubsetOf(met))) this.lawsOfUnnotedWrites.push('alone', 'kept');
+    // It cannot keep the dots of the other values either, so it writes out each version of each.
+    if (isPart && write.before.values.some(({ conflicts }) => conflicts.length > 0))
+      this.lawsOfUnnotedWrites.push('few');
   }
 
   #send(from: number, to: number): void {

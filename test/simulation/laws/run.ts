@@ -20,9 +20,10 @@ export function lawsBrokenBy(history: History): readonly Law[] {
   const laws = [...run.broken.keys()];
   if (laws.length === 0) return laws;
   if (isFaultOfOldFormat(history)) return laws.filter((law) => law === 'agree');
-  if (history.setting !== 'upgrade') return laws;
+  if (history.setting !== 'upgrade' && history.setting !== 'old-record') return laws;
   // While nodes turn the new format on, a write in the old one has the weaknesses of 0.4.0, even if that release would have been lucky.
-  const excused = new Set(run.lawsOfUnnotedWrites);
+  // Before that, only the number of values can be wrong unnoticed, because they are not counted while a field is in conflict.
+  const excused = new Set(run.lawsOfUnnotedWrites.filter((law) => history.setting === 'upgrade' || law === 'few'));
   const upgraded = new HistoryRun({ ...history, setting: 'plain' }).broken;
   return laws.filter((law) => !excused.has(law) || upgraded.has(law));
 }
