@@ -280,12 +280,12 @@ export class RegisterOracle {
     const covers = ({ version: last, hasIdempotencyKey }: AppliedRequest) =>
       last >= version && last - version < (hasIdempotencyKey ? 1 : CHANGES_TOGETHER_MAX);
     const listsIt = (value: RegisterValue | null) => !!value?.requests.some(covers);
-    // The change itself first: a successor that lists it may have a majority only by the layout that is not in force.
-    const chosen =
-      this.#chosenAs(key, version, isItself) ??
-      this.#chosenAs(key, version, (value) => value.version === version || listsIt(value));
-    const isWithin = [...this.#register(key).chosen.values()].some(({ value }) => listsIt(value));
-    if (chosen ? body !== undefined && bodyOf(chosen.value) !== body : !isWithin)
+    const isWithin = () => [...this.#register(key).chosen.values()].some(({ value }) => listsIt(value));
+    // Other proposals come last, because they may have a majority only by the layout that is not in force.
+    let chosen = this.#chosenAs(key, version, isItself);
+    if (!chosen && !isWithin())
+      chosen = this.#chosenAs(key, version, (value) => value.version === version || listsIt(value));
+    if (chosen ? body !== undefined && bodyOf(chosen.value) !== body : !isWithin())
       throw new InvariantBroken(
         3,
         `${what} was acknowledged as version ${version} of ${key}, ${body ?? 'a tombstone'}; chosen was ${chosen?.text ?? 'none'}; ${this.#proposalsOf(key, version)}`,
