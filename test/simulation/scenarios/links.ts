@@ -166,6 +166,19 @@ export function importHoldsUpNobodyElse(): Promise<void> {
   });
 }
 
+/** A follower acknowledges nothing while it fetches a large row whose delta does not fit. Lost fragments stand in for that here. */
+export function stuckFollowerGetsSmallWrites(): Promise<void> {
+  return onLinks(100, { us: 1, eu: 1 }, async (cluster) => {
+    await createNamespace(cluster, 'media', {});
+    cluster.passes = (_from, _to, [kind]) => kind !== FRAGMENT;
+    await putBytes(cluster, 'media', 'film', new SeededRandom(1).bytes(2 * MB));
+    await cluster.time.sleep(1_200);
+    await cluster.put('us-1', 'flag', 'on');
+    await cluster.time.sleep(300);
+    deepStrictEqual(await cluster.get('eu-1', 'flag'), ['on'], 'a small write waits behind a large one');
+  });
+}
+
 export function bulkTrafficStaysUnderItsCap(): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
     const body = await importInto(cluster, 'default', MB);

@@ -42,7 +42,10 @@ const SILENCE_MS_MAX = 500;
 /** Under load, a follower that no write waits for gets one batch in this time, and so syncs its disk once for all of it. */
 const PACE_MS = 5;
 
-/** A follower that reads from the index of changes and lags by more than this has a backlog. */
+/**
+ * A follower that lags by more than this has a backlog, even if it was sent everything: it may be fetching a large row whose delta does
+ * not fit.
+ */
 const BACKLOG_MS = 500;
 
 /** What this node knows of a follower: a node that reads this store's changes for its own store. */
@@ -324,9 +327,9 @@ export class StreamSender {
     }
   }
 
-  #hasBacklog({ node, isBootstrap, isWhole }: Follower): boolean {
+  #hasBacklog({ node, isBootstrap }: Follower): boolean {
     const { links, catalog, bootstrap } = this.#context;
-    const isBehind = links.queuedBytes(node, FLOW.stream) > 0 || (!isWhole && (this.lagMs(node) ?? 0) > BACKLOG_MS);
+    const isBehind = links.queuedBytes(node, FLOW.stream) > 0 || (this.lagMs(node) ?? 0) > BACKLOG_MS;
     // While keys are being copied, only streams know which rows a store may take.
     return (
       isBehind && !isBootstrap && !catalog.layout.isChanging && bootstrap.isBootstrapped() && this.#parts.maySend()
