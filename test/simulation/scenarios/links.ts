@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import { sameBytes } from '@meridian/core/base/bytes';
-import { FRAGMENT } from '@meridian/core/protocol/messages';
+import { FRAGMENT, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import type { Level } from '@meridian/server/node/service/request';
 import {
@@ -166,7 +166,29 @@ export function importHoldsUpNobodyElse(): Promise<void> {
   });
 }
 
-/** A follower acknowledges nothing while it fetches a large row whose delta does not fit. Lost fragments stand in for that here. */
+/** The follower has replaced the base of the delta, so it fetches the whole value. */
+export function fetchedValueHoldsUpNoSmallWrite(): Promise<void> {
+  return onLinks(4, { us: 1, eu: 1 }, async (cluster) => {
+    await createNamespace(cluster, 'media', {});
+    const body = new SeededRandom(1).bytes(MB);
+    await putBytes(cluster, 'media', 'film', body);
+    await cluster.settle();
+    cluster.passes = (from, _to, [kind]) => from !== 'eu-1' || kind !== REPLICATION_BATCH;
+    await cluster.put('eu-1', 'film', 'short', { in: 'media' });
+    cluster.crash('eu-1');
+    await cluster.start('eu-1');
+    await cluster.time.sleep(1_000);
+    const changed = body.slice().fill(7, 500, 520);
+    await putBytes(cluster, 'media', 'film', changed);
+    await cluster.time.sleep(50);
+    await cluster.put('us-1', 'flag', 'on');
+    await cluster.time.sleep(500);
+    ok(!(await shows(cluster, 'eu-1', 'media', 'film', changed)), 'the follower had the base');
+    deepStrictEqual(await cluster.get('eu-1', 'flag'), ['on'], 'a small write waits behind a large one');
+  });
+}
+
+/** A follower can be stuck although nothing waits at its sender. */
 export function stuckFollowerGetsSmallWrites(): Promise<void> {
   return onLinks(100, { us: 1, eu: 1 }, async (cluster) => {
     await createNamespace(cluster, 'media', {});

@@ -17,7 +17,7 @@ import { applyDelta, lengthAfter } from '@meridian/core/replication/delta';
 import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { FLOW } from '../links/traffic.ts';
-import { STREAM_STALL_MS } from '../runtime/limits.ts';
+import { LARGE_BYTES, STREAM_STALL_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { baseIn, gatewayOf } from './row-sources.ts';
@@ -122,9 +122,12 @@ export class RowExpander {
     }
     const left = open.filter(isOpen);
     const byNeighbour = Map.groupBy(left, (row) => this.#neighbourFor(row));
-    const awaited = new Set(
-      left.filter(({ key, isAtNeighbour }) => isAcceptArriving && !isAtNeighbour && isStrong(catalog, key)),
+    const accepted = left.filter(
+      ({ key, isAtNeighbour }) => isAcceptArriving && !isAtNeighbour && isStrong(catalog, key),
     );
+    // What is arriving may be for another key. So a few small rows are fetched at once, and do not hold up the stream.
+    const acceptedBytes = accepted.reduce((sum, { sent }) => sum + lengthAfter(sent), 0);
+    const awaited = new Set(acceptedBytes >= LARGE_BYTES ? accepted : []);
     const neighbours: Peer[] = [];
     for (const [peer, rows] of byNeighbour) {
       if (!peer) continue;

@@ -23,7 +23,7 @@ import { isWanted } from '@meridian/core/replication/change-stream';
 import type { Commit, StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { FLOW } from '../links/traffic.ts';
-import type { StreamLimits } from '../runtime/limits.ts';
+import { LARGE_BYTES, type StreamLimits } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 import { heldAtStart } from '../store/disk-notes.ts';
 import { CommitTimes } from './commit-times.ts';
@@ -42,10 +42,7 @@ const SILENCE_MS_MAX = 500;
 /** Under load, a follower that no write waits for gets one batch in this time, and so syncs its disk once for all of it. */
 const PACE_MS = 5;
 
-/**
- * A follower that lags by more than this has a backlog, even if it was sent everything: it may be fetching a large row whose delta does
- * not fit.
- */
+/** A follower that lags by more than this has a backlog, even if it was sent everything. */
 const BACKLOG_MS = 500;
 
 /** What this node knows of a follower: a node that reads this store's changes for its own store. */
@@ -81,6 +78,8 @@ interface Follower {
   /** Batches that were sent and not acknowledged, in order. */
   readonly inFlight: { readonly upTo: Sequence; readonly bytes: number }[];
   inFlightBytes: number;
+  /** The end of the latest batch whose deltas stand for large rows. The follower may have to wait for their bases, or fetch the rows. */
+  largeDeltasTo: Sequence;
   isReading: boolean;
   /** The monotonic time at which the last batch was sent to the follower. */
   sentAtMs: number;
@@ -233,6 +232,7 @@ export class StreamSender {
       wantedFrom: former?.storeId === followerId ? former.wantedFrom : NO_SEQUENCE,
       inFlight: [],
       inFlightBytes: 0,
+      largeDeltasTo: NO_SEQUENCE,
       isReading: false,
       sentAtMs: this.#context.clock.monotonicMs(),
       held: [],
@@ -327,9 +327,10 @@ export class StreamSender {
     }
   }
 
-  #hasBacklog({ node, isBootstrap }: Follower): boolean {
+  #hasBacklog({ node, isBootstrap, claim, largeDeltasTo }: Follower): boolean {
     const { links, catalog, bootstrap } = this.#context;
-    const isBehind = links.queuedBytes(node, FLOW.stream) > 0 || (this.lagMs(node) ?? 0) > BACKLOG_MS;
+    const isBehind =
+      claim < largeDeltasTo || links.queuedBytes(node, FLOW.stream) > 0 || (this.lagMs(node) ?? 0) > BACKLOG_MS;
     // While keys are being copied, only streams know which rows a store may take.
     return (
       isBehind && !isBootstrap && !catalog.layout.isChanging && bootstrap.isBootstrapped() && this.#parts.maySend()
@@ -508,6 +509,7 @@ export class StreamSender {
     follower.sentTo = upTo;
     follower.inFlight.push({ upTo, bytes });
     follower.inFlightBytes += bytes;
+    if (short && bytes - bytesOfRows(short.rows) >= LARGE_BYTES) follower.largeDeltasTo = upTo;
     if (isWhole) {
       follower.isBootstrap = false;
       follower.wholeTo = upTo;
