@@ -220,9 +220,9 @@ export interface Shared {
   readonly latest: TransactionRef;
   /**
    * After the connection for writes was lost, the database may lack transactions that only other nodes know of. So the next write
-   * waits for `ask`, which resolves with the latest transaction of each node that can be reached, and never rejects.
+   * waits for `ask`, which never rejects. It resolves with the latest transaction of each node, or `undefined` for one that does not answer.
    */
-  onReconnected(ask: () => Promise<readonly TransactionRef[]>): void;
+  onReconnected(ask: () => Promise<readonly (TransactionRef | undefined)[]>): void;
 }
 
 /**

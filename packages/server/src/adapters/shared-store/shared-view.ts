@@ -36,6 +36,9 @@ const GAP_MS = 5;
  * not time, because the answer may wait while this process is paused.
  */
 const SILENT_POLLS = 3;
+/** The time that another node needs to notice a loss with its next poll, and to give the store a new id. */
+const NOTICE_MS = 2 * POLL_MS;
+const NOTICE_LOOK_MS = 50;
 /** New ids come from fail-overs, one at a time, so more attempts are not needed. */
 const READ_ATTEMPTS = 3;
 /** How much of the index is read at a time to get other nodes' commits. */
@@ -58,7 +61,7 @@ export class SharedView implements Shared {
   readonly #caughtUp: CaughtUpTime;
   /** The last transaction that the current one has found in the database. */
   #found: TransactionRef;
-  #latestOfOthers: () => Promise<readonly TransactionRef[]> = () => Promise.resolve([]);
+  #latestOfOthers: () => Promise<readonly (TransactionRef | undefined)[]> = () => Promise.resolve([]);
   /** Whether a request for the database's state has no answer yet, and how many polls have begun since. */
   #isAwaited = false;
   #silentPolls = 0;
@@ -113,7 +116,7 @@ export class SharedView implements Shared {
     this.#caughtUp.reached(sequence, atMs, this.#commits.deliveredTo);
   }
 
-  onReconnected(ask: () => Promise<readonly TransactionRef[]>): void {
+  onReconnected(ask: () => Promise<readonly (TransactionRef | undefined)[]>): void {
     this.#latestOfOthers = ask;
   }
 
@@ -186,11 +189,23 @@ export class SharedView implements Shared {
    */
   async checkWithOthers(): Promise<void> {
     const { epoch, seen } = this.known;
-    const reported = (await this.#latestOfOthers()).filter(({ id }) => id === seen.id);
+    const beganAtMs = this.#clock.monotonicMs();
+    const answers = await this.#latestOfOthers();
+    const reported = answers.filter((ref): ref is TransactionRef => ref?.id === seen.id);
     for (const ref of reported.length > 0 ? [seen, ...reported] : []) {
       const found = await this.#database.readState(ref).catch(() => undefined);
       if (found) this.known.check(found, epoch);
       else if (ref.id === this.known.seen.id) this.known.see(ref);
+    }
+    if (answers.includes(undefined)) await this.#letOthersNotice(epoch, beganAtMs + NOTICE_MS);
+  }
+
+  /** A node that cannot be asked may still reach the database. If its commits are lost, it gives the store a new id by itself. */
+  async #letOthersNotice(epoch: number, untilMs: number): Promise<void> {
+    const isSettled = (): boolean => this.known.isRegressed || this.known.epoch !== epoch || this.#isClosed;
+    while (!isSettled() && this.#clock.monotonicMs() < untilMs) {
+      this.#refreshInBackground();
+      await new Promise<void>((resolve) => this.#clock.timer(NOTICE_LOOK_MS, resolve));
     }
   }
 

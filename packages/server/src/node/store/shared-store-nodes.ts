@@ -25,16 +25,18 @@ export function shareCommits(context: Dependencies): void {
   shared?.onReconnected(() => askForLatest(context));
 }
 
-/** Asks the connected nodes of this store for the latest transaction that each knows. This reveals a database that has lost commits. */
-async function askForLatest(context: Dependencies): Promise<readonly TransactionRef[]> {
-  const up = context.peers.sharingStore().filter(({ isUp }) => isUp);
-  const transactions = await Promise.all(up.map((peer) => latestOf(context, peer)));
-  return transactions.filter((latest) => latest !== undefined);
+/**
+ * Asks the other nodes of this store for the latest transaction that each knows. This reveals a database that has lost commits. Nodes that
+ * were never connected are left out, so that a node can start alone.
+ */
+function askForLatest(context: Dependencies): Promise<readonly (TransactionRef | undefined)[]> {
+  const known = context.peers.sharingStore().filter(({ upAtMs }) => Number.isFinite(upAtMs));
+  return Promise.all(known.map((peer) => latestOf(context, peer)));
 }
 
-async function latestOf(context: Dependencies, { node }: Peer): Promise<TransactionRef | undefined> {
+async function latestOf(context: Dependencies, { node, isUp }: Peer): Promise<TransactionRef | undefined> {
   const { calls } = context;
-  for (let asked = 0; asked < ASKS_MAX; asked++) {
+  for (let asked = 0; isUp && asked < ASKS_MAX; asked++) {
     try {
       const [id, version, transaction] = await calls.call(node, 'latest', ASK_MS, [LATEST], latestResult);
       return { id, version, transaction };

@@ -355,6 +355,22 @@ describe('two nodes on one store', () => {
         expect(await cluster.get(node, 'other')).toEqual(written === 'no error' ? ['acknowledged'] : []);
     }));
 
+  it('notice a lost transaction of a node that the one which writes next cannot reach', () =>
+    onCluster(ONE_SHARED, async (cluster) => {
+      await cluster.put('eu-1', 'old', 'kept');
+      for (const node of ['eu-1', 'us-1', 'ap-1']) cluster.split('eu-2', node);
+      await cluster.time.sleep(5_100);
+      await cluster.put('eu-1', 'young', 'one');
+      await cluster.time.sleep(100);
+      database(cluster).failOver();
+      const written = await codeOf(cluster.put('eu-2', 'other', 'acknowledged'));
+      cluster.heal();
+      await cluster.settle();
+      await cluster.settle();
+      for (const node of ['eu-1', 'us-1', 'ap-1'])
+        expect(await cluster.get(node, 'other')).toEqual(written === 'no error' ? ['acknowledged'] : []);
+    }));
+
   it('go on writing if the other does not answer which transactions it knows', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       await cluster.put('eu-1', 'old', 'kept');
@@ -365,7 +381,7 @@ describe('two nodes on one store', () => {
       database(cluster).isDown = false;
       const startedAtMs = cluster.time.nowMs;
       await cluster.put('eu-2', 'key', 'two');
-      expect(cluster.time.nowMs - startedAtMs).toBeLessThan(500);
+      expect(cluster.time.nowMs - startedAtMs).toBeLessThan(1_200);
     }));
 
   it('are one follower for other stores, which do not take their disks for older when the nodes take turns', () =>
