@@ -119,6 +119,8 @@ export const EXTRA = {
   isDeciding: 36,
   /** REQUEST with a WRITE: `Context.life`, in the shape `sentLife` (`calls.ts`). */
   life: 37,
+  /** DECIDED: the sender's distance from the replicas of each namespace that the notice is about, in the shape `toldDistances`. */
+  distances: 38,
 } as const;
 /**
  * The versions that a node announces. Fields:
@@ -218,6 +220,9 @@ export type SentTurn = ValueOf<typeof sentTurn>;
 export const HOT_KEYS_TOLD_MAX = 64;
 /** Each key, and whether it is being changed or only read. */
 export const toldHotKeys = list(tuple(recordKey, flag), HOT_KEYS_TOLD_MAX);
+export const DISTANCES_TOLD_MAX = 64;
+/** The ids of namespaces, each with a time in milliseconds. */
+export const toldDistances = list(tuple(text<NamespaceId>(80), whole), DISTANCES_TOLD_MAX);
 export const OTHER_IDS_MAX = 16;
 /** See `ChangeRequest.otherIds`. */
 export const otherRequestIds = list(text(32), OTHER_IDS_MAX);

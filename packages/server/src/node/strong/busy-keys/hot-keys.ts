@@ -1,5 +1,5 @@
 import { BoundedMap } from '@meridian/core/base/bounded-map';
-import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import { type NamespaceId, type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { Peer } from '../../cluster/peer.ts';
@@ -17,8 +17,8 @@ const NEVER = Number.NEGATIVE_INFINITY;
 
 /** How nodes tell each other of hot keys. */
 export interface HotNotices {
-  /** The distance that each node, including this one, has last reported. */
-  readonly distanceMs: ReadonlyMap<NodeName, number>;
+  /** The distance from the replicas of a namespace that a node, which may be this one, has last reported. */
+  distanceMs(namespace: NamespaceId, node: NodeName): number | undefined;
   tellDistance(key: RecordKey): unknown;
   tellHot(key: RecordKey, isChanging: boolean): void;
 }
@@ -96,7 +96,9 @@ export class HotKeys {
   msUntilKnown(key: RecordKey): number {
     const { catalog, peers } = this.#context;
     const others = catalog.replicas(key).flatMap(({ store }) => peers.nodesOf(store));
-    const unknown = others.filter((peer) => peers.isLive(peer) && !this.#notices.distanceMs.has(peer.node));
+    const unknown = others.filter(
+      (peer) => peers.isLive(peer) && this.#notices.distanceMs(namespaceIdOf(key), peer.node) === undefined,
+    );
     return Math.max(0, ...unknown.map(({ nearestRttMs = 0 }) => nearestRttMs + DISTANCE_STEP_MS));
   }
 
@@ -104,17 +106,18 @@ export class HotKeys {
    * Returns the meeting node, which is the live node nearest to a majority and to the other replicas, or `undefined` if this node is it. For a
    * request on a single key, it is chosen among the replicas of that key.
    */
-  meetingPeer(key?: RecordKey): Peer | undefined {
+  meetingPeer(namespace: NamespaceId, key?: RecordKey): Peer | undefined {
     const { catalog, localStore, peers, self } = this.#context;
     // The others pass over a node whose disk fails, so it must do so too.
     const isUnfit = localStore.isStalled || localStore.failure !== undefined;
+    const distanceOf = (node: NodeName): number | undefined => this.#notices.distanceMs(namespace, node);
     const stepOf = (node: NodeName): number =>
       node === self.node && isUnfit
         ? Number.POSITIVE_INFINITY
-        : Math.floor((this.#notices.distanceMs.get(node) ?? Number.POSITIVE_INFINITY) / DISTANCE_STEP_MS);
+        : Math.floor((distanceOf(node) ?? Number.POSITIVE_INFINITY) / DISTANCE_STEP_MS);
     let best: Peer | undefined;
     for (const peer of peers.all()) {
-      if (!peers.isLive(peer) || peers.isQuiet(peer) || !peer.isServing || !this.#notices.distanceMs.has(peer.node))
+      if (!peers.isLive(peer) || peers.isQuiet(peer) || !peer.isServing || distanceOf(peer.node) === undefined)
         continue;
       if (key && !catalog.replicas(key).some(({ store }) => store === peer.storeName)) continue;
       const other = best?.node ?? self.node;

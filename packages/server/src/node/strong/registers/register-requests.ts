@@ -1,5 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { flag } from '@meridian/core/base/shape';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
 import type { ChangeRequest, Verdict } from '@meridian/core/consensus/paxos/change';
@@ -241,7 +241,7 @@ export class RegisterRequests {
   #meetingPeer({ key, turn, isFinal }: Routed): Peer | undefined {
     const goes =
       !isFinal && (turn !== undefined || this.#hotKeys.isHot(key)) && this.#context.upgrade.isOn(OFFERS_SINCE);
-    return goes ? this.#hotKeys.meetingPeer(key) : undefined;
+    return goes ? this.#hotKeys.meetingPeer(namespaceIdOf(key), key) : undefined;
   }
 
   /** Sends a request to the meeting node, or without one to the nearest replica. */

@@ -347,7 +347,7 @@ export class Coordinator {
     const isSingle = attempt.keys.length === 1;
     // Coordinators that fence at the same time would preempt each other again. So wait for the meeting node to write first, after which
     // this node usually needs only to read.
-    if (this.#parts.hotKeys.meetingPeer())
+    if (this.#parts.hotKeys.meetingPeer(call.namespace))
       await sleep(
         this.#context.clock,
         Math.min(call.deadline.leftMs / 4, YIELDED_ROUNDS * this.roundMs(call, attempt.keys)),

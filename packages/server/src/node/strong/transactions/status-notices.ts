@@ -1,6 +1,15 @@
-import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import { BoundedMap } from '@meridian/core/base/bounded-map';
+import { type NamespaceId, type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
-import { EXTRA, extraOf, HOT_KEYS_TOLD_MAX, toldHotKeys, withExtras } from '@meridian/core/protocol/extra-fields';
+import {
+  DISTANCES_TOLD_MAX,
+  EXTRA,
+  extraOf,
+  HOT_KEYS_TOLD_MAX,
+  toldDistances,
+  toldHotKeys,
+  withExtras,
+} from '@meridian/core/protocol/extra-fields';
 import { DECIDED, type Decided } from '@meridian/core/protocol/messages';
 import type { NodeContext } from '../../store/context.ts';
 import type { IntentParts } from './parts.ts';
@@ -10,12 +19,14 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'links' | 'clock' | 'peers' | 
 /** Notices are collected for this long, and then sent together. */
 const TELL_MS = 2;
 const IDS_MAX = 2_048;
+const NAMESPACES_MAX = 1_000;
 
-/** The ids of attempts by their outcome, and hot keys. */
+/** The ids of attempts by their outcome, hot keys, and this node's distance in each of their namespaces. */
 interface Notice {
   readonly committed: string[];
   readonly resolved: string[];
   readonly hot: (readonly [key: RecordKey, isChanging: boolean])[];
+  readonly distances: Map<NamespaceId, number>;
 }
 
 /**
@@ -23,13 +34,14 @@ interface Notice {
  * only optimizations, so a lost notice does no harm.
  */
 export class StatusNotices {
-  /** What a write from the farthest replica would take through each node, including this one, as that node has last reported it. */
-  readonly distanceMs = new Map<NodeName, number>();
   onHot: (key: RecordKey, isChanging: boolean) => void = () => {};
   readonly #context: Dependencies;
   readonly #parts: IntentParts;
+  readonly #distances = new BoundedMap<NamespaceId, Map<NodeName, number>>(NAMESPACES_MAX);
+  /** Nodes of release 0.4.0 do not say which namespace they mean. */
+  readonly #unnamedDistances = new Map<NodeName, number>();
   readonly #pending = new PendingBatch<Notice>({
-    create: () => ({ committed: [], resolved: [], hot: [] }),
+    create: () => ({ committed: [], resolved: [], hot: [], distances: new Map() }),
     schedule: (send) => this.#context.clock.timer(TELL_MS, send),
     send: (notice) => this.#send(notice),
   });
@@ -37,6 +49,18 @@ export class StatusNotices {
   constructor(context: Dependencies, parts: IntentParts) {
     this.#context = context;
     this.#parts = parts;
+  }
+
+  /**
+   * What a write from the farthest replica would take through a node, which may be this one, as that node has last reported it. It depends
+   * on where the namespace is placed. With one figure for all, busy keys of two namespaces would make each other's meeting node change.
+   */
+  distanceMs(namespace: NamespaceId, node: NodeName): number | undefined {
+    return this.#distances.get(namespace)?.get(node) ?? this.#unnamedDistances.get(node);
+  }
+
+  #setDistance(namespace: NamespaceId, node: NodeName, distanceMs: number): void {
+    this.#distances.set(namespace, (this.#distances.get(namespace) ?? new Map()).set(node, distanceMs));
   }
 
   tell(key: RecordKey, id: string, status: 'committed' | 'resolved'): void {
@@ -50,11 +74,13 @@ export class StatusNotices {
    * lists of attempt ids, to which the caller may add.
    */
   tellDistance(key: RecordKey): Notice {
-    if (!this.#pending.isOpen) {
-      const replicas = this.#parts.intentProposer.replicasOf(key);
-      this.distanceMs.set(this.#context.self.node, Math.round(replicas.roundMs + replicas.farthestMs()));
-    }
-    return this.#pending.open();
+    const [notice, namespace] = [this.#pending.open(), namespaceIdOf(key)];
+    if (notice.distances.has(namespace) || notice.distances.size === DISTANCES_TOLD_MAX) return notice;
+    const replicas = this.#parts.intentProposer.replicasOf(key);
+    const distanceMs = Math.round(replicas.roundMs + replicas.farthestMs());
+    notice.distances.set(namespace, distanceMs);
+    this.#setDistance(namespace, this.#context.self.node, distanceMs);
+    return notice;
   }
 
   tellHot(key: RecordKey, isChanging: boolean): void {
@@ -62,13 +88,15 @@ export class StatusNotices {
     if (hot.length < HOT_KEYS_TOLD_MAX) hot.push([key, isChanging]);
   }
 
-  #send({ committed, resolved, hot }: Notice): void {
-    const { catalog, links, peers, self } = this.#context;
-    const notice: Decided = [DECIDED, committed, resolved, this.distanceMs.get(self.node) as number];
+  #send({ committed, resolved, hot, distances }: Notice): void {
+    const { catalog, links, peers } = this.#context;
+    const [firstMs = 0] = distances.values();
+    const notice: Decided = [DECIDED, committed, resolved, firstMs];
+    const ofAll = [EXTRA.distances, [...distances]] as const;
     for (const { node, region, isUp } of peers.all()) {
       // The name of a key goes only to the regions that hold it.
       const keys = hot.filter(([key]) => catalog.replicasInRegion(key, region).length > 0);
-      if (isUp) links.send(node, keys.length > 0 ? withExtras(notice, [[EXTRA.hotKeys, keys]]) : notice);
+      if (isUp) links.send(node, withExtras(notice, keys.length > 0 ? [ofAll, [EXTRA.hotKeys, keys]] : [ofAll]));
     }
   }
 
@@ -78,6 +106,9 @@ export class StatusNotices {
       if (this.#context.catalog.replicas(key).length > 0) this.onHot(key, isChanging);
     for (const id of committed) this.#parts.statusCache.learn(id, 'committed');
     for (const id of resolved) this.#parts.statusCache.learn(id, 'resolved');
-    this.distanceMs.set(from, distanceMs);
+    const distances = extraOf(notice, EXTRA.distances, toldDistances);
+    if (distances) this.#unnamedDistances.delete(from);
+    else this.#unnamedDistances.set(from, distanceMs);
+    for (const [namespace, ms] of distances ?? []) this.#setDistance(namespace, from, ms);
   }
 }

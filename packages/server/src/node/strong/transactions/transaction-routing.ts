@@ -53,7 +53,7 @@ export class TransactionRouting {
     const [first] = keys;
     if (!isHot && first && !keys.some((key) => catalog.isReplicaHere(key)))
       return this.#atReplica(transaction, call, first);
-    const mayStay = !isHot || this.#turns.has(turnOf(transaction, call)) || !this.#hotKeys.meetingPeer();
+    const mayStay = !isHot || this.#turns.has(turnOf(transaction, call)) || !this.#hotKeys.meetingPeer(call.namespace);
     const routed =
       (mayStay && (await this.#here(transaction, call, self.node, false))) ||
       (await this.#atMeeting(transaction, call));
@@ -127,7 +127,7 @@ export class TransactionRouting {
     const mustLeave = (): boolean =>
       group.every(({ isForwarded }) => !isForwarded) &&
       transactions.some((transaction) => this.#hotOf(transaction, call).length > 0) &&
-      this.#hotKeys.meetingPeer() !== undefined;
+      this.#hotKeys.meetingPeer(call.namespace) !== undefined;
     return this.#coordinator.commit(transactions, call, mustLeave);
   }
 
@@ -136,7 +136,7 @@ export class TransactionRouting {
    * here.
    */
   async #atMeeting(transaction: Transaction, call: NamespaceCall): Promise<Routed | undefined> {
-    const peer = this.#hotKeys.meetingPeer();
+    const peer = this.#hotKeys.meetingPeer(call.namespace);
     try {
       return peer && (await this.#at(peer, transaction, call));
     } catch (error) {
