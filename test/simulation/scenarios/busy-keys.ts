@@ -12,7 +12,7 @@ import {
   transact,
   withDemoDelays,
 } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
-import { createLocks, deleteKey, LOCKS, removeSoon } from './staging.testing.ts';
+import { createLocks, createNamespace, deleteKey, LOCKS, removeSoon } from './staging.testing.ts';
 import { Watcher } from './watcher.testing.ts';
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
@@ -163,6 +163,19 @@ export function incrementsCountOnceWhileKeyBecomesHot(): Promise<void> {
     }
   };
   return inBank(play, {}, withDemoDelays, FIVE_REGIONS);
+}
+
+/** The meeting node of one namespace must not change with the traffic of another, or turns are taken at one node and used at another. */
+export function busyNamespacesInOtherPlacesLeaveEachOtherAlone(): Promise<void> {
+  return inDemo(async (cluster) => {
+    await createNamespace(cluster, 'west', { mode: 'strong', placement: { us: 1, eu: 1 } });
+    const tookMs: number[] = [];
+    const updating = async (node: string, name: string) =>
+      tookMs.push(await msOf(cluster, () => update(cluster, node, name)));
+    const writing = (node: string, name: string) => cluster.put(node, 'key', name, { ...STRONG, in: 'west' });
+    await Promise.all([ratesOf(cluster, 3, 20, updating), ratesOf(cluster, 3, 20, writing)]);
+    ok(Math.max(...tookMs) < 2_200, `an update has taken ${Math.max(...tookMs)} ms`);
+  });
 }
 
 export function twentyClientsUpdateOneKey(): Promise<void> {
