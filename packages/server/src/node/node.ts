@@ -117,7 +117,9 @@ export class MeridianNode {
       unfinished.onRows(rows);
       this.#parts.traceSweep.onRows(rows);
     }
-    sender.onCommit(hasRegisters ? { ...commit, rows: chosenFlags.newToSome(rows) } : commit);
+    // A value that all replicas had accepted just before a change of the layout is still new to those that it adds.
+    const maySkip = hasRegisters && !context.catalog.layout.isChanging;
+    sender.onCommit(maySkip ? { ...commit, rows: chosenFlags.newToSome(rows) } : commit);
     context.coverage.onProgress();
     this.#parts.watches.onCommit(commit);
   };
