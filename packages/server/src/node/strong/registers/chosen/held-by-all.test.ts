@@ -1,8 +1,8 @@
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
-import { type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
+import { optionsOf, type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
 import { isAccept } from '../register-messages.testing.ts';
-import { onStrongCluster } from '../strong-cluster.testing.ts';
+import { EXACT, onStrongCluster } from '../strong-cluster.testing.ts';
 
 const REPLICAS = ['us-1', 'eu-1', 'ap-1'];
 
@@ -41,6 +41,16 @@ describe('a value that all replicas have accepted', () => {
       // Later it would have asked what was chosen by itself.
       await cluster.time.sleep(5_000);
       expect(seen).toContain('forgotten: us-1 to ap-1');
+    }));
+
+  it('is sent to a replica that is added just afterwards', () =>
+    onStrongCluster(THREE_REGIONS, { placement: { us: 1, eu: 1 } }, async (clients, cluster) => {
+      const seen = watchStream(cluster);
+      await clients.put('us-1', 'early', 'value');
+      await cluster.time.sleep(100);
+      await cluster.node('us-1').service.namespaces.put(EXACT, { placement: { us: 1, eu: 1, ap: 1 } }, optionsOf());
+      await cluster.time.sleep(20_000);
+      expect(seen).toContain('early: us-1 to ap-1');
     }));
 
   it('is sent if a replica has missed it', () =>
