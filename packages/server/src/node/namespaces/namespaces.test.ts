@@ -1,4 +1,5 @@
 import type { Call } from '@meridian/core/protocol/calls';
+import { MERGE } from '@meridian/core/protocol/calls';
 import { ANSWER, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -272,8 +273,9 @@ describe('namespaces', () => {
           [],
         );
       await cluster.settle();
-      // ap-1 hears of no write.
-      cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === REPLICATION_BATCH);
+      // ap-1 hears of no write, neither from a stream nor ahead of one.
+      cluster.passes = (_from, to, message) =>
+        to !== 'ap-1' || !(message[0] === REPLICATION_BATCH || (message[0] === REQUEST && message[4][0] === MERGE));
       cluster.split('us-1', 'eu-1');
       await cluster.put('us-1', 'key', 'one', { in: 'last' });
       await cluster.time.sleep(5);
