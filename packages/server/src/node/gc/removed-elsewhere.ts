@@ -23,7 +23,16 @@ import { type Removed, untracedRemoval } from '../store/removed-notes.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'calls' | 'catalog' | 'clusterClock' | 'localStore' | 'lostKeys' | 'peers' | 'self' | 'store' | 'storeChunks'
+  | 'bootstrap'
+  | 'calls'
+  | 'catalog'
+  | 'clusterClock'
+  | 'localStore'
+  | 'lostKeys'
+  | 'peers'
+  | 'self'
+  | 'store'
+  | 'storeChunks'
 >;
 
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
@@ -138,9 +147,11 @@ async function removeFormer(context: Dependencies, id: NamespaceId): Promise<voi
 }
 
 async function remove(context: Dependencies, id: NamespaceId, removable: readonly StoredRow[]): Promise<void> {
-  const { store, storeChunks, clusterClock } = context;
+  const { bootstrap, store, storeChunks, clusterClock } = context;
   const keys = removable.map(({ key }) => key);
   await store.update(keys, (view) => {
+    // Another node of a shared store may have finished the bootstrap. The store has accepted values since, which its peers may still lack.
+    if (bootstrap.isBootstrapped()) return { writes: [], result: undefined };
     const unchanged = removable.filter(({ record }, at) => {
       const now = view.record(at);
       return now !== undefined && sameBytes(now, record);
