@@ -53,7 +53,10 @@ const TIMEOUT_MS = 10_000;
  * Tells a bootstrapping peer what this store has garbage-collected. The answer has two summaries per namespace. The floor is an upper bound
  * on the ballots and versions of the removed Paxos registers. The version vector covers all removed records.
  */
-export async function answerRemoved(context: Dependencies, [, namespaces]: RemovedCall): Promise<readonly unknown[]> {
+export async function answerRemoved(
+  context: Pick<Dependencies, 'localStore' | 'store'>,
+  [, namespaces]: RemovedCall,
+): Promise<readonly unknown[]> {
   const { store, localStore } = context;
   await store.shared?.refresh();
   const removed = namespaces.map((id) => {
