@@ -117,7 +117,7 @@ export class MeridianNode {
       unfinished.onRows(rows);
       this.#parts.traceSweep.onRows(rows);
     }
-    // A value that all replicas had accepted just before a change of the layout is still new to those that it adds.
+    // Skip nothing while the layout changes, because added replicas lack values that all former ones had accepted.
     const maySkip = hasRegisters && !context.catalog.layout.isChanging;
     sender.onCommit(maySkip ? { ...commit, rows: chosenFlags.newToSome(rows) } : commit);
     context.coverage.onProgress();

@@ -6,8 +6,8 @@ export interface Segment extends SegmentName {
   /** Its bytes, if they were taken out of a pack. No object of its name needs to exist then. */
   readonly stored?: Uint8Array;
   /**
-   * Of a pack and its segments: the objects that the pack was made of, as far as they were not removed. What another node of a shared store
-   * wrote at the same time has such a name too. It is not in the pack, and stays, because that node's later segments build on it.
+   * Of a pack and its segments: the remaining objects whose sequences and times lie within the pack. Most were copied into it. But another
+   * node of a shared store may have written some at the same time. Those are not in the pack, and that node's later segments need them.
    */
   readonly originals?: readonly Segment[];
 }

@@ -64,8 +64,8 @@ export async function writePack(target: BackupTarget, run: readonly Segment[]): 
 }
 
 /**
- * Returns the originals of a pack that may go, because it has the same bytes. They are left if its writer was interrupted. None may go if the
- * pack is damaged. @throws BackupTargetError
+ * Returns the originals that can be removed, because the pack holds the same bytes. Originals remain if the node that packed them was
+ * interrupted. Returns none if the pack is damaged. @throws BackupTargetError
  */
 export async function needlessOriginals(target: BackupTarget, pack: Segment): Promise<readonly Segment[]> {
   const members = segmentsOfPack({ ...pack, stored: await target.read(pack.object.name) });

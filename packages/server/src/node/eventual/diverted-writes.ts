@@ -13,8 +13,8 @@ const PATIENCE_MS = 10_000;
 const LOOK_MS = 10;
 
 /**
- * The writes that this node has sent to other regions while its database was away or took none. When the database is back, it takes no write of this node
- * until it has those. Otherwise readers here would see a client's writes in the wrong order.
+ * The writes that this node has sent to other regions while its database was unavailable or full. When the database is back, this node
+ * writes nothing to it until those writes have arrived there. Otherwise readers here would see a client's writes in the wrong order.
  */
 export class DivertedWrites {
   readonly #context: Dependencies;

@@ -125,7 +125,7 @@ export class RowExpander {
     const accepted = left.filter(
       ({ key, isAtNeighbour }) => isAcceptArriving && !isAtNeighbour && isStrong(catalog, key),
     );
-    // What is arriving may be for another key. So a few small rows are fetched at once, and do not hold up the stream.
+    // The large request that is arriving may be for another key. So wait for it only if fetching these rows would cost much.
     const acceptedBytes = accepted.reduce((sum, { sent }) => sum + lengthAfter(sent), 0);
     const awaited = new Set(acceptedBytes >= LARGE_BYTES ? accepted : []);
     const neighbours: Peer[] = [];
