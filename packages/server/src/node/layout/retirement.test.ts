@@ -1,6 +1,6 @@
 import { namespaceIdOf, recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { damageDisk } from '../../../../../test/simulation/faults/damaged-disk.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -74,6 +74,38 @@ describe('a store', () => {
       }
       await cluster.put('ap-1', 'old', 'new', { level: 'strong' });
       expect(await cluster.get('us-1', 'old')).toEqual(['new']);
+    });
+  });
+
+  it('comes back although it has a write that another store lost with its disk', async () => {
+    await onCluster(THREE_REGIONS, async (cluster) => {
+      // The disk of ap-1 is slow, and takes the write only after eu-1 has been bootstrapped from it.
+      const { store } = cluster.member('ap-1').process!;
+      const update = store.update.bind(store);
+      const slowDisk = Promise.withResolvers<void>();
+      vi.spyOn(store, 'update').mockImplementation((keys, decide) =>
+        keys.some((key) => key.endsWith('young'))
+          ? slowDisk.promise.then(() => update(keys, decide))
+          : update(keys, decide),
+      );
+      cluster.split('eu-1', 'us-1');
+      await cluster.put('eu-1', 'young', 'only at ap');
+      await cluster.time.sleep(300);
+      cluster.wipe('eu-1');
+      cluster.heal();
+      await cluster.start('eu-1');
+      await cluster.settle();
+      expect(cluster.node('eu-1').metrics().isFilled).toBe(true);
+      for (const other of ['us-1', 'eu-1']) cluster.split(other, 'ap-1');
+      slowDisk.resolve();
+      await cluster.settle();
+      await retire(cluster, 'us-1', 'ap-1');
+      cluster.heal();
+      await cluster.time.sleep(MINUTE_MS);
+      for (const node of NODES) {
+        expect(cluster.node(node).metrics().isFilled).toBe(true);
+        expect(await cluster.get(node, 'young')).toEqual(['only at ap']);
+      }
     });
   });
 });

@@ -251,9 +251,14 @@ export class StoreIdentity {
     else then();
   }
 
-  /** Whether the peer has seen more writes of an earlier id of this store than the store holds. */
+  /**
+   * Whether the peer has seen more writes of an earlier id of this store than the store holds. A retired peer does not count until it is
+   * back in the layout. It cannot be read before that, and the majority that takes it back may need this store, so this store must not
+   * begin a bootstrap for its sake.
+   */
   #lacksWritesSeenBy(peer: Peer): boolean {
-    const { self, store, coverage } = this.#context;
+    const { self, store, coverage, peers } = this.#context;
+    if (peers.isRetired(peer)) return false;
     return [...peer.applied].some(
       ([id, seen]) => id !== store.id && storeNameOf(id) === self.store && seen > coverage.appliedOf(id),
     );
