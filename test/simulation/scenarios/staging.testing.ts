@@ -42,6 +42,26 @@ export function withoutStream(origin: string, follower: string): Passes {
   return (from, to, message) => !(from === origin && to === follower && message[0] === REPLICATION_BATCH);
 }
 
+/** Holds back scans or updates of a node's store until `release` is called. `matches` gets the start of a scan, or the keys of an update. */
+export function holdBack(
+  cluster: TestCluster,
+  node: string,
+  method: 'scan' | 'update',
+  matches: (keys: string) => boolean,
+) {
+  const store = cluster.member(node).process?.store;
+  if (!store) throw new Error(`${node} is not running`);
+  const original = store[method].bind(store) as (...all: unknown[]) => Promise<never>;
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const held = { count: 0, release: resolve };
+  store[method] = (...all: unknown[]) => {
+    if (!matches(String(all[0]))) return original(...all);
+    held.count += 1;
+    return promise.then(() => original(...all));
+  };
+  return held;
+}
+
 /** Prepares a cluster whose stores remove what is deleted within seconds. */
 export function removeSoon({ simulated }: TestCluster): void {
   simulated.removeEveryMs = 500;

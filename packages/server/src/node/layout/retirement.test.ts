@@ -1,7 +1,8 @@
 import { namespaceIdOf, recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { damageDisk } from '../../../../../test/simulation/faults/damaged-disk.ts';
+import { holdBack } from '../../../../../test/simulation/scenarios/staging.testing.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import type { RequestOptions } from '../service/request.ts';
 
@@ -80,14 +81,7 @@ describe('a store', () => {
   it('comes back although it has a write that another store lost with its disk', async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
       // The disk of ap-1 is slow, and takes the write only after eu-1 has been bootstrapped from it.
-      const { store } = cluster.member('ap-1').process!;
-      const update = store.update.bind(store);
-      const slowDisk = Promise.withResolvers<void>();
-      vi.spyOn(store, 'update').mockImplementation((keys, decide) =>
-        keys.some((key) => key.endsWith('young'))
-          ? slowDisk.promise.then(() => update(keys, decide))
-          : update(keys, decide),
-      );
+      const slowDisk = holdBack(cluster, 'ap-1', 'update', (keys) => keys.endsWith('young'));
       cluster.split('eu-1', 'us-1');
       await cluster.put('eu-1', 'young', 'only at ap');
       await cluster.time.sleep(300);
@@ -97,7 +91,7 @@ describe('a store', () => {
       await cluster.settle();
       expect(cluster.node('eu-1').metrics().isFilled).toBe(true);
       for (const other of ['us-1', 'eu-1']) cluster.split(other, 'ap-1');
-      slowDisk.resolve();
+      slowDisk.release();
       await cluster.settle();
       await retire(cluster, 'us-1', 'ap-1');
       cluster.heal();

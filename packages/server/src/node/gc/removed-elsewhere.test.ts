@@ -1,0 +1,57 @@
+import { plainKeyOf } from '@meridian/core/base/ids';
+import { REGISTER, REMOVED } from '@meridian/core/protocol/calls';
+import { describe, expect, it } from 'vitest';
+import type { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
+import { isCall } from '../../../../../test/simulation/scenarios/stage.testing.ts';
+import {
+  createLocks,
+  deleteKey,
+  holdBack,
+  LOCKS,
+  REMOVAL_MS,
+  removeSoon,
+  until,
+} from '../../../../../test/simulation/scenarios/staging.testing.ts';
+import { onCluster } from '../cluster.testing.ts';
+
+describe('the last step of a bootstrap', () => {
+  it('removes no value that a shared store has accepted since another of its nodes finished the bootstrap', () =>
+    onCluster(
+      { us: 1, eu: { sharing: 2 }, ap: 1 },
+      async (cluster) => {
+        const database = cluster.member('eu-1').disk as SimulatedServer;
+        const hasLock = () => [...database.durableKeys()].some((key) => plainKeyOf(key) === 'lock');
+        await createLocks(cluster);
+        await cluster.put('us-1', 'gone', 'value', LOCKS);
+        await deleteKey(cluster, 'us-1', 'gone', LOCKS.in);
+        await cluster.time.sleep(REMOVAL_MS);
+
+        // Both nodes reach the last step, and eu-2 stops before it looks for removed registers.
+        let isEnding = false;
+        const scans = holdBack(cluster, 'eu-2', 'scan', (from) => isEnding && from.startsWith(LOCKS.in));
+        cluster.passes = (from, _to, message) => {
+          if (from === 'eu-2' && isCall(message, REMOVED)) isEnding = true;
+          return !(from === 'eu-1' && isCall(message, REMOVED) && !isEnding);
+        };
+        await cluster.put('eu-2', 'young', 'one');
+        await cluster.time.sleep(100);
+        database.failOver();
+        await until(cluster, 'eu-2 is in the last step', () => scans.count > 0);
+        await until(cluster, 'eu-1 has finished', () => cluster.node('eu-1').metrics().isFilled);
+        await cluster.settle();
+
+        // Only the shared store has the value so far, because the proposer's disk is slow after it has stored its promise.
+        let updates = 0;
+        const slowDisk = holdBack(cluster, 'us-1', 'update', (keys) => keys.endsWith('lock') && ++updates > 1);
+        cluster.passes = (_from, to, message) => !(to === 'ap-1' && isCall(message, REGISTER));
+        const written = cluster.put('us-1', 'lock', 'taken', LOCKS);
+        await until(cluster, 'the shared store has accepted', hasLock);
+        scans.release();
+        await cluster.time.sleep(500);
+        expect(hasLock()).toBe(true);
+        slowDisk.release();
+        await written;
+      },
+      removeSoon,
+    ));
+});
