@@ -51,6 +51,26 @@ describe('a write of the winner, at a store that has only what lost', () => {
   });
 });
 
+describe('a write of the winning version of a hash, whose other version has no entries', () => {
+  const hash = (fields: object, context?: Context) => put(fields, undefined, context, mediaOf('hash'));
+
+  it.each([
+    ['delete', remove, []],
+    ['put', (context: Context) => hash({ b: '3' }, context), [{ b: '3' }]],
+  ])('leaves no empty hash after a %s', (_name, write, left) => {
+    const replicas = new Replicas();
+    replicas.write(0, hset({ a: '1' }));
+    replicas.heal();
+    replicas.write(0, merge({ a: null }, { type: 'hash' }));
+    replicas.write(1, hash({ a: '2' }));
+    replicas.heal();
+    expect(replicas.values()).toEqual([{ a: '2' }, {}]);
+    replicas.write(0, write(contextOf(replicas, 0, 0)));
+    replicas.heal();
+    expect(replicas.values()).toEqual(left);
+  });
+});
+
 describe('a write of one value, whose client wants no conflict', () => {
   const refusing =
     (context: Context): Act =>

@@ -1,14 +1,15 @@
 // Rule 8 of docs/internals/changes.md. The values of a key share its changes. So a write that replaces changes, but not all values, has to
 // save what those changes did to the others.
 
+import { sameBytes } from '../../base/bytes.ts';
 import { BY_DOT, type Context } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { type Sibling, withChanges } from '../causality/record.ts';
 import { covers, descends, type VersionVector } from '../causality/version-vector.ts';
 import { typeOfValue } from '../codec/compressed-value.ts';
-import { isObject } from '../edits/json-members.ts';
+import { EMPTY_OBJECT, isObject } from '../edits/json-members.ts';
 import { isPlain } from '../legacy/sibling-kinds.ts';
-import { releasedCollectionOf } from '../objects/object-types.ts';
+import { collectionOf, releasedCollectionOf } from '../objects/object-types.ts';
 import { KEY_PATH, type Path } from '../objects/paths.ts';
 import { digestOfValue } from '../view/contexts.ts';
 import { ShownKey, type ShownValue } from '../view/shown-key.ts';
@@ -53,9 +54,9 @@ export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFo
   return {
     context: undefined,
     isFound: named !== undefined,
-    folded: kept.map(foldedOf),
-    rewritten: [...versions].flatMap(([value, all]) =>
-      kept.includes(value) ? [] : all.filter((one) => one !== named),
+    ...savedValues(
+      kept,
+      [...versions].flatMap(([value, all]) => (kept.includes(value) ? [] : all.filter((one) => one !== named))),
     ),
   };
 }
@@ -86,8 +87,20 @@ export function othersByDot(present: ShownKey, context: Context, isPut: boolean)
     context,
     isFound: named !== undefined,
     isInDoubt: found !== named,
-    folded: kept.map(foldedOf),
-    rewritten: [...(versions ?? []), ...others.filter((value) => !kept.includes(value)).flatMap(versionsOf)],
+    ...savedValues(kept, [...(versions ?? []), ...others.filter((value) => !kept.includes(value)).flatMap(versionsOf)]),
+  };
+}
+
+/** One version of a hash or set may have lost all its entries. It is left out, because such a collection is absent, but shows if stored whole. */
+function savedValues(
+  kept: readonly ShownValue[],
+  rewritten: readonly WholeValue[],
+): Pick<OtherValues, 'folded' | 'rewritten'> {
+  const isEmpty = ({ contentType, body }: WholeValue): boolean =>
+    collectionOf(contentType) !== undefined && sameBytes(body, EMPTY_OBJECT);
+  return {
+    folded: kept.map(foldedOf).filter(({ shown, hasChanges }) => !(hasChanges && isEmpty(shown))),
+    rewritten: rewritten.filter((one) => !(one.version && isEmpty(one))),
   };
 }
 

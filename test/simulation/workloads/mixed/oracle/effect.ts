@@ -20,6 +20,7 @@ import {
   type Fields,
   fieldAt,
   fieldOf,
+  isAbsent,
   isObject,
   isSame,
   isWithin,
@@ -238,9 +239,11 @@ class Write {
   #writeBeside(step: Overwrite, seen: Seen, notes: Notes): void {
     const { nowMs, past, lacksWins } = this.#writer;
     const [facts, isPut] = [this.#standing, step.kind === 'put'];
-    const { folded, rewritten } = seen.named
+    const others = seen.named
       ? othersBesideContent(seen.named, facts, nowMs)
       : othersBesideOne(seen, isPut, facts, nowMs, lacksWins || !seen.past!.isSubsetOf(past));
+    const folded = others.folded.filter(({ asPut }) => !isAbsent(asPut!()));
+    const rewritten = others.rewritten.filter(({ value }) => !isAbsent(value));
     this.#dropUnshown();
     const isIncluded = (count: Count) => !seen.isOfOne || !seen.type || count.type === seen.type || past.has(count);
     this.replaces.push(...ofKind([...seen.facts], 'count').filter(isIncluded));
