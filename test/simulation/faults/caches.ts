@@ -15,6 +15,7 @@ const LOOK_MS_MAX = 20;
 const VALUE_BYTES_MAX = 64 * 1024;
 /** After a fail-over, nodes may serve cached records that the database has lost for this long. */
 const LOSS_NOTICED_MS = 10_000;
+const RENEWAL_MS = 2_000;
 const QUIET: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
 interface CachedNode {
@@ -85,7 +86,15 @@ export class Caches {
   /** Reads each key through each node, after the faults have ended. */
   async finish(): Promise<void> {
     for (const { store, database } of this.#nodes.values()) {
-      for (const key of database.durableKeys()) await store.getRecent(key);
+      for (const key of database.durableKeys()) {
+        try {
+          await store.getRecent(key);
+        } catch {
+          // A read is refused while the store takes a new id, which it may still be doing after a restart or a failover.
+          await this.#time.sleep(RENEWAL_MS);
+          await store.getRecent(key);
+        }
+      }
     }
   }
 

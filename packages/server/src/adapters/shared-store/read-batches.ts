@@ -5,6 +5,7 @@ import { Batcher } from '../batcher.ts';
 import type { SharedDatabase, SharedRows } from './shared-database.ts';
 
 export const LOST_TRANSACTIONS = 'the database has lost transactions that this node has already seen';
+const OTHER_ID = 'the id of the store has just changed, so the answer of the database was not used';
 
 /** Keys of one statement. */
 const KEYS_MAX = 256;
@@ -64,7 +65,8 @@ export class ReadBatches {
       throw failure;
     }
     this.#adapt(keys.length, view);
-    if (!isRecent(view)) throw new StoreFailedError(LOST_TRANSACTIONS);
+    // The read is not repeated under a new id, because its caller may have relied on the store being bootstrapped.
+    if (!isRecent(view)) throw new StoreFailedError(view.id === seen().id ? LOST_TRANSACTIONS : OTHER_ID);
     return keys.map((key) => view.rows.get(key));
   }
 
