@@ -113,3 +113,22 @@ describe('a write on a deleted record that another store has removed', () => {
     expect(mergeRecords(undefined, deleted, deleted.vector).changed).toBe(false);
   });
 });
+
+describe('a put and a merge that each lose a field, where the last writer wins', () => {
+  it('both stay in the ledger, if a store has moved the merge there before it got the put', () => {
+    const replicas = new Replicas(true);
+    replicas.write(0, put({ a: 0, b: 0 }));
+    replicas.heal();
+    const read = replicas.context(0);
+    replicas.write(1, merge({ b: 1 }), merge({ a: 1, b: 2 }));
+    replicas.write(2, merge({ a: 2 }));
+    replicas.heal();
+    replicas.write(0, put({ a: 0, b: 3 }, undefined, read));
+    replicas.write(2, merge({ a: 4 }));
+    replicas.heal();
+    replicas.write(2, merge({ b: 5 }));
+    expect(replicas.values(2)).toEqual([{ a: 4, b: 5 }]);
+    expect(replicas.hidden(2)).toContainEqual({ a: 1, b: 2 });
+    expect(replicas.hidden(2)).toContainEqual({ a: 4, b: 3 });
+  });
+});

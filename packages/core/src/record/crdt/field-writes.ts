@@ -15,7 +15,7 @@ import { blanked, storedAt } from '../objects/stored-fields.ts';
 import { CONTEXT_TALLIES_MAX } from '../view/contexts.ts';
 import { plainBytesIn } from '../view/key-parts.ts';
 import type { StoredValue } from '../view/shown-key.ts';
-import { type WholeValue, wholeValuesOf } from '../view/whole-values.ts';
+import { losersOf, type WholeValue, wholeValuesOf } from '../view/whole-values.ts';
 import { addCount } from './add-count.ts';
 import { type CrdtEntry, type FieldEntry, NEVER } from './crdt-entry.ts';
 import { changesIn, totalOf } from './crdt-table.ts';
@@ -164,13 +164,13 @@ function placeAmong(changes: readonly CrdtEntry[]): number | undefined {
 function hideLosersAt(draft: Draft, type: ObjectType, sets: readonly SetStep[]): void {
   const { record, parts } = draft.key;
   if (parts.stamps.length === 0 || plainBytesIn({ ...record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX) return;
-  const [winner, ...losers] = wholeValuesOf(draft.key);
-  const paths = (winner?.conflicts ?? []).map((names) => pathOf(type, names));
+  const values = wholeValuesOf(draft.key);
+  const paths = (values[0]?.conflicts ?? []).map((names) => pathOf(type, names));
   if (!paths.some((path) => sets.some((set) => path.startsWith(set.path)))) return;
   // The stored value stays, and a record must not have its dot twice.
   const hasStoredDot = ({ dot }: WholeValue): boolean => record.siblings.some((one) => sameDot(one.dot, dot));
   draft.hide(
-    losers.map((one) =>
+    losersOf(draft.key, values).map((one) =>
       one.version?.loser !== undefined && hasStoredDot(one) ? { ...one, dot: draft.writing.dot } : one,
     ),
   );

@@ -11,7 +11,7 @@ import { withUnseenFields } from '../legacy/left-alone.ts';
 import { LIFETIME, plainOf } from '../legacy/sibling-kinds.ts';
 import { KEY_PATH, type Path } from '../objects/paths.ts';
 import type { ShownKey } from '../view/shown-key.ts';
-import { wholeValuesOf } from '../view/whole-values.ts';
+import { losersOf, wholeValuesOf } from '../view/whole-values.ts';
 import { byPath, type CrdtEntry, expiryOfEnd } from './crdt-entry.ts';
 import { changesIn } from './crdt-table.ts';
 import { Draft, storedFormOf, type WriteRules } from './draft.ts';
@@ -104,11 +104,8 @@ function hideLosers(draft: Draft, context: Context | undefined, seen: Context): 
   if (!winner) return;
   const isWinnerKnown = !context || (hasSeen(context, winner.dot) && descends(record.vector, vectorBeyond(context)));
   if (isWinnerKnown && values.length === 1 && parts.stamps.length === 0) return;
-  draft.hide(
-    wholeValuesOf(draft.key)
-      .slice(isWinnerKnown ? 1 : 0)
-      .filter(({ dot }) => hasSeen(seen, dot)),
-  );
+  const hidden = isWinnerKnown ? losersOf(draft.key) : wholeValuesOf(draft.key);
+  draft.hide(hidden.filter(({ dot }) => hasSeen(seen, dot)));
 }
 
 /** When the key would have ended without the delete. Increments that the delete has not seen end then too. */

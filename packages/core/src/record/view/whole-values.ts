@@ -58,7 +58,22 @@ export function wholeValuesOf({ values }: ShownKey): readonly WholeValue[] {
 
 /** The live values that readers do not get where the last writer wins, apart from those that are in the record's ledger already. */
 export function hiddenValues(key: ShownKey): readonly WholeValue[] {
-  return [...wholeValuesOf(key).slice(1), ...hiddenSiblings(key)];
+  return [...losersOf(key), ...hiddenSiblings(key)];
+}
+
+/**
+ * All values of a key but the winner, under the dots by which the ledger knows them. The version of a put borrows the dot of an edit that it
+ * has lost to, and that edit can lose another field. If one of the two is in the ledger, the other gets the dot of the stored value.
+ */
+export function losersOf(key: ShownKey, all = wholeValuesOf(key)): readonly WholeValue[] {
+  const losers = all.slice(1);
+  const stored = key.values[0]?.sources[0]?.dot;
+  if (!stored || losers.some(({ dot }) => sameDot(dot, stored))) return losers;
+  const at = losers.findIndex(
+    ({ dot, timeMs, version }) =>
+      version && key.record.ledger.some(({ sibling }) => sameDot(sibling.dot, dot) && sibling.timeMs !== timeMs),
+  );
+  return at < 0 ? losers : losers.with(at, { ...(losers[at] as WholeValue), dot: stored });
 }
 
 /** Those of `hiddenValues` that are stored as siblings of the winner, each with the changes applied. */
