@@ -2,7 +2,7 @@ import { namespaceIdOf } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
 const MINUTE_MS = 60_000;
@@ -97,6 +97,18 @@ describe('the promise not to prolong expired values', () => {
       expect(holding(cluster, 'session')).toEqual(['ap-1']);
       await restartAloneWithSlowClock(cluster, 'ap-1');
       expect(await touch(cluster, 'ap-1', 'session', 2 * HOUR_MS)).toBe(false);
+    }));
+
+  it('refuses an update of a value that shows again after the clock was set back, instead of repeating it', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await stopRemovingAt(cluster, 'ap-1');
+      await put(cluster, 'us-1', 'session', 5);
+      await cluster.time.sleep(MINUTE_MS);
+      await restartAloneWithSlowClock(cluster, 'ap-1');
+      const decide = vi.fn(() => ({ result: null, edits: [{ kind: 'increment', by: 1 } as const] }));
+      const updated = cluster.node('ap-1').service.keyValues.update('default', 'session', { decide }, optionsOf());
+      await expect(updated).rejects.toThrow('A clock was set back');
+      expect(decide).toHaveBeenCalledOnce();
     }));
 
   it('is taken over by a new disk', () =>
