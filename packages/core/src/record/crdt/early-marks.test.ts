@@ -59,3 +59,26 @@ it('does not take a total for 0 that was hidden from a client without the right 
   replicas.write(0, add({ credit: 1 }), put({ credit: 6 }, undefined, contextOfAll(replicas.record(1), false)));
   expect(replicas.values()).toEqual([{ credit: 6 }, { credit: 1_101 }]);
 });
+
+describe.each([false, true])(
+  'an increment that was written back before a client read it (last writer wins: %s)',
+  (isLww) => {
+    it.each([
+      ['a field', (n: number) => ({ n })],
+      ['a counter', (n: number) => n],
+    ])('is not added to %s again when an older record brings it', (_name, holding) => {
+      const replicas = new Replicas(isLww);
+      replicas.write(0, put(holding(0)));
+      replicas.heal();
+      replicas.write(0, add(holding(3)));
+      replicas.send(0, 2);
+      replicas.write(0, put(holding(3)));
+      replicas.write(1, put(holding(4), undefined, replicas.context(0)));
+      replicas.send(2, 1);
+      expect(replicas.values(1)).toEqual([holding(4)]);
+      replicas.write(1, add(holding(1)));
+      replicas.heal();
+      expect(replicas.values(2)).toEqual([holding(5)]);
+    });
+  },
+);

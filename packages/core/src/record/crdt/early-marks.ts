@@ -2,9 +2,11 @@
 // mark them in the usual way, because a context has only the digests of their paths. It leaves *early marks*, whose paths are made of
 // those digests. Readers apply them to the counts when these arrive (rule 4 of docs/internals/changes.md).
 
+import type { Sibling } from '../causality/record.ts';
+import { covers } from '../causality/version-vector.ts';
 import { digestOfText, NO_DIGEST } from '../objects/digests.ts';
 import type { Path } from '../objects/paths.ts';
-import { lastMarkOf } from './counts.ts';
+import { lastMarkOf, standingCounts } from './counts.ts';
 import { byPath, type Count, type CrdtEntry, type Mark } from './crdt-entry.ts';
 import { type CrdtTable, changesIn } from './crdt-table.ts';
 
@@ -35,6 +37,27 @@ export function resolvedMarks(table: CrdtTable): readonly Mark[] {
   return [...byPath(changesIn(pages))].flatMap((group) =>
     group.flatMap((change) => (change.kind === 'count' && markFor(change, group, table)) || []),
   );
+}
+
+/**
+ * The marks that puts and deletes imply where the last writer wins. Such a write replaces only what its store has. Its context has no total
+ * for a count that was gone where the client read, so it leaves no early mark either. But an older record may still bring that count.
+ */
+export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): readonly Mark[] {
+  const writeOver = ({ dot }: CrdtEntry): Sibling | undefined =>
+    siblings.find(({ notes }) => notes && covers(notes.seen, dot));
+  // Every edit leaves a change of the key itself, so no page of fields is decoded unless one of those has arrived late.
+  if (!table.ofKey.some((change) => change.kind !== 'mark' && writeOver(change))) return NONE;
+  const tallied = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
+  return [table.ofKey, ...byPath(tallied)].flatMap(standingCounts).flatMap((count): readonly Mark[] => {
+    const {
+      path,
+      total,
+      dot: { store: of, sequence: upTo },
+    } = count;
+    const write = writeOver(count);
+    return write ? [{ kind: 'mark', path, dot: write.dot, timeMs: write.timeMs, of, upTo, total }] : NONE;
+  });
 }
 
 function markFor(count: Count, group: readonly CrdtEntry[], table: CrdtTable): Mark | undefined {

@@ -11,7 +11,7 @@ import { JsonBase } from '../objects/object-base.ts';
 import type { Path } from '../objects/paths.ts';
 import { digestOfWin, firstUnseen, PUT_PARTY, type Rival } from '../objects/shown-object.ts';
 import { storedAt } from '../objects/stored-fields.ts';
-import { ShownKey, type ShownValue } from '../view/shown-key.ts';
+import type { ShownKey, ShownValue } from '../view/shown-key.ts';
 import { type CrdtEntry, type FieldEntry, NEVER } from './crdt-entry.ts';
 import { changesIn } from './crdt-table.ts';
 
@@ -102,8 +102,7 @@ function knownWins(key: ShownKey, context: Context): readonly number[] {
 
 function valueReadWith(key: ShownKey, context: Context): ShownValue | undefined {
   const { record, showing } = key;
-  const { values } =
-    showing.isLww && record.siblings.length > 1 ? new ShownKey(record, { ...showing, isLww: false }) : key;
+  const { values } = showing.isLww && record.siblings.length > 1 ? key.withLosers() : key;
   return (
     values.find(({ dot }) => context.own && sameDot(dot, context.own)) ??
     values.find(({ dot }) => hasSeen(context, dot))

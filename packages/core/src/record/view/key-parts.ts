@@ -19,7 +19,7 @@ import {
 } from '../crdt/crdt-entry.ts';
 import type { CrdtPage } from '../crdt/crdt-page.ts';
 import { CrdtTable, changesIn } from '../crdt/crdt-table.ts';
-import { resolvedMarks } from '../crdt/early-marks.ts';
+import { impliedMarks, resolvedMarks } from '../crdt/early-marks.ts';
 import { heldValues } from '../legacy/held-values.ts';
 import { isPlain, OVERWRITE, overwriteIn, plainOf } from '../legacy/sibling-kinds.ts';
 import { KEY_PATH, rootOf } from '../objects/paths.ts';
@@ -70,8 +70,8 @@ export class KeyParts {
   /** The end of the longest lifetime that counts, if there is one. */
   readonly #lifeEndMs: number | undefined;
 
-  /** `span` is for the constructor's own use, to ask when some of the key's lives end. */
-  constructor(record: VersionedRecord, span?: Span) {
+  /** With `isLww`, writes imply marks (`impliedMarks`). `span` is for the constructor's own use, to ask when some of the key's lives end. */
+  constructor(record: VersionedRecord, isLww = false, span?: Span) {
     let table = record.changes ?? CrdtTable.EMPTY;
     let { siblings, changes } = record.siblings.every(isPlain)
       ? { siblings: record.siblings, changes: table.ofKey }
@@ -88,8 +88,15 @@ export class KeyParts {
       );
       [table, changes] = [table.with(new Set(this.former), NONE), this.#presentOf(changes)];
     }
-    this.resolvedMarks = resolvedMarks(table);
-    this.table = this.resolvedMarks.length === 0 ? table : table.with(new Set(), this.resolvedMarks);
+    const resolved = resolvedMarks(table);
+    if (resolved.length > 0) table = table.with(new Set(), resolved);
+    const implied = isLww ? impliedMarks(siblings, table) : [];
+    if (implied.length > 0) {
+      table = table.with(new Set(), implied);
+      changes = [...changes, ...implied.filter(({ path }) => path === KEY_PATH)];
+    }
+    this.resolvedMarks = implied.length > 0 ? [...resolved, ...implied] : resolved;
+    this.table = table;
     this.siblings = siblings;
     this.changes = changes;
     this.counts = standingCounts(changes);
@@ -185,7 +192,7 @@ function livesOf(siblings: readonly Sibling[], changes: readonly CrdtEntry[]): r
 function presentLife(record: VersionedRecord, lives: readonly Life[]): Life {
   if (lives.length < 2) return lives[0] ?? EARLIEST_LIFE;
   const firstMs = beginningsOf(lives).reduce((fromMs, beforeMs) =>
-    new KeyParts(record, { fromMs, beforeMs }).ends.every((endMs) => endMs <= beforeMs) ? beforeMs : fromMs,
+    new KeyParts(record, false, { fromMs, beforeMs }).ends.every((endMs) => endMs <= beforeMs) ? beforeMs : fromMs,
   );
   return { firstMs, lastMs: Math.max(...lives.map(({ lastMs }) => lastMs)) };
 }

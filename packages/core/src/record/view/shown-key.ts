@@ -53,17 +53,22 @@ export class ShownKey {
   /** The live values, winner first. Where the last writer wins, readers get only the first. */
   readonly values: readonly ShownValue[];
 
-  constructor(record: VersionedRecord, showing: Showing) {
+  constructor(record: VersionedRecord, showing: Showing, parts = new KeyParts(record, showing.isLww)) {
     const { nowMs, isLww } = showing;
     this.record = record;
     this.showing = showing;
-    this.parts = new KeyParts(record);
+    this.parts = parts;
     this.counts = this.parts.counts.filter((count) => this.parts.endOfCount(count, isLww) > nowMs);
     const held = this.#held();
     const isLive = ({ expiresAtMs }: ShownValue): boolean => expiresAtMs === null || expiresAtMs > nowMs;
     const live = held.filter((value) => isLive(value) && !this.#isEmptied(value));
     const values = [...this.#withCounts(live), ...this.#objectsWithoutValue(held, live).filter(isLive)];
     this.values = values.length > 1 ? values.sort((one, other) => this.#compare(one, other)) : values;
+  }
+
+  /** The same key with all its siblings, also those that lose where the last writer wins. */
+  withLosers(): ShownKey {
+    return new ShownKey(this.record, { ...this.showing, isLww: false }, this.parts);
   }
 
   /** The life that a write goes on with. It includes every value that is shown, even if a faster clock took that for ended. */

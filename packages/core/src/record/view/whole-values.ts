@@ -82,7 +82,7 @@ export function hiddenSiblings(key: ShownKey): readonly WholeValue[] {
   const shown = key.values.flatMap(({ sources }) => sources);
   const isHidden = ({ sources: [source] }: ShownValue): boolean =>
     source !== undefined && !shown.some(({ dot }) => sameDot(dot, source.dot));
-  return new ShownKey(key.record, { ...key.showing, isLww: false }).values.filter(isHidden).map(ownVersionOf);
+  return key.withLosers().values.filter(isHidden).map(ownVersionOf);
 }
 
 /** A value with the changes applied, except in the fields that its put has changed too. */
