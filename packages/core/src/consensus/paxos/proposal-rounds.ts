@@ -1,8 +1,9 @@
 // The two phases of a Paxos proposal: the replicas first promise a ballot (prepare), then accept a value under it (accept).
 
+import type { StoreName } from '../../base/ids.ts';
 import { blank, cleanedUp } from '../transactions/traces.ts';
 import { isRemembered, mayBeForgotten, ownRequestId, versionBefore } from './applied-requests.ts';
-import type { Ballot } from './ballot.ts';
+import { type Ballot, sameBallot } from './ballot.ts';
 import { type CacheEntry, entryAfter } from './cache-entry.ts';
 import { applyChanges, type ChangesOutcome, expireValue, type Verdict } from './change.ts';
 import { type Floor, highestFloor, NO_FLOOR } from './floor.ts';
@@ -28,7 +29,7 @@ import {
   lowestFloorAmong,
   middleClockMs,
 } from './register-read.ts';
-import { isImpossible, isQuorum, repliesOf, startTally, type Tally } from './tally.ts';
+import { isImpossible, isQuorum, repliesOf, replyAt, startTally, type Tally } from './tally.ts';
 
 /** Starts the prepare phase, by asking all replicas to promise this attempt's ballot. */
 export function startPrepare(operation: Operation): Transition {
@@ -125,11 +126,19 @@ function onPromised(
     // removed. Its next version must be above `floor`, the versions of removed registers, and a cache entry does not store that bound.
     const cache: CacheEntry | undefined =
       floor.version === 0 ? { ballot, proposal: found, members: attempt.members } : undefined;
-    return answered(operation, decided.verdicts, stored, isSettled && found ? found.ballot : null, cache);
+    if (!found) return answered(operation, decided.verdicts, stored, null, cache);
+    return answered(operation, decided.verdicts, stored, found.ballot, cache, withoutValue(promises, found.ballot));
   }
   const next: Ballot = { round: ballot.round + 1, proposer: proposer.id };
   const chosen = isSettled && found ? found.ballot : null;
   return startAccept(operation, { ballot, value: decided.value }, next, chosen, decided.verdicts, offer);
+}
+
+/** The replicas that have not shown that they have accepted `ballot`. One with a full disk cannot promise, and so shows nothing. */
+function withoutValue(promises: Tally<PrepareReply>, ballot: Ballot): readonly StoreName[] {
+  const hasValue = (reply: PrepareReply | null | undefined): boolean =>
+    reply?.kind === 'promised' && sameBallot(reply.accepted?.ballot, ballot);
+  return promises.members.filter((_member, at) => !hasValue(replyAt(promises, at))).map(({ name }) => name);
 }
 
 function expired({ proposer, attempt }: Operation, value: RegisterValue): RegisterValue {
@@ -253,15 +262,16 @@ function answered(
   value: RegisterValue | null,
   chosen: Ballot | null,
   cache: CacheEntry | undefined,
+  behind: readonly StoreName[] = [],
 ): Transition {
   const { rounds, sent, changes } = operation;
   if (changes.length === 0)
-    return ended(operation, { kind: 'read', value, rounds, ballot: chosen ?? undefined }, { chosen, cache });
+    return ended(operation, { kind: 'read', value, rounds, ballot: chosen ?? undefined }, { chosen, cache, behind });
   // If an earlier attempt of this operation applied a change, report it as `changed` and not as `repeated`, because the retry was the
   // proposer's and not the client's.
   const isOwn = (at: number): boolean => sent.some((attempted) => attempted.verdicts[at]?.kind === 'changed');
   const told = verdicts.map((verdict, at): Verdict => {
     return verdict.kind === 'repeated' && isOwn(at) ? { ...verdict, kind: 'changed' } : verdict;
   });
-  return ended(operation, { kind: 'change', verdicts: told, value, rounds }, { chosen, cache });
+  return ended(operation, { kind: 'change', verdicts: told, value, rounds }, { chosen, cache, behind });
 }

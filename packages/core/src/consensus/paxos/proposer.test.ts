@@ -4,7 +4,15 @@ import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
 import type { CacheEntry } from './cache-entry.ts';
 import type { Accept, Reply } from './messages.ts';
 import type { Attempt, Operation, OperationResult, Proposer, Transition } from './operation.ts';
-import { outcomeIfStopped, retry, settleNow, startChanges, startIdentity, startRead } from './proposer.ts';
+import {
+  outcomeIfStopped,
+  retry,
+  settleNow,
+  startChanges,
+  startIdentity,
+  startIntentOperation,
+  startRead,
+} from './proposer.ts';
 import {
   A,
   applied,
@@ -393,5 +401,13 @@ describe('an identity', () => {
     const over = feed(identity(), [A, refused(9, 12)], [B, refused(9, 12)]);
     expect(over).toMatchObject({ kind: 'retry', aboveRound: 12 });
     expect(sentOf(retry(over.operation, attempt(14)))).toMatchObject({ kind: 'prepare', ballot: ballot(14) });
+  });
+});
+
+describe('an operation that needs no accept phase', () => {
+  it('reports the replicas that may lack the chosen value, also those that could not promise', () => {
+    const resolving = startIntentOperation(PROPOSER, attempt(6), 'resolve');
+    const done = feed(resolving, [B, promised(6, proposal(4))], [C, promised(6, proposal(4))]);
+    expect(done).toMatchObject({ kind: 'done', chosen: ballot(4), behind: [a] });
   });
 });
