@@ -33,6 +33,7 @@ it.each([
   [11_000_143_232, 'an increment at a store that lacks the value which is written back there'],
   [50_505_612, 'an increment in a write-back, which loses to an object that was made anew'],
   [167_663_605, 'a write of the old format, which writes out all versions of three values'],
+  [300_646_759, 'a merge beside a put that loses to a delete'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });

@@ -253,6 +253,11 @@ export class Judge {
     // A plain merge needs its key. So it goes with a delete that it had not seen, or if somebody saw the key end.
     const endsKey = (one: Write) => one.deletes || (begins(one) && one.met.size > 0);
     if (!write.creates && writes.some((one) => endsKey(one) && !write.saw.has(one))) return true;
+    // It also goes with an unseen put that has taken in what had outlived a delete, and has lost to that delete. The ledger has the put.
+    const hasLostToDelete = (put: Write) =>
+      this.#deletes.some((one) => areConcurrent(one, put)) &&
+      put.facts.some((own) => own.field === fact.field && shows(this.#view.all, own) && !shows(this.#view.values, own));
+    if (!write.creates && this.#wholes.some((put) => areConcurrent(put, write) && hasLostToDelete(put))) return true;
     // A key has one lifetime, so one that was given concurrently counts too.
     // A value in the ledger keeps the end that it had.
     const prolongs = (one: Write, { setsEnd, saw, before }: Write) =>
