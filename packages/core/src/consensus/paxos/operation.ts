@@ -147,7 +147,7 @@ export interface Done {
   readonly result: OperationResult;
   /** A ballot that is chosen, if some replicas may not know that yet. The caller should send them a `Commit`. */
   readonly chosen: Ballot | null;
-  /** Replicas that lack, or after a prepare phase may lack, what the operation found to be chosen. */
+  /** Replicas that may lack what the operation found to be `chosen`. */
   readonly behind: readonly StoreName[];
   /** After a read, whether a quorum of replicas has accepted the value that was read, or a later one. */
   readonly isSpread: boolean;

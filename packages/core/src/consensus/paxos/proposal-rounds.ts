@@ -3,7 +3,7 @@
 import type { StoreName } from '../../base/ids.ts';
 import { blank, cleanedUp } from '../transactions/traces.ts';
 import { isRemembered, mayBeForgotten, ownRequestId, versionBefore } from './applied-requests.ts';
-import { type Ballot, sameBallot } from './ballot.ts';
+import type { Ballot } from './ballot.ts';
 import { type CacheEntry, entryAfter } from './cache-entry.ts';
 import { applyChanges, type ChangesOutcome, expireValue, type Verdict } from './change.ts';
 import { type Floor, highestFloor, NO_FLOOR } from './floor.ts';
@@ -28,8 +28,9 @@ import {
   isKnownChosen,
   lowestFloorAmong,
   middleClockMs,
+  storesBehind,
 } from './register-read.ts';
-import { isImpossible, isQuorum, repliesOf, replyAt, startTally, type Tally } from './tally.ts';
+import { isImpossible, isQuorum, repliesOf, startTally, type Tally } from './tally.ts';
 
 /** Starts the prepare phase, by asking all replicas to promise this attempt's ballot. */
 export function startPrepare(operation: Operation): Transition {
@@ -127,18 +128,11 @@ function onPromised(
     const cache: CacheEntry | undefined =
       floor.version === 0 ? { ballot, proposal: found, members: attempt.members } : undefined;
     if (!found) return answered(operation, decided.verdicts, stored, null, cache);
-    return answered(operation, decided.verdicts, stored, found.ballot, cache, withoutValue(promises, found.ballot));
+    return answered(operation, decided.verdicts, stored, found.ballot, cache, storesBehind(promises, found.ballot));
   }
   const next: Ballot = { round: ballot.round + 1, proposer: proposer.id };
   const chosen = isSettled && found ? found.ballot : null;
   return startAccept(operation, { ballot, value: decided.value }, next, chosen, decided.verdicts, offer);
-}
-
-/** The replicas that have not shown that they have accepted `ballot`. One with a full disk cannot promise, and so shows nothing. */
-function withoutValue(promises: Tally<PrepareReply>, ballot: Ballot): readonly StoreName[] {
-  const hasValue = (reply: PrepareReply | null | undefined): boolean =>
-    reply?.kind === 'promised' && sameBallot(reply.accepted?.ballot, ballot);
-  return promises.members.filter((_member, at) => !hasValue(replyAt(promises, at))).map(({ name }) => name);
 }
 
 function expired({ proposer, attempt }: Operation, value: RegisterValue): RegisterValue {

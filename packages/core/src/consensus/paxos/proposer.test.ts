@@ -81,16 +81,16 @@ describe('a read', () => {
     expect(asked).toMatchObject({ kind: 'wait', send: { to: MEMBERS, message: { kind: 'query', members: MEMBERS } } });
     const done = feed(asked, [A, held(proposal(4))], [C, held(proposal(4))]);
     expect(resultOf(done)).toEqual({ kind: 'read', value: value(4), rounds: 1, ballot: ballot(4) });
-    expect(done).toMatchObject({ chosen: ballot(4), behind: [] });
+    expect(done).toMatchObject({ chosen: ballot(4), behind: ['b'] });
   });
 
-  it('reports which ballot is chosen, if not all replicas know it, and which ones lack it', () => {
+  it('reports which ballot is chosen, if not all replicas know it, and which ones may lack it', () => {
     const known = held(proposal(4), { committed: ballot(4) });
     expect(feed(read(), [A, known], [B, known])).toMatchObject({ kind: 'done', chosen: null });
     expect(feed(read(), [A, known], [B, held(proposal(3))])).toMatchObject({
       kind: 'done',
       chosen: ballot(4),
-      behind: ['b'],
+      behind: ['b', 'c'],
     });
   });
 

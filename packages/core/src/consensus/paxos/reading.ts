@@ -3,13 +3,21 @@
 
 import type { StoreName } from '../../base/ids.ts';
 import { hasTraces } from '../transactions/traces.ts';
-import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
+import { sameBallot } from './ballot.ts';
 import type { AcceptReply, Held, Member, QueryReply } from './messages.ts';
 import { ended, type Operation, type Phase, retrying, sending, type Transition, waiting } from './operation.ts';
 import { isAcceptance, startPrepare, whileUndecided } from './proposal-rounds.ts';
 import { isFenced } from './readers.ts';
 import { isAbsent, type Proposal, type RegisterValue } from './register.ts';
-import { chosenBy, heldOf, highestAccepted, isExpiredBy, isHolding } from './register-read.ts';
+import {
+  chosenBy,
+  hasReached,
+  heldOf,
+  highestAccepted,
+  isExpiredBy,
+  isHolding,
+  storesBehind,
+} from './register-read.ts';
 import { addReply, isImpossible, isQuorum, openCount, repliesOf, replyAt, startTally, type Tally } from './tally.ts';
 
 /** An empty list of replicas, shared so that reads need not allocate one. */
@@ -82,15 +90,15 @@ function found(operation: Operation, queries: Tally<QueryReply>, proposal: Propo
     const seen = { ...operation, seenRound, mustPrepare: true };
     return seenRound < seen.attempt.round ? startPrepare(seen) : retrying(seen, []);
   }
+  const chosen = proposal && isNews(held, proposal) ? proposal.ballot : null;
   return ended(
     operation,
     { kind: 'read', value, rounds: operation.rounds, ballot: proposal?.ballot },
     {
-      chosen: proposal && isNews(held, proposal) ? proposal.ballot : null,
+      chosen,
       found: { queries, ballot: proposal?.ballot },
-      behind: proposal ? behind(queries, proposal) : NOBODY,
-      isSpread:
-        !proposal || isQuorum(queries, (reply) => isHolding(reply) && isAtLeast(reply.accepted, proposal.ballot)),
+      behind: chosen ? storesBehind(queries, chosen) : NOBODY,
+      isSpread: !proposal || isQuorum(queries, (reply) => hasReached(reply, proposal.ballot)),
     },
   );
 }
@@ -109,18 +117,4 @@ function isNews(held: readonly Held[], { ballot, value }: Proposal): boolean {
   return held.some(
     ({ accepted, committed }) => !sameBallot(committed, ballot) && (accepted !== undefined || !isNothing),
   );
-}
-
-function isAtLeast(accepted: Proposal | undefined, ballot: Ballot): boolean {
-  return accepted !== undefined && compareBallots(accepted.ballot, ballot) >= 0;
-}
-
-function behind(queries: Tally<QueryReply>, { ballot }: Proposal): readonly StoreName[] {
-  return queries.members
-    .filter((_member, at) => {
-      const reply = replyAt(queries, at);
-      if (reply?.kind !== 'held') return false;
-      return !isAtLeast(reply.accepted, ballot);
-    })
-    .map(({ name }) => name);
 }

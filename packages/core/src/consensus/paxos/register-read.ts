@@ -1,9 +1,10 @@
-import { compareBallots, sameBallot } from './ballot.ts';
+import type { StoreName } from '../../base/ids.ts';
+import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
 import { type Floor, floorIn, highestFloor } from './floor.ts';
 import type { Held, Holding, Promised, QueryReply, Reply } from './messages.ts';
 import { isFenced } from './readers.ts';
 import type { Proposal } from './register.ts';
-import { isQuorum, repliesOf, type Tally } from './tally.ts';
+import { isQuorum, repliesOf, replyAt, type Tally } from './tally.ts';
 
 /** The proposal that is chosen; `undefined` for a register that was never written. */
 export interface Chosen {
@@ -53,6 +54,17 @@ export function isHolding(reply: Reply): reply is Held | Promised {
 
 function hasNothing(reply: Reply): boolean {
   return isHolding(reply) && reply.accepted === undefined;
+}
+
+/** Whether a replica shows that it has accepted this ballot or a later one. */
+export function hasReached(reply: Reply | null | undefined, ballot: Ballot): boolean {
+  const accepted = reply && isHolding(reply) ? reply.accepted : undefined;
+  return accepted !== undefined && compareBallots(accepted.ballot, ballot) >= 0;
+}
+
+/** The replicas that may lack `ballot`. That includes those that show nothing, because their disk is full or their database is away. */
+export function storesBehind(replies: Tally<Reply>, ballot: Ballot): readonly StoreName[] {
+  return replies.members.filter((_member, at) => !hasReached(replyAt(replies, at), ballot)).map(({ name }) => name);
 }
 
 export function highestAccepted(holdings: readonly Holding[]): Proposal | undefined {
