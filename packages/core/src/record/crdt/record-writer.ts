@@ -7,12 +7,13 @@ import { EARLIEST_LIFE, type Life, lifeOf, NO_PATHS, type Notes } from '../causa
 import { EMPTY_RECORD, hasNotes, type VersionedRecord } from '../causality/record.ts';
 import { isOvertakenAt, type NewValue, updateRecord, type Writing } from '../causality/update.ts';
 import type { VersionVector } from '../causality/version-vector.ts';
-import { descends, join, meet } from '../causality/version-vector.ts';
+import { covers, descends, join, meet } from '../causality/version-vector.ts';
 import type { Edit } from '../edits/edit.ts';
 import type { EditRefusal } from '../edits/edit-refusals.ts';
 import { isPlainRecord } from '../view/key-parts.ts';
 import { type Showing, ShownKey } from '../view/shown-key.ts';
 import { isShown } from '../view/whole-values.ts';
+import { type CrdtEntry, endOfExpiry } from './crdt-entry.ts';
 import { storedFormOf, type WriteRules } from './draft.ts';
 import { type EditedRecord, editRecord } from './edit-record.ts';
 import { canFold, type Folded, type OtherValues, othersByDigest, othersByDot } from './other-values.ts';
@@ -86,6 +87,7 @@ export class RecordWriter {
     const context = sent && withoutHiddenTotals(sent, record.vector);
     if (context && refusesOverlap) {
       if (isOvertakenAt(firstDot.store, record, context, wallMs) || this.#isNewKeyAfter(context)) return 'overtaken';
+      if (this.#isShortenedAfter(context, value)) return 'overtaken';
       if (context.fieldTotals?.size === 0 && !descends(record.vector, context.vector)) return 'unknown-counts';
     }
     // Such a context proves that the upgrade is finished too.
@@ -146,6 +148,17 @@ export class RecordWriter {
   #isNewKeyAfter({ life }: Context): boolean {
     const hasExpired = life !== undefined && life.endMs > 0 && life.endMs <= this.#setting.wallMs;
     return hasExpired && this.hasValue && this.#lifeOf(false).firstMs > life.firstMs;
+  }
+
+  /** Whether this store has given the key an earlier end than that of `value` since the client read it. The later end would win. */
+  #isShortenedAfter({ vector }: Context, { body, expiresAtMs }: NewValue): boolean {
+    const isUnseen = ({ dot }: CrdtEntry): boolean =>
+      dot.store === this.#setting.firstDot.store && !covers(vector, dot);
+    const isShorter = (change: CrdtEntry): boolean =>
+      change.kind === 'lifetime' && !change.isImplied && change.endMs < endOfExpiry(expiresAtMs);
+    // The context of a single value does not say which lifetimes its client has seen.
+    if (!body || vector.size === 0) return false;
+    return this.#record?.changes?.ofKey.some((change) => isShorter(change) && isUnseen(change)) ?? false;
   }
 
   #replace(context: Context | undefined, given: NewValue, notes: Notes | undefined, folded?: readonly Folded[]): void {

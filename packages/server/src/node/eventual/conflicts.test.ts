@@ -80,6 +80,27 @@ describe('a write that refuses overlaps', () => {
       expect(await cluster.get('us-1', 'k')).toEqual([shown]);
     }),
   );
+
+  it.each([
+    ['shortened', 1_000, 'CONDITION_FAILED'],
+    ['prolonged', 600_000, 'no error'],
+  ])('does not undo a TTL that its region has %s', (_how, ttlMs, code) =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      const put = (context?: string) => {
+        const value = { body: bytesOf({ user: 1 }), contentType: 'application/json', ttlSeconds: 60 };
+        return keysAt(cluster, 'us-1').put('default', 'k', value, context, optionsOf({ refusesOverlap: !!context }));
+      };
+      await put();
+      const context = await contextAt(cluster, 'us-1');
+      await keysAt(cluster, 'us-1').edit('default', 'k', { kind: 'touch', ttlMs }, optionsOf());
+      expect(await codeOf(put(context))).toBe(code);
+      await cluster.time.sleep(ttlMs - 500);
+      expect(await cluster.get('us-1', 'k')).toHaveLength(1);
+      await cluster.time.sleep(1_000);
+      expect(await cluster.get('us-1', 'k')).toEqual([]);
+      expect(await codeOf(put(await contextAt(cluster, 'us-1')))).toBe('no error');
+    }),
+  );
 });
 
 it.each([0, 1])('replaces version %i of an object through any node of a region', async (rank) => {
