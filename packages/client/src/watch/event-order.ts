@@ -1,14 +1,18 @@
 import { withText } from '../values.ts';
+import type { Freshness } from './delays.ts';
 import type { SentEvent } from './sent-events.ts';
 import type { DeleteEvent, KeyEvent, WatchEvent } from './types.ts';
 import { includes, type Versioned } from './versions.ts';
 
 /** The versions of so many deleted keys are remembered. */
 const DELETED_MAX = 100_000;
+/** After a reset, the longest wait for a node that may only lack the keys that it has not named. */
+const DOUBT_MS_MAX = 30_000;
 
 interface Last extends Versioned {
   /** A hash of the event. The same version shows something else once a part of it has expired. */
   readonly digest: number;
+  readonly seenAtMs: number;
 }
 
 /**
@@ -17,17 +21,23 @@ interface Last extends Versioned {
  */
 export class EventOrder<Value = unknown> {
   readonly #parse: (text: string) => unknown;
+  readonly #nowMs: () => number;
   #live = new Map<string, Last>();
   #deleted = new Map<string, Last>();
-  /** From a reset until `ready`: the keys that were live before it, and that it has not named yet. */
-  #unnamed: Set<string> | undefined;
+  /** From a reset until `ready`: the keys that were live before it, and that it has not named yet, with the time of their last event. */
+  #unnamed: Map<string, number> | undefined;
+  /** Whether the keys that are unnamed were those of a namespace that is gone. */
+  #isNewNamespace = false;
+  /** When the node said `ready`, if the consumer has not been told yet. */
+  #heldSinceMs: number | undefined;
   #cursor: string | undefined;
   /** Whether the consumer may hold keys that this object has not seen, because it has begun at a cursor. */
   readonly #isResumed: boolean;
   #isReady = false;
 
-  constructor(parse: (text: string) => unknown, cursor?: string) {
+  constructor(parse: (text: string) => unknown, cursor?: string, nowMs: () => number = () => performance.now()) {
     this.#parse = parse;
+    this.#nowMs = nowMs;
     this.#cursor = cursor === 'now' ? undefined : cursor;
     this.#isResumed = cursor !== undefined;
   }
@@ -38,8 +48,9 @@ export class EventOrder<Value = unknown> {
     return last !== undefined && includes(last, write);
   }
 
-  take({ type, data, id }: SentEvent): readonly WatchEvent<Value>[] {
-    if (type === 'reset') this.#reset();
+  take(sent: SentEvent): readonly WatchEvent<Value>[] {
+    const { type, data, id } = this.#withReadyHeld(sent);
+    if (type === 'reset') this.#reset(JSON.parse(data).reason);
     const gone = type === 'ready' ? this.#goneKeys() : [];
     this.#cursor = this.#unnamed ? undefined : (id ?? this.#cursor);
     const isOfKey = type === 'put' || type === 'delete';
@@ -57,21 +68,37 @@ export class EventOrder<Value = unknown> {
     return ['reset', 'ready', 'moved', 'progress'].includes(type) ? [...gone, event] : [];
   }
 
-  #reset(): void {
-    this.#unnamed = new Set([...(this.#unnamed ?? []), ...this.#live.keys()]);
+  /** A node that lags would make keys look deleted. So its `ready` counts only once it has had them, or all that was written before them. */
+  #withReadyHeld(sent: SentEvent): SentEvent {
+    const isDue = sent.type === 'ready' || (sent.type === 'progress' && this.#heldSinceMs !== undefined);
+    if (!isDue || !this.#unnamed || this.#isNewNamespace) return sent;
+    const [freshness, nowMs] = [JSON.parse(sent.data) as Freshness, this.#nowMs()];
+    const freshAtMs = nowMs - (freshness.stalenessMs ?? Number.POSITIVE_INFINITY);
+    const isInDoubt = [...this.#unnamed.values()].some((seenAtMs) => seenAtMs > freshAtMs);
+    this.#heldSinceMs ??= nowMs;
+    if (!isInDoubt || nowMs - this.#heldSinceMs >= DOUBT_MS_MAX) return { ...sent, type: 'ready' };
+    return { ...sent, type: 'progress', data: JSON.stringify({ ...freshness, stalenessMs: null }) };
+  }
+
+  #reset(reason: string): void {
+    this.#unnamed ??= new Map();
+    for (const [key, { seenAtMs }] of this.#live) this.#unnamed.set(key, seenAtMs);
     this.#live = new Map();
     this.#deleted = new Map();
     this.#isReady = false;
+    this.#isNewNamespace = reason === 'namespace';
+    this.#heldSinceMs = undefined;
   }
 
   #goneKeys(): readonly DeleteEvent[] {
-    const keys = [...(this.#unnamed ?? [])];
+    const keys = [...(this.#unnamed?.keys() ?? [])];
     this.#unnamed = undefined;
+    this.#heldSinceMs = undefined;
     return keys.map((key) => ({ type: 'delete', key, expired: false, cursor: undefined }));
   }
 
   #isNews({ type, key, context = '', version }: KeyEvent<Value>, digest: number): boolean {
-    const now = { context, version, digest };
+    const now = { context, version, digest, seenAtMs: this.#nowMs() };
     const [live, deleted] = [this.#live.get(key), this.#deleted.get(key)];
     const last = live ?? deleted;
     // An expiry has the version of its value.

@@ -53,7 +53,7 @@ export class MovingWatcher {
   readonly #isDoubled: boolean;
   readonly #scope: Scope;
   readonly #onBroken: (error: unknown) => void;
-  readonly #copy = new WatcherCopy();
+  readonly #copy = new WatcherCopy(() => this.#cluster.time.nowMs);
   readonly #story: string[] = [];
   readonly #restlessness: number;
   readonly #slowness: number;

@@ -39,9 +39,13 @@ export class WatcherCopy {
   /** From a reset until `ready`: the keys that it has not named yet. */
   unnamed: Set<string> | undefined;
   hasMovedSinceReset = false;
-  readonly #order = new EventOrder(JSON.parse);
+  readonly #order: EventOrder;
   readonly #sinceMove = new Map<string, KeyEvent>();
   readonly #sinceReset = new Map<string, KeyEvent>();
+
+  constructor(nowMs: () => number) {
+    this.#order = new EventOrder(JSON.parse, undefined, nowMs);
+  }
 
   /** `mayGoBack`: a database may have lost commits, and no node has noticed yet. */
   take(event: WatchEvent, mayGoBack: boolean): void {
