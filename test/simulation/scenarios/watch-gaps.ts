@@ -94,3 +94,25 @@ export function replicaLagsWhenReadBeginsToWait(): Promise<void> {
     }
   });
 }
+
+/**
+ * A node crashes just after some writes, and misses others while it is down. A watcher that begins there right after its restart must have
+ * them all when it is told that it is ready.
+ */
+export async function watcherBeginsAtRestartedNode(): Promise<void> {
+  for (const mode of ['eventual', 'strong'] as const) await beginAtRestartedNode(mode);
+}
+
+function beginAtRestartedNode(mode: 'eventual' | 'strong'): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await createNamespace(cluster, 'flags', { mode });
+    await cluster.put('us-1', 'before', 'value', { in: 'flags' });
+    await cluster.time.sleep(1_000);
+    cluster.crash('eu-1');
+    await cluster.put('us-1', 'meanwhile', 'value', { in: 'flags' });
+    await cluster.start('eu-1');
+    const watcher = new Watcher(cluster, 'flags');
+    while ((await codeOf(watcher.connectUntil('eu-1', 'ready'))) !== 'no error') await cluster.time.sleep(10);
+    deepStrictEqual(watcher.keys, new Set(['before', 'meanwhile']), 'a watcher is ready without all keys');
+  });
+}

@@ -95,7 +95,11 @@ export class CatchUp {
     if (fetched.includes(undefined)) return 'later';
     if (!fetched.every((page) => page?.isComplete)) return 'again';
     const reading = watcher.own as Reading;
-    if (!watcher.isReady) watcher.tellReady(reading);
+    if (!watcher.isReady) {
+      const mayLackKeys = watcher.getsAllKeys && views.hasJustRestarted;
+      if (mayLackKeys && fetched.some((page) => page?.freshAtMs === null)) return 'later';
+      watcher.tellReady(reading);
+    }
     if (fetched.some((page) => page && page.shownAtMs > page.clockMs)) return 'later';
     if (!watcher.isOver) this.#parts.onCaughtUp(watcher, view, reading);
     return 'caught up';
@@ -142,6 +146,7 @@ export class CatchUp {
     const reading = readingAt({ ...basisOf(view), places, cut: undefined, partsUntilMs: 0 });
     watcher.own = reading;
     watcher.isReady = false;
+    watcher.getsAllKeys = why !== 'now';
     if (why !== 'now') watcher.tell({ type: 'reset', reason: why }, reading.position);
     if (why !== 'now' && why !== 'start') this.#parts.onReset();
     return reading;

@@ -31,6 +31,8 @@ const FAILING_MS = 1_000;
 const SHUNNED_MS = 3_000;
 /** A node that has just started may count on its own store in a moment. Two moves in that time, away and back, would cause a reset. */
 const STARTING_MS = 3_000;
+/** After a restart, a store normally needs less than this to get what it has missed, and to learn which of its values are chosen. */
+const RESTARTING_MS = 5_000;
 /** The phases `switched`, `cleaning` and `stable` of one change come before the first of the next. */
 const LAST_PHASES = 3;
 
@@ -52,6 +54,7 @@ interface Known {
 export class Views {
   readonly #context: Dependencies;
   readonly #startedAtMs: number;
+  readonly #hadData: boolean;
   readonly #byName = new Map<string, Known>();
   readonly #failingSinceMs = new Map<StoreName, number>();
   readonly #shunnedUntilMs = new Map<StoreName, number>();
@@ -59,6 +62,11 @@ export class Views {
   constructor(context: Dependencies) {
     this.#context = context;
     this.#startedAtMs = context.clock.monotonicMs();
+    this.#hadData = context.store.sequence > 0;
+  }
+
+  get hasJustRestarted(): boolean {
+    return this.#hadData && this.#context.clock.monotonicMs() - this.#startedAtMs < RESTARTING_MS;
   }
 
   /**

@@ -41,6 +41,8 @@ export class Watcher {
   membership: Membership | undefined;
   /** Whether it has got `ready` since it began or was reset. */
   isReady = false;
+  /** Whether it gets the whole state, and so takes a key for absent if that does not come before `ready`. */
+  getsAllKeys = false;
   isOver = false;
   /** The `servers` of the view whose sources know when parts of its keys expire. */
   knownTo: string | undefined;
