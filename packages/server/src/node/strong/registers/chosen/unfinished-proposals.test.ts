@@ -1,11 +1,13 @@
-import type { StoreId } from '@meridian/core/base/ids';
+import { recordKey, type StoreId } from '@meridian/core/base/ids';
+import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
-import type { Proposal, RegisterState } from '@meridian/core/consensus/paxos/register';
+import { EMPTY_REGISTER, type Proposal, type RegisterState } from '@meridian/core/consensus/paxos/register';
 import { EXTRA, extraOf, toldUnstreamed } from '@meridian/core/protocol/extra-fields';
 import { PING, REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import type { Process } from '../../../../../../../test/simulation/cluster/member.ts';
+import { until } from '../../../../../../../test/simulation/scenarios/staging.testing.ts';
 import { codeOf, type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
 import { isAccept, isAnswer, isChosenNotice } from '../register-messages.testing.ts';
 import { EXACT, onStrongCluster, type StrongClients } from '../strong-cluster.testing.ts';
@@ -51,16 +53,14 @@ async function startWithRoom(cluster: TestCluster): Promise<void> {
 
 /** What each of the nodes holds of the key, on its disk. */
 function heldBy(cluster: TestCluster, node: string, key: string) {
-  for (const [recordKey, bytes] of cluster.member(node).disk.durableRows())
-    if (recordKey.startsWith(`${EXACT}.`) && recordKey.endsWith(`\0${key}`)) return decodeRegister(bytes);
-  return undefined;
+  const bytes = cluster.disk(node).durableRecord(recordKey(namespaceIdFor(EXACT, 1), key));
+  return bytes && decodeRegister(bytes);
 }
 
 /** Puts a row there as it might be. */
 async function change(cluster: TestCluster, node: string, key: string, state: RegisterState): Promise<void> {
   const { store } = cluster.member(node).process as Process;
-  const rows = [...cluster.disk(node).durableRows()].map(([recordKey]) => recordKey);
-  const keys = rows.filter((one) => one.startsWith(`${EXACT}.`) && one.endsWith(`\0${key}`));
+  const keys = [recordKey(namespaceIdFor(EXACT, 1), key)];
   const writes = keys.map((one) => ({ key: one, record: encodeRegister(state) }));
   await store.update(keys, () => ({ writes, result: undefined }));
 }
@@ -100,6 +100,27 @@ describe('the last proposal of a dead proposer', () => {
       expect(['one', 'two']).toContain(chosen);
       await cluster.settle();
       for (const node of NODES) expect(await clients.relaxed(node, 'key')).toBe(chosen);
+    }));
+
+  it('is finished if it has replaced another one that could not be finished', () =>
+    onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
+      await clients.put('us-1', 'other', 'one');
+      await cluster.settle();
+      const { value } = heldBy(cluster, 'us-1', 'other')!.accepted!;
+      const acceptAlone = (round: number) => {
+        const ballot = { round, proposer: proposerIdFor('eu-1.lost' as StoreId, 'gone') };
+        return change(cluster, 'us-1', 'key', { ...EMPTY_REGISTER, promised: ballot, accepted: { ballot, value } });
+      };
+      cluster.passes = (_from, to, message) => to !== 'us-1' || !isAnswer(message);
+      await acceptAlone(100);
+      await until(cluster, 'us-1 tries to finish it', () => cluster.node('us-1').metrics().unsettled === 0);
+      await cluster.time.sleep(4_000);
+      await acceptAlone(200);
+      await cluster.time.sleep(1_500);
+      cluster.passes = () => true;
+      await cluster.time.sleep(30_000);
+      const { accepted, committed } = heldBy(cluster, 'us-1', 'key') ?? {};
+      expect(committed).toEqual(accepted);
     }));
 
   it('is found by a scan after a restart', () =>

@@ -220,6 +220,8 @@ export class UnfinishedProposals {
       ? this.#registers.handOver(key, 'settle', deadline).then(() => true)
       : this.#registers.settle(key, ballot, 'settle', deadline).then(({ missed, accepted, committed }) => {
           if (missed) this.note(key, missed, true);
+          // The row may have a later proposal, whose entry was replaced when an attempt for this one failed.
+          else if (accepted && accepted !== committed && !this.#unsettled.has(key)) this.note(key, accepted.ballot);
           return !missed && accepted === committed;
         });
     void finishing
