@@ -286,3 +286,22 @@ describe('a register whose proposer lives', () => {
       for (const node of NODES) expect(cluster.node(node).metrics().unsettled).toBe(0);
     }));
 });
+
+it('brings a value to a proposer that lacks it, if the others stop before they have proposed it again', () =>
+  onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
+    await chooseWithoutOwn(clients, cluster);
+    cluster.crash('us-1');
+    cluster.disk('us-1').isFull = false;
+    // A read tells both that the value is chosen, and their rows say so before a new proposal gets through.
+    await clients.get('eu-1', 'key');
+    cluster.passes = (_from, _to, message) => !isAnswer(message);
+    await cluster.time.sleep(7_000);
+    for (const node of ['eu-1', 'ap-1']) {
+      expect(heldBy(cluster, node, 'key')?.committed?.value?.version).toBe(2);
+      cluster.crash(node);
+    }
+    cluster.passes = () => true;
+    await cluster.startAll();
+    await cluster.time.sleep(30_000);
+    expect(await clients.relaxed('us-1', 'key')).toBe('two');
+  }));

@@ -13,8 +13,12 @@ import { pagesOf } from '../../../store/pages.ts';
 import { valueAtHand } from '../known-values.ts';
 import type { Registers } from '../registers.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
+import { UnreplicatedValues } from './unreplicated-values.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'bootstrap' | 'links' | 'localStore' | 'log' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'bootstrap' | 'links' | 'localStore' | 'log' | 'placement' | 'self' | 'store'
+>;
 
 /**
  * If a proposal was accepted this long ago and is still not known to be chosen, this node finishes it, because its proposer may have
@@ -58,6 +62,7 @@ export class UnfinishedProposals {
   readonly #flags: () => ChosenFlags;
   /** The unfinished proposal of each key, oldest first. */
   readonly #unsettled = new Map<RecordKey, Unsettled>();
+  readonly #unreplicated: UnreplicatedValues;
   #hasMore = true;
   #isScanning = false;
   /** The proposals that are being finished. */
@@ -74,6 +79,7 @@ export class UnfinishedProposals {
     this.#context = context;
     this.#registers = registers;
     this.#random = random;
+    this.#unreplicated = new UnreplicatedValues(context);
   }
 
   start(): void {
@@ -176,12 +182,19 @@ export class UnfinishedProposals {
       else if (accepted && accepted !== committed && !this.#flags().has(key, accepted))
         this.#note(key, accepted, false, !this.#running.has(key));
       else if (!sameBallot(this.#unsettled.get(key)?.ballot, accepted)) this.#unsettled.delete(key);
+      if (committed && this.#isOthersAndTracked(key, committed)) this.#unreplicated.add(key);
       this.#flags().onRow(key, accepted, committed);
     }
   }
 
+  #isOthersAndTracked(key: RecordKey, ballot: Ballot): boolean {
+    const tracked = this.#unsettled.get(key) ?? this.#running.get(key);
+    return sameBallot(tracked?.ballot, ballot) && proposerStoreOf(ballot.proposer) !== this.#context.store.id;
+  }
+
   #look(): void {
     const { bootstrap } = this.#context;
+    this.#unreplicated.keepOnly((key) => this.#unsettled.has(key) || this.#running.has(key));
     if (!bootstrap.isBootstrapped()) return;
     if (this.#hasMore && !this.#isScanning && this.#unsettled.size < KEYS_MAX / 2) this.#scan();
     this.#settleDue();

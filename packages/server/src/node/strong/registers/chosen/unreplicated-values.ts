@@ -1,0 +1,61 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { scheduleComparisons } from '../../../repair/pending-comparisons.ts';
+import { inBackground } from '../../../runtime/timing.ts';
+import type { NodeContext } from '../../../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'log' | 'placement' | 'self' | 'store'>;
+
+const NOTE = 'unreplicated-values';
+const [SOME, NONE] = ['some', 'none'];
+
+/**
+ * Notes on disk whether rows are marked as chosen although no store may replicate them. Only this node's memory says that it must propose
+ * their values again, and a scan would take them for finished. So if the node stops before it has done that, it compares its store with
+ * the others after its restart.
+ */
+export class UnreplicatedValues {
+  readonly #context: Dependencies;
+  /** Nodes that share a store each have their own note. */
+  readonly #note: string;
+  readonly #keys = new Set<RecordKey>();
+  #owesComparisons: boolean;
+  #isWriting = false;
+
+  constructor(context: Dependencies) {
+    this.#context = context;
+    this.#note = `${NOTE} ${context.self.node}`;
+    this.#owesComparisons = context.store.note(this.#note) === SOME;
+  }
+
+  add(key: RecordKey): void {
+    this.#keys.add(key);
+    this.#updateNote();
+  }
+
+  /** Call it regularly. It also repeats a write of the note that has failed. */
+  keepOnly(isUnfinished: (key: RecordKey) => boolean): void {
+    for (const key of this.#keys) if (!isUnfinished(key)) this.#keys.delete(key);
+    this.#updateNote();
+  }
+
+  #updateNote(): void {
+    const { store, log } = this.#context;
+    const text = this.#keys.size > 0 ? SOME : NONE;
+    if (this.#isWriting || (!this.#owesComparisons && text === (store.note(this.#note) ?? NONE))) return;
+    this.#isWriting = true;
+    const written = this.#write(text).finally(() => {
+      this.#isWriting = false;
+    });
+    inBackground(log, 'noting unreplicated values', written);
+  }
+
+  async #write(text: string): Promise<void> {
+    const { store, placement, self } = this.#context;
+    if (this.#owesComparisons) {
+      const others = placement.allStores().flatMap(({ name }) => (name === self.store ? [] : name));
+      await scheduleComparisons(store, others);
+      this.#owesComparisons = false;
+    }
+    await store.setNote(this.#note, text);
+  }
+}
