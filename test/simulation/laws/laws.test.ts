@@ -34,6 +34,7 @@ it.each([
   [50_505_612, 'an increment in a write-back, which loses to an object that was made anew'],
   [167_663_605, 'a write of the old format, which writes out all versions of three values'],
   [300_646_759, 'a merge beside a put that loses to a delete'],
+  [393_464_044, 'a loser in the ledger, which ends when a merge has said'],
   [489_568_796, 'two keys of the old format that share the lifetime of one'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);

@@ -259,9 +259,10 @@ export class Judge {
       put.facts.some((own) => own.field === fact.field && shows(this.#view.all, own) && !shows(this.#view.values, own));
     if (!write.creates && this.#wholes.some((put) => areConcurrent(put, write) && hasLostToDelete(put))) return true;
     // A key has one lifetime, so one that was given concurrently counts too.
-    // A value in the ledger keeps the end that it had.
+    // A value in the ledger keeps the end that it had, from its own write or from an edit of it.
+    const isOfValue = (one: Write) => one === write || (one.setsEnd && shows(one.before.values, fact));
     const prolongs = (one: Write, { setsEnd, saw, before }: Write) =>
-      setsEnd && saw.has(one) && (one !== write || shows(before.values, fact));
+      setsEnd && saw.has(one) && (!isOfValue(one) || shows(before.values, fact));
     const isProlonged = (one: Write) => this.#deletes.length === 0 && writes.some((other) => prolongs(one, other));
     if (this.#present.some((one) => one.endMs <= this.#clocks.latestMs && !isProlonged(one))) return true;
     return this.#isSameContentReplaced(fact);
