@@ -78,6 +78,25 @@ describe('updates of one key', () => {
       expect(await update(cluster, 'us-1', 'default', counting)).toBe('no number');
     }));
 
+  it('are repeated if their edits no longer fit because the value has expired, and another shows', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      const brief = { body: Buffer.from('1'), contentType: 'text/plain', ttlSeconds: 1 };
+      await cluster.put('eu-1', 'k', 'no number');
+      await cluster.time.sleep(5);
+      await cluster.node('us-1').service.keyValues.put('default', 'k', brief, undefined, optionsOf());
+      await cluster.time.sleep(800);
+      const counting: Updater<string> = {
+        decide: async (found) => {
+          const [text = ''] = valuesOf(found);
+          if (text !== '1') return { result: `then ${text}` };
+          await cluster.time.sleep(300);
+          return { result: text, edits: [{ kind: 'increment', by: 1 }] };
+        },
+      };
+      expect(await cluster.get('us-1', 'k')).toEqual(['1', 'no number']);
+      expect(await update(cluster, 'us-1', 'default', counting)).toBe('then no number');
+    }));
+
   it('give up at their deadline if another write always comes between', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await createStrong(cluster);
