@@ -44,7 +44,9 @@ export async function checkLedger(
   const moved = history.writesIn(vector).flatMap(({ dot, ledger }) => (covers(history.removed, dot) ? [] : ledger));
   const listed = items.map(({ value }) => shownOf(value));
   const losers: readonly Loser[] = [
-    ...losersAmong(wholeValues(facts, nowMs, true)).map((loser) => asListedBeside(loser, moved)),
+    ...losersAmong(wholeValues(facts, nowMs, true)).map((loser) =>
+      withoutFieldsLostBefore(asListedBeside(loser, moved), moved),
+    ),
     ...hiddenValues(facts, nowMs),
     ...moved.map((loser, at) => withEarliestEnd(withoutFieldsLostBefore(loser, moved.slice(0, at)), moved)),
   ];
