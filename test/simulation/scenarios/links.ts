@@ -76,8 +76,8 @@ async function importInto(cluster: TestCluster, namespace: string, bytes: number
 }
 
 /** A strong value takes four seconds to cross, far longer than a round waits for an answer. */
-export function largeStrongValueCrossesOnce(): Promise<void> {
-  return onLinks(2, THREE_REGIONS, async (cluster) => {
+function crossWithLargeStrongValue(regions: Regions): Promise<void> {
+  return onLinks(2, regions, async (cluster) => {
     await createLocks(cluster);
     const body = new SeededRandom(1).bytes(MB);
     const bytes = await bytesOf(cluster, async () =>
@@ -87,6 +87,10 @@ export function largeStrongValueCrossesOnce(): Promise<void> {
     ok(await shows(cluster, 'ap-1', LOCKS.in, 'file', body), 'a replica lacks the value');
   });
 }
+
+export const largeStrongValueCrossesOnce = () => crossWithLargeStrongValue(THREE_REGIONS);
+export const largeStrongValueLeavesSharedStoreOnce = () =>
+  crossWithLargeStrongValue({ us: { sharing: 2 }, eu: 1, ap: 1 });
 
 /** The same, but its client gives up after a second. */
 export function abandonedValueLeavesLinksAlone(): Promise<void> {

@@ -275,6 +275,10 @@ export class Registers {
     await this.#queues.run(key, deadline, () => this.#proposeAgain({ key, requestId, deadline }));
   }
 
+  isProposerOf({ proposer }: Ballot): boolean {
+    return proposer === this.#identity.id;
+  }
+
   /** Drops all cached ballots when the layout changes. They were promised by the old replicas, and the new ones have promised nothing. */
   onLayoutChange(): void {
     this.#cache.clear();

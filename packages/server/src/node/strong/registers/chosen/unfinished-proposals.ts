@@ -17,7 +17,7 @@ import { UnreplicatedValues } from './unreplicated-values.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'catalog' | 'clock' | 'bootstrap' | 'links' | 'localStore' | 'log' | 'placement' | 'self' | 'store'
+  'catalog' | 'clock' | 'bootstrap' | 'links' | 'localStore' | 'log' | 'peers' | 'placement' | 'self' | 'store'
 >;
 
 /**
@@ -206,11 +206,20 @@ export class UnfinishedProposals {
     const isMoving = this.#unsettled.size > 0 && links.hasLargeCalls;
     for (const [key, unsettled] of this.#unsettled) {
       if (unsettled.seenAtMs > dueMs || this.#running.size >= AT_ONCE || this.#isStopped) break;
-      const mayWait = isMoving && unsettled.seenAtMs > dueMs - ARRIVAL_MS_MAX;
+      const mayWait = (isMoving || this.#isOfLiveSibling(unsettled)) && unsettled.seenAtMs > dueMs - ARRIVAL_MS_MAX;
       if (this.#running.has(key) || (mayWait && this.#mayBeLarge(key, unsettled))) continue;
       this.#unsettled.delete(key);
       this.#settle(key, unsettled);
     }
+  }
+
+  /** Whether another node of this store has made the proposal, and is still up. Only that node knows whether the value is on its way. */
+  #isOfLiveSibling({ ballot, isNew, seenAtMs }: Unsettled): boolean {
+    const { store, peers } = this.#context;
+    if (!store.shared || !isNew || proposerStoreOf(ballot.proposer) !== store.id) return false;
+    const siblings = peers.sharingStore();
+    const haveStayed = siblings.length > 0 && siblings.every((peer) => peers.isLive(peer) && peer.upAtMs <= seenAtMs);
+    return haveStayed && !this.#registers.isProposerOf(ballot);
   }
 
   #mayBeLarge(key: RecordKey, { isMissed }: Unsettled): boolean {
