@@ -10,7 +10,9 @@ const REGISTER_TAG = /^v(\d+)\.([^~]+)$/;
 /** The beginning of the tag of a record: the last write of each store that the client has seen, each followed by `~`. */
 export function writesInTag({ vector, own }: Context): string {
   let text = own ? writeText(own.store, own.sequence) : '';
-  for (const [store, sequence] of vector) text += writeText(store, sequence);
+  // A record that a read has merged has its stores in any order, and must get the same tag as when it is stored.
+  const stores = vector.size > 1 ? [...vector.keys()].sort() : vector.keys();
+  for (const store of stores) text += writeText(store, vector.get(store) as number);
   return text;
 }
 
