@@ -1,11 +1,11 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import type { LayoutStore } from '@meridian/core/cluster/placement/layout';
 import type { CancelTimer } from '../../ports/clock.ts';
-import type { Store } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { namespacesLostWith } from '../store/only-replicas.ts';
+import { changeNote, noteOf, PENDING_NOTE, pendingIn, scheduleComparisons } from '../store/owed-comparisons.ts';
 import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import type { StoreComparison } from './compare-stores.ts';
 import type { RegularComparisons } from './regular-comparisons.ts';
@@ -27,48 +27,6 @@ const CHECK_EVERY_MS = 15_000;
 /** The timeout of each call of a comparison. It doubles after a failure, because the link may be slow. */
 const COMPARE_TIMEOUT_MS = 10_000;
 const COMPARE_TIMEOUT_MS_MAX = 80_000;
-/**
- * The metadata key that lists the peers with which an anti-entropy comparison is pending, so that a restart forgets none. Earlier releases
- * listed regions instead.
- *
- * The value also has a counter, such as `#3`, that rises whenever comparisons are scheduled. If it rises during a comparison, that peer
- * stays listed, because the comparison may have begun too early for the new request.
- */
-const PENDING_NOTE = 'comparisons-owed';
-
-/**
- * Schedules anti-entropy comparisons of `store` with each of `others`. Each runs once that store can be reached. The schedule is durable
- * when this resolves.
- */
-export function scheduleComparisons(store: Store, others: readonly StoreName[]): Promise<void> {
-  return changeNote(store, ({ pending, added }) => noteOf(new Set([...pending, ...others]), added + 1));
-}
-
-/** Updates the stored list of pending comparisons by compare-and-set, with retries. `change` returns `undefined` to leave it as it is. */
-async function changeNote(store: Store, change: (noted: Pending) => string | undefined): Promise<void> {
-  for (;;) {
-    const before = store.note(PENDING_NOTE);
-    const after = change(pendingIn(before));
-    if (after === undefined || (await store.replaceNote(PENDING_NOTE, before, after))) return;
-    // The compare-and-set failed because another node that shares this store has changed the list. Read the list again.
-    await store.shared?.refresh();
-  }
-}
-
-interface Pending {
-  readonly pending: ReadonlySet<string>;
-  readonly added: number;
-}
-
-function pendingIn(note: string | undefined): Pending {
-  const words = (note ?? '').split(' ').filter((word) => word !== '');
-  const added = words.find((word) => word.startsWith('#'));
-  return { pending: new Set(words.filter((word) => word !== added)), added: Number(added?.slice(1) ?? 0) };
-}
-
-function noteOf(pending: ReadonlySet<string>, added: number): string {
-  return [`#${added}`, ...pending].join(' ');
-}
 
 /** Summarizes which writes a live store has received from a store that is down. */
 interface HeldOfAbsent {
