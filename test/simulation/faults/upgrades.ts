@@ -76,7 +76,8 @@ export class Upgrades implements Fault {
     // A fault of a change of the layout may still strike. An operator would try again.
     for (let tries = 0; tries < FINISH_TRIES; tries++) {
       await this.#untilHeard();
-      if (await this.#tryToFinish()) break;
+      // A node that leaves the layout may be stopped before it answers.
+      if (await Promise.race([this.#tryToFinish(), this.#cluster.time.sleep(2 * FINISH_MS)])) break;
     }
     const isFinished = () => this.#open.length === 0;
     await until(this.#cluster.time, 'the upgrade to be finished at', RECOVERY_MS, isFinished, () =>
