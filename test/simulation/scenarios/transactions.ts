@@ -20,6 +20,8 @@ export function incrementOvertakesHalfOfTransfer(): Promise<void> {
     const late = stage.holdUp(({ from, message }) => from === 'us-1' && isAccept(message) && isAbout(message, b));
     const transfer = transact(cluster, 'us-1', [add(a, -10), add(b, 10)], PATIENT);
     await stage.until('a has the intent', async () => (await stage.accepted('us-1', a))?.traces?.intent);
+    // The increment must not lose time in a race with that proposal, or us-1 stops waiting for the half that is held up.
+    await cluster.time.sleep(100);
     const options = optionsOf({ level: 'strong', ...PATIENT });
     await cluster.node('eu-1').service.keyValues.edit('bank', a, { kind: 'increment', by: 100 }, options);
     late.end();
