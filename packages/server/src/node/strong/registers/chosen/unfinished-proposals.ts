@@ -182,7 +182,8 @@ export class UnfinishedProposals {
       else if (accepted && accepted !== committed && !this.#flags().has(key, accepted))
         this.#note(key, accepted, false, !this.#running.has(key));
       else if (!sameBallot(this.#unsettled.get(key)?.ballot, accepted)) this.#unsettled.delete(key);
-      if (committed && this.#isOthersAndTracked(key, committed)) this.#unreplicated.add(key);
+      // A node that may have missed a definition asks for it by itself.
+      if (committed && this.#isOthersAndTracked(key, committed) && !isInCatalog(key)) this.#unreplicated.add(key);
       this.#flags().onRow(key, accepted, committed);
     }
   }
