@@ -247,7 +247,8 @@ export class HistoryRun {
     if (begins(write) && this.#replicas.some(({ isUpgraded }) => isUpgraded))
       this.lawsOfUnnotedWrites.push('gone', 'kept');
     // Keys that two replicas begin without knowing of each other stay one key with one lifetime, even after one of them is deleted.
-    if (begins(write) && this.#history.workload.hasTtls && this.#has.some((has) => !has.isSubsetOf(met)))
+    const { hasTtls, mustEnd } = this.#history.workload;
+    if (begins(write) && (hasTtls || mustEnd) && this.#has.some((has) => !has.isSubsetOf(met)))
       this.lawsOfUnnotedWrites.push('kept');
     if (body && (isPart || !saw.isSubsetOf(met))) this.lawsOfUnnotedWrites.push('alone', 'kept');
     // It cannot keep the dots of the other values either, so it writes out each version of each.

@@ -36,6 +36,7 @@ it.each([
   [300_646_759, 'a merge beside a put that loses to a delete'],
   [393_464_044, 'a loser in the ledger, which ends when a merge has said'],
   [489_568_796, 'two keys of the old format that share the lifetime of one'],
+  [308_030_775, 'the same with counters of a rate limiter'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });
