@@ -29,6 +29,8 @@ interface Rival {
   readonly party: string;
   readonly step: number;
   readonly to: Json | undefined;
+  /** An object with the changes that win inside it. */
+  readonly withInner?: Json | undefined;
 }
 
 /** Picks one of the rivals for a field. They have different values, and the winner comes first. */
@@ -42,7 +44,7 @@ export interface DecidedObject {
   readonly conflicts: readonly string[];
   /** Those of the conflicts that the PUT wins. */
   readonly wonByPut: readonly string[];
-  /** For each version, what its rivals have written in the fields that are in conflict. */
+  /** For each version, what its rivals show in the fields that are in conflict. */
   readonly names: readonly string[];
   /** The object if the PUT wins wherever it competes. */
   readonly asPut: () => Fields;
@@ -66,7 +68,7 @@ export function decideObject(
     const picked: string[] = [];
     const fields = object.members([], held, changes, (rivals, path) => {
       const rival = pick(rivals, path);
-      picked.push(`${path.join('.')} ${canonical(rival.to)}`);
+      picked.push(`${path.join('.')} ${canonical(rival.withInner ?? rival.to)}`);
       return rival;
     });
     names.push(picked.sort().join());
@@ -151,7 +153,8 @@ class ChangedObject {
       (rival) => rival === all.find((one) => one === rival || isSame(written(one), written(rival))),
     );
     const [first, second] = rivals as [Rival, ...Rival[]];
-    const value = whole((second ? pick([first, ...rivals.slice(1)], path) : first).to, pick);
+    const named = (rival: Rival) => ({ ...rival, withInner: whole(rival.to, WINNER) });
+    const value = whole((second ? pick([named(first), ...rivals.slice(1).map(named)], path) : first).to, pick);
 
     const counts = ofKind(here, 'count');
     const [latest] = counts;
