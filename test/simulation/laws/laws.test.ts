@@ -37,6 +37,7 @@ it.each([
   [393_464_044, 'a loser in the ledger, which ends when a merge has said'],
   [489_568_796, 'two keys of the old format that share the lifetime of one'],
   [308_030_775, 'the same with counters of a rate limiter'],
+  [463_819_896, 'a write-back at a store that lacks the one before it, which has marked the same count'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });

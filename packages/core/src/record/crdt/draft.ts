@@ -62,7 +62,8 @@ export class Draft {
     );
     this.#ofKey = key.parts.changes;
     this.siblings = key.record.siblings;
-    this.#keepResolvedMarks();
+    // They are not in the stored record, and replicas that have seen the early mark would take them for replaced.
+    this.renewMarks(key.parts.resolvedMarks);
     this.#dropEndedValues();
     this.#dropEndedChanges();
     invariant(
@@ -138,6 +139,15 @@ export class Draft {
     });
   }
 
+  /** Gives the marks among `changes` the dot of this write, so that no replica takes them for replaced. */
+  renewMarks(changes: Iterable<CrdtEntry>): void {
+    for (const mark of changes) {
+      if (mark.kind !== 'mark' || isLifted(mark)) continue;
+      this.#remove(mark);
+      this.mark(mark.path, mark.of, { sequence: mark.upTo, total: mark.total }, mark.isInexact);
+    }
+  }
+
   /** Moves values that readers never saw to the ledger, if the namespace has one. */
   hide(values: readonly WholeValue[]): void {
     const { ledgerPolicy, compression } = this.rules;
@@ -199,14 +209,6 @@ export class Draft {
   #remove(change: CrdtEntry): void {
     if (change.path === KEY_PATH) this.#ofKey = this.#ofKey.filter((other) => other !== change);
     else this.#droppedFields.add(change);
-  }
-
-  /** They are not in the stored record. They need this write's dot, or replicas that have seen the early mark would take them for replaced. */
-  #keepResolvedMarks(): void {
-    for (const mark of this.key.parts.resolvedMarks) {
-      this.#remove(mark);
-      this.mark(mark.path, mark.of, { sequence: mark.upTo, total: mark.total }, mark.isInexact);
-    }
   }
 
   #dropEndedValues(): void {

@@ -37,9 +37,11 @@ export function overwrite(
     folded && context ? withinVector(context, key.record.vector) : seenOf(key.record, context, key.showing.isLww);
   if (key.showing.isLww) hideLosers(draft, context, seen);
 
+  const ofFields = changesIn(key.parts.table.pagesOfFields());
+  // A write that the store lacks may have replaced marks with its own, which this write replaces in turn. Neither would survive a merge.
+  if (!descends(key.record.vector, seen.vector)) draft.renewMarks([...draft.ofKey, ...ofFields]);
   replaceAt(draft, KEY_PATH, draft.ofKey, seen);
-  for (const group of byPath(changesIn(key.parts.table.pagesOfFields())))
-    replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
+  for (const group of byPath(ofFields)) replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
   for (const [digest, store, total] of context && writing.life ? countsBeyond(key.record.vector, context) : [])
     draft.mark(earlyPathOf(digest), store, total);
 
