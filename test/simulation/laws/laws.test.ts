@@ -38,6 +38,8 @@ it.each([
   [489_568_796, 'two keys of the old format that share the lifetime of one'],
   [308_030_775, 'the same with counters of a rate limiter'],
   [463_819_896, 'a write-back at a store that lacks the one before it, which has marked the same count'],
+  [264_638_885, 'a delete of a put that hides a change which its store got later'],
+  [236_994_704, 'the same with a count'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });

@@ -35,11 +35,16 @@ export function overwrite(
   // If other values stay, a vector beyond the record's would replace those that have yet to arrive.
   const seen =
     folded && context ? withinVector(context, key.record.vector) : seenOf(key.record, context, key.showing.isLww);
-  if (key.showing.isLww) hideLosers(draft, context, seen);
+  // Where the last writer wins, a put leaves what its client had read and its store lacked. That must not show once the put is deleted.
+  const readBefore = key.showing.isLww && !value.body ? value.notes?.seen : undefined;
+  const replaced = readBefore ? { ...seen, vector: join(seen.vector, readBefore) } : seen;
+  if (key.showing.isLww) hideLosers(draft, context, replaced);
 
   const ofFields = changesIn(key.parts.table.pagesOfFields());
+  const all = [...draft.ofKey, ...ofFields];
   // A write that the store lacks may have replaced marks with its own, which this write replaces in turn. Neither would survive a merge.
-  if (!descends(key.record.vector, seen.vector)) draft.renewMarks([...draft.ofKey, ...ofFields]);
+  if (!descends(key.record.vector, seen.vector)) draft.renewMarks(all);
+  if (readBefore) draft.drop(all.filter(({ dot }) => covers(readBefore, dot)));
   replaceAt(draft, KEY_PATH, draft.ofKey, seen);
   for (const group of byPath(ofFields)) replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
   for (const [digest, store, total] of context && writing.life ? countsBeyond(key.record.vector, context) : [])
@@ -49,7 +54,8 @@ export function overwrite(
   const kept =
     folded?.map((one) => foldedSibling(draft, one, seen.vector)) ??
     draft.siblings.filter(
-      (sibling) => !hasSeen(seen, sibling.dot) && (sibling.contentType === LIFETIME || plainOf(sibling).body !== null),
+      (sibling) =>
+        !hasSeen(replaced, sibling.dot) && (sibling.contentType === LIFETIME || plainOf(sibling).body !== null),
     );
   const expiresAtMs = value.body ? value.expiresAtMs : formerExpiryOf(key);
   const written =
