@@ -40,6 +40,7 @@ it.each([
   [463_819_896, 'a write-back at a store that lacks the one before it, which has marked the same count'],
   [264_638_885, 'a delete of a put that hides a change which its store got later'],
   [236_994_704, 'the same with a count'],
+  [18_326_698, 'a second write-back, after a first one at a store that lacked what had won'],
 ])('keeps them in the rare history %i, with %s', (number) => {
   expect(lawsBrokenBy(historyOf(number))).toEqual([]);
 });

@@ -77,7 +77,11 @@ export function winsBefore(
   shown: () => ShownKey,
 ): readonly number[] {
   const known = changes || siblings.some(({ notes }) => notes?.wins.length) ? knownWins(shown(), context) : NO_PATHS;
-  return descends(vector, vectorBeyond(context)) ? known : [...known, UNKNOWN_DIGEST];
+  // A client that goes on from its own put has not read again, so what was unknown then still is.
+  const { own, shownAs } = context;
+  const previous = own && shownAs === undefined ? siblings.find(({ dot }) => sameDot(dot, own)) : undefined;
+  const isKnown = descends(vector, vectorBeyond(context)) && !previous?.notes?.wins.includes(UNKNOWN_DIGEST);
+  return isKnown ? known : [...known, UNKNOWN_DIGEST];
 }
 
 function knownWins(key: ShownKey, context: Context): readonly number[] {
