@@ -320,6 +320,11 @@ export class RegisterOracle {
       .join('; ');
   }
 
+  /** A database can fail over between a commit and its answer. That answer was true, but the disk no longer shows it. */
+  onWipe(): void {
+    this.#asked.clear();
+  }
+
   /** Invariant 8 for replicas: a promise or acceptance is on disk before the reply is sent. */
   inspect(from: Member, to: NodeName, message: Message): void {
     if (message[0] === REQUEST && message[4][0] === REGISTER) {

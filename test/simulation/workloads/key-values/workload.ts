@@ -103,6 +103,7 @@ export class KeyValueWorkload implements Workload {
 
   onWipe(member: Member): void {
     this.#oracle.onWipe(member, this.#holdersOf);
+    this.#oracle.registers.onWipe();
     this.#counters?.onWipe(member, this.#holdersOf);
   }
 
