@@ -186,7 +186,8 @@ class Write {
     }
     const hasChanges = this.#writer.hasChanges || this.facts.length > 0 || seen?.hasTotals;
     const [values, endMs] = [this.#values(), hasChanges ? endOfKey(this.#standing, nowMs, isLww) : NEVER];
-    const wasReadBefore = (fact: Fact) => isLww && hasChanges && step.kind === 'delete' && notes.past.has(fact);
+    const wasReadBefore = (fact: Fact) =>
+      isLww && Boolean(hasChanges) && step.kind === 'delete' && notes.past.has(fact);
     const isReplaced = (fact: Fact) =>
       !seen || fact.kind === 'tombstone' || seen.facts.has(fact) || this.facts.includes(fact) || wasReadBefore(fact);
     const hasEnded = (value: Written) => formOf(value, this.#standing).endMs <= nowMs;
