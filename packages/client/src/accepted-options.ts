@@ -66,7 +66,7 @@ export const HINTS: Advice = [
   [/^(?:url|host|port)$/, 'The option `endpoint` of the constructor names the node.'],
   [/^type$/, 'The result of `get` has the parsed `value`, and `getRaw` returns the bytes.'],
   [/^wait/, 'To wait for a change, use `watch`.'],
-  [/^head$/, 'To follow up on a write, pass `{ context: written.head.context }`.'],
+  [/^head$/, 'To follow up on a write, pass `{ context: written.context }`.'],
   [/^cachettl$/, 'Use `maxStalenessMs` to say how old a value may be.'],
   [/^metadata$/, 'It is not stored: put it into the value.'],
 ];

@@ -364,6 +364,14 @@ describe('MeridianClient', () => {
     expect(new Set(seen.map(({ port }) => port)).size).toBeLessThanOrEqual(2);
   });
 
+  it('returns the context of a write where a read has it, so that the next write can go on from it', async () => {
+    answer = (_request, response) => response.setHeader('meridian-context', `after-${seen.length}`).end('{}');
+    const put = await client().put('k', 1);
+    const deleted = await client().delete('k', { context: put.context });
+    await client().put('k', 2, { context: deleted.context });
+    expect(seen.map(({ headers }) => headers['meridian-context'])).toEqual([undefined, 'after-1', 'after-2']);
+  });
+
   it('distinguishes a missing key from a failure', async () => {
     answer = (_request, response) => problem(response, 404, { code: 'KEY_NOT_FOUND', detail: 'no' });
     expect(await client().get('k')).toBeUndefined();

@@ -301,7 +301,8 @@ export class MeridianClient extends ClusterClient {
     const headers = writeHeaders({ ...options, context: options.valueContext ?? options.context });
     const answer = await this.#requests.answer({ method: 'DELETE', path, headers }, options);
     const [existed, head] = [this.#requests.fromMeridian(unlessNotFound(answer)) !== undefined, headOf(answer)];
-    return { existed, head, ...(existed && (await this.#mirrored(key, head, options))) };
+    const { context } = head;
+    return { existed, ...(context && { context }), head, ...(existed && (await this.#mirrored(key, head, options))) };
   }
 
   /**
@@ -552,7 +553,8 @@ export class MeridianClient extends ClusterClient {
     const answer = this.#requests.fromMeridian(sent);
     const { expiresAt = null } = this.#requests.json(answer) as { readonly expiresAt?: string | null };
     const head = valueHeadOf(answer);
-    return { isNew: answer.status === 201, expiresAt, head, ...(await this.#mirrored(key, head, options)) };
+    const mirrored = await this.#mirrored(key, head, options);
+    return { isNew: answer.status === 201, expiresAt, context: head.context, head, ...mirrored };
   }
 
   /** Waits until this client's mirrors show a write. */

@@ -128,6 +128,8 @@ export interface Written {
    * again, so this time may be over.
    */
   readonly expiresAt: string | null;
+  /** Pass it to the next write of the key, like the `context` of a read. */
+  readonly context: string;
   readonly head: ValueHead;
   /** Only if this client has a mirror of the key: whether that shows the write. The call waits a second for it. */
   readonly mirrored?: boolean;
@@ -154,6 +156,8 @@ type FieldSum<Step> = Step extends number ? number : Step extends bigint ? numbe
 export interface Deleted {
   /** True if the key had a live value before, as far as the node knew. If not, nothing was written. */
   readonly existed: boolean;
+  /** As in `Written`. */
+  readonly context?: string;
   readonly head: AnswerHead;
   /** As in `Written`. */
   readonly mirrored?: boolean;
