@@ -52,7 +52,11 @@ describe('the cluster of meridian/testing', () => {
     await eventually(async () => !(await answers(endpoint)), { what: 'the end of the node' });
     const left = () =>
       readdirSync(tmpdir()).filter((name) => new RegExp(`^meridian-test-\\w*-${parent.pid}-`).test(name));
-    await (await startCluster()).stop();
-    expect(left()).toEqual([]);
+    // The node closes its port before its files, so the first start may come too early.
+    const leftAfterStart = async () => {
+      await (await startCluster()).stop();
+      return left();
+    };
+    await expect.poll(leftAfterStart).toEqual([]);
   });
 });

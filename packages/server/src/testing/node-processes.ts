@@ -106,7 +106,7 @@ export class NodeProcesses {
 
   readonly #discard = (): void => {
     for (const child of this.#children) child.kill('SIGKILL');
-    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 });
+    remove(this.#folder);
   };
 }
 
@@ -115,12 +115,17 @@ function newFolder(): string {
   for (const name of readdirSync(tmpdir())) {
     const [, pid] = new RegExp(`^${FOLDER_PREFIX}(\\d+)-\\w{6}$`).exec(name) ?? [];
     try {
-      if (pid !== undefined && !isRunning(Number(pid))) rmSync(join(tmpdir(), name), { recursive: true, force: true });
+      if (pid !== undefined && !isRunning(Number(pid))) remove(join(tmpdir(), name));
     } catch {
       // It belongs to another user.
     }
   }
   return mkdtempSync(join(tmpdir(), `${FOLDER_PREFIX}${process.pid}-`));
+}
+
+/** It tries again, because a node that is still stopping may add files meanwhile. */
+function remove(folder: string): void {
+  rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 }
 
 function isRunning(pid: number): boolean {
