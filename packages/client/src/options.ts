@@ -89,7 +89,7 @@ export interface WriteOptions extends RequestOptions, WriteConditions {
   /** When the value expires; `null`: never. Ignored if `ttlSeconds` is set. */
   readonly expiresAt?: string | null | undefined;
   /**
-   * The `context` of a read or of a write. The next write replaces only the versions that it covers, and keeps others beside the
+   * The `context` of your last read or write. This write replaces only the versions that it covers, and keeps others beside the
    * new value. In a namespace of mode strong, the write fails with CONDITION_FAILED if there are others. An empty
    * context means that no value was read.
    */

@@ -62,7 +62,7 @@ export class Draft {
     );
     this.#ofKey = key.parts.changes;
     this.siblings = key.record.siblings;
-    // They are not in the stored record, and replicas that have seen the early mark would take them for replaced.
+    // Resolved marks are not in the stored record, and replicas that have seen the early mark would take them for replaced.
     this.renewMarks(key.parts.resolvedMarks);
     this.#dropEndedValues();
     this.#dropEndedChanges();

@@ -35,14 +35,16 @@ export function overwrite(
   // If other values stay, a vector beyond the record's would replace those that have yet to arrive.
   const seen =
     folded && context ? withinVector(context, key.record.vector) : seenOf(key.record, context, key.showing.isLww);
-  // Where the last writer wins, a put leaves what its client had read and its store lacked. That must not show once the put is deleted.
+  // Where the last writer wins, a put cannot replace writes that its store lacks, and only hides them when they arrive. So a delete of
+  // that put must remove them too, or they would show again.
   const readBefore = key.showing.isLww && !value.body ? value.notes?.seen : undefined;
   const replaced = readBefore ? { ...seen, vector: join(seen.vector, readBefore) } : seen;
   if (key.showing.isLww) hideLosers(draft, context, replaced);
 
   const ofFields = changesIn(key.parts.table.pagesOfFields());
   const all = [...draft.ofKey, ...ofFields];
-  // A write that the store lacks may have replaced marks with its own, which this write replaces in turn. Neither would survive a merge.
+  // The client may have seen a write elsewhere that has replaced these marks with its own. A later merge would then drop both sets, and
+  // the increments would count twice.
   if (!descends(key.record.vector, seen.vector)) draft.renewMarks(all);
   if (readBefore) draft.drop(all.filter(({ dot }) => covers(readBefore, dot)));
   replaceAt(draft, KEY_PATH, draft.ofKey, seen);

@@ -77,7 +77,7 @@ export function winsBefore(
   shown: () => ShownKey,
 ): readonly number[] {
   const known = changes || siblings.some(({ notes }) => notes?.wins.length) ? knownWins(shown(), context) : NO_PATHS;
-  // A client that goes on from its own put has not read again, so what was unknown then still is.
+  // A client that sends the context of its previous put has not read again. If the wins of that put were unknown, so are these.
   const { own, shownAs } = context;
   const previous = own && shownAs === undefined ? siblings.find(({ dot }) => sameDot(dot, own)) : undefined;
   const isKnown = descends(vector, vectorBeyond(context)) && !previous?.notes?.wins.includes(UNKNOWN_DIGEST);
