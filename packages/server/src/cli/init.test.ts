@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,7 +23,7 @@ describe('meridian init', () => {
     const { code, out, err } = await runCommand(['init', 'shop'], { folder });
     expect(code).toBe(0);
     expect(out).toMatch(/^mrd_[\w-]{43}\n$/);
-    expect(readdirSync(join(folder, 'shop'))).toEqual(FILES);
+    expect(readdirSync(join(folder, 'shop'))).toEqual(['.gitignore', ...FILES]);
     const path = (file: string) => join(folder, 'shop', file);
     for (const file of ['admin.token', 'cluster.secret']) expect(statSync(path(file)).mode & 0o777).toBe(0o600);
     expect(readFileSync(path('admin.token'), 'utf8')).toBe(out);
@@ -35,6 +36,23 @@ describe('meridian init', () => {
     expect(err).toContain('  meridian serve --cluster shop/cluster.yaml\n');
     expect(err).toContain('  meridian put hello world --token-file shop/admin.token\n');
     expect(err).not.toContain(out.trim());
+  });
+
+  it.each([
+    ['on this machine', [], ['cluster.yaml']],
+    ['on hosts', ['--host', 'us=127.0.0.1', '--backup', 'file:///srv/b'], ['ca.pem', 'cluster.yaml', 'meridian.yaml']],
+    [
+      'with a webhook',
+      ['--host', 'us=127.0.0.1', '--alert-webhook', 'http://127.0.0.1/s'],
+      ['ca.pem', 'meridian.yaml'],
+    ],
+  ])('keeps the secrets of a cluster %s out of git, and what git ignored before', async (_kind, flags, taken) => {
+    const git = (...words: string[]) => execFileSync('git', words, { cwd: folder, encoding: 'utf8' });
+    git('init', '--quiet');
+    writeFileSync(join(folder, '.gitignore'), 'notes.txt');
+    expect((await runCommand(['init', ...flags], { folder })).code).toBe(0);
+    for (const file of ['notes.txt', 'cart.token']) writeFileSync(join(folder, file), 'mine');
+    expect(git('ls-files', '--others', '--exclude-standard').trim().split('\n')).toEqual(['.gitignore', ...taken]);
   });
 
   it('prints JSON for programs', async () => {

@@ -8,6 +8,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { printLine } from '../output/print.ts';
 import { shellWord } from '../output/printable.ts';
 import { addNodes, textOf } from '../setup/cluster-text.ts';
+import { keepOutOfGit, privateOnHosts } from '../setup/git-ignore.ts';
 import { addressOf, type HostFlags, nodesOn } from '../setup/hosts.ts';
 import { startLines } from '../setup/new-cluster.ts';
 import { NAMES, type NewFile, writeNewFiles } from '../setup/new-files.ts';
@@ -60,6 +61,7 @@ export async function addNode(
   // A copy that somebody has changed is left alone.
   for (const copy of present.map(({ name }) => join(folder, NAMES.nodes, name, NAMES.cluster)))
     if (existsSync(copy) && readFileSync(copy, 'utf8') === before) copyFileSync(join(folder, NAMES.cluster), copy);
+  keepOutOfGit(folder, privateOnHosts(document.hasIn(['alerts', 'webhook'])));
   if (flags.json)
     return printLine(dependencies.stdout, JSON.stringify({ clusterFile: join(folder, NAMES.cluster), nodes }));
   const lines = [

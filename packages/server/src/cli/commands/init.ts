@@ -10,6 +10,7 @@ import { makeFolder } from '../folders.ts';
 import { printLine, styles } from '../output/print.ts';
 import { shellWord } from '../output/printable.ts';
 import { table } from '../output/table.ts';
+import { keepOutOfGit, PRIVATE_ON_THIS_MACHINE, privateOnHosts } from '../setup/git-ignore.ts';
 import { PEER_PORT_OFFSET, REDIS_PORT_OFFSET } from '../setup/hosts.ts';
 import type { ClusterFlags } from '../setup/new-cluster.ts';
 import { NAMES, writeNewFiles } from '../setup/new-files.ts';
@@ -36,6 +37,7 @@ export async function init(given: string, flags: InitFlags, dependencies: Depend
   const existing = [clusterFile, secretFile, tokenFile].find((file) => existsSync(file));
   if (existing !== undefined) throw new SettingError(existing, 'exists already, so nothing was written');
   const token = newToken();
+  keepOutOfGit(folder, PRIVATE_ON_THIS_MACHINE);
   makeSecret(secretFile);
   writePrivateFile(tokenFile, token);
   writeFileSync(clusterFile, clusterText(nameFor(folder), hashOfToken(token)), { flag: 'wx' });
@@ -65,6 +67,7 @@ async function initOnHosts(given: string, flags: InitFlags, dependencies: Depend
   const { files, nodes, endpoint, token } = await newCluster(nameFor(folder), flags, dependencies.folder);
   makeFolder(folder, given);
   writeNewFiles(folder, files);
+  keepOutOfGit(folder, privateOnHosts(flags.alertWebhook !== undefined));
   if (flags.json) {
     const [clusterFile, secretFile, tokenFile, caFile] = [NAMES.cluster, NAMES.secret, NAMES.token, NAMES.root].map(
       (name) => join(folder, name),

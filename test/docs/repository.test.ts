@@ -1,0 +1,35 @@
+import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { MissingError } from '../support/missing-error.ts';
+
+const ROOT = join(import.meta.dirname, '../..');
+const AT_THE_ROOT = `
+  .ci .dependency-cruiser.cjs .dockerignore .env.example .gitignore .npmrc .oxlintrc.json
+  ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md Dockerfile LICENSE Makefile README.md
+  bin deploy docs examples packages test
+  biome.json compose.yaml knip.json package-lock.json package.json tsconfig.base.json tsconfig.test.json vitest.config.ts`;
+/** What earlier releases have stored cannot be read without their secrets, which protect nothing else. */
+const FIXTURES = 'test/released/';
+const SECRET_NAME = /\.(key|token|secret|credentials)$|(^|\/)\.env$/;
+const PRIVATE_KEY = /PRIVATE KEY-----(\s|\\n)+[\w+/]{40}|AGE-SECRET-KEY-1[0-9A-Z]{58}/;
+
+/** The files that are committed or staged. */
+function trackedFiles() {
+  if (!existsSync(join(ROOT, '.git'))) throw new MissingError('This folder is not a git checkout. Use "git clone".');
+  return execFileSync('git', ['-c', 'safe.directory=*', 'ls-files', '-z'], { cwd: ROOT, encoding: 'utf8' })
+    .split('\0')
+    .filter((file) => file !== '' && existsSync(join(ROOT, file)));
+}
+
+it('the repository has only known entries at its root', () => {
+  const entries = new Set(trackedFiles().map((file) => file.split('/')[0]));
+  expect(entries).toEqual(new Set(AT_THE_ROOT.trim().split(/\s+/)));
+});
+
+it('the repository has no private key or file of secrets outside its fixtures', () => {
+  const isSecret = (file: string) =>
+    SECRET_NAME.test(file) || PRIVATE_KEY.test(readFileSync(join(ROOT, file), 'latin1'));
+  expect(trackedFiles().filter((file) => !file.startsWith(FIXTURES) && isSecret(file))).toEqual([]);
+});
