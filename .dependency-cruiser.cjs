@@ -22,6 +22,8 @@ const CLIENT = '^packages/client/src';
 const CONSOLE = '^packages/console/src';
 /** Functions from bytes to bytes: there is nothing to choose. */
 const CODINGS = `${S}/adapters/compression/codings`;
+/** A restore sorts its rows in a LevelDB too. */
+const LEVEL_HANDLE = `${S}/adapters/leveldb/level-handle`;
 const TAR = 'node_modules/nanotar/';
 /** Each folder imports only those before it, so that folders form no cycle. */
 const LAYERS = {
@@ -148,6 +150,7 @@ module.exports = {
           `${S}/(ports|cli/restore|cli/bulk)/`,
           `${S}/node/backup/(segment|listing|pack-file|side-by-side|copy-notes|cluster-folders)`,
           CODINGS,
+          LEVEL_HANDLE,
         ],
         libraries: true,
       },
@@ -206,8 +209,14 @@ module.exports = {
       severity: 'error',
       comment: 'only serve/ and main.ts choose the adapters',
       from: { path: '^packages/', pathNot: [`${S}/(adapters|serve|main)`, '\\.test\\.ts$', '\\.testing\\.ts$'] },
-      to: { path: `${S}/adapters`, pathNot: CODINGS },
+      to: { path: `${S}/adapters`, pathNot: [CODINGS, LEVEL_HANDLE] },
     },
+    never(
+      'one-module-calls-leveldb',
+      `(?!${LEVEL_HANDLE})^packages/`,
+      'node_modules/classic-level/',
+      'LevelDB returns old values unless its caller keeps the rule of level-handle.ts',
+    ),
     {
       name: 'only-main-imports-serve',
       severity: 'error',

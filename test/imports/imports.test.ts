@@ -115,6 +115,10 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
     'packages/server/src/http/chooses.ts',
     `import { adapter } from '../adapters/adapter.ts';\nexport const chooses = adapter;`,
   ],
+  'one-module-calls-leveldb': [
+    'packages/server/src/adapters/leveldb/opens.ts',
+    `import { ClassicLevel } from 'classic-level';\nexport const opens = ClassicLevel;`,
+  ],
   'only-main-imports-serve': [
     'packages/server/src/cli/starts.ts',
     `import { start } from '../serve/start.ts';\nexport const starts = start;`,

@@ -16,6 +16,7 @@ export const OTHER_KINDS: Readonly<Record<string, string>> = {
   backups: 'test/simulation/backups/backups.ts',
   'backup-months': 'test/simulation/backups/backup-months.ts',
   restores: 'test/simulation/backups/restores.ts',
+  engine: 'test/engine/run.ts',
   'counter-model': 'packages/core/src/record/legacy/counter-model.testing.ts',
 };
 
@@ -32,7 +33,7 @@ export interface Outcome {
   readonly failure?: string | { readonly message: string; readonly story?: readonly string[] } | undefined;
 }
 
-/** Depends on nothing but its arguments. */
+/** Depends on nothing but its arguments, except for `engine`, which runs on a real disk. */
 export type RunSeed = (seed: number, names?: readonly string[]) => Outcome | Promise<Outcome>;
 
 export async function importRunSeed(module: string): Promise<RunSeed> {

@@ -1,7 +1,7 @@
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
-import type { ClassicLevel } from 'classic-level';
 import type { StoreState } from '../commit-batch.ts';
+import type { LevelBatch } from './level-handle.ts';
 import type { PendingRow } from './pending-rows.ts';
 import {
   COUNT_KEY,
@@ -16,7 +16,6 @@ import {
   ROW_OVERHEAD_BYTES,
 } from './stored-form.ts';
 
-type ChainedBatch = ReturnType<ClassicLevel<string, Buffer>['batch']>;
 /** Calls `write` when it is the batch's turn, with the format that the store has then. */
 type Take = (
   write: (format: number) => Promise<void>,
@@ -30,7 +29,7 @@ type Take = (
  * rows, and the count of records.
  */
 export class Batch {
-  readonly #batch: ChainedBatch;
+  readonly #batch: LevelBatch;
   readonly #onNewKey: (key: RecordKey) => void;
   readonly #take: Take;
   readonly #withChecksums: boolean;
@@ -42,7 +41,7 @@ export class Batch {
   #rows = 0;
 
   constructor(
-    batch: ChainedBatch,
+    batch: LevelBatch,
     records: number,
     withChecksums: boolean,
     onNewKey: (key: RecordKey) => void,
@@ -123,6 +122,6 @@ export class Batch {
 
   /** Frees the batch without writing it. */
   drop(): Promise<void> {
-    return this.#batch.close();
+    return this.#batch.drop();
   }
 }

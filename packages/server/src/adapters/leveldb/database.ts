@@ -1,6 +1,7 @@
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import { ClassicLevel, type Iterator } from 'classic-level';
 import type { DeadEntry, DeadOrder } from '../../ports/dead-place.ts';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Row, StoreState } from '../commit-batch.ts';
@@ -9,7 +10,9 @@ import { DamagedRead, isCorruption } from './damage/damaged-file.ts';
 import type { HeldTables, TableSizes } from './damage/table-watch.ts';
 import { cutTornFileList } from './file-list.ts';
 import type { KeyRange } from './garbage.ts';
+import { BYTES_READ, type Cursor, LevelHandle, type Range } from './level-handle.ts';
 import { SerialQueue } from './serial-queue.ts';
+import { syncDirectories } from './store-directory.ts';
 import {
   CHECKSUM_FORMAT,
   COUNT_KEY,
@@ -44,12 +47,13 @@ const BLOCK_BYTES = 8 * 1024;
 /** The largest number of SSTables that one compaction is expected to rewrite. */
 const SORTED_FILES_MAX = 26;
 const PIECE_TABLES = 8;
+/** Appended to a key, this makes one that follows closely and cannot exist, because it is not UTF-8. */
+const JUST_BEHIND = Buffer.of(0, 0xff);
 /** For some 250 GiB. Beyond that, a read may first have to open a file and load its index. */
 const OPEN_FILES_MAX = 16_000;
-/** An iterator fetches at most this many rows, or about this many bytes, from LevelDB at a time. */
+/** A cursor fetches at most this many rows from LevelDB at a time. */
 const ROWS_READ = 512;
 const KEYS_READ = 2_048;
-const BYTES_READ = 1024 * 1024;
 /** `rowsAfter` yields to the event loop after looking up this many rows, which takes about 1 ms. */
 const LOOKUPS_AT_ONCE = 128;
 
@@ -78,7 +82,7 @@ export interface DatabaseLimits {
  * verifies the blocks that its answer depends on, and throws `DamagedRead` if one is damaged.
  */
 export class Database {
-  readonly #level: ClassicLevel<string, Buffer>;
+  readonly #level: LevelHandle;
   readonly #limits: DatabaseLimits;
   readonly #tables: VerifiedTables;
   /** The filter that has all keys, and the one that is being filled from LevelDB to replace it. */
@@ -103,11 +107,11 @@ export class Database {
   /** The disk space that LevelDB may need at any moment: for flushing its own memtables, and for the output of one compaction. */
   bytesToSort = 0;
 
-  private constructor(level: ClassicLevel<string, Buffer>, limits: DatabaseLimits, held: HeldTables | undefined) {
+  private constructor(level: LevelHandle, limits: DatabaseLimits, held: HeldTables | undefined) {
     this.#level = level;
     this.#limits = limits;
-    const describe = () => level.getProperty('leveldb.sstables');
-    this.#tables = new VerifiedTables({ folder: level.location, cacheBytes: limits.cacheBytes, describe, held });
+    const describe = () => level.describeTables();
+    this.#tables = new VerifiedTables({ folder: level.folder, cacheBytes: limits.cacheBytes, describe, held });
   }
 
   /**
@@ -125,9 +129,7 @@ export class Database {
   }
 
   static async #open(path: string, limits: DatabaseLimits, isNew: boolean, held?: HeldTables): Promise<Database> {
-    const level = new ClassicLevel<string, Buffer>(path, {
-      keyEncoding: 'utf8',
-      valueEncoding: 'buffer',
+    const level = await LevelHandle.open(path, {
       // LevelDB must not cache blocks: a check of the file would then say nothing about what it has read.
       cacheSize: 0,
       writeBufferSize: limits.bufferBytes,
@@ -136,11 +138,6 @@ export class Database {
       maxOpenFiles: OPEN_FILES_MAX,
       createIfMissing: isNew,
     });
-    try {
-      await level.open();
-    } catch (error) {
-      throw (error as Error).cause ?? error;
-    }
     const database = new Database(level, limits, held);
     try {
       await database.#begin();
@@ -153,6 +150,8 @@ export class Database {
   }
 
   async #begin(): Promise<void> {
+    // LevelDB has renamed `CURRENT` to name its new manifest, and does not sync that.
+    await this.#syncFolder();
     // LevelDB has put what its own log held into a table when it opened.
     this.#tables.list();
     this.#records = Number(this.#tables.find(COUNT_KEY) ?? 0);
@@ -221,12 +220,7 @@ export class Database {
 
   /** Has a thread of the pool read the blocks of these rows, so that `read` finds them in memory. It is `read` that reports any damage. */
   async prefetch(keys: readonly RecordKey[]): Promise<void> {
-    await this.#level
-      .getMany(
-        keys.map((key) => KIND.record + key),
-        { fillCache: false },
-      )
-      .catch(() => undefined);
+    await this.#level.getMany(keys.map((key) => KIND.record + key)).catch(() => undefined);
   }
 
   /** Whether `read` shows all batches that were written. */
@@ -236,7 +230,7 @@ export class Database {
 
   /**
    * Yields pages of the rows with `from <= key < to`, in order or in reverse, as of the time of this call. The caller must read at least
-   * one page. Otherwise the iterator is never closed, and LevelDB keeps replaced rows for it.
+   * one page. Otherwise the cursor is never closed, and LevelDB keeps replaced tables for it.
    */
   rows(from: RecordKey, to: RecordKey, atOnce = ROWS_READ, isReverse = false): AsyncGenerator<readonly StoredRow[]> {
     const range = { gte: KIND.record + from, lt: KIND.record + to, reverse: isReverse };
@@ -244,43 +238,49 @@ export class Database {
   }
 
   /**
-   * Yields the rows of the snapshot with a sequence above `after`, in sequence order, at most `atOnce` in a page. It skips the keys for
-   * which `isReplaced` returns true.
+   * Yields the rows with a sequence above `after`, in sequence order, as of the time when the first page is asked for. A page has at most
+   * `atOnce` rows. It skips the keys for which `isReplaced` returns true.
    */
   async *rowsAfter(
-    snapshot: Snapshot,
     after: Sequence,
     isReplaced: (key: RecordKey) => boolean,
     atOnce: number,
   ): AsyncGenerator<readonly StoredRow[]> {
-    const range = { ...rangeOf(KIND.index), gte: KIND.index + numberText(after + 1), snapshot };
-    for await (const entries of this.#pages(range, ROWS_READ, indexEntryOf)) {
-      const wanted = entries.filter(({ key }) => !isReplaced(key));
-      for (const some of readAtOnce(wanted, atOnce)) {
-        const values = await this.#level.getMany(
-          some.map(({ key }) => KIND.record + key),
-          { snapshot, fillCache: false },
-        );
-        yield await this.#rowsNamedBy(some, values);
+    const range = { ...rangeOf(KIND.index), gte: KIND.index + numberText(after + 1) };
+    const [index, records] = this.#level.cursors(range, rangeOf(KIND.record));
+    try {
+      for await (const entries of this.#pages(range, ROWS_READ, indexEntryOf, index)) {
+        const wanted = entries.filter(({ key }) => !isReplaced(key));
+        for (const some of readAtOnce(wanted, atOnce)) yield await this.#rowsNamedBy(some, records);
       }
+    } finally {
+      await records.close();
     }
   }
 
   /**
-   * Decodes and verifies the rows that LevelDB has found for these index entries. A missing or older row shows damage by itself. A row
-   * without a checksum is looked up again, which is quick because LevelDB has brought its block into memory.
+   * Reads and verifies the rows of these index entries. Lookups are fastest, but they find the current rows. So the few rows that were
+   * replaced or removed meanwhile are taken from `records`, which shows the same moment as the index.
+   *
+   * A row that is not there either shows damage. A row without a checksum is looked up again, which is quick because LevelDB has brought
+   * its block into memory.
    */
-  async #rowsNamedBy(entries: readonly IndexEntry[], values: readonly (Buffer | undefined)[]): Promise<StoredRow[]> {
+  async #rowsNamedBy(entries: readonly IndexEntry[], records: Cursor): Promise<StoredRow[]> {
+    const values = await this.#level.getMany(entries.map(({ key }) => KIND.record + key));
     const rows: StoredRow[] = [];
     let lookups = 0;
     for (const [at, { key, sequence }] of entries.entries()) {
-      const value = values[at];
-      const row = value && rowOf(key, value);
-      if (!row || row.sequence < sequence) throw new DamagedRead();
+      let value = values[at];
+      let row = value && rowOf(key, value);
+      if (row?.sequence !== sequence) {
+        value = await valueAt(records, KIND.record + key);
+        row = value && rowOf(key, value);
+      }
+      if (!value || row?.sequence !== sequence) throw new DamagedRead();
       rows.push(row);
       if (hasChecksum(value)) continue;
       const stored = KIND.record + key;
-      // The two also differ if the key was written since the snapshot.
+      // The two also differ if the key was written meanwhile.
       if (!this.#tables.find(stored)?.equals(value)) await this.#tables.checkScan(stored, stored, false);
       if (++lookups % LOOKUPS_AT_ONCE === 0) await new Promise(setImmediate);
     }
@@ -289,16 +289,11 @@ export class Database {
 
   /** Returns the size of each live SSTable by its file number, or `undefined` once LevelDB is closed. */
   tables(): TableSizes | undefined {
-    return this.#level.status === 'open' ? this.#tables.list() : undefined;
-  }
-
-  /** Takes a snapshot of LevelDB. The caller must close it. */
-  snapshot(): Snapshot {
-    return this.#level.snapshot();
+    return this.#level.isOpen ? this.#tables.list() : undefined;
   }
 
   /**
-   * Yields pages of index entries for the rows that are deleted or expired at `atMs`. Read at least one page, or the iterator stays open.
+   * Yields pages of index entries for the rows that are deleted or expired at `atMs`. Read at least one page, or the cursor stays open.
    */
   dead(atMs: number, after: DeadOrder | undefined): AsyncGenerator<readonly DeadEntry[]> {
     const start = after ? numberText(after.deadFromMs) + numberText(after.sequence + 1) : '';
@@ -310,8 +305,13 @@ export class Database {
     }));
   }
 
-  /** Opens an iterator at once, and yields each of its pages when the blocks from the end of the previous page on are verified. */
-  #pages<Item>(range: Range, atOnce: number, itemOf: (entry: Entry) => Item): AsyncGenerator<readonly Item[]> {
+  /** Opens a cursor at once, unless it is given one, and yields each page when the blocks from the end of the previous page on are verified. */
+  #pages<Item>(
+    range: Range,
+    atOnce: number,
+    itemOf: (entry: Entry) => Item,
+    cursor = this.#level.cursors(range)[0],
+  ): AsyncGenerator<readonly Item[]> {
     const { gte, lt, reverse = false } = range;
     const checked: CheckedBlocks = new Map();
     let reached = reverse ? lt : gte;
@@ -320,8 +320,7 @@ export class Database {
       reached = lastKey;
       return this.#tables.checkScan(first, last, reverse, checked);
     };
-    const iterator = this.#level.iterator({ ...range, highWaterMarkBytes: BYTES_READ, fillCache: false });
-    return pages(iterator, atOnce, check, itemOf);
+    return pages(cursor, atOnce, check, itemOf);
   }
 
   /**
@@ -389,14 +388,26 @@ export class Database {
    * LevelDB silently skips damaged records in it.
    * @throws what LevelDB fails with
    */
-  async settle(): Promise<void> {
-    const batches = this.#batches;
-    // No SSTable has the empty key. A key that they have would make LevelDB compact them on every level, while the next rows wait.
-    await this.#level.compactRange('', '');
-    // `compactRange` does not report failures, so make a dummy write, which does.
-    await this.#write(() => this.#level.put(FIRST_KEY, NOTHING));
-    this.#tables.list();
-    this.#batchesSettled = Math.max(this.#batchesSettled, batches);
+  settle(): Promise<void> {
+    return this.#write(async () => {
+      const mark = randomBytes(8);
+      await this.#level.put(FIRST_KEY, mark);
+      // No SSTable has the empty key. A key that they have would make LevelDB compact them on every level, while the next rows wait.
+      await this.#level.compact('', '');
+      this.#tables.list();
+      if (!this.#tables.find(FIRST_KEY)?.equals(mark)) {
+        // A further write reports most causes. But if LevelDB cannot create its next log, it skips the flush and forgets the error.
+        await this.#level.put(FIRST_KEY, NOTHING);
+        throw new Error('LevelDB has not flushed its memtable: the process may have too many open files');
+      }
+      // On macOS, Node's sync empties the cache of the drive, and LevelDB's does not.
+      if (process.platform === 'darwin') await this.#syncFolder();
+      this.#batchesSettled = this.#batches;
+    });
+  }
+
+  #syncFolder(): Promise<void> {
+    return syncDirectories(this.#level.folder, join(this.#level.folder, 'CURRENT'));
   }
 
   /** Makes a filter of the keys, if there is none or it is full. Call it after a flush, when no batch is being filled. */
@@ -405,7 +416,7 @@ export class Database {
   }
 
   async #measure(): Promise<void> {
-    this.#bytes = await this.#level.approximateSize(FIRST_KEY, LAST_KEY);
+    this.#bytes = await this.#level.bytesIn(FIRST_KEY, LAST_KEY);
     const { bufferBytes, fileBytes } = this.#limits;
     this.bytesToSort = 2 * bufferBytes + Math.min(this.#bytes, SORTED_FILES_MAX * fileBytes);
   }
@@ -416,7 +427,7 @@ export class Database {
   }
 
   bytesIn({ first, last }: KeyRange): Promise<number> {
-    return this.#level.approximateSize(first, last);
+    return this.#level.bytesIn(first, last);
   }
 
   /** Splits a range into pieces that `compact` handles in about a second each. */
@@ -430,7 +441,7 @@ export class Database {
 
   /** Drops the replaced and removed rows of a range. LevelDB does that a few SSTables at a time, so it needs only `bytesToSort`. */
   async compact({ first, last }: KeyRange): Promise<void> {
-    await this.#level.compactRange(first, last);
+    await this.#level.compact(first, last);
     await this.#measure();
   }
 
@@ -456,25 +467,39 @@ export class Database {
   }
 
   /**
-   * Runs a full compaction, which erases replaced and removed rows from the disk. No older snapshot or iterator may be open, because
-   * LevelDB would keep the rows for it.
+   * Runs a full compaction, which erases replaced and removed rows from the disk. No older cursor may be open, because LevelDB would keep the
+   * replaced SSTables for it. Writes wait while a piece is compacted, and `beforePiece` can let them finish first.
    * @throws what LevelDB fails with
    */
-  async eraseRemoved(): Promise<void> {
+  async eraseRemoved(beforePiece?: () => Promise<void> | undefined): Promise<void> {
     await this.#renewing;
-    // LevelDB compacts only SSTables that overlap one in the level above. To make it rewrite them all, write the first and the last
-    // possible key, which gives an SSTable that overlaps every other.
-    // This also keeps removed keys out of the manifest, which records the key at which a compaction ended: that key is now `LAST_KEY`.
-    const ends = [FIRST_KEY, LAST_KEY].map((key) => ({ type: 'put', key, value: NOTHING }) as const);
-    const writeEnds = () => this.#write(() => this.#level.batch(ends, { sync: true }));
-    for (let round = 0; round < 2; round++) {
-      await writeEnds();
-      await this.#level.compactRange(FIRST_KEY, LAST_KEY);
+    await this.settle();
+    for (const piece of this.piecesOf({ first: FIRST_KEY, last: LAST_KEY })) {
+      await beforePiece?.();
+      await this.#rewriteTables(piece);
     }
-    // `compactRange` does not report failures, so make another write, which does.
-    await writeEnds();
+    // The manifest records the key at which the last compaction of each level ended. That must not be a removed key.
+    const writeLastKey = () => this.#write(() => this.#level.put(LAST_KEY, NOTHING, { sync: true }));
+    await writeLastKey();
+    await this.#level.compact(LAST_KEY, LAST_KEY);
+    // A compaction does not report failures, so make another write, which does.
+    await writeLastKey();
     this.onAllCompacted();
     await this.#measure();
+  }
+
+  async #rewriteTables({ first, last }: KeyRange): Promise<void> {
+    // LevelDB rewrites an SSTable of the deepest level only if one above overlaps it. So delete an impossible key in each.
+    await this.#write(() => {
+      this.#tables.list();
+      const starts = [first, ...this.#tables.tableStarts(first, last)];
+      const batch = this.#level.batch();
+      for (const start of starts) batch.del(Buffer.concat([Buffer.from(start), JUST_BEHIND]));
+      return batch.write({ sync: true });
+    });
+    await this.settle();
+    // The first round misses the deepest level if LevelDB has begun that level meanwhile.
+    for (let round = 0; round < 2; round++) await this.#level.compact(first, last);
   }
 
   close(): Promise<void> {
@@ -482,21 +507,17 @@ export class Database {
   }
 }
 
-interface Range {
-  readonly gte: string;
-  readonly lt: string;
-  readonly reverse?: boolean;
-  readonly values?: boolean;
-  readonly snapshot?: Snapshot;
-}
-
-export type Snapshot = ReturnType<ClassicLevel['snapshot']>;
-type LevelIterator = Iterator<ClassicLevel<string, Buffer>, string, Buffer>;
 type Entry = [key: string, value: Buffer];
+
+async function valueAt(cursor: Cursor, key: string): Promise<Buffer | undefined> {
+  cursor.seek(key);
+  const [found] = await cursor.nextv(1);
+  return found?.[0] === key ? found[1] : undefined;
+}
 
 /** `check` gets the last key of each page, and `undefined` at the end of the range. */
 async function* pages<Item>(
-  iterator: LevelIterator,
+  cursor: Cursor,
   atOnce: number,
   check: (lastKey: string | undefined) => Promise<void>,
   itemOf: (entry: Entry) => Item,
@@ -504,7 +525,7 @@ async function* pages<Item>(
   let isAtEnd = false;
   try {
     while (!isAtEnd) {
-      const entries = await iterator.nextv(atOnce);
+      const entries = await cursor.nextv(atOnce);
       isAtEnd = entries.length === 0;
       await check(entries.at(-1)?.[0]);
       if (!isAtEnd) yield entries.map(itemOf);
@@ -514,11 +535,11 @@ async function* pages<Item>(
       // LevelDB silently skips rows that it cannot read, and reports the error only at the end of the range. So if the caller has stopped
       // early, seek to the end to get any such error.
       if (!isAtEnd) {
-        iterator.seek(LAST_KEY);
-        await iterator.nextv(1);
+        cursor.seek(LAST_KEY);
+        await cursor.nextv(1);
       }
     } finally {
-      await iterator.close();
+      await cursor.close();
     }
   }
 }

@@ -240,12 +240,12 @@ describe('an embedded store', () => {
     synced.length = 0;
     await (await open()).close();
     const above = [join(path, 'leveldb'), path, join(folder, 'a', 'b')];
-    const made = join(path, 'leveldb', 'rows-new');
-    expect(synced).toEqual([made, ...above, join(folder, 'a'), folder]);
+    const made = ['rows-new', 'rows'].map((name) => join(path, 'leveldb', name));
+    expect(synced).toEqual([...made, ...above, join(folder, 'a'), folder]);
     await rm(path, { recursive: true });
     synced.length = 0;
     await (await open()).close();
-    expect(synced).toEqual([made, ...above]);
+    expect(synced).toEqual([...made, ...above]);
   });
 
   it('opens after a crash in the first append behind a clean stop, whatever a failed commit had left', async () => {

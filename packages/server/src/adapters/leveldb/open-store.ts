@@ -156,7 +156,7 @@ function damageIn(folder: string, files: readonly DamagedFile[], cause?: unknown
 
 async function openLocked(options: OpenOptions, space: DiskSpace, lock: FileLock, watch: TableWatch): Promise<Store> {
   const { path, folder } = options;
-  const limits = limitsFor(space);
+  const limits = options.sizes ?? limitsFor(space);
   let { database, isNew } = await openDatabase(folder, limits, watch);
   let released: ReleasedStore | undefined;
   try {
@@ -302,14 +302,13 @@ async function reopenDatabase(rows: string, limits: DatabaseLimits, watch: Table
 }
 
 /**
- * Creates an empty database under a temporary name, and renames it once it is synced. LevelDB does not sync its first manifest, so a power
+ * Creates an empty database under a temporary name, and renames it once opening has synced it. LevelDB does not sync its first manifest, so a power
  * loss could otherwise leave a folder that it can never open.
  */
 async function makeDatabase(rows: string, limits: DatabaseLimits): Promise<void> {
   const unfinished = `${rows}-new`;
   for (const path of [unfinished, rows]) await rm(path, { recursive: true, force: true });
   await (await Database.open(unfinished, limits, true)).close();
-  await syncDirectories(unfinished, join(unfinished, 'CURRENT'));
   await rename(unfinished, rows);
 }
 

@@ -39,8 +39,8 @@ import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-c
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import { isReadable } from '@meridian/core/replication/stored-record';
-import { ClassicLevel, type Iterator } from 'classic-level';
 import { decompress } from '../../adapters/compression/codings.ts';
+import { LevelHandle } from '../../adapters/leveldb/level-handle.ts';
 import { type BackupRow, isTransacted } from '../../node/backup/segment.ts';
 import type { Backup } from '../../ports/backup-target.ts';
 import type { OutdatedRows } from './outdated-rows.ts';
@@ -48,18 +48,11 @@ import { readSegments } from './read-segments.ts';
 import { lastGapOf, type StorePoint } from './restore-point.ts';
 
 const ROWS_AT_ONCE = 2_000;
-const BYTES_AT_ONCE = 1024 * 1024;
 /** The rows of many small segments are merged in one step. */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 /** With larger buffers and files than by default, LevelDB writes each row fewer times. */
-const LEVEL_OPTIONS = {
-  keyEncoding: 'utf8',
-  valueEncoding: 'view',
-  writeBufferSize: 32 * 1024 * 1024,
-  maxFileSize: 16 * 1024 * 1024,
-};
+const LEVEL_OPTIONS = { writeBufferSize: 32 * 1024 * 1024, maxFileSize: 16 * 1024 * 1024 };
 
-type Rows = ClassicLevel<RecordKey, Uint8Array>;
 export type Wants = (namespace: string, key: string) => boolean;
 
 /** A key as a backup has it. */
@@ -86,7 +79,7 @@ export interface BackupNamespace {
  */
 export class MergedRows {
   readonly #folder: string;
-  readonly #rows: Rows;
+  readonly #rows: LevelHandle;
   readonly #wants: Wants;
   /** The namespaces in which some key has been in a transaction, and those of which some key is wanted. */
   readonly #transacted = new Set<NamespaceId>();
@@ -102,7 +95,7 @@ export class MergedRows {
   /** The stores of which an object is missing or damaged, each with the sequence at which the last damage ends. Their other objects were read. */
   readonly brokenStores = new Map<StoreName, number>();
 
-  private constructor(folder: string, rows: Rows, point: readonly StorePoint[], wants: Wants) {
+  private constructor(folder: string, rows: LevelHandle, point: readonly StorePoint[], wants: Wants) {
     this.#wants = wants;
     this.#folder = folder;
     this.#rows = rows;
@@ -126,10 +119,12 @@ export class MergedRows {
     outdated?: OutdatedRows,
   ): Promise<MergedRows> {
     const folder = await mkdtemp(join(parentFolder, 'meridian-restore-'));
-    const rows = new ClassicLevel<RecordKey, Uint8Array>(folder, LEVEL_OPTIONS);
+    const rows = await LevelHandle.open(folder, LEVEL_OPTIONS).catch(async (error: unknown) => {
+      await rm(folder, { recursive: true, force: true });
+      throw error;
+    });
     const merged = new MergedRows(folder, rows, point, wants);
     try {
-      await rows.open();
       const wanted: BackupRow[] = [];
       let wantedBytes = 0;
       const listed = (outdated?.point ?? point).flatMap(({ segments }) => segments);
@@ -198,7 +193,7 @@ export class MergedRows {
     }
     const batch = this.#rows.batch();
     for (const [key, bytes] of changed) batch.put(key, bytes);
-    await batch.write();
+    await batch.write({ sync: false });
   }
 
   /** The layout that the cluster had agreed on. The first releases have not stored one. */
@@ -212,7 +207,7 @@ export class MergedRows {
   }
 
   async #definition<Stored>(name: string): Promise<Stored | undefined> {
-    const bytes = await this.#rows.get(definitionKey(name));
+    const [bytes] = await this.#rows.getMany([definitionKey(name)]);
     const body = bytes && this.#valuesOf(bytes)[0]?.body;
     return body ? (JSON.parse(Buffer.from(body).toString('utf8')) as Stored) : undefined;
   }
@@ -220,9 +215,11 @@ export class MergedRows {
   /** The namespaces that existed at that moment, without the dropped ones. */
   async namespaces(): Promise<readonly BackupNamespace[]> {
     const found = new Map([[DEFAULT_NAMESPACE, DEFAULT_DEFINITION]]);
-    for await (const [key, bytes] of this.#in(CATALOG_NAMESPACE)) {
-      const body = isNamespaceKey(key) ? this.#valuesOf(bytes)[0]?.body : undefined;
-      if (body) found.set(plainKeyOf(key), JSON.parse(Buffer.from(body).toString('utf8')) as Definition);
+    for await (const page of this.#in(CATALOG_NAMESPACE)) {
+      for (const [key, bytes] of page) {
+        const body = isNamespaceKey(key) ? this.#valuesOf(bytes)[0]?.body : undefined;
+        if (body) found.set(plainKeyOf(key), JSON.parse(Buffer.from(body).toString('utf8')) as Definition);
+      }
     }
     const running = (await this.layout())?.running;
     return [...found]
@@ -263,22 +260,18 @@ export class MergedRows {
   async *#pages({ id, definition }: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<readonly BackupKey[]> {
     const cut = this.#cuts.get(id);
     if (cut) return yield* cut.#pages({ id, definition });
-    const [rows, hasTransactions] = [this.#in(id), this.#transacted.has(id)];
-    try {
-      for (let page = await rows.nextv(ROWS_AT_ONCE); page.length > 0; page = await rows.nextv(ROWS_AT_ONCE)) {
-        const keys: BackupKey[] = [];
-        for (const [stored, bytes] of page) {
-          const key = plainKeyOf(stored);
-          if (hasTransactions && !this.#wants(namespaceNameOf(id), key)) continue;
-          const found = isRegisterBytes(bytes)
-            ? this.#strongKey(key, await this.#decided(id, decodeRegister(bytes).accepted))
-            : this.#eventualKey(key, bytes, definition.conflict === 'lww');
-          if (found.values.length > 0 || found.past?.requests.length) keys.push(found);
-        }
-        yield keys;
+    const hasTransactions = this.#transacted.has(id);
+    for await (const page of this.#in(id)) {
+      const keys: BackupKey[] = [];
+      for (const [stored, bytes] of page) {
+        const key = plainKeyOf(stored);
+        if (hasTransactions && !this.#wants(namespaceNameOf(id), key)) continue;
+        const found = isRegisterBytes(bytes)
+          ? this.#strongKey(key, await this.#decided(id, decodeRegister(bytes).accepted))
+          : this.#eventualKey(key, bytes, definition.conflict === 'lww');
+        if (found.values.length > 0 || found.past?.requests.length) keys.push(found);
       }
-    } finally {
-      await rows.close();
+      yield keys;
     }
   }
 
@@ -302,8 +295,14 @@ export class MergedRows {
     return { ballot: accepted.ballot, value: resolved(accepted.value) };
   }
 
-  #in(id: NamespaceId): Iterator<Rows, RecordKey, Uint8Array> {
-    return this.#rows.iterator({ gte: recordKey(id, ''), lt: endOfNamespace(id), highWaterMarkBytes: BYTES_AT_ONCE });
+  async *#in(id: NamespaceId): AsyncGenerator<readonly (readonly [RecordKey, Uint8Array])[]> {
+    const [rows] = this.#rows.cursors({ gte: recordKey(id, ''), lt: endOfNamespace(id) });
+    try {
+      for (let page = await rows.nextv(ROWS_AT_ONCE); page.length > 0; page = await rows.nextv(ROWS_AT_ONCE))
+        yield page as [RecordKey, Buffer][];
+    } finally {
+      await rows.close();
+    }
   }
 
   /** The values that a read of this row would have returned at that moment. */

@@ -1,0 +1,143 @@
+import { ClassicLevel, type DatabaseOptions, type Iterator } from 'classic-level';
+import { SerialQueue } from './serial-queue.ts';
+
+type Level = ClassicLevel<string, Buffer>;
+export type LevelOptions = Pick<
+  DatabaseOptions<string, Buffer>,
+  'blockSize' | 'cacheSize' | 'createIfMissing' | 'maxFileSize' | 'maxOpenFiles' | 'writeBufferSize'
+>;
+
+export interface Range {
+  readonly gte: string;
+  readonly lt: string;
+  readonly reverse?: boolean;
+  readonly values?: boolean;
+}
+
+/** Reads a range as it was when the cursor was opened. It holds up no write, but keeps replaced tables on the disk until it is closed. */
+export type Cursor = Pick<Iterator<Level, string, Buffer>, 'nextv' | 'seek' | 'close'>;
+
+/** Changes that are written atomically. Call either `write` or `drop`. */
+export interface LevelBatch {
+  put(key: string, value: Uint8Array): void;
+  /** A key may be given as bytes, if it is not valid UTF-8. */
+  del(key: string | Buffer): void;
+  write(options: { readonly sync: boolean }): Promise<void>;
+  drop(): Promise<void>;
+}
+
+/** A cursor fetches about this many bytes from LevelDB at a time. */
+export const BYTES_READ = 1024 * 1024;
+
+/**
+ * The only code that calls LevelDB. Version 1.20 returns old values and removed rows if a compaction has kept two versions of a key for a
+ * snapshot (docs/decisions/leveldb.md). So this class keeps one rule: **no write reaches a table while an older snapshot is open.**
+ *
+ * A write stays in LevelDB's memtable until the next write or manual compaction begins. These run one at a time, and each first waits for
+ * the snapshots that are open. No snapshot is handed out, and none is open for longer than LevelDB itself works with it.
+ */
+export class LevelHandle {
+  readonly #level: Level;
+  /** LevelDB 1.20 reads uninitialized memory if it fills a cache of size 0. */
+  readonly #fillCache: boolean;
+  readonly #changes = new SerialQueue();
+  /** The calls of `getMany` that are under way. Each has a snapshot. */
+  readonly #lookups = new Set<Promise<unknown>>();
+
+  private constructor(level: Level, fillCache: boolean) {
+    this.#level = level;
+    this.#fillCache = fillCache;
+  }
+
+  /** @throws what LevelDB fails with */
+  static async open(folder: string, options: LevelOptions): Promise<LevelHandle> {
+    const level: Level = new ClassicLevel(folder, { ...options, keyEncoding: 'utf8', valueEncoding: 'buffer' });
+    try {
+      await level.open();
+    } catch (error) {
+      throw (error as Error).cause ?? error;
+    }
+    return new LevelHandle(level, options.cacheSize !== 0);
+  }
+
+  get folder(): string {
+    return this.#level.location;
+  }
+
+  get isOpen(): boolean {
+    return this.#level.status === 'open';
+  }
+
+  /** Reads the current values of these keys in a thread of the pool. */
+  getMany(keys: string[]): Promise<(Buffer | undefined)[]> {
+    const lookup = this.#level.getMany(keys, { fillCache: this.#fillCache });
+    this.#lookups.add(lookup);
+    return lookup.finally(() => this.#lookups.delete(lookup));
+  }
+
+  /**
+   * Opens a cursor for each range, all on the same moment.
+   *
+   * An iterator of LevelDB needs no snapshot: it takes only its sequence number, and holds on to the tables and memtables that it reads.
+   * But classic-level would open one for the iterator's whole life. So it is given one that is closed before this call returns.
+   */
+  cursors<const Ranges extends readonly Range[]>(...ranges: Ranges): { readonly [At in keyof Ranges]: Cursor } {
+    // An iterator announces each of its reads to its snapshot, which would refuse that once it is closed.
+    const snapshot = Object.assign(this.#level.snapshot(), { ref: () => {}, unref: () => {} });
+    try {
+      return ranges.map((range) =>
+        this.#level.iterator({ ...range, snapshot, highWaterMarkBytes: BYTES_READ, fillCache: false }),
+      ) as { [At in keyof Ranges]: Cursor };
+    } finally {
+      // This releases it synchronously, and cannot fail.
+      void snapshot.close();
+    }
+  }
+
+  batch(): LevelBatch {
+    const batch = this.#level.batch();
+    return {
+      put: (key, value) => void batch.put(key, value as Buffer),
+      del: (key) => void (typeof key === 'string' ? batch.del(key) : batch.del(key, { keyEncoding: 'buffer' })),
+      write: (options) => this.#change(() => batch.write(options)),
+      drop: () => batch.close(),
+    };
+  }
+
+  put(key: string, value: Buffer, options = { sync: false }): Promise<void> {
+    return this.#change(() => this.#level.put(key, value, options));
+  }
+
+  /**
+   * Flushes LevelDB's memtable, and compacts the tables that have keys from `first` to `last`. LevelDB does not say if either fails.
+   *
+   * Writes wait until it ends, so keep the range small. They must not go on after the flush: a further flush during a manual compaction can
+   * crash LevelDB 1.20.
+   */
+  compact(first: string, last: string): Promise<void> {
+    return this.#change(() => this.#level.compactRange(first, last));
+  }
+
+  #change(change: () => Promise<void>): Promise<void> {
+    return this.#changes.run(async () => {
+      // A lookup that begins during this wait sees all earlier writes, so it need not be waited for.
+      if (this.#lookups.size > 0) await Promise.allSettled(this.#lookups);
+      await change();
+    });
+  }
+
+  /** About how many bytes the tables use for the keys from `first` to `last`. */
+  bytesIn(first: string, last: string): Promise<number> {
+    return this.#level.approximateSize(first, last);
+  }
+
+  /** LevelDB's own description of its tables, level by level. */
+  describeTables(): string {
+    return this.#level.getProperty('leveldb.sstables');
+  }
+
+  /** Also closes all cursors. */
+  close(): Promise<void> {
+    return this.#level.close();
+  }
+}

@@ -1,0 +1,42 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { text } from 'node:stream/consumers';
+import type { Outcome } from '../simulation/kinds.ts';
+import { SeededRandom } from '../simulation/ports/seeded-random.ts';
+
+/** How each process ends. The last one is stopped in order, so that it checks all of the store once more. */
+const ENDS = ['kill', 'stop', 'kill', 'stop'] as const;
+const UPDATES_IN_A_LIFE = { least: 300, most: 900 };
+
+/**
+ * Runs the real embedded store against a plain map, in several processes one after the other. The seed fixes the updates, but not the timing
+ * of reads, compactions and kills. So a failure comes back often, not always.
+ */
+export async function runSeed(seed: number): Promise<Outcome> {
+  const random = new SeededRandom(seed);
+  const path = await mkdtemp(join(tmpdir(), 'meridian-engine-'));
+  try {
+    let acknowledged = 0;
+    for (const end of ENDS) {
+      const endAt = acknowledged + random.between(UPDATES_IN_A_LIFE.least, UPDATES_IN_A_LIFE.most);
+      const life = spawn(process.execPath, [join(import.meta.dirname, 'life.ts'), path, `${seed}`, `${acknowledged}`]);
+      life.stdin.on('error', () => undefined);
+      createInterface(life.stdout).on('line', (line) => {
+        acknowledged = Number(line);
+        if (acknowledged < endAt) return;
+        if (end === 'kill') life.kill('SIGKILL');
+        else life.stdin.end();
+      });
+      const [errors, [code, signal]] = await Promise.all([text(life.stderr), once(life, 'close')]);
+      const isAsPlanned = end === 'kill' ? life.killed && signal === 'SIGKILL' : code === 0;
+      if (!isAsPlanned) return { failure: `after ${acknowledged} updates it ended with ${code ?? signal}: ${errors}` };
+    }
+    return {};
+  } finally {
+    await rm(path, { recursive: true, force: true });
+  }
+}
