@@ -385,6 +385,20 @@ describe('an embedded store', () => {
     await store.close();
   });
 
+  it('keeps the rows of a flush that LevelDB has skipped without an error', async () => {
+    const errors: string[] = [];
+    const store = await open({ limits: { ...SMALL, rowsMax: 2 }, onError: (error) => errors.push(String(error)) });
+    const skipped = vi.spyOn(ClassicLevel.prototype, 'compactRange').mockResolvedValue();
+    for (const name of ['a', 'b']) await put(store, name);
+    await expect.poll(() => errors.join()).toContain('LevelDB has not flushed its memtable');
+    for (const name of ['c', 'd', 'e', 'f']) await put(store, name);
+    expect(await store.get('a' as RecordKey)).toBeDefined();
+    skipped.mockRestore();
+    await put(store, 'g');
+    expect((await store.metrics()).records).toBe(7);
+    await store.close();
+  });
+
   it('opens LevelDB anew in the end, although it cannot be read at first', async () => {
     const store = await open({ limits: { ...SMALL, rowsMax: 2 } });
     const written = vi.spyOn(Batch.prototype, 'write').mockRejectedValueOnce(new Error('the disk failed'));

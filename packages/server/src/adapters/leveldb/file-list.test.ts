@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Database } from './database.ts';
+import { cutDamagedLogs, readFileList } from './file-list.ts';
 
 const LIMITS = { cacheBytes: 1024 * 1024, bufferBytes: 1024 * 1024, fileBytes: 1024 * 1024 };
 const KEY = 'key' as RecordKey;
@@ -48,4 +49,26 @@ it('refuses a database with a damaged change before others', async () => {
   await writeFile(list, Buffer.from(bytes).fill(0, 10, 20));
   await expect(Database.open(path, LIMITS, false)).rejects.toThrow('checksum mismatch');
   expect((await readFile(list)).length).toBe(bytes.length);
+});
+
+it('opens a database whose manifest goes on behind a failed write, if no file was deleted since', async () => {
+  await appendFile(list, Buffer.concat([change.subarray(0, 12), change]));
+  expect((await readFileList(path)).tables.size).toBe(1);
+  const database = await Database.open(path, LIMITS, false);
+  expect(database.read(KEY)).toBeDefined();
+  await database.close();
+});
+
+it('does not cut off a damaged flush, whose log is gone', async () => {
+  const bytes = await readFile(list);
+  await writeFile(list, Buffer.concat([bytes.fill(0xff, bytes.length - 3), change]));
+  await expect(readFileList(path)).rejects.toThrow('is damaged or missing');
+  await expect(Database.open(path, LIMITS, false)).rejects.toThrow('checksum mismatch');
+});
+
+it('leaves LevelDB only one log to replay, so that it cannot skip one and apply the next', async () => {
+  const logs = ['000100.log', '000101.log'].map((name) => join(path, name));
+  for (const log of logs) await writeFile(log, change);
+  await cutDamagedLogs(path, { ...(await readFileList(path)), logNumber: 100 });
+  expect(await Promise.all(logs.map((log) => readFile(log)))).toEqual([change, Buffer.alloc(0)]);
 });

@@ -1,9 +1,10 @@
+import { existsSync } from 'node:fs';
 import { readdir, readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ByteReader } from './damage/byte-reader.ts';
 import { DamageFound } from './damage/damaged-file.ts';
 import { hasRecordBehind, wholeChanges } from './damage/log-records.ts';
-import { isUnreadable, keyOf, type Span } from './damage/table-file.ts';
+import { isUnreadable, keyOf, type Span, tableName } from './damage/table-file.ts';
 import type { TableSizes } from './damage/table-watch.ts';
 
 /** What LevelDB's manifest says. The file `CURRENT` names the manifest. */
@@ -11,6 +12,8 @@ export interface FileList {
   readonly tables: TableSizes;
   /** The key range of each SSTable that the manifest has ever named, including those that were compacted since. */
   readonly spans: ReadonlyMap<number, Span>;
+  /** The level at which each SSTable was named last. */
+  readonly levels: ReadonlyMap<number, number>;
   /** The number of the oldest of LevelDB's own logs whose rows are not in SSTables yet. */
   readonly logNumber: number;
 }
@@ -19,7 +22,7 @@ export interface FileList {
 const FIELD = { comparator: 1, logNumber: 2, compactedUpTo: 5, removed: 6, added: 7 } as const;
 
 /**
- * Parses LevelDB's manifest. A torn last record, which a power loss can leave, is ignored.
+ * Parses LevelDB's manifest. A torn end is ignored (see `mayBeCut`).
  * @throws DamageFound
  */
 export async function readFileList(path: string): Promise<FileList> {
@@ -30,7 +33,7 @@ export async function readFileList(path: string): Promise<FileList> {
   const bytes = (await readIfReadable(join(path, name))) ?? Buffer.alloc(0);
   const { changes, end } = wholeChanges(bytes);
   const list = listOf(changes);
-  if (!list || hasRecordBehind(bytes, end)) throw damaged(name);
+  if (!list || !mayBeCut(path, bytes, end, list)) throw damaged(name);
   // Detect a manifest that has lost a record, because LevelDB would open without an error and delete the SSTables that are not listed. The
   // sign is that the log file named in the manifest is gone, while a later one exists. That cannot happen otherwise: LevelDB deletes a log
   // file only after it has synced a manifest record that names a later one.
@@ -40,9 +43,21 @@ export async function readFileList(path: string): Promise<FileList> {
   return list;
 }
 
+/**
+ * Whether nothing is lost if a manifest ends with its intact records, which make up `list`. A power loss can tear the last record. And after a
+ * write of a record has failed, LevelDB may append others, but deletes no more files. Then all that `list` names must still be there.
+ */
+function mayBeCut(path: string, bytes: Buffer, end: number, list: FileList | undefined): boolean {
+  if (!hasRecordBehind(bytes, end)) return true;
+  if (!list) return false;
+  const log = `${String(list.logNumber).padStart(6, '0')}.log`;
+  return [log, ...[...list.tables.keys()].map(tableName)].every((name) => existsSync(join(path, name)));
+}
+
 function listOf(changes: readonly Buffer[]): FileList | undefined {
   const tables = new Map<number, number>();
   const spans = new Map<number, Span>();
+  const levels = new Map<number, number>();
   let logNumber: number | undefined;
   for (const change of changes) {
     for (const reader = new ByteReader(change); !reader.isAtEnd; ) {
@@ -59,40 +74,38 @@ function listOf(changes: readonly Buffer[]): FileList | undefined {
       else if (field === FIELD.added) {
         const number = reader.varint();
         tables.set(number, reader.varint());
+        levels.set(number, first);
         spans.set(number, { first: keyOf(reader.bytes()), last: keyOf(reader.bytes()) });
       }
     }
   }
-  return logNumber === undefined ? undefined : { tables, spans, logNumber };
+  return logNumber === undefined ? undefined : { tables, spans, levels, logNumber };
 }
 
-/** Truncates LevelDB's manifest if its last record is torn, as after a power loss. Returns whether it did. */
+/** Truncates LevelDB's manifest if its end is torn. Returns whether it did. */
 export async function cutTornFileList(path: string): Promise<boolean> {
   const current = await readFile(join(path, 'CURRENT'), 'utf8');
   const file = join(path, current.trimEnd());
   const bytes = await readFile(file);
-  const { end } = wholeChanges(bytes);
-  if (end === bytes.length || hasRecordBehind(bytes, end)) return false;
+  const { changes, end } = wholeChanges(bytes);
+  if (end === bytes.length || !mayBeCut(path, bytes, end, listOf(changes))) return false;
   await truncate(file, end);
   return true;
 }
 
 /**
- * Keeps a damaged flush from looking complete, by truncating LevelDB's own logs at their first damaged batch. LevelDB would skip that batch
- * and still apply later ones, including the one that marks the flush as complete.
+ * Keeps a partial flush from looking complete. LevelDB skips a damaged batch in its own logs, or a whole log that it cannot open, and still
+ * applies later batches, including the one that marks the flush as complete. So only the oldest live log is kept, up to any damage.
  *
- * The truncation loses nothing, because our write-ahead log has whatever is not in SSTables yet.
+ * That loses nothing, because our write-ahead log has whatever is not in SSTables yet.
  */
 export async function cutDamagedLogs(path: string, { logNumber }: FileList): Promise<void> {
-  let isCut = false;
-  for (const name of await logsIn(path)) {
-    if (Number.parseInt(name, 10) < logNumber) continue;
-    const bytes: Buffer | undefined = isCut ? undefined : await readIfReadable(join(path, name));
-    const { end } = wholeChanges(bytes ?? Buffer.alloc(0));
-    if (end === bytes?.length) continue;
-    isCut = true;
-    await truncate(join(path, name), end);
-  }
+  const [oldest, ...later] = (await logsIn(path)).filter((name) => Number.parseInt(name, 10) >= logNumber);
+  if (oldest === undefined) return;
+  for (const name of later) await truncate(join(path, name));
+  const bytes = await readIfReadable(join(path, oldest));
+  const { end } = wholeChanges(bytes ?? Buffer.alloc(0));
+  if (end !== bytes?.length) await truncate(join(path, oldest), end);
 }
 
 /** Lists LevelDB's own log files, the oldest first. */
