@@ -70,7 +70,8 @@ spec:
           startupProbe:
             httpGet: { path: /health/live, port: http }
             periodSeconds: 2
-            failureThreshold: 60
+            # An hour, because the first start after an upgrade may read the whole store.
+            failureThreshold: 1800
           livenessProbe:
             httpGet: { path: /health/live, port: http }
             periodSeconds: 10

@@ -36,7 +36,7 @@ process.stdin.resume().on('end', () => {
 slowDownScans();
 await Promise.all([
   ...[1, 2, 3, 4].map(() => repeat(0, update)),
-  repeat(2, () => checked.get(random.pick(KEYS))),
+  repeat(10, () => checked.get(random.pick(KEYS))),
   repeat(20, () => checked.scan(FIRST, BEYOND, { ...WHOLE, isReverse: random.chance(0.5) })),
   repeat(50, () => checked.scan(random.pick(KEYS), BEYOND, { ...somePage(), isReverse: random.chance(0.5) })),
   repeat(100, () => checked.changes(random.below(store.sequence) as Sequence, WHOLE)),
@@ -74,7 +74,7 @@ async function backUp(): Promise<void> {
 function slowDownScans(): void {
   const checkScan = Reflect.get(VerifiedTables.prototype, 'checkScan');
   VerifiedTables.prototype.checkScan = async function (...call) {
-    if (!isOver && random.chance(0.2)) await sleep(random.below(300));
+    if (!isOver && random.chance(0.5)) await sleep(random.below(400));
     return checkScan.apply(this, call);
   };
 }

@@ -7,6 +7,7 @@ import type { TokenEnd } from '../ports/machine.ts';
 import type { Commit } from '../ports/store.ts';
 import { VersionGate } from './cluster/version-gate.ts';
 import type { Demand } from './kv/demand.ts';
+import { backUpRepairedStore } from './repair/repaired-store.ts';
 import { PING_MS } from './runtime/limits.ts';
 import { inBackground } from './runtime/timing.ts';
 import type { RequestOptions } from './service/request.ts';
@@ -66,6 +67,7 @@ export class MeridianNode {
     identity.start();
     await this.#parts.damagedStore.beginBootstrap();
     await bootstrap.start();
+    inBackground(context.log, 'noting that the repaired store needs a new backup', backUpRepairedStore(context));
     lifecycle.startedAtMs = clock.monotonicMs();
     await context.links.open(peerMessages);
     lifecycle.isStarted = true;

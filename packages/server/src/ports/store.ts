@@ -167,6 +167,9 @@ export interface KeySpan {
   readonly to: RecordKey;
 }
 
+/** A store sets this note if it has put wrong rows right. The node empties it, once it has discarded what it had derived from them. */
+export const REPAIRED_NOTE = 'repaired';
+
 /** The name of the note that a store has if it was rebuilt from a damaged one. Its text is a `Salvage` in JSON. */
 export const SALVAGE_NOTE = 'salvage';
 

@@ -64,7 +64,14 @@ async function openEmbedded(
     onSalvaging: (reason) => log.error({ reason }, 'files of this store are damaged: copying the undamaged rows'),
     onSalvaged: (replaced) =>
       log.warn(replaced, 'this store continues with its undamaged rows: the folder has the damaged files'),
-    onProgress: reportTo(log),
+    onProgress: reportTo(log, 'rows', 'taking over the rows that the earlier release has stored'),
+    onInspecting: reportTo(log, 'bytes', 'checking the rows that the earlier release has stored'),
+    onRepaired: (faults, records) => {
+      const figures = { records, wrongRows: faults.outdatedRows + faults.returnedRows, ...faults };
+      if (figures.wrongRows + faults.strayIndexEntries === 0)
+        log.info(figures, 'the check of this store found no wrong row');
+      else log.warn(figures, 'this store had wrong rows or index entries, and is repaired: see the changelog of 0.6.0');
+    },
     onPutAside: (folder) =>
       log.warn(
         { folder },
@@ -77,13 +84,13 @@ async function openEmbedded(
 const REPORT_MS = 2_000;
 
 /** The first start after an upgrade takes a while, and the log says how far it is. */
-function reportTo(log: Log): (rowsDone: number, rowsInAll: number) => void {
+function reportTo(log: Log, unit: 'rows' | 'bytes', message: string): (done: number, inAll: number) => void {
   let reportedAtMs = performance.now();
-  return (rowsDone, rowsInAll) => {
+  return (done, inAll) => {
     if (performance.now() - reportedAtMs < REPORT_MS) return;
     reportedAtMs = performance.now();
-    const percent = Math.floor((100 * rowsDone) / Math.max(rowsDone, rowsInAll));
-    log.info({ percent, rowsDone, rowsInAll }, 'taking over the rows that the earlier release has stored');
+    const percent = Math.floor((100 * done) / Math.max(done, inAll));
+    log.info({ percent, [`${unit}Done`]: done, [`${unit}InAll`]: inAll }, message);
   };
 }
 

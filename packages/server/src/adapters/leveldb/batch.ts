@@ -94,7 +94,7 @@ export class Batch {
   /** Writes the changes of the store's metadata, and records that LevelDB has all log entries up to `logNumber`. */
   changeState(before: StoreState, after: StoreState, log: Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>): void {
     const { id, sequence, positions, notes } = after;
-    this.#head = { id, sequence, ...log };
+    this.#head = { id, sequence, ...log, isSound: true };
     if (positions !== before.positions) {
       for (const [origin, position] of positions)
         if (before.positions.get(origin) !== position) this.#batch.put(KIND.position + origin, jsonBytes(position));

@@ -154,17 +154,21 @@ export class Database {
     await this.#syncFolder();
     // LevelDB has put what its own log held into a table when it opened.
     this.#tables.list();
+    this.#readHead();
+    // Keep a sentinel at the last possible key. A scan that stops early seeks there (see `pages`). Without the sentinel, that seek would
+    // step back over all of LevelDB's tombstones at the end.
+    if (!this.#tables.find(LAST_KEY)) await this.#level.put(LAST_KEY, NOTHING);
+    await this.#measure();
+    if (this.#records === 0 && !this.#head) this.#keys = new StoredKeys(0);
+  }
+
+  #readHead(): void {
     this.#records = Number(this.#tables.find(COUNT_KEY) ?? 0);
     const stored = this.#tables.find(HEAD_KEY);
     if (stored) {
       const { format, ...head } = parse(stored) as StoredHead;
       [this.#format, this.#head] = [format, head];
     }
-    // Keep a sentinel at the last possible key. A scan that stops early seeks there (see `pages`). Without the sentinel, that seek would
-    // step back over all of LevelDB's tombstones at the end.
-    if (!this.#tables.find(LAST_KEY)) await this.#level.put(LAST_KEY, NOTHING);
-    await this.#measure();
-    if (this.#records === 0 && !this.#head) this.#keys = new StoredKeys(0);
   }
 
   /**
@@ -339,10 +343,39 @@ export class Database {
   async raiseFormat(format: number): Promise<void> {
     await this.#write(async () => {
       this.#format = Math.max(this.#format, format);
-      const head = this.#head;
-      if (head) await this.#level.put(HEAD_KEY, jsonBytes({ format: this.#format, ...head }), { sync: true });
+      await this.#putHead();
     });
     await this.settle();
+  }
+
+  /** Sets `Head.isSound`. */
+  markSound(): Promise<void> {
+    this.#head &&= { ...this.#head, isSound: true };
+    return this.#write(() => this.#putHead());
+  }
+
+  async #putHead(): Promise<void> {
+    if (this.#head) await this.#level.put(HEAD_KEY, jsonBytes({ format: this.#format, ...this.#head }), { sync: true });
+  }
+
+  /**
+   * Deletes and puts keys of LevelDB in one batch, without regard to the indexes. Then it writes each key of `toRewrite` again as a scan
+   * finds it. Only the repair may call this, before the store is in use. It is durable when this resolves.
+   */
+  async correct(
+    toDelete: readonly Buffer[],
+    toPut: ReadonlyMap<string, string>,
+    toRewrite: readonly string[],
+  ): Promise<void> {
+    const batch = this.#level.batch();
+    for (const key of toDelete) batch.del(key);
+    for (const [key, text] of toPut) batch.put(key, Buffer.from(text));
+    await this.#write(() => batch.write({ sync: true }));
+    for (const key of toRewrite)
+      for await (const values of this.#pages({ gte: key, lt: `${key}\0` }, 1, ([, value]) => value))
+        for (const value of values) await this.#write(() => this.#level.put(key, value, { sync: true }));
+    await this.settle();
+    this.#readHead();
   }
 
   /**

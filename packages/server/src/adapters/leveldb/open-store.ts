@@ -7,7 +7,14 @@ import type { StoreState } from '../commit-batch.ts';
 import { lastWriteOf, ReleasedStore } from '../lmdb/released-store.ts';
 import type { FileLock } from '../system/file-lock.ts';
 import { CommitLog, removeEmptyLog, SEGMENT_FILES } from './commit-log.ts';
-import { type DamagedFile, DamageFound, isCorruption, readReport, writeReport } from './damage/damaged-file.ts';
+import {
+  type DamagedFile,
+  DamageFound,
+  isCorruption,
+  readReport,
+  removeReport,
+  writeReport,
+} from './damage/damaged-file.ts';
 import { ACCEPT_FILE, acceptLoss, finishReplacing, isLossAccepted, replaceBySalvage } from './damage/mend-folder.ts';
 import { TableWatch } from './damage/table-watch.ts';
 import { Database, type DatabaseLimits, type Found, UnknownFormat } from './database.ts';
@@ -17,6 +24,8 @@ import { cutDamagedLogs, readFileList } from './file-list.ts';
 import { FLUSH_LIMITS } from './logged-database.ts';
 import { messageOf } from './message-of.ts';
 import { PendingRows } from './pending-rows.ts';
+import { inspectTables } from './repair/inspect-tables.ts';
+import { isOnlyUnrepaired, repairStore } from './repair/repair-store.ts';
 import { birthOf, makeDirectory, outliveBirth, syncDirectories, unusedName } from './store-directory.ts';
 import { lockStore } from './store-lock.ts';
 import { holdsState, type Origin, ROWS_FOLDER } from './stored-form.ts';
@@ -133,7 +142,8 @@ async function salvageDamaged(damage: DamageFound, options: OpenOptions, space: 
 async function openWatched(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
   const { folder } = options;
   const reported = await readReport(folder);
-  if (reported) throw damageIn(folder, reported);
+  if (reported?.length === 0 && (await isOnlyUnrepaired(folder, options.onInspecting))) await removeReport(folder);
+  else if (reported) throw damageIn(folder, reported);
   const watch = new TableWatch(join(folder, ROWS_FOLDER), space, options.watchLimits);
   try {
     return await openLocked(options, space, lock, watch);
@@ -160,20 +170,26 @@ async function openLocked(options: OpenOptions, space: DiskSpace, lock: FileLock
   let { database, isNew } = await openDatabase(folder, limits, watch);
   let released: ReleasedStore | undefined;
   try {
-    const found = await readState(database, path);
+    let found = await readState(database, path);
     released = await releasedAt(path, found);
     ensureOwn(released?.state.id ?? found?.state.id, options);
+    if (found && !found.head.isSound) {
+      // The opening has moved LevelDB's own log into a table. Now its files must hold still.
+      await database.close();
+      database = await openRepaired(options, limits, space, watch);
+      found = await readState(database, path);
+    }
     // LevelDB's data is out of date if the operator has rolled back to an earlier release after the migration, and that release has written
     // to its old LMDB store.
-    const isCurrent = found !== undefined && (!released || released.lastCommit === found.origin?.mark);
-    if (!isCurrent && !isNew) {
+    const current = !released || released.lastCommit === found?.origin?.mark ? found : undefined;
+    if (!current && !isNew) {
       await database.close();
       await watch.forget();
       await clear(found, options);
       ({ database, isNew } = await openDatabase(folder, limits, watch));
     }
-    const opened = isCurrent
-      ? await bringUp(database, found, space, options)
+    const opened = current
+      ? await bringUp(database, current, space, options)
       : await begin(database, released, space, options);
     const birth = bornAs(await birthOf(join(folder, SEGMENT_FILES[0])), opened.origin);
     if (released) {
@@ -195,6 +211,31 @@ async function openLocked(options: OpenOptions, space: DiskSpace, lock: FileLock
     throw error;
   } finally {
     await released?.close();
+  }
+}
+
+/**
+ * Inspects a LevelDB that a release up to 0.5.0 has written, opens it, and repairs it.
+ * @throws StoreOpenError, DamageFound
+ */
+async function openRepaired(
+  { path, folder, onInspecting, onRepaired }: OpenOptions,
+  limits: DatabaseLimits,
+  space: DiskSpace,
+  watch: TableWatch,
+): Promise<Database> {
+  const rows = join(folder, ROWS_FOLDER);
+  let database: Database | undefined;
+  try {
+    const inspection = await inspectTables(rows, onInspecting);
+    database = await reopenDatabase(rows, limits, watch);
+    await repairStore(database, inspection, (bytes) => space.hasRoomToOpenAfter(bytes));
+    onRepaired?.(inspection.faults, inspection.records);
+    return database;
+  } catch (error) {
+    await database?.close();
+    if (error instanceof DamageFound) throw error;
+    throw failedOpening(`the store at ${path} cannot be repaired now, and the next start tries again`, error);
   }
 }
 

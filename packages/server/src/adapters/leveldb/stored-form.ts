@@ -69,6 +69,11 @@ export interface Head {
   readonly logSalt: number;
   /** The minimum length of each log segment. A shorter file is damaged. */
   readonly logBytes: number;
+  /**
+   * Set if the store was repaired, or only ever written through `LevelHandle`. Releases up to 0.5.0 drop it with their first flush, so the
+   * store is inspected again after a rollback.
+   */
+  readonly isSound?: true;
 }
 
 /** The value of `HEAD_KEY`. */

@@ -1,6 +1,7 @@
 import { plainKeyOf } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { isWhole, pointAt } from '../../cli/restore/restore-point.ts';
+import { REPAIRED_NOTE } from '../../ports/store.ts';
 import { onCluster, optionsOf } from '../cluster.testing.ts';
 import { listBackup } from './listing.ts';
 import { segmentRows } from './segment.ts';
@@ -46,4 +47,19 @@ it('begins again if the target is emptied during a copy', () =>
     await cluster.settle();
     expect(written).toBeGreaterThan(3);
     expect(pointAt((await listBackup(target)).segments, Number.MAX_SAFE_INTEGER).map(isWhole)).toEqual([true]);
+  }));
+
+it('makes one new full copy of a store that has put wrong rows right', () =>
+  onCluster({ us: 1 }, async (cluster) => {
+    const copiesAfterRestart = async () => {
+      cluster.crash('us-1');
+      await cluster.start('us-1');
+      await cluster.put('us-1', 'key', 'a value');
+      await cluster.node('us-1').service.backups.start({ target: 'file:///backups' }, optionsOf());
+      await cluster.settle();
+      return new Set((await listBackup(cluster.simulated.backups)).segments.map(({ copy }) => copy)).size;
+    };
+    expect([await copiesAfterRestart(), await copiesAfterRestart()]).toEqual([1, 1]);
+    await cluster.member('us-1').process!.store.setNote(REPAIRED_NOTE, '{}');
+    expect([await copiesAfterRestart(), await copiesAfterRestart()]).toEqual([2, 2]);
   }));

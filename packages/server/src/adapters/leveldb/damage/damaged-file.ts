@@ -1,4 +1,4 @@
-import { type FileHandle, readFile, rename, writeFile } from 'node:fs/promises';
+import { type FileHandle, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { StoreOpenError } from '../../../ports/store.ts';
 import { syncDirectories } from '../store-directory.ts';
@@ -71,6 +71,12 @@ export async function writeReport(folder: string, files: readonly DamagedFile[])
   await writeFile(`${report}.new`, JSON.stringify(files), { flush: true, mode: 0o600 });
   await rename(`${report}.new`, report);
   await syncDirectories(folder, report);
+}
+
+/** Deletes a report that has turned out to be false. That is durable when this resolves. */
+export async function removeReport(folder: string): Promise<void> {
+  await rm(join(folder, REPORT_FILE));
+  await syncDirectories(folder, join(folder, REPORT_FILE));
 }
 
 /**

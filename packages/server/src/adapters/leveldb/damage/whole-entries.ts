@@ -1,5 +1,7 @@
 import { open } from 'node:fs/promises';
-import { type Entry, entriesIn, isIn, overlap, readBlocks, readIndex, type Span } from './table-file.ts';
+import { basename } from 'node:path';
+import { DamagedRead } from './damaged-file.ts';
+import { type Entry, entriesIn, isIn, isUnreadable, overlap, readBlocks, readIndex, type Span } from './table-file.ts';
 
 /** A table file whose index can be read. */
 export interface ReadableTable {
@@ -10,46 +12,69 @@ export interface ReadableTable {
   readonly damaged: readonly Span[];
 }
 
-interface Cursor {
+/** The newest entry of a key, with the table that has it. */
+export interface NewestEntry<Table> extends Pick<Entry, 'key' | 'value'> {
+  readonly table: Table;
+  /** The other tables that have entries of this key. */
+  readonly olderIn: Table[];
+}
+
+interface Cursor<Table = ReadableTable> {
+  readonly table: Table;
   readonly pages: AsyncGenerator<readonly Entry[]>;
   entries: readonly Entry[];
   at: number;
 }
 
-/**
- * Merges the intact blocks of the SSTables, and yields the newest entry of each key in `span`, in key order, skipping deleted keys. LevelDB
- * cannot be used for this: it would trust damaged blocks, and change the files.
- */
+/** Like `newestEntries`, but one at a time, and without the deleted keys. */
 export async function* wholeEntries(
   tables: readonly ReadableTable[],
   span: Span,
 ): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
+  for await (const entries of newestEntries(tables, span))
+    for (const { key, value } of entries) if (value) yield { key, value };
+}
+
+/**
+ * Merges the intact blocks of the SSTables, and yields pages with the newest entry of each key in `span`, in key order. LevelDB cannot be used
+ * for this: it would trust damaged blocks, and change the files. `onRead` gets the size of each block.
+ * @throws DamagedRead if a file has more damage than was known
+ */
+export async function* newestEntries<Table extends ReadableTable>(
+  tables: readonly Table[],
+  span: Span,
+  onRead?: (bytes: number) => void,
+): AsyncGenerator<readonly NewestEntry<Table>[]> {
   // Open each table only when the merge reaches its first key, so that few are open at a time. The next one to open is last in `waiting`.
   const waiting = tables
     .filter((table) => overlap(table.span, span))
     .sort((one, other) => (one.span.first < other.span.first ? 1 : -1));
-  const cursors = new Set<Cursor>();
-  const nextPage = async (cursor: Cursor): Promise<void> => {
+  const cursors = new Set<Cursor<Table>>();
+  const nextPage = async (cursor: Cursor<Table>): Promise<void> => {
     const page = await cursor.pages.next();
     if (page.done) cursors.delete(cursor);
     else Object.assign(cursor, { entries: page.value, at: 0 });
   };
   try {
-    for (let lastKey: string | undefined; ; ) {
+    for (const found: NewestEntry<Table>[] = []; ; ) {
       const cursor = firstOf(cursors);
       const table = waiting.at(-1);
       if (table && (!cursor || table.span.first <= entryAt(cursor).key)) {
-        const opened = { pages: pagesOf(waiting.pop() as ReadableTable, span), entries: [], at: 0 };
+        waiting.pop();
+        const opened = { table, pages: pagesOf(table, span, onRead), entries: [], at: 0 };
         cursors.add(opened);
         await nextPage(opened);
         continue;
       }
-      if (!cursor) return;
+      if (!cursor) return yield found;
       const { key, value } = entryAt(cursor);
-      if (++cursor.at === cursor.entries.length) await nextPage(cursor);
-      if (key === lastKey) continue;
-      lastKey = key;
-      if (value) yield { key, value };
+      const last = found.at(-1);
+      if (last?.key !== key) found.push({ key, value, table: cursor.table, olderIn: [] });
+      else if (last.table !== cursor.table) last.olderIn.push(cursor.table);
+      if (++cursor.at < cursor.entries.length) continue;
+      // The last key stays behind, because more of its entries may follow.
+      yield found.splice(0, found.length - 1);
+      await nextPage(cursor);
     }
   } finally {
     for (const { pages } of cursors) await pages.return(undefined);
@@ -61,8 +86,8 @@ function entryAt({ entries, at }: Cursor): Entry {
 }
 
 /** Returns the cursor with the lowest key. If several have that key, it returns the one with the newest entry. */
-function firstOf(cursors: ReadonlySet<Cursor>): Cursor | undefined {
-  let first: Cursor | undefined;
+function firstOf<One extends Cursor>(cursors: ReadonlySet<One>): One | undefined {
+  let first: One | undefined;
   for (const cursor of cursors) {
     const { key, version } = entryAt(cursor);
     const best = first && entryAt(first);
@@ -71,20 +96,24 @@ function firstOf(cursors: ReadonlySet<Cursor>): Cursor | undefined {
   return first;
 }
 
-/**
- * Yields the entries within `span` of each intact block of a table. It never yields an empty array.
- * @throws if the file has more damage than was known
- */
-async function* pagesOf({ path, bytes, damaged }: ReadableTable, span: Span): AsyncGenerator<readonly Entry[]> {
-  const file = await open(path);
+/** Yields the entries within `span` of each intact block of a table. It never yields an empty array. */
+async function* pagesOf(
+  { path, bytes, damaged }: ReadableTable,
+  span: Span,
+  onRead: ((bytes: number) => void) | undefined,
+): AsyncGenerator<readonly Entry[]> {
+  const file = await open(path).catch((error: unknown) => {
+    throw isUnreadable(error) ? new DamagedRead(basename(path)) : error;
+  });
   try {
     const index = await readIndex(file, bytes);
-    if (!index) throw new Error(`${path} has changed while it was read`);
+    if (!index) throw new DamagedRead(basename(path));
     const isWhole = (block: Span) => !damaged.some(({ first, last }) => first === block.first && last === block.last);
     const blocks = index.blocks.filter((block) => overlap(block, span) && isWhole(block));
     for await (const read of readBlocks(file, blocks)) {
       for (const { stored } of read) {
-        if (!stored) throw new Error(`${path} has changed while it was read`);
+        if (!stored) throw new DamagedRead(basename(path));
+        onRead?.(stored.length);
         const entries = entriesIn(stored).filter(({ key }) => isIn(span, key));
         if (entries.length > 0) yield entries;
       }

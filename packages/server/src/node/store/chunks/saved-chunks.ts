@@ -2,7 +2,7 @@
 
 import type { NamespaceId, RecordKey, StoreName } from '@meridian/core/base/ids';
 import type { Chunk, ChunkList, PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
-import type { Store } from '../../../ports/store.ts';
+import { REPAIRED_NOTE, type Store } from '../../../ports/store.ts';
 
 /** Its first line names the state of the store. Each further line is a `SavedNamespace` in JSON. */
 const NOTE = 'namespace-chunks';
@@ -70,10 +70,13 @@ export async function saveChunks(store: Store, namespaces: Iterable<SavedNamespa
   if (lines.length > 1) await store.setNote(NOTE, lines.join('\n'));
 }
 
-/** Returns nothing if the store was written since, for example by an earlier release. */
+/** Returns nothing if the store was repaired since, or written, for example by an earlier release. */
 export function savedChunks(store: Store): Map<NamespaceId, SavedNamespace> {
   const [state, ...lines] = store.note(NOTE)?.split('\n') ?? [];
-  const saved = state === stateOf(store) ? lines.map((line) => JSON.parse(line) as SavedNamespace) : [];
+  const saved =
+    state === stateOf(store) && !store.note(REPAIRED_NOTE)
+      ? lines.map((line) => JSON.parse(line) as SavedNamespace)
+      : [];
   return new Map(saved.map((namespace) => [namespace.id, namespace]));
 }
 

@@ -1,0 +1,169 @@
+import { join } from 'node:path';
+import type { RecordKey, Sequence } from '@meridian/core/base/ids';
+import { DamagedRead } from '../damage/damaged-file.ts';
+import { type Span, tableName } from '../damage/table-file.ts';
+import { type NewestEntry, newestEntries, type ReadableTable } from '../damage/whole-entries.ts';
+import { readFileList } from '../file-list.ts';
+import {
+  COUNT_KEY,
+  DIGITS,
+  HEAD_KEY,
+  indexEntryOf,
+  KIND,
+  numberOf,
+  parse,
+  rowOf,
+  type StoredHead,
+} from '../stored-form.ts';
+import { SequenceSet } from './sequence-set.ts';
+
+/** What the snapshots of releases 0.3.0 to 0.5.0 have done to a store (docs/decisions/leveldb.md). */
+export interface Faults {
+  /** Rows for which a lookup found an older version. */
+  outdatedRows: number;
+  /** Removed rows that had come back, also for scans. */
+  returnedRows: number;
+  /** Entries of the two indexes that name a row which was replaced or removed. */
+  strayIndexEntries: number;
+  /** Keys that still read correctly, but whose versions a later compaction could have put in the wrong order. */
+  endangeredKeys: number;
+}
+
+/** What is wrong, and the writes that put it right. Keys are those of LevelDB. */
+export interface Inspection {
+  readonly faults: Readonly<Faults>;
+  readonly toDelete: readonly Buffer[];
+  /** The newest values of these keys must be written again, so that they lie above all older ones. */
+  readonly toRewrite: readonly string[];
+  readonly bytesToRewrite: number;
+  /** The true number of rows. */
+  readonly records: number;
+  readonly head: StoredHead | undefined;
+}
+
+export type OnProgress = (bytesDone: number, bytesInAll: number) => void;
+
+interface RankedTable extends ReadableTable {
+  /** A lookup asks the tables with the lowest rank first. */
+  readonly rank: number;
+}
+
+const BEFORE_INDEX: Span = { first: '', last: `${KIND.head}\xff` };
+const INDEX: Span = { first: KIND.index, last: `${KIND.index}\xff` };
+const AFTER_INDEX: Span = { first: INDEX.last, last: '\xff' };
+
+/**
+ * Reads all tables of a closed LevelDB, and changes nothing. It does not see what is only in LevelDB's own log.
+ * @throws DamageFound or DamagedRead, if it finds something that the fault of LevelDB does not explain
+ */
+export async function inspectTables(folder: string, onProgress?: OnProgress): Promise<Inspection> {
+  const { tables: sizes, spans, levels } = await readFileList(folder);
+  const tables = [...sizes].map(([number, bytes]) => ({
+    path: join(folder, tableName(number)),
+    bytes,
+    span: spans.get(number) as Span,
+    damaged: [],
+    // The tables of level 0 overlap, and the newest is asked first.
+    rank: levels.get(number) || -number,
+  }));
+  const bytesInAll = tables.reduce((sum, { bytes }) => sum + bytes, 0);
+  let bytesDone = 0;
+  return new Inspector(tables, (bytes) => {
+    bytesDone = Math.min(bytesDone + bytes, bytesInAll);
+    onProgress?.(bytesDone, bytesInAll);
+  }).run();
+}
+
+/** A row and its index entries are written and deleted together. So if only one of them is there, it has lost its tombstone. */
+class Inspector {
+  readonly #tables: readonly RankedTable[];
+  readonly #onRead: (bytes: number) => void;
+  readonly #faults: Faults = { outdatedRows: 0, returnedRows: 0, strayIndexEntries: 0, endangeredKeys: 0 };
+  readonly #toDelete = new Set<string>();
+  /** With the length of each value. */
+  readonly #toRewrite = new Map<string, number>();
+  /** The sequences in the index. Those that have a row are ticked off. */
+  readonly #indexed = new SequenceSet();
+  readonly #returned = new Map<RecordKey, Sequence>();
+  #records = 0;
+  #storedCount = 0;
+  #head: StoredHead | undefined;
+
+  constructor(tables: readonly RankedTable[], onRead: (bytes: number) => void) {
+    this.#tables = tables;
+    this.#onRead = onRead;
+  }
+
+  async run(): Promise<Inspection> {
+    await this.#read(INDEX, (key) => this.#indexed.add(numberOf(key, 1)));
+    await this.#read(AFTER_INDEX, (key, value) => key.startsWith(KIND.record) && this.#onRow(key, value));
+    await this.#read(BEFORE_INDEX, (key, value) => {
+      if (key === COUNT_KEY) this.#storedCount = Number(value);
+      else if (key === HEAD_KEY) this.#head = parse(value) as StoredHead;
+      else if (key.startsWith(KIND.dead) && !this.#indexed.isTicked(numberOf(key, 1 + DIGITS))) this.#onStray(key);
+    });
+    if (this.#indexed.size > this.#records) await this.#read(INDEX, (key, value) => this.#onIndexEntry(key, value));
+    // The fault only ever leaves too many entries in the index. With too few, the rows that lack one may be wanted, and must not be deleted.
+    if (this.#indexed.size < this.#storedCount) throw new DamagedRead();
+    return {
+      faults: this.#faults,
+      toDelete: [...this.#toDelete].map(bytesOf),
+      toRewrite: [...this.#toRewrite.keys()].map((key) => bytesOf(key).toString()),
+      bytesToRewrite: [...this.#toRewrite.values()].reduce((sum, bytes) => sum + bytes, 0),
+      records: this.#records,
+      head: this.#head,
+    };
+  }
+
+  /** Checks where the versions of each key in `span` lie, and visits the keys that have a value. */
+  async #read(span: Span, visit: (key: string, value: Buffer) => unknown): Promise<void> {
+    let last = '';
+    for await (const entries of newestEntries(this.#tables, span, this.#onRead)) {
+      for (const entry of entries) {
+        if (entry.key <= last) throw new DamagedRead();
+        last = entry.key;
+        if (entry.olderIn.some(({ rank }) => rank <= entry.table.rank)) this.#onMisplaced(entry);
+        if (entry.value) visit(entry.key, entry.value);
+      }
+    }
+  }
+
+  #onMisplaced({ key, value, table, olderIn }: NewestEntry<RankedTable>): void {
+    if (this.#toRewrite.has(key) || this.#toDelete.has(key)) return;
+    if (value) this.#toRewrite.set(key, value.length);
+    else this.#toDelete.add(key);
+    const isOutdated = key.startsWith(KIND.record) && olderIn.some(({ rank }) => rank < table.rank);
+    this.#faults[isOutdated ? 'outdatedRows' : 'endangeredKeys'] += 1;
+  }
+
+  #onRow(stored: string, value: Buffer): void {
+    const { key, sequence } = rowOf(bytesOf(stored).toString('utf8', 1) as RecordKey, value);
+    if (this.#indexed.tick(sequence)) {
+      this.#records += 1;
+      return;
+    }
+    this.#returned.set(key, sequence);
+    this.#faults.returnedRows += 1;
+    this.#delete(stored);
+  }
+
+  #onIndexEntry(stored: string, value: Buffer): void {
+    if (this.#indexed.isTicked(numberOf(stored, 1))) return;
+    const { key, sequence } = indexEntryOf([stored, value]);
+    // That older row has not lost a tombstone, but the newer row that hid it.
+    if (sequence > (this.#returned.get(key) ?? sequence)) throw new DamagedRead();
+    this.#onStray(stored);
+  }
+
+  #onStray(key: string): void {
+    this.#faults.strayIndexEntries += 1;
+    this.#delete(key);
+  }
+
+  #delete(key: string): void {
+    this.#toRewrite.delete(key);
+    this.#toDelete.add(key);
+  }
+}
+
+const bytesOf = (key: string): Buffer => Buffer.from(key, 'latin1');

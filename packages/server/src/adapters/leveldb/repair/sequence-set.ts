@@ -1,0 +1,49 @@
+import { firstPlace } from '../first-place.ts';
+
+const PAGE_LENGTH = 4_096;
+
+interface Page {
+  readonly first: number;
+  /** How far each sequence is above `first`. */
+  readonly offsets: Uint32Array;
+  readonly ticks: Uint8Array;
+  length: number;
+}
+
+/** A list of sequences that can be ticked off. It takes five bytes for each, whereas a `Set` cannot hold those of a large store at all. */
+export class SequenceSet {
+  readonly #pages: Page[] = [];
+  size = 0;
+
+  /** Sequences must be added in ascending order. */
+  add(sequence: number): void {
+    let page = this.#pages.at(-1);
+    if (!page || page.length === PAGE_LENGTH || sequence - page.first >= 2 ** 32) {
+      page = { first: sequence, offsets: new Uint32Array(PAGE_LENGTH), ticks: new Uint8Array(PAGE_LENGTH), length: 0 };
+      this.#pages.push(page);
+    }
+    page.offsets[page.length++] = sequence - page.first;
+    this.size += 1;
+  }
+
+  /** Returns `false` if the sequence is not in the set. */
+  tick(sequence: number): boolean {
+    const found = this.#find(sequence);
+    if (found) found.page.ticks[found.at] = 1;
+    return found !== undefined;
+  }
+
+  isTicked(sequence: number): boolean {
+    const found = this.#find(sequence);
+    return found?.page.ticks[found.at] === 1;
+  }
+
+  #find(sequence: number): { readonly page: Page; readonly at: number } | undefined {
+    const pages = this.#pages;
+    const page = pages[firstPlace(pages.length, (at) => (pages[at] as Page).first > sequence) - 1];
+    if (!page) return undefined;
+    const offset = sequence - page.first;
+    const at = firstPlace(page.length, (place) => (page.offsets[place] as number) >= offset);
+    return page.offsets[at] === offset ? { page, at } : undefined;
+  }
+}

@@ -1,0 +1,25 @@
+import { cp, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { expectRepaired, writeAffectedStore } from '../../engine/affected-store.ts';
+import { StoreProcess } from '../../support/store-process.ts';
+import { requireSystemPackage } from '../../support/system-packages.ts';
+
+it('a store of release 0.5.0 is repaired, although a start was killed at any of its syncs', async () => {
+  requireSystemPackage('strace');
+  const folder = await mkdtemp(join(tmpdir(), 'meridian-repair-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const acknowledged = await writeAffectedStore(join(folder, 'affected'));
+  let syncs = 0;
+  for (let isKilled = true; isKilled; ) {
+    const path = join(folder, String(++syncs));
+    await cp(join(folder, 'affected'), path, { recursive: true });
+    const inject = `inject=fdatasync:signal=KILL:when=${syncs}`;
+    const started = new StoreProcess({ path, under: ['strace', '-f', '-qq', '-o', '/dev/null', '-e', inject] });
+    isKilled = (await started.opened.catch(() => 'killed')) === 'killed';
+    await started.kill();
+    await expectRepaired(path, acknowledged);
+  }
+  expect(syncs).toBeGreaterThan(6);
+});
