@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openHttp } from '@meridian/server/http/http.testing';
 import { type OpenApi, type Schema as Released, resolve } from '../released/openapi.ts';
-import { NEWEST, releasedText } from '../released/releases.ts';
+import { OLDEST_PEER, releasedText } from '../released/releases.ts';
 
 type Schema = Released & { readonly description?: string };
 
@@ -32,14 +32,14 @@ const ANSWERS: Readonly<Record<string, readonly [operation: string, list?: strin
 
 const HEAD = `/**
  * The answers of the administration, generated from the schemas of the routes: \`npm run client-types\`. Fields that nodes of the
- * release before do not send are optional.
+ * oldest supported release do not send are optional.
  */
 `;
 
 /** The text of the client's types, from the description that a node has at /openapi.json. */
 export async function clientTypes(): Promise<string> {
   const today = (await (await openHttp()).call('GET', '/openapi.json')).json() as OpenApi;
-  const released = JSON.parse(releasedText(NEWEST, 'openapi.json')) as OpenApi;
+  const released = JSON.parse(releasedText(OLDEST_PEER, 'openapi.json')) as OpenApi;
   const types = Object.entries(ANSWERS).map(([name, [operation, list]]) => {
     const schema = answerOf(today, operation, list) as Schema;
     const about = aboutOf(schema);
@@ -71,7 +71,7 @@ function withoutReferences(schema: Schema | undefined, document: OpenApi): Schem
   });
 }
 
-/** `before`: the schema in the newest release, if it had one. */
+/** `before`: the schema in the oldest release that nodes talk to, if it had one. */
 function typeOf(schema: Schema, before: Schema | undefined): string {
   if (schema.enum) return schema.enum.map((value) => JSON.stringify(value)).join(' | ');
   if (schema.const !== undefined) return JSON.stringify(schema.const);

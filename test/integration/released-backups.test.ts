@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { playRedisSession } from '../released/redis-session.ts';
-import { releasedText } from '../released/releases.ts';
+import { NEWEST } from '../released/releases.ts';
 import { newCluster } from '../support/cluster.ts';
+import { itRestoresBackupsOf } from './released-backups.testing.ts';
 
 /** Restores the backup of this format into a new cluster of one node. */
 async function restored(format: number) {
@@ -67,18 +68,4 @@ it('restores an encrypted backup of format 3, with the notes of writes', async (
   expect(await client.get('profile')).toMatchObject({ value: { name: 'Grace', town: 'Rome' }, conflict: false });
 });
 
-it.each(['6beaeba7', 'b3470861'])(
-  'restores the backup of the stores of %s, with counters, hashes and sets',
-  async (release) => {
-    const cluster = await newCluster({ 'eu-central': ['eu-1'] });
-    onTestFinished(() => cluster.remove());
-    const archive = join(import.meta.dirname, `../released/${release}/backup.tar.gz`);
-    expect(spawnSync('tar', ['-xzf', archive, '-C', cluster.folder]).status).toBe(0);
-    const ports = await cluster.startAllWithRedis();
-    const restore = ['backup', 'restore', './backup', '--all', '--yes', '--endpoint', cluster.url('eu-1')];
-    const { code, err } = await runCommand(restore, { folder: cluster.folder });
-    expect(code, err).toBe(0);
-    for (const file of ['redis-stored.txt', 'redis-changes.txt'])
-      await playRedisSession(ports.get('eu-1') as number, releasedText(release, file));
-  },
-);
+itRestoresBackupsOf([NEWEST]);

@@ -12,6 +12,8 @@ import { CLIENT_PROGRAM as firstClient } from '../released/a84666b/client-progra
 import { HTTP_PROGRAM as firstHttp } from '../released/a84666b/http-program.ts';
 import { CLIENT_PROGRAM as fourthClient } from '../released/b3470861/client-program.ts';
 import { HTTP_PROGRAM as fourthHttp } from '../released/b3470861/http-program.ts';
+import { CLIENT_PROGRAM as fifthClient } from '../released/d1016794/client-program.ts';
+import { HTTP_PROGRAM as fifthHttp } from '../released/d1016794/http-program.ts';
 import { playRedisSession } from '../released/redis-session.ts';
 import { releasedText } from '../released/releases.ts';
 import { sessionSteps } from '../released/shell-session.ts';
@@ -26,6 +28,7 @@ const PROGRAMS = [
   { release: '0399b2c', overHttp: secondHttp, withClient: secondClient, files: ['export.ndjson', 'prices.csv'] },
   { release: '6beaeba7', overHttp: thirdHttp, withClient: thirdClient, files: ['export.ndjson'] },
   { release: 'b3470861', overHttp: fourthHttp, withClient: fourthClient, files: ['export.ndjson', 'transfer.ndjson'] },
+  { release: 'd1016794', overHttp: fifthHttp, withClient: fifthClient, files: ['export.ndjson'] },
 ];
 
 let cluster: Cluster;
@@ -83,7 +86,7 @@ describe.each(PROGRAMS)('a program written against $release', ({ release, overHt
   });
 });
 
-it.each(['6beaeba7', 'b3470861'])(
+it.each(['6beaeba7', 'b3470861', 'd1016794'])(
   'a client of Redis that was written against %s gets the same replies',
   async (release) => {
     await cluster.client('us-1').putNamespace('default-1', { mode: 'strong' });

@@ -1,14 +1,20 @@
 import { readFileSync } from 'node:fs';
 
 /** Commits that users come from, oldest first. Each has a folder here. */
-export const RELEASES = ['a84666b', '0399b2c', '6beaeba7', 'b3470861'] as const;
+export const RELEASES = ['a84666b', '0399b2c', '6beaeba7', 'b3470861', 'd1016794'] as const;
 
 export type Release = (typeof RELEASES)[number];
 
 export const FIRST = 'a84666b';
 
 /** It offered all that earlier releases did, so only its folder says what was offered. */
-export const NEWEST = 'b3470861';
+export const NEWEST = 'd1016794';
+
+/** Release 0.4.0, the oldest that today's nodes talk to. */
+export const OLDEST_PEER = 'b3470861';
+
+/** The releases whose nodes can be in one cluster with today's. */
+export const PEERS = RELEASES.slice(RELEASES.indexOf(OLDEST_PEER));
 
 /** The last release whose embedded stores were in LMDB. Today's version copies such stores when it first opens them. */
 export const LAST_WITH_LMDB = '0399b2c';

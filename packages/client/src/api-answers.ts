@@ -1,6 +1,6 @@
 /**
  * The answers of the administration, generated from the schemas of the routes: `npm run client-types`. Fields that nodes of the
- * release before do not send are optional.
+ * oldest supported release do not send are optional.
  */
 
 export interface HealthAnswer {

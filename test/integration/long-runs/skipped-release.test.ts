@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { releasedProgram } from '../../released/program.ts';
-import { FIRST, NEWEST } from '../../released/releases.ts';
+import { FIRST, OLDEST_PEER } from '../../released/releases.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 
@@ -61,7 +61,7 @@ describe.each([FIRST, RELEASE_0_3])('a cluster of %s', (release) => {
       .toBe(true);
     await expectAtAll(cluster, 2);
     await expectNoStart(cluster, EU, 'written by another version', release);
-    await restart(cluster, EU, NEWEST);
+    await restart(cluster, EU, OLDEST_PEER);
     await expect
       .poll(() =>
         cluster
@@ -85,7 +85,7 @@ describe.each([FIRST, RELEASE_0_3])('a cluster of %s', (release) => {
 describe('a cluster whose upgrade to 0.4.0 is not finished', () => {
   async function unfinished(): Promise<Cluster> {
     const cluster = await madeBy(RELEASE_0_3);
-    for (const node of [US, EU]) await restart(cluster, node, NEWEST);
+    for (const node of [US, EU]) await restart(cluster, node, OLDEST_PEER);
     await cluster.waitUntilConnected();
     return cluster;
   }
@@ -93,7 +93,7 @@ describe('a cluster whose upgrade to 0.4.0 is not finished', () => {
   it('takes this version once it is', async () => {
     const cluster = await unfinished();
     await expectNoStart(cluster, US, 'meridian upgrade finish');
-    await restart(cluster, US, NEWEST);
+    await restart(cluster, US, OLDEST_PEER);
     await cluster.waitUntilConnected();
     const finish = ['upgrade', 'finish', '--endpoint', cluster.url(US)];
     await expect.poll(async () => (await runMeridian(finish, { folder: cluster.folder })).code).toBe(0);
@@ -107,12 +107,12 @@ describe('a cluster whose upgrade to 0.4.0 is not finished', () => {
     await cluster.process(EU).stop();
     await restart(cluster, US);
     await cluster.client(US).put('n', 2);
-    await restart(cluster, EU, NEWEST);
+    await restart(cluster, EU, OLDEST_PEER);
     await expect.poll(() => healthOf(cluster, US)).toContain('its upgrade to 0.4.0 is not finished');
     await restart(cluster, EU, RELEASE_0_3);
     expect((await cluster.client(EU).get('n'))?.value).toBe(1);
     // What the refusal advises.
-    for (const node of [EU, US]) await restart(cluster, node, NEWEST);
+    for (const node of [EU, US]) await restart(cluster, node, OLDEST_PEER);
     await expectAtAll(cluster, 2);
   });
 });

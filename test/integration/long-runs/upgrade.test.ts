@@ -2,31 +2,37 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { MIXES, type Mix } from '../../chaos/mixes.ts';
 import { runMix } from '../../chaos/run-mix.ts';
 import { releasedProgram } from '../../released/program.ts';
-import { NEWEST } from '../../released/releases.ts';
+import { NEWEST, OLDEST_PEER, PEERS } from '../../released/releases.ts';
 import { type Cluster, type NodeStore, newCluster } from '../../support/cluster.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 import { PostgresServer } from '../../support/postgres.ts';
+import { itUpgradesFrom } from '../upgrade.testing.ts';
 
-it('takes a cluster from the previous release to this version and back, node by node, while clients work', async () => {
-  const { checks, counts } = await runMix({
-    mix: MIXES.find(({ name }) => name === 'upgrade') as Mix,
-    shape: 'mixed',
-    regions: 3,
-    seconds: 1,
-    seed: 1,
-    clients: 10,
-    requestsPerSecond: 25,
-  });
-  expect([...checks].flatMap(([, findings]) => findings)).toEqual([]);
-  expect([...checks.keys()]).toContain('failures elsewhere');
-  expect(counts.ok).toBeGreaterThan(100);
-});
+itUpgradesFrom(PEERS.filter((release) => release !== NEWEST));
 
-describe(`after an upgrade from ${NEWEST} is finished`, () => {
+it.each(PEERS)(
+  'takes a cluster from %s to this version and back, node by node, while clients work',
+  async (release) => {
+    const { checks, counts } = await runMix({
+      mix: { ...(MIXES.find(({ name }) => name === 'upgrade') as Mix), release },
+      shape: 'mixed',
+      regions: 3,
+      seconds: 1,
+      seed: 1,
+      clients: 10,
+      requestsPerSecond: 25,
+    });
+    expect([...checks].flatMap(([, findings]) => findings)).toEqual([]);
+    expect([...checks.keys()]).toContain('failures elsewhere');
+    expect(counts.ok).toBeGreaterThan(100);
+  },
+);
+
+describe(`after an upgrade from ${OLDEST_PEER} is finished`, () => {
   let executable: string;
   let server: PostgresServer;
   beforeAll(async () => {
-    [executable, server] = await Promise.all([releasedProgram(NEWEST), PostgresServer.start()]);
+    [executable, server] = await Promise.all([releasedProgram(OLDEST_PEER), PostgresServer.start()]);
   });
   afterAll(() => server?.remove());
 

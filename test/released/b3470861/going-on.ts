@@ -48,7 +48,7 @@ async function changeEverywhere(clients: readonly MeridianClient[], round: numbe
 }
 
 /** Every region ends with this value, and with no conflict. */
-async function expectEverywhere(clients: readonly MeridianClient[], key: string, value: unknown): Promise<void> {
+export async function expectEverywhere(clients: readonly MeridianClient[], key: string, value: unknown): Promise<void> {
   for (const client of clients) {
     const shown = () => client.get(key).then((entry) => [entry?.value, entry?.conflict]);
     await expect.poll(shown, { message: `${key} at ${client.endpoint}` }).toEqual([value, false]);

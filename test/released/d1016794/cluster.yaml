@@ -6,8 +6,8 @@ regions:
     latitude: 38.9
     longitude: -77.4
     nodes:
-      - { name: us-1, http: 127.0.0.1:8001, peer: 127.0.0.1:9001, store: ./data/us-1, storeName: red, capacity: 2.5, joined: 2 }
-      - { name: us-2, http: "[::1]:8002", peer: host.example:9002, store: /data/us-2 }
+      - { name: us-1, zone: a, http: 127.0.0.1:8001, peer: 127.0.0.1:9001, store: ./data/us-1, storeName: red, capacity: 2.5, joined: 2 }
+      - { name: us-2, zone: b, http: "[::1]:8002", peer: host.example:9002, store: /data/us-2 }
     formerStores:
       - { name: red, capacity: 1, joined: 1, left: 2 }
       - { name: blue, left: 3 }
@@ -31,6 +31,9 @@ regions:
         cache: "rediss+cluster://shop@one.example:6380,two.example:6380?password_file=/run/secrets/cache"
 wan:
   rtt: { us-east|eu-central: 90 }
+links:
+  relayRegions: [eu-central]
+  bulkMbitMax: 0.1
 access:
   mode: log
   tokens:
