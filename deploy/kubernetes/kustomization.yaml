@@ -19,4 +19,4 @@ generatorOptions:
 images:
   - name: meridian
     newName: registry.example/meridian
-    newTag: 0.5.0
+    newTag: 0.6.0
