@@ -2,6 +2,7 @@ import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run, Spec } from '../runner/parts.ts';
 import { Caches } from './caches.ts';
 import { Drops } from './drops.ts';
+import { heldMessages } from './held-messages.ts';
 import { LayoutChanges } from './layout-changes.ts';
 import { lossyCalls } from './lossy-calls.ts';
 import { NamespaceMoves } from './namespace-moves.ts';
@@ -51,6 +52,12 @@ export const FAULTS: Readonly<Record<string, Spec<Fault>>> = {
     excludes: ['layout-changes', 'namespace-moves'],
   },
   'lossy-calls': { about: 'single calls are lost or late', create: lossyCalls, share: 0.12 },
+  'held-messages': {
+    about: 'a message, or one lane of one direction, is held for up to 30 seconds while others pass',
+    create: heldMessages,
+    share: 0.15,
+    isDrawnLast: true,
+  },
   'cache-faults': {
     about: 'a cache in front of the shared database stalls, is emptied and fails over',
     create: ({ cluster, fail }, random) => (cluster.caches = new Caches(cluster.time, random, fail)),

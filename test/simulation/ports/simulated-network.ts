@@ -43,6 +43,9 @@ export class SimulatedNetwork {
   delayMs: (from: NodeName, to: NodeName) => number;
   /** Messages that are always lost. */
   isLost: (from: NodeName, to: NodeName, message: Message) => boolean = () => false;
+  /** Asked when a message is about to arrive. With a promise, it arrives once that resolves, unless its connection has broken by then. */
+  heldUntil: (from: NodeName, to: NodeName, message: Message, lane: Lane) => Promise<void> | undefined = () =>
+    undefined;
   /** Called with every message that a node sends, even if it is lost. */
   inspect: (from: NodeName, to: NodeName, message: Message) => void = () => undefined;
   /** How much longer than an urgent message one of the bulk lane takes. */
@@ -184,7 +187,7 @@ export class SimulatedNetwork {
     if (this.#random.chance(reordering)) atMs += this.#random.between(0, 20 * jitterMs);
     else atMs = Math.max(atMs, link.lastArrivalMs[lane]);
     link.lastArrivalMs[lane] = Math.max(atMs, link.lastArrivalMs[lane]);
-    this.#time.at(atMs - this.#time.nowMs, () => {
+    const arrive = (): void => {
       // The connection broke while the message was on its way.
       if (this.link(from, to) !== link || !link.isUp || this.#isCut(from, to)) return;
       this.delivered += 1;
@@ -192,6 +195,11 @@ export class SimulatedNetwork {
       const received = this.#received(message);
       if (received) this.#endpoints.get(to)?.take((handler) => handler.onMessage(from, received));
       else this.#disconnect(from, to, 'it sent an invalid message');
+    };
+    this.#time.at(atMs - this.#time.nowMs, () => {
+      const held = this.heldUntil(from, to, message, lane);
+      if (held) void held.then(() => this.#time.at(0, arrive));
+      else arrive();
     });
   }
 

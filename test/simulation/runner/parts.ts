@@ -82,6 +82,8 @@ export interface PartSpec extends Rules {
   readonly about: string;
   /** How likely a seed is to draw it. */
   readonly share: number;
+  /** Such a fault is drawn after all other parts, so the seeds that do not draw it run as if it did not exist. */
+  readonly isDrawnLast?: true;
   /** The faults of a run last about as long as the longest of these. */
   readonly faultsMs?: number;
   /** After every few faults, the cluster gets up to the longest of these without a new one. */

@@ -36,9 +36,10 @@ export function drawPlan(names: readonly string[], random: SeededRandom): Plan {
   if (refusal) throw new Error(refusal);
   let plan = withNeeds(names);
   const hasOneOf = (table: object): boolean => [...plan].some((name) => name in table);
-  const drawFrom = (table: Readonly<Record<string, PartSpec>>): void => {
+  const drawFrom = (table: Readonly<Record<string, PartSpec>>, isLast = false): void => {
+    const parts = Object.entries(table).filter(([, { isDrawnLast = false }]) => isDrawnLast === isLast);
     // In random order, so that of two parts that exclude each other neither is preferred.
-    for (const [name, { share }] of random.shuffled(Object.entries(table))) {
+    for (const [name, { share }] of random.shuffled(parts)) {
       const more = random.chance(share) ? withNeeds([...plan, name]) : plan;
       if (!conflictIn(more)) plan = more;
     }
@@ -51,8 +52,10 @@ export function drawPlan(names: readonly string[], random: SeededRandom): Plan {
       drawFrom(WORKLOADS);
     } while (writersIn(plan) === 0 || writersIn(plan) > countMax);
   }
-  if (!hasOneOf(FAULTS) && !names.includes('calm') && !random.chance(CALM_SHARE)) drawFrom(FAULTS);
+  const drawsFaults = !hasOneOf(FAULTS) && !names.includes('calm') && !random.chance(CALM_SHARE);
+  if (drawsFaults) drawFrom(FAULTS);
   if (!names.includes('plain')) drawFrom(SETTINGS);
+  if (drawsFaults) drawFrom(FAULTS, true);
   return new Set(Object.keys(PARTS).filter((name) => plan.has(name)));
 }
 
