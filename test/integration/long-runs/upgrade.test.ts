@@ -37,7 +37,7 @@ describe(`after an upgrade from ${OLDEST_PEER} is finished`, () => {
   afterAll(() => server?.remove());
 
   const stores = [
-    ['an embedded store', 'written by another version (format 6)', () => 'us-1'],
+    ['an embedded store', 'written by another version (format 7)', () => 'us-1'],
     [
       'a store on PostgreSQL',
       'made by a newer version (0005_protocol_13)',

@@ -9,21 +9,30 @@ import type { Fault, Run } from '../runner/parts.ts';
 const FINISH_TRIES = 3;
 const FINISH_MS = 5_000;
 
+/** The versions of the earlier releases that nodes talk to. */
+const FORMER_VERSIONS = Array.from(
+  { length: PROTOCOL_VERSION - PROTOCOL_VERSION_MIN },
+  (_, at) => PROTOCOL_VERSION_MIN + at,
+);
+
 /**
- * An upgrade under faults. The previous release made the cluster. Nodes change between its program and this one at random times,
+ * An upgrade under faults. One of the earlier releases made the cluster. Nodes change between its program and this one at random times,
  * and now and then somebody tries to finish the upgrade.
  */
 export class Upgrades implements Fault {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #tell: (line: string) => void;
+  /** The protocol version of the release that made the cluster. */
+  readonly #former: number;
   #isOver = false;
 
   constructor({ cluster, tell }: Run, random: SeededRandom) {
     this.#cluster = cluster;
     this.#random = random;
     this.#tell = tell;
-    for (const member of cluster.members) member.protocol = PROTOCOL_VERSION_MIN;
+    this.#former = random.pick(FORMER_VERSIONS);
+    for (const member of cluster.members) member.protocol = this.#former;
     cluster.installsNeededProgram = true;
   }
 
@@ -37,10 +46,10 @@ export class Upgrades implements Fault {
   }
 
   async #changeProgram(member: Member): Promise<void> {
-    const isOld = member.protocol === PROTOCOL_VERSION_MIN;
+    const isOld = member.protocol === this.#former;
     // More often forward than back, so that at times all run the new one.
     if (!isOld && this.#random.chance(0.7)) return;
-    member.protocol = isOld ? PROTOCOL_VERSION : PROTOCOL_VERSION_MIN;
+    member.protocol = isOld ? PROTOCOL_VERSION : this.#former;
     this.#tell(`${member.name} goes on with version ${member.protocol}`);
     if (!member.process) return;
     this.#cluster.crash(member);

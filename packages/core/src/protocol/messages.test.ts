@@ -9,10 +9,11 @@ import * as wire from './messages.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from './protocol.ts';
 import { wireShapes } from './wire-shapes.testing.ts';
 
-/** Hash of the message shapes of each protocol version. Add lines for new versions, but never change one. */
+/** Hash of the message shapes of each protocol version. Add lines for new versions, but never change one that was released. */
 const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
   12: 'c063af8693745a11bdd5d49f0c5124afa89caa29a31dcf555112534db9b2a205',
   13: '36cba5b8bdd0ecd2b86142cf7b37aed09bcc8bdd719232d8f5244f088f6a6df1',
+  14: '36cba5b8bdd0ecd2b86142cf7b37aed09bcc8bdd719232d8f5244f088f6a6df1',
 };
 
 /** All versions that this program supports. */

@@ -5,8 +5,9 @@
  * 12. Release 0.4.0. Messages can end with extra fields, and receivers skip messages of unknown kinds.
  * 13. Values and changes note the life of the key that they belong to, and a value keeps the context of its write. Bulk data has a
  *     lane of its own, large rows travel as deltas, and a third node can carry a connection. A replica can promise and accept in one step.
+ * 14. Release 0.6.0. Stores that require it refuse 0.5.0, whose use of LevelDB can lose writes.
  */
-export const PROTOCOL_VERSION = 13;
+export const PROTOCOL_VERSION = 14;
 
 /** The oldest version that nodes speak: that of release 0.4.0. Its features are always on. */
 export const PROTOCOL_VERSION_MIN = 12;
@@ -25,3 +26,6 @@ export const OFFERS_SINCE = 13;
 
 /** The first version whose nodes know zones, `partitionBy` and short session tokens, and take steps on several keys from each other. */
 export const REGIONS_SINCE = 13;
+
+/** The first version whose nodes keep the snapshots of LevelDB away from its compactions. */
+export const SOUND_STORES_SINCE = 14;

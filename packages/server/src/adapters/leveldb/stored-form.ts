@@ -1,5 +1,5 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
-import { LIVES_SINCE } from '@meridian/core/protocol/protocol';
+import { LIVES_SINCE, SOUND_STORES_SINCE } from '@meridian/core/protocol/protocol';
 import { xxh32 } from '@node-rs/xxhash';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Row } from '../commit-batch.ts';
@@ -40,16 +40,17 @@ export const NOTHING = Buffer.alloc(0);
 
 /** The first version of this layout. Versions 1 to 3 were those of earlier releases, which used LMDB. */
 export const FIRST_FORMAT = 4;
-export const NEWEST_FORMAT = 6;
+export const NEWEST_FORMAT = 7;
 /** From this format on, each row is written with a checksum of its own. */
 export const CHECKSUM_FORMAT = 6;
 
 /**
- * The format of a store that requires the protocol `version`. A higher number keeps out the releases that
- * cannot read the records: 5 keeps out 0.3.0, and 6 keeps out 0.4.0.
+ * The format of a store that requires the protocol `version`. A higher number keeps out earlier releases: 5 keeps out 0.3.0,
+ * 6 keeps out 0.4.0, and 7 keeps out 0.5.0. Formats 6 and 7 differ only in their number.
  */
 export function formatFor(version: number): number {
-  return version >= LIVES_SINCE ? NEWEST_FORMAT : 5;
+  if (version >= SOUND_STORES_SINCE) return 7;
+  return version >= LIVES_SINCE ? 6 : 5;
 }
 
 export function isKnownFormat(format: number): boolean {

@@ -48,6 +48,8 @@ const MIGRATIONS_AFTER_UPGRADE: readonly LaterMigration[] = [
   { since: 12, name: '0004_protocol_12', migration: [] },
   // Changes no table. Records may now note the lives of a key, which release 0.4.0 cannot read.
   { since: 13, name: '0005_protocol_13', migration: [] },
+  // Changes no table. Nodes now rely on rules that release 0.5.0 does not follow.
+  { since: 14, name: '0006_protocol_14', migration: [] },
 ];
 
 /**

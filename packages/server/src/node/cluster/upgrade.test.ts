@@ -1,6 +1,6 @@
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { PING } from '@meridian/core/protocol/messages';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, REGIONS_SINCE } from '@meridian/core/protocol/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -8,10 +8,14 @@ const NODES = ['us-1', 'eu-1', 'ap-1'];
 /** Nodes tell each other their versions every half second. */
 const TOLD_MS = 1_500;
 
-/** Runs `play` on a cluster that the previous release made, and whose nodes still run it. */
-async function onReleased(regions: Regions, play: (cluster: TestCluster) => Promise<void>): Promise<void> {
+/** Runs `play` on a cluster that an earlier release made, and whose nodes still run it. */
+async function onReleased(
+  regions: Regions,
+  play: (cluster: TestCluster) => Promise<void>,
+  protocol = PROTOCOL_VERSION_MIN,
+): Promise<void> {
   const released = (cluster: TestCluster) => {
-    for (const member of cluster.simulated.members) member.protocol = PROTOCOL_VERSION_MIN;
+    for (const member of cluster.simulated.members) member.protocol = protocol;
   };
   await onCluster(regions, play, released);
 }
@@ -29,11 +33,13 @@ const isOn = (cluster: TestCluster) => (node: string) =>
 const increment = (cluster: TestCluster, node: string) =>
   codeOf(cluster.node(node).service.keyValues.edit('default', 'n', { kind: 'increment', by: 1 }, optionsOf()));
 
-describe('an upgrade from the previous release', () => {
+describe.each([PROTOCOL_VERSION_MIN, REGIONS_SINCE])('an upgrade from protocol %i', (former) => {
+  const onFormer = (play: (cluster: TestCluster) => Promise<void>) => onReleased(THREE_REGIONS, play, former);
+
   it('keeps all nodes together, and lets each go back until it is finished', async () => {
-    await onReleased(THREE_REGIONS, async (cluster) => {
+    await onFormer(async (cluster) => {
       await cluster.put('us-1', 'k', 'written by the release');
-      for (const [step, protocol] of [PROTOCOL_VERSION, PROTOCOL_VERSION_MIN].entries()) {
+      for (const [step, protocol] of [PROTOCOL_VERSION, former].entries()) {
         for (const node of NODES) {
           await restart(cluster, node, protocol);
           await cluster.settle();
@@ -42,13 +48,13 @@ describe('an upgrade from the previous release', () => {
           await cluster.settle();
           for (const reader of NODES) expect(await cluster.get(reader, 'k')).toEqual([value]);
         }
-        for (const node of NODES) expect(cluster.member(node).disk.versionNeeded).toBe(PROTOCOL_VERSION_MIN);
+        for (const node of NODES) expect(cluster.member(node).disk.versionNeeded).toBe(former);
       }
     });
   });
 
   it('names the nodes that it waits for, and is refused until they are upgraded', async () => {
-    await onReleased(THREE_REGIONS, async (cluster) => {
+    await onFormer(async (cluster) => {
       await restart(cluster, 'us-1', PROTOCOL_VERSION);
       await cluster.settle();
       const us = cluster.node('us-1');
@@ -59,12 +65,12 @@ describe('an upgrade from the previous release', () => {
       await cluster.settle();
       expect(us.service.upgrade.status().waitingFor).toEqual(['ap-1']);
       expect(await codeOf(us.service.upgrade.finish(optionsOf()))).toBe('UPGRADE_NOT_READY');
-      expect(cluster.member('us-1').disk.versionNeeded).toBe(PROTOCOL_VERSION_MIN);
+      expect(cluster.member('us-1').disk.versionNeeded).toBe(former);
     });
   });
 
   it('closes every store and connection to the release once it is finished', async () => {
-    await onReleased(THREE_REGIONS, async (cluster) => {
+    await onFormer(async (cluster) => {
       for (const node of NODES) await restart(cluster, node, PROTOCOL_VERSION);
       await cluster.settle();
       for (const node of NODES)
@@ -72,7 +78,7 @@ describe('an upgrade from the previous release', () => {
       expect(await cluster.node('eu-1').service.upgrade.finish(optionsOf())).toMatchObject({ isFinished: true });
       await cluster.time.sleep(TOLD_MS);
       expect(NODES.filter(isOn(cluster))).toEqual(NODES);
-      await expect(restart(cluster, 'ap-1', PROTOCOL_VERSION_MIN)).rejects.toThrow(`needs version ${PROTOCOL_VERSION}`);
+      await expect(restart(cluster, 'ap-1', former)).rejects.toThrow(`needs version ${PROTOCOL_VERSION}`);
       // Neither does a node that comes back with an empty disk reach the others.
       cluster.wipe('ap-1');
       await cluster.start('ap-1');
@@ -85,7 +91,7 @@ describe('an upgrade from the previous release', () => {
   });
 
   it('turns nothing on before every store is known to refuse the release', async () => {
-    await onReleased(THREE_REGIONS, async (cluster) => {
+    await onFormer(async (cluster) => {
       for (const node of NODES) await restart(cluster, node, PROTOCOL_VERSION);
       await cluster.settle();
       cluster.passes = (from, _to, message) => from !== 'ap-1' || message[0] !== PING;
@@ -100,7 +106,7 @@ describe('an upgrade from the previous release', () => {
   });
 
   it('is finished everywhere though the node that does it dies in the middle', async () => {
-    await onReleased(THREE_REGIONS, async (cluster) => {
+    await onFormer(async (cluster) => {
       for (const node of NODES) await restart(cluster, node, PROTOCOL_VERSION);
       await cluster.settle();
       const finishing = codeOf(cluster.node('us-1').service.upgrade.finish(optionsOf()));
@@ -114,6 +120,40 @@ describe('an upgrade from the previous release', () => {
       expect(NODES.filter(isOn(cluster))).toEqual(NODES);
     });
   });
+});
+
+describe('the features of 0.5.0', () => {
+  async function expectOnlyThose(cluster: TestCluster): Promise<void> {
+    for (const node of NODES) {
+      const { namespaces } = cluster.node(node).service;
+      expect(await codeOf(namespaces.put(`at-${node}`, { partitionBy: 'tag' }, optionsOf()))).toBe('no error');
+      expect(cluster.member(node).disk.versionNeeded).toBe(REGIONS_SINCE);
+    }
+  }
+
+  it('stay on while each node gets this version and a new disk', () =>
+    onReleased(
+      THREE_REGIONS,
+      async (cluster) => {
+        for (const node of NODES) {
+          cluster.wipe(node);
+          await restart(cluster, node, PROTOCOL_VERSION);
+          await cluster.settle();
+          await expectOnlyThose(cluster);
+        }
+      },
+      REGIONS_SINCE,
+    ));
+
+  it('are turned on by a node of 0.5.0 that finishes its upgrade beside newer nodes', () =>
+    onReleased(THREE_REGIONS, async (cluster) => {
+      for (const node of NODES) await restart(cluster, node, node === 'us-1' ? REGIONS_SINCE : PROTOCOL_VERSION);
+      await cluster.settle();
+      await cluster.node('us-1').service.upgrade.finish(optionsOf());
+      await cluster.settle();
+      await expectOnlyThose(cluster);
+      expect(cluster.node('eu-1').service.upgrade.status()).toMatchObject({ isFinished: false, waitingFor: ['us-1'] });
+    }));
 });
 
 describe('a new cluster', () => {

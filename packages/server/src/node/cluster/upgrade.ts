@@ -277,13 +277,14 @@ export class Upgrade implements UpgradeService {
     // Make the store require the protocol version first, and only then record that in its metadata. If the second write is lost, both steps
     // are repeated later, which is harmless.
     await store.requireVersion(version);
-    await this.#keep({ needed: version });
+    // A node of 0.5.0 and one of this release may finish an upgrade at once, each to its own version. The lower must not undo the higher.
+    await this.#keep({ needed: Math.max(this.#noted.needed, version) });
     transport.requireVersion(version);
   }
 
   async #enable(version: number): Promise<void> {
     await this.#require(version);
-    await this.#keep({ neededByAll: version });
+    await this.#keep({ neededByAll: Math.max(this.#noted.neededByAll, version) });
     this.#parts.log.info({ protocol: version }, 'all nodes need this version now');
   }
 
