@@ -322,4 +322,15 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('transaction-backups', 'removalBetweenCopies'),
   },
+  'meeting-node-outside-placement': {
+    rule: 'the meeting node lies in a region of its namespace',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/busy-keys/hot-keys.ts',
+        find: 'if (!catalog.isPlacedIn(namespace, peer.region)) continue;',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('residency', 'namespaceMovesAwayFromItsMeetingNode'),
+  },
 };

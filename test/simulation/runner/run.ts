@@ -1,6 +1,7 @@
 import { inspect } from 'node:util';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';
+import { checkResidency } from '../cluster/residency.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { Trace } from '../cluster/trace.ts';
 import { RECOVERY_MS, until, untilLagEnds } from '../cluster/waits.ts';
@@ -49,6 +50,8 @@ class Runner implements Run {
     configure(this.cluster, this.has, this.#random.fork());
     this.workloads.push(...this.#create(WORKLOADS));
     this.#faults.push(...this.#create(FAULTS));
+    const namespaces = this.workloads.flatMap((workload) => workload.namespaces);
+    checkResidency(this.cluster, namespaces, this.fail);
   }
 
   #create<Part>(table: Readonly<Record<string, Spec<Part>>>): readonly Part[] {

@@ -57,7 +57,9 @@ export class HotKeys {
   /** Notes what another node has said. It is not passed on, or nodes would keep a key hot by telling each other. */
   onTold(key: RecordKey, isChanging: boolean): void {
     this.#heated(key, isChanging);
-    this.#notices.tellDistance(key);
+    // Nodes up to release 0.5.0 may choose any node that reports a distance.
+    if (this.#context.catalog.isPlacedIn(namespaceIdOf(key), this.#context.self.region))
+      this.#notices.tellDistance(key);
   }
 
   #heated(key: RecordKey, isChanging: boolean): Heat {
@@ -104,12 +106,14 @@ export class HotKeys {
 
   /**
    * Returns the meeting node, which is the live node nearest to a majority and to the other replicas, or `undefined` if this node is it. For a
-   * request on a single key, it is chosen among the replicas of that key.
+   * request on a single key, it is chosen among the replicas of that key. It gets the values of other nodes' clients, so it always lies in
+   * a region of the namespace. A node outside these regions gets `undefined` only if it knows no such node.
    */
   meetingPeer(namespace: NamespaceId, key?: RecordKey): Peer | undefined {
     const { catalog, localStore, peers, self } = this.#context;
     // The others pass over a node whose disk fails, so it must do so too.
-    const isUnfit = localStore.isStalled || localStore.failure !== undefined;
+    const isUnfit =
+      localStore.isStalled || localStore.failure !== undefined || !catalog.isPlacedIn(namespace, self.region);
     const distanceOf = (node: NodeName): number | undefined => this.#notices.distanceMs(namespace, node);
     const stepOf = (node: NodeName): number =>
       node === self.node && isUnfit
@@ -119,6 +123,7 @@ export class HotKeys {
     for (const peer of peers.all()) {
       if (!peers.isLive(peer) || peers.isQuiet(peer) || !peer.isServing || distanceOf(peer.node) === undefined)
         continue;
+      if (!catalog.isPlacedIn(namespace, peer.region)) continue;
       if (key && !catalog.replicas(key).some(({ store }) => store === peer.storeName)) continue;
       const other = best?.node ?? self.node;
       if (stepOf(peer.node) < stepOf(other) || (stepOf(peer.node) === stepOf(other) && peer.node < other)) best = peer;

@@ -27,6 +27,9 @@ type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' 
 /**
  * Chooses the node that runs a transaction. If one of the keys is hot, that is the meeting node. Otherwise it is this node, unless this
  * node's store holds none of the keys, in which case the transaction is forwarded to a replica.
+ *
+ * A node outside the regions of the namespace never runs one. It would get values that its client has not asked for, such as those of the
+ * transactions that it has to decide.
  */
 export class TransactionRouting {
   readonly #context: Dependencies;
@@ -53,6 +56,8 @@ export class TransactionRouting {
     const [first] = keys;
     if (!isHot && first && !keys.some((key) => catalog.isReplicaHere(key)))
       return this.#atReplica(transaction, call, first);
+    if (first && !catalog.isPlacedIn(call.namespace, self.region))
+      return (await this.#atMeeting(transaction, call)) ?? this.#atReplica(transaction, call, first);
     const mayStay = !isHot || this.#turns.has(turnOf(transaction, call)) || !this.#hotKeys.meetingPeer(call.namespace);
     const routed =
       (mayStay && (await this.#here(transaction, call, self.node, false))) ||
@@ -133,7 +138,7 @@ export class TransactionRouting {
 
   /**
    * Forwards the transaction to the meeting node. Returns `undefined` if that had no effect, so that it is safe to run the transaction
-   * here.
+   * elsewhere.
    */
   async #atMeeting(transaction: Transaction, call: NamespaceCall): Promise<Routed | undefined> {
     const peer = this.#hotKeys.meetingPeer(call.namespace);
@@ -171,8 +176,7 @@ export class TransactionRouting {
 
   async onCall(from: NodeName, sent: TransactCall, requestId: string, deadline: Deadline): Promise<TransactResult> {
     const call = { namespace: sent[1], requestId, deadline };
-    const known = this.#context.catalog.byId(call.namespace);
-    if (!known || known === 'dropped') throw noReplicaHere();
+    if (!this.#context.catalog.isPlacedIn(call.namespace, this.#context.self.region)) throw noReplicaHere();
     const transaction = transactionIn(sent);
     for (const key of sent[7]) this.#hotKeys.onAsked(recordKey(call.namespace, key), from, false);
     const routed = (await this.#here(transaction, call, from, true)) as Routed;

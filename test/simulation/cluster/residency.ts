@@ -1,0 +1,102 @@
+import { type NamespaceId, type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import type { Placement } from '@meridian/core/cluster/placement/layout';
+import * as asked from '@meridian/core/protocol/calls';
+import * as wire from '@meridian/core/protocol/messages';
+import { messageCodec } from '@meridian/server/adapters/tcp/message-codec';
+import { BulkReceiver } from '@meridian/server/node/links/bulk-receiver';
+import { InvariantBroken } from './invariant-broken.ts';
+import type { SimulatedCluster } from './simulated-cluster.ts';
+import type { SimulatedNamespace } from './targets.ts';
+
+type Placed = Pick<SimulatedNamespace, 'name' | 'placement'>;
+
+/**
+ * Checks each message from now on: the values of a namespace go to no region outside its placement, except to answer a client there. So
+ * nobody sends such a region rows or writes, and it makes no call by which replicas get values from each other.
+ *
+ * A region that a namespace has moved away from stays allowed, because messages from before the move may still wait for their link.
+ */
+export function checkResidency(
+  cluster: SimulatedCluster,
+  namespaces: readonly Placed[],
+  fail: (error: InvariantBroken) => void,
+): void {
+  const confined = namespaces
+    .filter(({ placement }) => placement !== 'all')
+    .map(({ name, placement }) => ({ name, placement, placements: new Set([placement]) }));
+  if (confined.length === 0) return;
+  const whole = reassembler(cluster);
+
+  function check(receiver: NodeName, ids: readonly NamespaceId[], message: wire.Message): void {
+    for (const id of ids) {
+      const namespace = confined.find(({ name }) => id.startsWith(`${name}.`));
+      const member = namespace && cluster.members.find(({ name }) => name === receiver);
+      if (!member || [...namespace.placements].some((placement) => includes(placement, member.region))) continue;
+      const how = message[0] === wire.REQUEST ? `a call of kind ${message[4][0]}` : `a message of kind ${message[0]}`;
+      fail(new InvariantBroken(12, `${how} takes values of "${namespace.name}" to ${receiver}, outside its placement`));
+    }
+  }
+
+  const { inspect } = cluster.network;
+  cluster.network.inspect = (from, to, sent) => {
+    inspect(from, to, sent);
+    for (const { placement, placements } of confined)
+      for (const later of cluster.moved.get(placement) ?? []) placements.add(later);
+    const message = sent[0] === wire.FRAGMENT ? whole(from, to, sent) : sent;
+    if (message) check(to, carriedBy(message), message);
+    if (message?.[0] === wire.REQUEST) check(from, keysFetchedBy(message[4]).map(namespaceIdOf), message);
+  };
+}
+
+function includes(placement: Placement, region: string): boolean {
+  return placement === 'all' || (placement[region] ?? 0) > 0;
+}
+
+/** The function returns a large message once it has been given all of its fragments. */
+function reassembler({ network }: SimulatedCluster) {
+  const receivers = new WeakMap<object, BulkReceiver>();
+  return (from: NodeName, to: NodeName, fragment: wire.Fragment): wire.Message | undefined => {
+    const link = network.link(from, to);
+    const receiver = receivers.get(link) ?? new BulkReceiver();
+    receivers.set(link, receiver);
+    const bytes = receiver.onFragment(fragment);
+    return bytes && messageCodec.unpack(bytes);
+  };
+}
+
+/** The namespaces whose values a message brings to its receiver. Answers are judged by their calls. */
+function carriedBy(message: wire.Message): readonly NamespaceId[] {
+  switch (message[0]) {
+    case wire.REPLICATION_BATCH:
+      return wire.rowsOf(message).map(([key]) => namespaceIdOf(key));
+    case wire.PUBLISHED:
+      return message[3].map(([namespace]) => namespace);
+    case wire.REQUEST:
+      return message[4][0] === asked.TRANSACT ? [message[4][1]] : keysWrittenBy(message[4]).map(namespaceIdOf);
+    default:
+      return [];
+  }
+}
+
+function keysWrittenBy(call: asked.Call): readonly RecordKey[] {
+  switch (call[0]) {
+    case asked.WRITE:
+    case asked.CHANGE:
+      return [call[1]];
+    case asked.WRITE_MANY:
+    case asked.WRITE_STEP:
+      return call[1].map(([[, key]]) => key);
+    case asked.MERGE:
+      return call[1].map(([key]) => key);
+    case asked.REGISTER:
+      return call[1];
+    default:
+      return [];
+  }
+}
+
+/** The keys whose values the answer brings to the caller, although no client has asked for them. */
+function keysFetchedBy(call: asked.Call): readonly RecordKey[] {
+  if (call[0] === asked.INSPECT) return [call[1]];
+  return call[0] === asked.FETCH || call[0] === asked.REGISTER ? call[1] : [];
+}
