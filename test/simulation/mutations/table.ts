@@ -10,6 +10,7 @@ import { OFFER_MUTATIONS } from './offers.ts';
 import { REGION_MUTATIONS } from './region.ts';
 import { REGISTER_MUTATIONS } from './registers.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
+import { RIGHTS_MUTATIONS } from './rights.ts';
 import { SHARING_MUTATIONS } from './sharing.ts';
 import { STEP_MUTATIONS } from './steps.ts';
 import { TRANSACTION_MUTATIONS } from './transactions.ts';
@@ -22,6 +23,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...LAW_MUTATIONS,
   ...WATCH_MUTATIONS,
   ...TRANSACTION_MUTATIONS,
+  ...RIGHTS_MUTATIONS,
   ...STEP_MUTATIONS,
   ...REGION_MUTATIONS,
   ...COUNTER_MUTATIONS,

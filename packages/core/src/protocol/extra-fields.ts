@@ -121,6 +121,8 @@ export const EXTRA = {
   life: 37,
   /** DECIDED: the sender's distance from the replicas of each namespace that the notice is about, in the shape `toldDistances`. */
   distances: 38,
+  /** REQUEST with a TRANSACT: `Transaction.readOnlyKeys`, in the shape `sentReadOnlyKeys`. A node that skips it gives turns on them too. */
+  readOnlyKeys: 52,
 } as const;
 /**
  * The versions that a node announces. Fields:
@@ -217,6 +219,7 @@ export type AnnouncedLinks = ValueOf<typeof announcedLinks>;
  */
 export const sentTurn = tuple(flag, nullable(text(64)), nullable(whole));
 export type SentTurn = ValueOf<typeof sentTurn>;
+export const sentReadOnlyKeys = list(text(1024), 1_000);
 export const HOT_KEYS_TOLD_MAX = 64;
 /** Each key, and whether it is being changed or only read. */
 export const toldHotKeys = list(tuple(recordKey, flag), HOT_KEYS_TOLD_MAX);

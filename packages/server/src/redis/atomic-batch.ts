@@ -70,9 +70,9 @@ export async function inAtomicBatch(
  * just found, unless they take turns.
  */
 async function searchInTurn(step: AtomicBatch): Promise<Reply> {
-  const { door, budget, name, options } = step.space;
+  const { door, budget, name, options, service } = step.space;
   const untilMs = door.clock.wallMs() + options.timeoutMs;
-  const keys = step.read.map((key) => `${name} ${key}`);
+  const keys = step.read.filter((key) => service.mayChange(name, key)).map((key) => `${name} ${key}`);
   const [outcome] = await door.searches.run(keys, budget.queue, () =>
     Promise.allSettled([door.clock.wallMs() < untilMs ? search(step) : Promise.reject(NO_TURN)]),
   );

@@ -137,13 +137,44 @@ describe('a Redis client with some rights', () => {
     const neighbour = connect();
     await neighbour.pipeline('AUTH neighbours', 'MSET mine/a 1 mine/b 2', ...flood);
     const replies = await neighbour.pipeline(
+      'AUTH keepers',
       'SCRIPT FLUSH',
       `SCRIPT EXISTS ${sha}`,
       'AUTH default-1 neighbours',
       'SCRIPT FLUSH',
     );
-    expect(replies).toEqual(['+OK', [0], '+OK', expect.stringContaining('-NOPERM')]);
+    expect(replies).toEqual(['+OK', '+OK', [0], '+OK', expect.stringContaining('-NOPERM')]);
     expect(await admin.pipeline(`SCRIPT EXISTS ${sha}`, `SCAN ${cursor}`)).toEqual([[1], ['0', ['b']]]);
+  });
+
+  it.each(['readers', 'neighbours'])(
+    'flushes no scripts unless it may write the whole namespace: %s',
+    async (token) => {
+      const { connect } = await openResp({ rules: RULES });
+      const [, sha] = await connect().pipeline('AUTH admins', ['SCRIPT', 'LOAD', UNLOCK]);
+      const replies = await connect().pipeline(`AUTH ${token}`, 'SCRIPT FLUSH', `SCRIPT EXISTS ${sha as string}`);
+      expect(replies).toEqual(['+OK', expect.stringContaining('-NOPERM'), [1]]);
+    },
+  );
+
+  it('holds up no script that looks for the keys which its own script may only read', async () => {
+    const { connect, service } = await openResp({ rules: RULES });
+    const [isHeld, mayGoOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const update = service.severalKeys.update.bind(service.severalKeys);
+    service.severalKeys.update = async (...args) => {
+      service.severalKeys.update = update;
+      isHeld.resolve();
+      await mayGoOn.promise;
+      return update(...args);
+    };
+    const read = connect().pipeline('AUTH readers', ['EVAL', "return redis.call('GET', 'n')", '0']);
+    await isHeld.promise;
+    expect(await connect().pipeline('AUTH admins', ['EVAL', "return redis.call('INCR', 'n')", '0'])).toEqual([
+      '+OK',
+      1,
+    ]);
+    mayGoOn.resolve();
+    expect(await read).toEqual(['+OK', '1']);
   });
 
   it('cannot make a database, and does not stay in the one before', async () => {

@@ -31,6 +31,8 @@ export interface Transaction {
   readonly idempotencyRecord: IdempotencyRecordPlace | undefined;
   /** Set for a read that is followed by a commit of the same keys. */
   readonly isForUpdate: boolean;
+  /** The keys that the client has no right to change. The transaction neither gets a turn on them nor stands in line for one. */
+  readonly readOnlyKeys?: readonly string[] | undefined;
   /** Set if the transaction may only be answered from an existing idempotency record, and must not be applied, for example as the quota is full. */
   readonly isOnlyRepeat: boolean;
 }

@@ -37,7 +37,7 @@ export interface Client {
 }
 
 /** The names of the sub-services of `Service`: the members whose methods answer clients' calls. */
-type Part = Exclude<keyof Service, 'node' | 'region' | 'client' | 'permit' | 'checkAhead'>;
+type Part = Exclude<keyof Service, 'node' | 'region' | 'client' | 'permit' | 'checkAhead' | 'mayChange'>;
 
 const RIGHTS: { readonly [Name in Part]: Rights<Service[Name]> } = {
   keyValues: KEY_VALUE_RIGHTS,
@@ -89,6 +89,7 @@ export function guardedService(service: Service, client: Client, mode: AccessMod
       if (act !== undefined) log.acted(caller, client.name, act, undefined, 'allowed');
     },
     checkAhead: (wanted, caller) => guard.checkAhead(wanted, caller),
+    mayChange: (namespace, key) => guard.mayChange(namespace, key),
   };
 }
 
@@ -152,6 +153,15 @@ class ClientGuard implements Guard {
 
   sees({ name }: { readonly name: string }): boolean {
     return this.mode === 'log' || allowsAnythingIn(this.#client.permissions, name);
+  }
+
+  mayChange(namespace: string, key: string): boolean {
+    const { permissions } = this.#client;
+    return (
+      this.mode === 'log' ||
+      allows(permissions, 'write', namespace, key) ||
+      allows(permissions, 'delete', namespace, key)
+    );
   }
 
   mayChangeIn(namespace: string): boolean {

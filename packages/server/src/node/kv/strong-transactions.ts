@@ -66,7 +66,7 @@ export class StrongTransactions {
     session: SessionToken,
     request: RunningRequest,
   ): Promise<Committed> {
-    const { requestId, deadline, conditions } = request;
+    const { requestId, deadline, conditions, readOnlyKeys } = request;
     checkBytes(prepared.map(({ asked }) => asked));
     const steps = prepared.map((operation) => stepOf(namespace, operation));
     const idempotencyRecord =
@@ -83,7 +83,14 @@ export class StrongTransactions {
           );
     const refusal = prepared.find((operation) => operation.refusal)?.refusal;
     const isForUpdate = commit.forUpdate === true && isReadOnly({ steps });
-    const transaction = { steps, session, idempotencyRecord, isForUpdate, isOnlyRepeat: refusal !== undefined };
+    const transaction = {
+      steps,
+      session,
+      idempotencyRecord,
+      isForUpdate,
+      readOnlyKeys,
+      isOnlyRepeat: refusal !== undefined,
+    };
     const { outcome, hasTurn } = await this.#routing.run(transaction, { namespace: namespace.id, requestId, deadline });
     if (outcome.kind === 'no-repeat') throw refusal;
     if (!('results' in outcome)) throw errorOf(outcome, transaction);

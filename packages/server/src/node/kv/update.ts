@@ -83,8 +83,7 @@ export class Updates {
     if (kind === 'step') ensureAtomic(this.#context, namespace, keys, options);
     const { timeoutMs } = options;
     const update = { namespace, kind, read, replaced, updater, deadline: new Deadline(clock, timeoutMs) } as const;
-    const free = kind === 'step' && unlocked.length > 0 ? new Set(unlocked) : undefined;
-    const locked = free ? keys.filter((key) => !free.has(key)) : keys;
+    const locked = without(kind === 'step' ? without(keys, unlocked) : keys, options.readOnlyKeys);
     return await this.#parts.locks.hold({ namespace: name, isExclusive: true, timeoutMs }, locked, () =>
       this.#untilCommitted(
         update,
@@ -138,10 +137,22 @@ export class Updates {
       const readOne = () => reads.read(namespace.name, read[0] as string, options);
       return { answers: [await (updater.schedule ? updater.schedule(readOne) : readOne())] };
     }
-    if (namespace.mode !== 'strong') return { answers: await reads.readTogether(namespace, read, options, 1) };
+    if (namespace.mode !== 'strong') return { answers: await this.#readEventual(namespace, read, options) };
     const operations = read.map((key) => ({ key, action: 'get' as const }));
     const { outcomes, hasTurn } = await writes.commit(namespace.name, { kind, operations, forUpdate: true }, options);
     return { answers: outcomes as readonly ReadAnswer[], hasTurn };
+  }
+
+  /** A read takes its turn on all of its keys. So if the client may change only some, a read of those takes the turn first. */
+  #readEventual(
+    namespace: Namespace,
+    read: readonly string[],
+    options: RequestOptions,
+  ): Found['answers'] | Promise<Found['answers']> {
+    const { reads } = this.#parts;
+    if (!options.turn || !options.readOnlyKeys) return reads.readTogether(namespace, read, options, 1);
+    const inTurn = reads.readTogether(namespace, without(read, options.readOnlyKeys), options, 1);
+    return Promise.resolve(inTurn).then(() => reads.readTogether(namespace, read, { ...options, turn: undefined }, 1));
   }
 
   /** The reads came from one moment, so an update that writes nothing need not check them. */
@@ -159,6 +170,12 @@ export class Updates {
     if (hasTurn) this.#parts.writes.commit(name, commit, options).catch(() => undefined);
     return undefined;
   }
+}
+
+function without(keys: readonly string[], others: readonly string[] | undefined): readonly string[] {
+  if (!others?.length) return keys;
+  const leftOut = new Set(others);
+  return keys.filter((key) => !leftOut.has(key));
 }
 
 function operationsOf(

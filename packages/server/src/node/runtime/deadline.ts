@@ -76,6 +76,7 @@ export function begin(clock: Clock, options: RequestOptions | RunningRequest): R
     inTurn: options.inTurn,
     refusesOverlap: options.refusesOverlap,
     turn: options.turn,
+    readOnlyKeys: options.readOnlyKeys,
     lastWrites: options.lastWrites,
     isLargeStep: options.isLargeStep,
     isTentative: options.isTentative,

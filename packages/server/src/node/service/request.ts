@@ -51,6 +51,8 @@ export interface RequestOptions extends Caller {
    * write with the same name. In a strong namespace, a read that waits with it stands in the line of those who want to create the key.
    */
   readonly turn?: string | undefined;
+  /** The keys of the request that its client has no right to change. It gets no lock or turn on them, because writers would wait for it. */
+  readonly readOnlyKeys?: readonly string[] | undefined;
   /** Shared by the requests of one connection. The node notes its writes here, so that its next message does not overtake them. */
   readonly lastWrites?: Map<StoreId, Sequence> | undefined;
   /** Lets a step in an eventual namespace use `LARGE_STEP_KEYS_MAX` keys, for a caller that cannot divide its work. */

@@ -63,6 +63,8 @@ export interface Guard {
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
   checkAnythingIn(namespace: string, caller: Caller): void;
+  /** Whether the client may write or delete this key. */
+  mayChange(namespace: string, key: string): boolean;
   /** Whether the client may write or delete at least one key of the namespace. */
   mayChangeIn(namespace: string): boolean;
   /** Whether the client may learn that the namespace exists. */
@@ -77,14 +79,25 @@ export const onKey = (...verbs: readonly Verb[]): Right => ({
   },
 });
 
-/** A turn makes writers wait, so it is ignored for a client that has no right to write or delete. */
+/** A turn makes writers wait, so it is ignored for a client that has no right to write or delete the key. */
 export const toReadKey: Right = {
   ...onKey('read'),
   guardArguments: (guard, caller, ...given: unknown[]) =>
-    (caller as RequestOptions).turn === undefined || guard.mayChangeIn(given[0] as string)
+    (caller as RequestOptions).turn === undefined || guard.mayChange(given[0] as string, given[1] as string)
       ? given
       : given.with(-1, { ...caller, turn: undefined }),
 };
+
+/** Returns the options of a call on these keys, with `readOnlyKeys` if the client may not change them all. */
+export function withReadOnlyKeys(
+  guard: Guard,
+  caller: Caller,
+  namespace: string,
+  keys: readonly string[],
+): Caller & Pick<RequestOptions, 'readOnlyKeys'> {
+  const readOnly = keys.filter((key) => !guard.mayChange(namespace, key));
+  return readOnly.length === 0 ? caller : { ...caller, readOnlyKeys: [...new Set(readOnly)] };
+}
 
 export const onNamespace = (act: string): Right => ({
   check: (guard, caller, namespace: string) => guard.check({ verb: 'admin', namespace }, caller),

@@ -58,6 +58,8 @@ export interface Service {
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
   checkAhead(wanted: Wanted | WantedSomewhere, caller: Caller): void;
+  /** Whether the client may write or delete a key. Only then may a front end let others wait for it on that key. */
+  mayChange(namespace: string, key: string): boolean;
 }
 
 /** An authenticated client. */

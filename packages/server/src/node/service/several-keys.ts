@@ -3,7 +3,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { type OperationAnswer, type ReadAnswer, type Updated, type UpdateMutation, verbsFor } from './key-values.ts';
 import type { Outcome } from './outcome.ts';
 import type { RequestOptions } from './request.ts';
-import type { Rights } from './rights.ts';
+import { type Rights, withReadOnlyKeys } from './rights.ts';
 
 /**
  * Reads and writes several distinct keys in one atomic step, in namespaces of both modes.
@@ -115,6 +115,10 @@ export const SEVERAL_KEYS_RIGHTS: Rights<SeveralKeysService> = {
       for (const operation of operations)
         for (const verb of verbsFor(operation)) guard.check({ verb, namespace, key: operation.key }, caller);
     },
+    guardArguments: (guard, caller, namespace: string, operations: readonly StepOperation[]) => {
+      const keys = operations.map(({ key }) => key);
+      return [namespace, operations, withReadOnlyKeys(guard, caller, namespace, keys)];
+    },
   },
   // Which keys an update writes is known only once `decide` has returned, so those rights are checked then.
   update: {
@@ -132,7 +136,7 @@ export const SEVERAL_KEYS_RIGHTS: Rights<SeveralKeysService> = {
         }
         return updated;
       };
-      return [namespace, keys, { decide }, caller];
+      return [namespace, keys, { decide }, withReadOnlyKeys(guard, caller, namespace, keys.read)];
     },
   },
 };

@@ -1,7 +1,7 @@
 import { type Figures, MeridianError } from '@meridian/core/base/errors';
 import { type KeyOperation, type OperationAnswer, verbsFor } from './key-values.ts';
 import type { RequestOptions } from './request.ts';
-import type { Rights } from './rights.ts';
+import { type Rights, withReadOnlyKeys } from './rights.ts';
 
 export interface TransactionService {
   /**
@@ -49,11 +49,11 @@ export const TRANSACTION_RIGHTS: Rights<TransactionService> = {
       for (const operation of operations)
         for (const verb of verbsFor(operation)) guard.check({ verb, namespace, key: operation.key }, caller);
     },
-    // A read for update can make writers wait, so `forUpdate` is ignored for a client that has no right to write or delete.
-    guardArguments: (guard, caller, namespace: string, transaction: AskedTransaction) => [
-      namespace,
-      guard.mayChangeIn(namespace) ? transaction : { ...transaction, forUpdate: false },
-      caller,
-    ],
+    // A read for update reserves ballots for its commit, so `forUpdate` is ignored for a client that has no right to write or delete.
+    guardArguments: (guard, caller, namespace: string, transaction: AskedTransaction) => {
+      const asked = guard.mayChangeIn(namespace) ? transaction : { ...transaction, forUpdate: false };
+      const keys = transaction.operations.map(({ key }) => key);
+      return [namespace, asked, withReadOnlyKeys(guard, caller, namespace, keys)];
+    },
   },
 };

@@ -268,7 +268,7 @@ export class PeerCalls {
       case asked.END_LEASE:
         return this.#targets.grants.onEnd(call);
       case asked.TRANSACT:
-        return this.#targets.transactionRouting.onCall(from, call, requestId, deadline);
+        return this.#targets.transactionRouting.onCall(from, request, call, deadline);
       case asked.INSPECT:
         return this.#targets.tracedReads.onInspect(call, requestId, deadline);
       case asked.RESOLVE:

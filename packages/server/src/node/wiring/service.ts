@@ -121,6 +121,7 @@ export function connectService(
     // These checks allow everything, because `access/` wraps this service and checks permissions before it calls it.
     permit: () => {},
     checkAhead: () => {},
+    mayChange: () => true,
     keyValues,
     severalKeys: new SeveralKeys(context, { namespaces, reads, writes, updates, locks }),
     transactions: new Transactions(writes),

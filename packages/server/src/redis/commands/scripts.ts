@@ -76,7 +76,10 @@ const ANSWERED_AT_ONCE = withSubcommands('script', {
   flush: (args, client) => {
     if (args.length > 1 || !/^a?sync$/i.test(args[0] ?? 'sync'))
       throw new RedisError('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
-    client.door.scripts.deleteAll(`${allowed(client).name} `);
+    const { door, name, service, options } = client.keyspace();
+    // All clients of a namespace share its scripts.
+    service.checkAhead({ verb: 'write', namespace: name, prefix: '' }, options);
+    door.scripts.deleteAll(`${name} `);
     return OK;
   },
   // No script keeps the node busy, and each ends by itself.

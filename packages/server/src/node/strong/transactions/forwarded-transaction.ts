@@ -9,6 +9,8 @@ import type {
 } from '@meridian/core/consensus/transactions/transaction';
 import { TRANSACT, type TransactCall, type TransactResult } from '@meridian/core/protocol/calls';
 import { detailedEditEntries, detailedEditOf } from '@meridian/core/protocol/edit-entries';
+import { EXTRA, type Extras, extraOf, sentReadOnlyKeys } from '@meridian/core/protocol/extra-fields';
+import type { Request } from '@meridian/core/protocol/messages';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import { checkCompressed } from '@meridian/core/record/codec/compressed-value';
 import { DELETE, type Mutation, valueIn } from '@meridian/core/record/mutation';
@@ -42,6 +44,10 @@ export function transactCall(
   return [TRANSACT, namespace, sent, vectorEntries(session), place, isForUpdate, isOnlyRepeat, hotKeys];
 }
 
+export function transactExtras({ readOnlyKeys }: Transaction): Extras {
+  return readOnlyKeys ? [[EXTRA.readOnlyKeys, readOnlyKeys]] : [];
+}
+
 function sentChange(mutation: Mutation): SentChange {
   const value = valueIn(mutation);
   if (value) return [[value.body, value.contentType, value.ttlMs, value.expiresAtMs ?? null], null];
@@ -49,13 +55,17 @@ function sentChange(mutation: Mutation): SentChange {
 }
 
 /** @throws MalformedBytes */
-export function transactionIn([, , sent, session, place, isForUpdate, isOnlyRepeat]: TransactCall): Transaction {
+export function transactionIn(
+  message: Request,
+  [, , sent, session, place, isForUpdate, isOnlyRepeat]: TransactCall,
+): Transaction {
   const steps = sent.map(([key, isGet, change, kind, versions]): TransactionStep => {
     const action = change ? changeIn(change) : isGet ? 'get' : 'check';
     return { key, action, condition: conditionFromWire(kind, versions) };
   });
   const idempotencyRecord = place ? { key: place[0], id: place[1] } : undefined;
-  return { steps, session: vectorOf(session), idempotencyRecord, isForUpdate, isOnlyRepeat };
+  const readOnlyKeys = extraOf(message, EXTRA.readOnlyKeys, sentReadOnlyKeys);
+  return { steps, session: vectorOf(session), idempotencyRecord, isForUpdate, readOnlyKeys, isOnlyRepeat };
 }
 
 function changeIn([value, edit]: SentChange): Mutation {

@@ -9,6 +9,7 @@ import {
   type TransactionOutcome,
 } from '@meridian/core/consensus/transactions/transaction';
 import { type TransactCall, type TransactResult, transactResult } from '@meridian/core/protocol/calls';
+import type { Request } from '@meridian/core/protocol/messages';
 import { CallFailed } from '../../cluster/calls.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import { forwardWrite, NOTHING_DONE } from '../../routing/forward.ts';
@@ -18,7 +19,14 @@ import type { NodeContext } from '../../store/context.ts';
 import type { HotKeys } from '../busy-keys/hot-keys.ts';
 import { type Turns, type ValuesAfter, waitMsOf } from '../busy-keys/turns.ts';
 import type { Coordinator, Ended } from './coordinator.ts';
-import { outcomeIn, type Routed, sentOutcome, transactCall, transactionIn } from './forwarded-transaction.ts';
+import {
+  outcomeIn,
+  type Routed,
+  sentOutcome,
+  transactCall,
+  transactExtras,
+  transactionIn,
+} from './forwarded-transaction.ts';
 import type { NamespaceCall } from './parts.ts';
 import { type Answered, type Queued, TransactionQueue } from './transaction-queue.ts';
 
@@ -82,7 +90,8 @@ export class TransactionRouting {
     const hot = this.#hotOf(transaction, call).map((key) => recordKey(call.namespace, key));
     for (const key of hot) this.#hotKeys.onAsked(key, from, writes(transaction, plainKeyOf(key)));
     const queued = { transaction, call, isForwarded };
-    const outcome = await (isReadOnly(transaction) ? this.#read(queued, hot) : this.#commit(queued, hot));
+    const own = hot.filter((key) => !transaction.readOnlyKeys?.includes(plainKeyOf(key)));
+    const outcome = await (isReadOnly(transaction) ? this.#read(queued, own) : this.#commit(queued, own));
     // A failed check means that another client wrote the key after this client read it. Mark the key as hot, so that the retry gets a turn.
     const refused =
       outcome?.kind === 'failed' && transaction.idempotencyRecord ? transaction.steps[outcome.at] : undefined;
@@ -169,15 +178,16 @@ export class TransactionRouting {
   async #at({ node }: Peer, transaction: Transaction, call: NamespaceCall): Promise<Routed> {
     const { namespace, requestId, deadline } = call;
     const sent = transactCall(namespace, transaction, this.#hotOf(transaction, call));
-    const result = await this.#context.calls.call(node, requestId, deadline.leftMs, sent, transactResult);
+    const extras = transactExtras(transaction);
+    const result = await this.#context.calls.call(node, requestId, deadline.leftMs, sent, transactResult, extras);
     for (const key of result[5]) this.#hotKeys.onTold(recordKey(namespace, key), false);
     return outcomeIn(result);
   }
 
-  async onCall(from: NodeName, sent: TransactCall, requestId: string, deadline: Deadline): Promise<TransactResult> {
-    const call = { namespace: sent[1], requestId, deadline };
+  async onCall(from: NodeName, message: Request, sent: TransactCall, deadline: Deadline): Promise<TransactResult> {
+    const call = { namespace: sent[1], requestId: message[2], deadline };
     if (!this.#context.catalog.isPlacedIn(call.namespace, this.#context.self.region)) throw noReplicaHere();
-    const transaction = transactionIn(sent);
+    const transaction = transactionIn(message, sent);
     for (const key of sent[7]) this.#hotKeys.onAsked(recordKey(call.namespace, key), from, false);
     const routed = (await this.#here(transaction, call, from, true)) as Routed;
     return sentOutcome(routed, this.#hotOf(transaction, call));
