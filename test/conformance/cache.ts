@@ -137,6 +137,7 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
     describe('a node that stalls between its read and its fill', () => {
       it('does not replace a write from the meantime', async () => {
         const lease = await leased(A);
+        await fill(A, row(5), lease);
         expect(await write(A, row(11))).toBe('kept');
         expect(await fill(A, row(5), lease)).toBe('younger');
         expect(await fill(A, none(5), lease)).toBe('dropped');
@@ -145,6 +146,7 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
 
       it('fills nothing if a write from the meantime has expired', async () => {
         const lease = await leased(A);
+        await fill(A, row(5), lease);
         await write(A, row(11));
         await shared.passTtl();
         expect(await fill(A, row(5), lease)).toBe('absent');
@@ -162,10 +164,20 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
 
       it('does not restore a value that was deleted in the meantime', async () => {
         const lease = await leased(A);
+        await fill(A, row(5), lease);
         expect(await write(A, none(8))).toBe('kept');
         expect(await fill(A, row(5), lease)).toBe('younger');
         expect(await fill(A, row(8), lease)).toBe('younger');
         expect(await found(A)).toEqual(none(8));
+      });
+
+      it('does not restore a removed record over the read of a node that lags', async () => {
+        const stalled = await leased(A);
+        await shared.flushAll();
+        await write(A, none(8));
+        await fill(A, none(3), await leased(A, 3, other));
+        expect(await fill(A, row(5), stalled)).toBe('dropped');
+        expect(await found(A)).toBeUndefined();
       });
 
       it('does not restore an entry that was dropped in the meantime', async () => {
@@ -191,8 +203,15 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
         expect(await found(A)).toEqual(row(7));
         expect(await write(A, none(7))).toBe('kept');
         expect(await write(A, row(7))).toBe('younger');
-        expect(await write(A, row(8))).toBe('kept');
-        expect(await found(A)).toEqual(row(8));
+        expect(await write(A, row(8))).toBe('dropped');
+        expect(await found(A)).toBeUndefined();
+      });
+
+      it('ends a lease without filling it, because a later write may have come first', async () => {
+        await write(A, none(7));
+        const lease = await leased(A, 3);
+        expect(await write(A, row(7))).toBe('dropped');
+        expect(await fill(A, row(2), lease)).toBe('absent');
       });
 
       it('keeps the lease of a reader that already knows the write', async () => {
@@ -202,7 +221,7 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
         expect(await fill(A, none(7), lease)).toBe('kept');
         const removed = cacheKey('removed');
         await leased(removed, 7);
-        expect(await write(removed, none(7))).toBe('kept');
+        expect(await write(removed, none(7))).toBe('dropped');
       });
 
       it('drops an entry or a lease, and returns an outcome for each key', async () => {

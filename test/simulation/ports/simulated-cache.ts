@@ -116,11 +116,11 @@ function judge(
   const isNone = entry.record === undefined;
   if ('lease' in held) {
     if (how !== 'written') return how === held.lease ? 'kept' : 'absent';
-    return entry.sequence > held.reached || (isNone && entry.sequence === held.reached) ? 'kept' : 'younger';
+    return entry.sequence > held.reached || (isNone && entry.sequence === held.reached) ? 'dropped' : 'younger';
   }
   const heldIsNone = held.record === undefined;
   if (entry.sequence < held.sequence) return isNone && !heldIsNone && how !== 'written' ? 'dropped' : 'younger';
-  if (entry.sequence > held.sequence) return 'kept';
+  if (entry.sequence > held.sequence) return heldIsNone && !isNone ? 'dropped' : 'kept';
   if (isNone !== heldIsNone) return isNone ? 'kept' : 'younger';
   const claim = (entry.claims.get(store) ?? 0) - (held.claims.get(store) ?? 0);
   return claim > 0 || (claim === 0 && entry.atMs > held.atMs) ? 'kept' : 'younger';

@@ -58,6 +58,7 @@ export class CacheFailedError extends Error {
  * - a key without an entry can only be filled with a lease, which ends with the first entry, removal or expiry. So a node that was
  *   paused between its read and its fill cannot store a record from before a write
  * - an older entry never replaces a newer one. The higher `sequence` wins, then "no record", then the later claims and time
+ * - a record never replaces "no record", because it may have been removed before that was read. The entry is dropped instead
  * - entries may disappear at any time, which only causes a miss
  *
  * Each call is one round trip, however many keys it has, and answers in the order of the keys. Callers set their own time limits. A
@@ -74,7 +75,7 @@ export interface Cache {
   /** @throws CacheFailedError */
   fill(store: StoreId, fills: readonly CacheFill[]): Promise<readonly CacheOutcome[]>;
   /**
-   * Replaces an entry or a lease. Does nothing for other keys, because nobody reads them.
+   * Replaces an entry, or ends a lease. Does nothing for other keys, because nobody reads them.
    * @throws CacheFailedError
    */
   write(store: StoreId, writes: readonly CacheWrite[]): Promise<readonly CacheOutcome[]>;

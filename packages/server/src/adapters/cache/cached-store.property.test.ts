@@ -6,16 +6,13 @@ import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random
 import { SimulatedCache, SimulatedCacheServer } from '../../../../../test/simulation/ports/simulated-cache.ts';
 import { SimulatedDisk } from '../../../../../test/simulation/ports/simulated-store.ts';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
+import { runs } from '../../../../../test/support/runs.ts';
 import type { Commit, RecentRecord, Shared, Store, StoredRow } from '../../ports/store.ts';
 import { HeldStore, keyOf } from './cached-store.testing.ts';
 import { BEHIND_MS_MAX, CachedStore } from './cached-store.ts';
 
-const SEEDS = 150;
-/**
- * A working cache can lose a removal, very rarely: an old record then comes back until it expires. Longer runs would
- * find that.
- */
-const STEPS = { whereCacheIsWell: 250, whereItFails: 400 };
+const SEEDS = runs(300);
+const STEPS = 2_500;
 const PAUSES_MS = { whereCacheIsWell: [0.1, 0.5, 1, 3, 10, 30], whereItFails: [0.1, 0.5, 1, 3, 10, 30, 200] };
 const TTL_MS = 20_000;
 const NODES = 3;
@@ -203,7 +200,7 @@ class Run {
 
   async play(): Promise<void> {
     const kind = this.#isCacheWell ? 'whereCacheIsWell' : 'whereItFails';
-    for (let step = 0; step < STEPS[kind]; step++) {
+    for (let step = 0; step < STEPS; step++) {
       this.#step();
       if (this.#isCacheWell) this.#judgeCache();
       if (this.random.chance(0.6)) await this.time.sleep(this.random.pick(PAUSES_MS[kind]));

@@ -181,7 +181,7 @@ describe('writing through', () => {
       expect(store.reads).toBe(1);
       await putText(cached, A, 'again');
       expect(textOf(await cached.getRecent(A))).toBe('again');
-      expect(store.reads).toBe(1);
+      expect(store.reads).toBe(2);
     }));
 
   it('drops an entry that is replaced by a value too large to cache', () =>
@@ -221,8 +221,10 @@ describe('writing through', () => {
 
   it('stores the claims of its own transaction, with its positions, and no later ones', () =>
     onCachedStore(async ({ cached, server, store, time }) => {
-      await cached.getRecent(A);
-      await cached.getRecent(B);
+      for (const key of [A, B]) {
+        await putText(cached, key, 'one');
+        await cached.getRecent(key);
+      }
       await time.sleep(1);
       const take = (key: typeof A, upTo: number) =>
         cached.update([key], () => ({
@@ -235,13 +237,13 @@ describe('writing through', () => {
       expect(claimsAt(A)).toEqual(
         new Map([
           [ORIGIN, 5],
-          [store.id, 1],
+          [store.id, 3],
         ]),
       );
       expect(claimsAt(B)).toEqual(
         new Map([
           [ORIGIN, 9],
-          [store.id, 2],
+          [store.id, 4],
         ]),
       );
     }));
@@ -291,10 +293,8 @@ describe('a node that freezes between its read and its fill', () => {
       store.release();
       expect(textOf(await stalled)).toBe('one');
       await time.sleep(5);
-      expect(server.peek(store.id, A)).toMatchObject({ sequence });
-      const { reads } = store;
+      expect(server.peek(store.id, A)).toBeUndefined();
       expect(textOf(await cached.getRecent(A))).toBe(text);
-      expect(store.reads).toBe(reads);
       expect(cached.cacheMetrics.fillsRefused).toBe(1);
     }),
   );

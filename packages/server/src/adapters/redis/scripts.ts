@@ -36,11 +36,10 @@ export const WRITTEN = '*';
  * kept, Y something newer is there, A nothing is there that the entry may replace, D removed. The offsets are those of
  * entry-codec.ts. Lua's numbers are exact up to 2^53.
  *
- * - A lease can be filled by its holders. A committed write can fill it too, unless the lease's sequence shows that its
- *   holder knew that write already: the holder then finds it in the store, and also a later removal, which the late
- *   write would undo.
- * - "No record" with a lower sequence than the record that is there: either the record was removed, or it was written
- *   after the read. The entry is removed, because a miss is right in both cases.
+ * - Only its holders can fill a lease. A committed write may be late, and the key may have been written or removed again
+ *   before the lease began. So it ends the lease, unless the lease's sequence shows that its holder knew that write already.
+ * - A reader's "no record" has only the sequence that its node knew of. A record with a higher one was either removed before
+ *   the read, or written after it. Whichever of the two comes second removes the entry, because a miss is right in both cases.
  * - If a full server without eviction refuses the entry, the old one is removed, because it is outdated.
  */
 export const PUT = script(`
@@ -62,13 +61,15 @@ for at = 1, #KEYS do
     answer = 'A'
   elseif kind == 'L' then
     if how == '${WRITTEN}' then
-      if new < old or (new == old and not isNone) then answer = 'Y' end
+      if new < old or (new == old and not isNone) then answer = 'Y' else answer = 'D' end
     elseif string.sub(there, 50) ~= how then
       answer = 'A'
     end
   elseif new < old then
     answer = 'Y'
     if isNone and kind == 'R' and how ~= '${WRITTEN}' then answer = 'D' end
+  elseif new > old and kind == 'N' and not isNone then
+    answer = 'D'
   elseif new == old and isNone ~= (kind == 'N') then
     if not isNone then answer = 'Y' end
   elseif new == old then
