@@ -55,7 +55,7 @@ export const FAULTS: Readonly<Record<string, Spec<Fault>>> = {
   'held-messages': {
     about: 'a message, or one lane of one direction, is held for up to 30 seconds while others pass',
     create: heldMessages,
-    share: 0.15,
+    share: 0.1,
     isDrawnLast: true,
   },
   'cache-faults': {

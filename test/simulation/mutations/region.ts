@@ -46,6 +46,105 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('region', 'aMoveLosesNoUpdate'),
   },
+  'edits-skip-handover': {
+    rule: 'two deciders announce their increments to each other',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/handover.ts',
+        find: 'return isOrderedWithUpdates === true &&',
+        replacement: 'return false &&',
+      },
+    ],
+    foundBy: scenario('region', 'aNeighbourDecidesOnce'),
+  },
+  'decider-ignores-rival': {
+    rule: 'a decider announces its updates once a neighbour has decided in its place',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/handover.ts',
+        find: 'this.#noteRival(from, keys);',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('region', 'aNeighbourDecidesOnce'),
+  },
+  'leaver-is-not-awaited': {
+    rule: 'the next decider waits for the last commits of a node that stops',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/handover.ts',
+        find: 'isServing || isLeaving',
+        replacement: 'isServing',
+      },
+    ],
+    foundBy: scenario('region', 'aDeciderStopsDuringACommit'),
+  },
+  'permit-counts-from-arrival': {
+    rule: 'the time of a forwarded write counts from when it was sent',
+    edits: [
+      {
+        file: 'packages/server/src/node/cluster/write-permits.ts',
+        find: 'Math.min(nowMs, sent[0] ?? this.#openedAtMs)',
+        replacement: 'nowMs',
+      },
+    ],
+    foundBy: scenario('late-writes', 'aWriteArrivesAfterItsTimeout'),
+  },
+  'pong-revives-write': {
+    rule: 'no pong renews the permit of a write that was given up',
+    edits: [
+      {
+        file: 'packages/server/src/node/cluster/write-permits.ts',
+        find: ' || id <= this.#givenUpThere',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('late-writes', 'aWriteArrivesAfterASilence'),
+  },
+  'sender-gives-up-early': {
+    rule: 'after a broken connection, the sender waits until the permit has ended',
+    edits: [
+      {
+        file: 'packages/server/src/node/cluster/calls.ts',
+        find: 'if (hasPermit && wasSent)',
+        replacement: 'if (false)',
+      },
+    ],
+    foundBy: scenario('late-writes', 'aConnectionBreaksBehindAWrite'),
+  },
+  'commit-ignores-permit': {
+    rule: 'the store checks the permit in its transaction',
+    edits: [
+      {
+        file: 'packages/server/src/node/store/local-store.ts',
+        find: 'if (write.permit?.leftMs() === 0) throw givenUp();',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('late-writes', 'aWriteWaitsForASlowDisk'),
+  },
+  'proposal-ignores-permit': {
+    rule: 'a change that was given up is not proposed again',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/proposing/operation-run.ts',
+        find: 'if (this.#withholds(step)) return;',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('late-writes', 'aStrongWriteIsNotTriedAgain'),
+  },
+  'transaction-ignores-permit': {
+    rule: 'a transaction that was given up is not proposed',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/transactions/coordinator.ts',
+        find: 'if (group.hasGivenUp?.()) throw new GaveWay();',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('late-writes', 'aLateWriteLeavesItsBatch'),
+  },
   'writes-ignore-turns': {
     rule: 'writes wait for an update that has its turn',
     edits: [

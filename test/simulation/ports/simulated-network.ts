@@ -168,6 +168,11 @@ export class SimulatedNetwork {
     this.#disconnect(left, right, 'reset');
   }
 
+  /** Tells one node that a connection has broken. The other does not notice, and gets what is on its way. */
+  breakOneEnd(node: NodeName, other: NodeName): void {
+    this.#endpoints.get(node)?.take((handler) => handler.onDown(other, 'reset'));
+  }
+
   send(from: NodeName, to: NodeName, message: Message): boolean {
     const link = this.link(from, to);
     if (!link.isUp) return false;

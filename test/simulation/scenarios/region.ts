@@ -1,4 +1,5 @@
 import { deepStrictEqual, ok } from 'node:assert';
+import { MERGE, WRITE } from '@meridian/core/protocol/calls';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import {
   codeOf,
@@ -16,6 +17,7 @@ import { withZones } from '../cluster/layouts.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { isFailure, type Reply } from '../workloads/mixed/operation.ts';
 import { connectToRedis } from '../workloads/mixed/redis-door.ts';
+import { isCall } from './stage.testing.ts';
 
 const US = ['us-1', 'us-2', 'us-3', 'us-4', 'us-5', 'us-6'];
 const ZONES = ['a', 'a', 'b', 'b', 'c', 'c'];
@@ -122,13 +124,14 @@ export function everyNodeRestartsInTurn(): Promise<void> {
 
 /**
  * Clients at two nodes race for the same keys while `during` runs: with scripts, with `update` over HTTP, and for locks. Each update must
- * count, and each lock must have one holder.
+ * count, each lock must have one holder, and `INCR` must give no number twice.
  */
 async function withoutLostUpdate(
   cluster: TestCluster,
   nodes: readonly string[],
   namespace: string,
   during: () => Promise<void>,
+  raced = RACED,
 ): Promise<void> {
   const counts = new Map<string, number>();
   let isOver = false;
@@ -146,6 +149,13 @@ async function withoutLostUpdate(
     ok(code === 'no error' || code === 'CONDITION_FAILED', `${node} answers ${code}`);
     return code === 'no error';
   };
+  const drawn = new Set<string>();
+  const draw = async (node: string, key: string): Promise<boolean> => {
+    const number = `${await ask(node, 'INCR', key)} of ${key}`;
+    ok(!drawn.has(number), `${number} was drawn twice`);
+    drawn.add(number);
+    return true;
+  };
   const repeat = async (nameOf: () => string, succeeds: (key: string) => Promise<unknown>): Promise<void> => {
     while (!isOver) {
       const key = nameOf();
@@ -153,13 +163,17 @@ async function withoutLostUpdate(
       await cluster.time.sleep(RACE_EVERY_MS - (cluster.time.nowMs % RACE_EVERY_MS));
     }
   };
-  for (const name of RACED) await cluster.put(nodes[0] as string, `update-${name}`, '0', { in: namespace });
+  for (const name of raced) await cluster.put(nodes[0] as string, `update-${name}`, '0', { in: namespace });
   await cluster.time.sleep(300);
   const clients = nodes.flatMap((node) =>
-    RACED.flatMap((name) => [
+    raced.flatMap((name) => [
       repeat(
         () => `script-${name}`,
         (key) => ask(node, 'EVAL', COUNT, '1', key),
+      ),
+      repeat(
+        () => `number-${name}`,
+        (key) => draw(node, key),
       ),
       repeat(
         () => `update-${name}`,
@@ -215,6 +229,71 @@ export function aMoveLosesNoUpdate(): Promise<void> {
       await beginChange(cluster, layoutOf({ us: 5 }).regions);
       await untilStable(cluster);
     });
+  });
+}
+
+/**
+ * Three stores that hold everything have one decider for all keys, and four have one for each key. So deciders also change with the last
+ * phase, when some nodes know of no change. us-2 learns of each phase later than the others.
+ */
+export function aNodeLeavesAndNoUpdateIsLost(): Promise<void> {
+  return onCluster({ us: 4 }, async (cluster) => {
+    await cluster.node('us-1').service.namespaces.put('three', { placement: { us: 3 } }, optionsOf());
+    await cluster.settle();
+    const { network } = cluster.simulated;
+    const { delayMs } = network;
+    network.delayMs = (from, to) => delayMs(from, to) + (to === 'us-2' ? 25 : 5);
+    await withoutLostUpdate(
+      cluster,
+      ['us-1', 'us-2', 'us-3'],
+      'three',
+      async () => {
+        await beginChange(cluster, layoutOf({ us: 3 }).regions);
+        await untilStable(cluster);
+      },
+      ['l'],
+    );
+  });
+}
+
+/** Plays on three stores that hold everything, and names their decider first. The key `n` is 1. */
+function onThree(play: (cluster: TestCluster, decider: string, others: string[]) => Promise<void>): Promise<void> {
+  return onCluster({ us: 3 }, async (cluster) => {
+    await cluster.node('us-1').service.namespaces.put('three', { placement: { us: 3 } }, optionsOf());
+    await cluster.settle();
+    const { head } = await cluster.put('us-1', 'n', '1', { in: 'three', isOrderedWithUpdates: true });
+    const { node } = head.receipt;
+    await play(
+      cluster,
+      node,
+      US.slice(0, 3).filter((other) => other !== node),
+    );
+  });
+}
+
+/** The decider stops while its last increment is on the way to its disk. */
+export function aDeciderStopsDuringACommit(): Promise<void> {
+  return onThree(async (cluster, decider, [one = '', other = '']) => {
+    cluster.disk(decider).slowness = 150;
+    const first = redis(cluster, one, 'three', ['INCR', 'n']);
+    await cluster.time.sleep(10);
+    const stopped = cluster.node(decider).stop();
+    await cluster.time.sleep(10);
+    deepStrictEqual(await Promise.all([first, redis(cluster, other, 'three', ['INCR', 'n'])]), [2, 3]);
+    await stopped;
+  });
+}
+
+/** The decider is in good health, but one write cannot be sent to it. It gets that write from nobody before the next one comes. */
+export function aNeighbourDecidesOnce(): Promise<void> {
+  return onThree(async (cluster, decider, [one = '']) => {
+    const { network } = cluster.simulated;
+    const send = network.send.bind(network);
+    network.send = (from, to, message) => !(to === decider && isCall(message, WRITE)) && send(from, to, message);
+    cluster.passes = (_from, to, message) =>
+      to !== decider || !(message[0] === REPLICATION_BATCH || isCall(message, MERGE));
+    deepStrictEqual(await redis(cluster, one, 'three', ['INCR', 'n']), 2);
+    deepStrictEqual(await redis(cluster, decider, 'three', ['INCR', 'n']), 3);
   });
 }
 

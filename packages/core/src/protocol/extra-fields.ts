@@ -121,6 +121,18 @@ export const EXTRA = {
   life: 37,
   /** DECIDED: the sender's distance from the replicas of each namespace that the notice is about, in the shape `toldDistances`. */
   distances: 38,
+  /** PING: the sender's monotonic clock, in the shape `toldMonotonic`. */
+  monotonic: 44,
+  /**
+   * For how long a forwarded write may take effect.
+   * - REQUEST with such a write: in the shape `sentPermit`.
+   * - PONG: in the shape `permitRenewal`.
+   */
+  permit: 45,
+  /** REQUEST with a WRITE or WRITE_STEP that has edits: `RequestOptions.isOrderedWithUpdates`, in the shape `flag`. */
+  isOrdered: 46,
+  /** PING: the sender is stopping, and its store works. The shape is `flag`. */
+  isLeaving: 47,
   /** REQUEST with a TRANSACT: `Transaction.readOnlyKeys`, in the shape `sentReadOnlyKeys`. A node that skips it gives turns on them too. */
   readOnlyKeys: 52,
 } as const;
@@ -226,6 +238,16 @@ export const toldHotKeys = list(tuple(recordKey, flag), HOT_KEYS_TOLD_MAX);
 export const DISTANCES_TOLD_MAX = 64;
 /** The ids of namespaces, each with a time in milliseconds. */
 export const toldDistances = list(tuple(text<NamespaceId>(80), whole), DISTANCES_TOLD_MAX);
+export const toldMonotonic = whole;
+/**
+ * Fields: a time that the receiver's monotonic clock had reached when the write was sent, or `null` before the first ping of the connection;
+ * and for how many milliseconds from then the write may take effect at most.
+ */
+export const sentPermit = tuple(nullable(whole), whole);
+export type SentPermit = ValueOf<typeof sentPermit>;
+/** Fields: the monotonic time in the ping, and the id up to which the sender has given up its calls because of a silence. */
+export const permitRenewal = tuple(whole, whole);
+export type PermitRenewal = ValueOf<typeof permitRenewal>;
 export const OTHER_IDS_MAX = 16;
 /** See `ChangeRequest.otherIds`. */
 export const otherRequestIds = list(text(32), OTHER_IDS_MAX);

@@ -6,7 +6,7 @@ import { isFailure, type Reply } from '../mixed/operation.ts';
 import type { Send } from './shop.ts';
 
 /** The number of "the commands of a connection take effect in their order" in docs/internals/testing.md. */
-const IN_ORDER = 18;
+export const IN_ORDER = 18;
 
 /** Ways to write a key. Each leaves a value if its first command has succeeded. */
 const WRITES: readonly ((key: string) => readonly (readonly string[])[])[] = [

@@ -4,6 +4,7 @@ import { untilLagEnds } from '../../cluster/waits.ts';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
 import type { Run, Workload } from '../../runner/parts.ts';
 import { Front } from '../mixed/front.ts';
+import { LateWrites } from './late-writes.ts';
 import { Pipelines } from './pipelines.ts';
 import { type Send, Shop } from './shop.ts';
 
@@ -59,6 +60,7 @@ export class StepWorkload implements Workload {
     const pipelines = [
       this.#sendPipelines(STRONG, members),
       ...groups.map(([, nodes]) => this.#sendPipelines(EVENTUAL, nodes)),
+      ...(this.#run.has('held-messages') ? [EVENTUAL, STRONG].map((name) => this.#writeAgain(name)) : []),
     ];
     const shopping = members.flatMap((member) =>
       Array.from({ length: CLIENTS_OF_A_NODE }, () =>
@@ -100,6 +102,14 @@ export class StepWorkload implements Workload {
       this.#repeat(20, () => pipelines.read(anywhere())),
     ]);
     return () => pipelines.check(anywhere());
+  }
+
+  /** One writer at each node. Returns the check for the end. */
+  async #writeAgain(namespace: string): Promise<() => Promise<void>> {
+    const writes = new LateWrites(namespace);
+    const senders = this.#members.map((member) => this.#sendTo(member, namespace));
+    await Promise.all(senders.map((send) => this.#repeat(20, () => writes.write(send))));
+    return () => writes.check(senders[0] as Send);
   }
 
   #sendTo(member: Member, namespace = EVENTUAL): Send {

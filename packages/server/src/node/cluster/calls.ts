@@ -19,8 +19,10 @@ import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Transfer } from '../links/bulk-sender.ts';
 import type { Links } from '../links/links.ts';
 import { FLOW, trafficOfCall } from '../links/traffic.ts';
-import { CALLS_PENDING_MAX } from '../runtime/limits.ts';
+import type { WritePermit } from '../runtime/deadline.ts';
+import { CALLS_PENDING_MAX, SUSPECT_MS } from '../runtime/limits.ts';
 import type { Traffic } from '../service/status.ts';
+import { WritePermits } from './write-permits.ts';
 
 /** A call to a peer got no answer. `wasSent` is false only if the peer cannot have received the call, and so did not execute it. */
 export class CallFailed extends Error {
@@ -46,10 +48,18 @@ export interface Patience {
 /** Even a call that makes progress ends after this time. The largest record takes 13 minutes at 1 Mbit/s. */
 const PATIENCE_MS_MAX = 15 * 60_000;
 
+interface Forwarding {
+  /** Set for a transaction that writes nothing, and so needs no permit. */
+  readonly isRead?: boolean;
+  /** The permit of a write that was itself forwarded to this node. The next node gets no more than is left of it. */
+  readonly permit?: WritePermit | undefined;
+}
+
 interface Pending {
   readonly to: NodeName;
   readonly sentAtMs: number;
   readonly timeout: number | Patience;
+  readonly hasPermit: boolean;
   transfer: Transfer | undefined;
   /** Whether the request was on its way when the present timeout began. */
   wasMoving: boolean;
@@ -87,7 +97,7 @@ export function isForwardedWrite([kind]: Call): boolean {
   return kind === WRITE || kind === WRITE_MANY || kind === WRITE_STEP || kind === CHANGE || kind === TRANSACT;
 }
 
-export type CallHandler = (from: NodeName, request: Request) => Promise<unknown>;
+export type CallHandler = (from: NodeName, request: Request, permit?: WritePermit) => Promise<unknown>;
 
 /**
  * Remote procedure calls between nodes, in both directions.
@@ -96,6 +106,7 @@ export type CallHandler = (from: NodeName, request: Request) => Promise<unknown>
  * - Every outgoing call ends exactly once: with a result, with the peer's error, or with `CallFailed`. It is never retried here.
  * - What has not crossed the link when a call ends is not sent: neither of the call, nor of its answer.
  * - A duplicate of a forwarded write or of a Paxos call is recognized by its id and is not executed again.
+ * - A forwarded write that may have arrived fails only after its permit has ended (`WritePermits`).
  */
 export class Calls {
   readonly #links: Links;
@@ -109,6 +120,8 @@ export class Calls {
   readonly #executed = new Map<NodeName, { readonly recent: Set<number>; readonly earlier: Set<number> | undefined }>();
   /** The large answers that are on their way, by peer and id of the call, oldest first. */
   readonly #answers = new Map<string, Transfer>();
+  /** One for each open connection. */
+  readonly #permits = new Map<NodeName, WritePermits>();
   #lastId: number;
   /** The number of calls from peers that this node is executing. */
   #executing = 0;
@@ -145,6 +158,7 @@ export class Calls {
     call: Call,
     result: Shape<Result>,
     extras: Extras = [],
+    forwarding?: Forwarding,
   ): Promise<Result> {
     const waiting = this.#pendingCounts.get(to) ?? 0;
     if (waiting >= CALLS_PENDING_MAX) throw new CallFailed(`too many calls wait for ${to}`, false);
@@ -154,10 +168,12 @@ export class Calls {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const cancelTimer = this.#clock.timer(timeoutMs, () => this.#onTimeout(id, timeoutMs));
     const sentAtMs = this.#clock.monotonicMs();
+    const permits = isForwardedWrite(call) && !forwarding?.isRead ? this.#permits.get(to) : undefined;
     const pending: Pending = {
       to,
       sentAtMs,
       timeout,
+      hasPermit: permits !== undefined,
       transfer: undefined,
       wasMoving: false,
       resolve,
@@ -167,7 +183,12 @@ export class Calls {
     this.#pending.set(id, pending);
     const request: Request = [REQUEST, id, requestId, Math.max(0, Math.floor(timeoutMs)), call];
     const epoch = this.#epoch();
-    const fields: Extras = epoch === 0 ? extras : [...extras, [EXTRA.epoch, epoch]];
+    let fields: Extras = epoch === 0 ? extras : [...extras, [EXTRA.epoch, epoch]];
+    if (permits)
+      fields = [
+        ...fields,
+        [EXTRA.permit, permits.issue(Math.min(timeoutMs, forwarding?.permit?.leftMs() ?? timeoutMs))],
+      ];
     pending.transfer = this.#links.transfer(
       to,
       fields.length === 0 ? request : withExtras(request, fields),
@@ -213,16 +234,36 @@ export class Calls {
     pending?.reject(new CallFailed(reason, !pending.transfer?.cancel()));
   }
 
-  onDown(node: NodeName): void {
-    for (const [id, pending] of this.#pending)
-      if (pending.to === node) this.#fail(id, `the connection to ${node} was lost`);
+  onUp(node: NodeName): void {
+    this.#permits.set(node, new WritePermits(this.#clock));
   }
 
-  /** Fails the calls to `node` that have been pending for `ms` or more. Used when the peer has gone silent, to avoid the full timeout. */
-  giveUp(node: NodeName, ms: number): void {
+  permitsOf(node: NodeName): WritePermits | undefined {
+    return this.#permits.get(node);
+  }
+
+  onDown(node: NodeName): void {
+    this.#permits.get(node)?.close();
+    this.#permits.delete(node);
+    const reason = `the connection to ${node} was lost`;
+    for (const [id, { to, hasPermit, transfer }] of this.#pending) {
+      if (to !== node) continue;
+      const wasSent = !transfer?.cancel();
+      const fail = (): void => this.#settle(id)?.reject(new CallFailed(reason, wasSent));
+      // The peer may be running, and not know yet that the connection is gone.
+      if (hasPermit && wasSent) this.#clock.timer(SUSPECT_MS, fail);
+      else fail();
+    }
+  }
+
+  /** For a peer that has sent nothing for `SUSPECT_MS`. Fails the calls that have waited as long, to spare them the full timeout. */
+  giveUp(node: NodeName): void {
     const nowMs = this.#clock.monotonicMs();
-    for (const [id, { to, sentAtMs }] of this.#pending)
-      if (to === node && nowMs - sentAtMs >= ms) this.#fail(id, `${node} has sent nothing for ${ms} ms`);
+    for (const [id, { to, sentAtMs }] of this.#pending) {
+      if (to !== node || nowMs - sentAtMs < SUSPECT_MS) continue;
+      this.#permits.get(node)?.onGivenUp(id);
+      this.#fail(id, `${node} has sent nothing for ${SUSPECT_MS} ms`);
+    }
   }
 
   stop(): void {
@@ -255,7 +296,8 @@ export class Calls {
     const untilMs = this.#clock.monotonicMs() + timeoutMs;
     const traffic = trafficOfCall(call);
     this.#executing++;
-    this.#handler(from, request).then(
+    const permit = isForwardedWrite(call) ? this.#permits.get(from)?.of(request) : undefined;
+    this.#handler(from, request, permit).then(
       (result) => {
         this.#executing--;
         const answer: Answer = [ANSWER, id, null, result];
@@ -265,6 +307,8 @@ export class Calls {
       },
       (error: unknown) => {
         this.#executing--;
+        // The write may still wait for the disk.
+        permit?.end();
         this.#sendAnswer(from, [ANSWER, id, failureOf(error), null], traffic, untilMs);
       },
     );

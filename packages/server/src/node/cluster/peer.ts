@@ -43,6 +43,8 @@ export class Peer {
   unfilledReports = 0;
   /** Whether the peer can reach its own store. A node may be up, but cut off from its database or waiting for a stalled disk. */
   isServing = true;
+  /** Whether it does not serve only because it is stopping. */
+  isLeaving = false;
   applied: VersionVector = EMPTY_VECTOR;
   /**
    * The expiry promise of the peer's store: it will not prolong values that had expired by this time (`ExpiryPromise.pastMs`). This field,
@@ -63,6 +65,8 @@ export class Peer {
   freshAtMs: number | undefined;
   /** Since when `freshAtMs` has kept up with the peer's pings. */
   freshSinceMs?: number | undefined;
+  /** The monotonic time of the last sign that the peer's store decides keys in place of this one (`node/eventual/handover.ts`). */
+  rivalAtMs = Number.NEGATIVE_INFINITY;
   /** The monotonic time at which the peer last connected. */
   upAtMs = Number.NEGATIVE_INFINITY;
   /**

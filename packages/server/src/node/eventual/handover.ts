@@ -1,5 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
+import { type NodeName, type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
@@ -13,7 +13,7 @@ import type { RunningRequest } from '../runtime/deadline.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { changedSinceRead, hasWrittenSince, type KeyAccess } from '../store/next-record.ts';
-import { type DeciderContext, neighboursOf } from './deciders.ts';
+import { type DeciderContext, decidersIn, neighboursOf } from './deciders.ts';
 import { FETCH_MS, mayLagNeighbours, mergeFetched, untilNeighboursAreMet } from './neighbours.ts';
 
 type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'lifecycle'>;
@@ -24,14 +24,14 @@ interface Announced {
   isOvertaken: boolean;
 }
 
-/** A neighbour that has stepped aside is either leaving, and answers at once, or has a stalled disk. */
+/** A neighbour that has stepped aside, and is not leaving, has a stalled disk or no database. Nobody waits for that. */
 const NOT_SERVING_MS = 50;
-/** The shortest pause before a create is announced again. */
+/** The shortest pause before a create or an edit is announced again. */
 const AGAIN_MS = 5;
 
 /**
- * Keeps updates and creates right while the role of decider passes from one running store to another: in a restart, and in a change of the layout.
- * Nodes learn of that at different moments, so both stores get updates for a while.
+ * Keeps updates, creates and ordered edits right while the role of decider passes from one running store to another: in a restart, and in a
+ * change of the layout. Nodes learn of that at different moments, so both stores get updates for a while.
  *
  * Each of them announces an update to all its neighbours before it commits. A neighbour first finishes the commits that it has begun,
  * gives up those of the same keys that it has only announced, and answers with its records. So of two updates, at least one sees the other
@@ -47,9 +47,11 @@ export class Handover {
   }
 
   /** Whether a write depends on what its keys hold, and another store of this region may be deciding them. */
-  isNeeded(all: readonly KeyAccess[]): boolean {
+  isNeeded(all: readonly KeyAccess[], request: RunningRequest): boolean {
     return all.some(
-      (one) => (hasRead(one) || one.mutation?.kind === 'create') && neighboursOf(this.#context, one.key).length > 0,
+      (one) =>
+        (hasRead(one) || one.mutation?.kind === 'create' || isOrderedEdit(one.mutation, request)) &&
+        neighboursOf(this.#context, one.key).length > 0,
     );
   }
 
@@ -76,7 +78,7 @@ export class Handover {
       }
       if (!announced.isOvertaken) break;
       if (read) throw changedSinceRead(read.key);
-      // A create has nothing to read again, so it only announces itself anew. The pause keeps two of them from meeting each time.
+      // Any other write has nothing to read again, so it only announces itself anew. The pause keeps two of them from meeting each time.
       await sleep(clock, AGAIN_MS * this.#rankAmongNeighbours(keys));
       if (request.deadline.leftMs < request.timeoutMs / 4) throw undecided();
     }
@@ -93,11 +95,20 @@ export class Handover {
   }
 
   /** Resolves once this store's records have every update that it will commit without knowing of the announced one. */
-  onAnnounced(keys: readonly RecordKey[]): Promise<unknown> {
+  onAnnounced(from: NodeName, keys: readonly RecordKey[]): Promise<unknown> {
+    this.#noteRival(from, keys);
     const named = new Set(keys);
     for (const announced of this.#announced)
       if (announced.keys.some((key) => named.has(key))) announced.isOvertaken = true;
     return Promise.allSettled(this.#committing);
+  }
+
+  /** Only keys count for which this store is the first decider. Otherwise two stores would keep each other announcing for ever. */
+  #noteRival(from: NodeName, keys: readonly RecordKey[]): void {
+    const { clock, peers, self } = this.#context;
+    const peer = peers.get(from);
+    if (peer && keys.some((key) => decidersIn(this.#context, key, self.region)[0]?.store === self.store))
+      for (const node of peers.nodesOf(peer.storeName)) node.rivalAtMs = clock.monotonicMs();
   }
 
   #neighboursOf(keys: readonly RecordKey[]): readonly Peer[] {
@@ -112,12 +123,13 @@ export class Handover {
   async #announce(keys: readonly RecordKey[], request: RunningRequest): Promise<boolean> {
     const { calls } = this.#context;
     let isHeard = true;
-    const ask = ({ node, isServing }: Peer): Promise<RowEntries> => {
-      const timeoutMs = Math.ceil(Math.min(isServing ? FETCH_MS : NOT_SERVING_MS, request.deadline.leftMs / 4));
+    const ask = ({ node, isServing, isLeaving }: Peer): Promise<RowEntries> => {
+      const isAwaited = isServing || isLeaving;
+      const timeoutMs = Math.ceil(Math.min(isAwaited ? FETCH_MS : NOT_SERVING_MS, request.deadline.leftMs / 4));
       return calls
         .call(node, request.requestId, timeoutMs, [FETCH, keys], fetchResult, [[EXTRA.isDeciding, true]])
         .catch((error: unknown) => {
-          if (isServing && error instanceof CallFailed) isHeard = false;
+          if (isAwaited && error instanceof CallFailed) isHeard = false;
           return [];
         });
     };
@@ -147,6 +159,11 @@ export class Handover {
 /** Whether a write holds only if its key is still as it was read. */
 function hasRead({ update, refusesOverlap }: KeyAccess): boolean {
   return update !== undefined || refusesOverlap === true;
+}
+
+/** Whether this is an edit such as `INCR`. Its effect merges with any other, but its answer is right only if it has seen those before it. */
+export function isOrderedEdit(mutation: KeyAccess['mutation'], { isOrderedWithUpdates }: RunningRequest): boolean {
+  return isOrderedWithUpdates === true && mutation?.kind === 'edit';
 }
 
 function stopping(): MeridianError {

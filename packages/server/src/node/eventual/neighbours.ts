@@ -32,8 +32,8 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
   if (first?.store !== self.store) return true;
   const nowMs = clock.monotonicMs();
   // Other nodes may go on sending to the neighbour until they have noticed that this one is back.
-  const isFresh = ({ freshAtMs, freshSinceMs = nowMs }: Peer): boolean =>
-    freshAtMs !== undefined && nowMs - freshAtMs < SILENCE_MS && nowMs - freshSinceMs > SUSPECT_MS;
+  const isFresh = ({ freshAtMs, freshSinceMs = nowMs, rivalAtMs }: Peer): boolean =>
+    freshAtMs !== undefined && nowMs - freshAtMs < SILENCE_MS && nowMs - Math.max(freshSinceMs, rivalAtMs) > SUSPECT_MS;
   return !others.every(({ store }) => peers.nodesOf(store).some(isFresh));
 }
 

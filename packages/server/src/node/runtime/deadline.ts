@@ -2,6 +2,13 @@ import type { Clock } from '../../ports/clock.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { within } from './timing.ts';
 
+/** Lets a forwarded write take effect while its sender surely waits for it. Later, it could replace what the client has written since. */
+export interface WritePermit {
+  /** It can grow while the sender is heard. Once it is 0, it stays so. */
+  leftMs(): number;
+  end(): void;
+}
+
 /**
  * The moment by which a piece of work must be done, on the monotonic clock. All stages of a request share one deadline, so each stage
  * gets the time that the earlier ones have left, and no caller has to compute it.
@@ -10,9 +17,12 @@ export class Deadline {
   readonly startedAtMs: number;
   /** The whole time that the work was given. */
   readonly timeoutMs: number;
+  /** Only a write that another node has forwarded has one. */
+  readonly permit: WritePermit | undefined;
   readonly #clock: Clock;
 
-  constructor(clock: Clock, timeoutMs: number) {
+  constructor(clock: Clock, timeoutMs: number, permit?: WritePermit) {
+    this.permit = permit;
     this.#clock = clock;
     this.startedAtMs = clock.monotonicMs();
     this.timeoutMs = timeoutMs;
@@ -36,12 +46,17 @@ export class Deadline {
     return this.leftMs === 0;
   }
 
+  /** Whether this is a forwarded write that must no longer take effect. Nothing may wait between this check and the write's decision. */
+  get isGivenUp(): boolean {
+    return this.permit?.leftMs() === 0;
+  }
+
   /**
    * Returns an earlier deadline, for a stage that must leave time for the next. It allows the fraction `share` of the remaining time, but
    * at most `limitMs`.
    */
   share(share: number, limitMs = Number.POSITIVE_INFINITY): Deadline {
-    return new Deadline(this.#clock, Math.min(limitMs, share * this.leftMs));
+    return new Deadline(this.#clock, Math.min(limitMs, share * this.leftMs), this.permit);
   }
 
   /** Resolves with the result of `work`, or rejects with the error from `late` if the deadline passes first. The work is not cancelled. */

@@ -102,3 +102,11 @@ export function storeAway(): MeridianError {
     'The database of this node does not answer. Nothing was done. Try again later.',
   );
 }
+
+/** The refusal of a forwarded write whose `WritePermit` has ended. A sender that still waits asks the next replica. */
+export function givenUp(): MeridianError {
+  return new MeridianError(
+    'REPLICA_UNAVAILABLE',
+    'The write was forwarded to another node, and was held up for too long. Nothing was written. Try again.',
+  );
+}

@@ -17,7 +17,6 @@ import { ClaimExchange } from '../cluster/claim-exchange.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { troubledLinks } from '../cluster/troubled-links.ts';
 import { copiedHere } from '../layout/rebalance/copied-data.ts';
-import { SUSPECT_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity.ts';
 import { layoutProgress } from '../store/layout-notes.ts';
@@ -188,7 +187,7 @@ export class Heartbeat {
     ];
     const state = this.#state();
     for (const peer of peers.all()) {
-      if (peer.isUp && peers.isSilent(peer)) calls.giveUp(peer.node, SUSPECT_MS);
+      if (peer.isUp && peers.isSilent(peer)) calls.giveUp(peer.node);
       if (!peer.isUp || !this.#mayTell(peer)) continue;
       this.#ping(peer, state, usage && peer.region === self.region ? [...toAll, [EXTRA.usage, usage]] : toAll);
     }
@@ -209,13 +208,17 @@ export class Heartbeat {
       bootstrap.isBootstrapped(),
       all,
       catalog.fingerprint,
-      !this.#isLeaving && !stepsAside(this.#context) && (store.shared?.isAnswering ?? true),
+      !this.#isLeaving && this.#isStoreWorking(),
     ];
     this.#context.links.send(
       peer.node,
       withExtras(ping, [[EXTRA.claims, [number, since, changes]], ...state, ...more]),
     );
     return wallMs;
+  }
+
+  #isStoreWorking(): boolean {
+    return !stepsAside(this.#context) && (this.#context.store.shared?.isAnswering ?? true);
   }
 
   /** Builds the fields of a ping that are the same for every peer, so that one tick computes them only once. */
@@ -230,6 +233,7 @@ export class Heartbeat {
     const { records, registers } = this.#context.unstreamed();
     const troubled = troubledLinks(this.#context);
     const always: Extras = [
+      [EXTRA.monotonic, Math.floor(this.#context.clock.monotonicMs())],
       [EXTRA.versions, upgrade.announced()],
       [EXTRA.neededByAll, upgrade.neededByAll],
       [EXTRA.promise, notedPromise(store).pastMs],
@@ -238,6 +242,7 @@ export class Heartbeat {
       ...(troubled.length === 0 ? [] : [[EXTRA.troubledLinks, troubled] as const]),
       ...(peers.hasUntold ? [[EXTRA.untold, true] as const] : []),
       ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
+      ...(this.#isLeaving && this.#isStoreWorking() ? [[EXTRA.isLeaving, true] as const] : []),
       ...(isBackWithNewDisk ? [[EXTRA.neverFilled, true] as const] : []),
     ];
     if (catalog.layout.epoch === 0) return always;
@@ -266,7 +271,11 @@ export class Heartbeat {
   onPing(peer: Peer, ping: Ping): void {
     const { peers, coverage, clusterClock, requestLimits, quotas, alertNews } = this.#context;
     const claims = this.#claims.onPing(peer, ping);
-    this.#context.links.send(peer.node, withExtras<Pong>([PONG, ping[1]], this.#claims.confirmation(peer)));
+    const renewal = this.#context.calls.permitsOf(peer.node)?.onPing(ping) ?? [];
+    this.#context.links.send(
+      peer.node,
+      withExtras<Pong>([PONG, ping[1]], [...this.#claims.confirmation(peer), ...renewal]),
+    );
     if (!claims) return;
     const usage = requestLimits && extraOf(ping, EXTRA.usage, reportedUsage);
     if (usage) requestLimits.onReport(usage);
@@ -293,6 +302,7 @@ export class Heartbeat {
 
   onPong(peer: Peer, pong: Pong): void {
     this.#claims.onPong(peer, pong);
+    this.#context.calls.permitsOf(peer.node)?.onPong(pong);
     // A pong echoes the wall time of the ping that it answers.
     const wallMs = pong[1];
     const sent = this.#pingsSent.get(peer.node);

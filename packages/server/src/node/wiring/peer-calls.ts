@@ -3,7 +3,7 @@ import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/bas
 import { flag } from '@meridian/core/base/shape';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import * as asked from '@meridian/core/protocol/calls';
-import { EXTRA, extraOf, knownValues, requestEpoch } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, extraOf, knownValues, requestEpoch, sentPermit } from '@meridian/core/protocol/extra-fields';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import type * as wire from '@meridian/core/protocol/messages';
 import { isReadable } from '@meridian/core/replication/stored-record';
@@ -21,7 +21,8 @@ import type { LayoutNews } from '../layout/rebalance/layout-news.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { Channels } from '../pubsub/channels.ts';
 import { answerDigests } from '../repair/digest-comparison.ts';
-import { Deadline } from '../runtime/deadline.ts';
+import { Deadline, type WritePermit } from '../runtime/deadline.ts';
+import { givenUp } from '../runtime/errors.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 import { answerLatest } from '../store/shared-store-nodes.ts';
@@ -98,9 +99,10 @@ export class PeerCalls {
     this.#targets = targets;
   }
 
-  onCall(from: NodeName, request: wire.Request): Promise<unknown> {
+  onCall(from: NodeName, request: wire.Request, permit?: WritePermit): Promise<unknown> {
     const call = request[4];
-    if (this.#context.lifecycle.isStopping)
+    // The next decider needs the last commits of a node that stops.
+    if (this.#context.lifecycle.isStopping && !extraOf(request, EXTRA.isDeciding, flag))
       return Promise.reject(
         new MeridianError('SHUTTING_DOWN', `The node ${this.#context.self.node} is stopping. Try another node.`),
       );
@@ -111,25 +113,20 @@ export class PeerCalls {
           `The store of ${from} was retired. It must be filled again before it can answer together with others.`,
         ),
       );
-    if (this.#isLate(from, request))
-      return Promise.reject(
-        new MeridianError(
-          'REPLICA_UNAVAILABLE',
-          `The node ${this.#context.self.node} was paused, and the request may be over. Nothing was written. Try again.`,
-        ),
-      );
+    if (permit?.leftMs() === 0 || this.#isLate(from, request)) return Promise.reject(givenUp());
     const epoch = extraOf(request, EXTRA.epoch, requestEpoch) ?? 0;
     if (epoch !== this.#context.catalog.layout.epoch && dependsOnLayout(call))
-      return this.#onOtherEpoch(from, request, epoch);
-    return this.#onKnownLayout(from, request);
+      return this.#onOtherEpoch(from, request, epoch, permit);
+    return this.#onKnownLayout(from, request, permit);
   }
 
   /**
-   * Whether a forwarded write may have waited so long, while this process was paused, that its caller has given up. Applying it now could
-   * overwrite something newer that the client has written since.
+   * Whether a forwarded write may have waited so long, while this process was paused, that its caller has given up. This is for writes that
+   * do not say when they were sent, such as those of releases before 0.6.0.
    */
-  #isLate(from: NodeName, [, , , timeoutMs, call]: wire.Request): boolean {
-    if (!isForwardedWrite(call)) return false;
+  #isLate(from: NodeName, request: wire.Request): boolean {
+    const [, , , timeoutMs, call] = request;
+    if (!isForwardedWrite(call) || extraOf(request, EXTRA.permit, sentPermit)?.[0]) return false;
     const { peers } = this.#context;
     const peer = peers.get(from);
     return peer !== undefined && peers.mayBeOld(peer, Math.min(timeoutMs, SUSPECT_MS));
@@ -139,13 +136,13 @@ export class PeerCalls {
    * Handles a call from a node in another phase of a layout change. Adjacent phases are compatible. A caller that is further behind is
    * refused, because it may take the wrong replicas for a majority.
    */
-  async #onOtherEpoch(from: NodeName, request: wire.Request, epoch: number): Promise<unknown> {
+  async #onOtherEpoch(from: NodeName, request: wire.Request, epoch: number, permit?: WritePermit): Promise<unknown> {
     const { layoutNews } = this.#targets;
     // If the caller is in a later phase of the layout change, learn that phase first, because this store must know a phase before it makes
     // Paxos promises or reports anything in that phase.
     if (layoutNews.fitOf(from, epoch) === 'ahead') await layoutNews.learnFrom(from, request[3]).catch(() => undefined);
     const fit = layoutNews.fitOf(from, epoch);
-    if (fit === 'fits') return this.#onKnownLayout(from, request);
+    if (fit === 'fits') return this.#onKnownLayout(from, request, permit);
     if (fit === 'behind') layoutNews.tell(from);
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
@@ -153,10 +150,10 @@ export class PeerCalls {
     );
   }
 
-  #onKnownLayout(from: NodeName, request: wire.Request): Promise<unknown> {
+  #onKnownLayout(from: NodeName, request: wire.Request, permit?: WritePermit): Promise<unknown> {
     const [, , requestId, timeoutMs, call] = request;
     const unknown = this.#unknownKeysOf(call);
-    const deadline = new Deadline(this.#context.clock, timeoutMs);
+    const deadline = new Deadline(this.#context.clock, timeoutMs, permit);
     if (unknown.length === 0) return this.#answer(from, request, deadline);
     // The namespace may be so new that only the caller knows it. Look it up first, or this store would wrongly answer that it has
     // nothing.
@@ -241,7 +238,7 @@ export class PeerCalls {
         return status.onStatus();
       case asked.FETCH:
         return extraOf(request, EXTRA.isDeciding, flag)
-          ? recordWrites.handover.onAnnounced(call[1]).then(() => this.#onFetch(call[1]))
+          ? recordWrites.handover.onAnnounced(from, call[1]).then(() => this.#onFetch(call[1]))
           : this.#onFetch(call[1]);
       case asked.REGISTER:
         return acceptor.onCall(from, call, deadline.leftMs, extraOf(request, EXTRA.known, knownValues));

@@ -47,6 +47,11 @@ export class PeerMessages implements TransportHandler {
   }
 
   onUp(node: NodeName, protocol: number): void {
+    this.#context.calls.onUp(node);
+    this.#meet(node, protocol);
+  }
+
+  #meet(node: NodeName, protocol: number): void {
     const peer = this.#context.peers.onMessage(node);
     if (!peer) {
       this.#strangers.set(node, protocol);
@@ -68,7 +73,7 @@ export class PeerMessages implements TransportHandler {
     for (const [node, protocol] of this.#strangers) {
       if (!this.#context.peers.get(node)) continue;
       this.#strangers.delete(node);
-      this.onUp(node, protocol);
+      this.#meet(node, protocol);
     }
   }
 

@@ -22,7 +22,7 @@ import type { Peer } from '../../cluster/peer.ts';
 import { forwardRead, forwardWrite, NOTHING_DONE } from '../../routing/forward.ts';
 import type { Served } from '../../routing/outcomes.ts';
 import { Deadline, type RunningRequest } from '../../runtime/deadline.ts';
-import { noReplicaHere, outcomeUnknown } from '../../runtime/errors.ts';
+import { givenUp, noReplicaHere, outcomeUnknown } from '../../runtime/errors.ts';
 import { roundMs, sleep } from '../../runtime/timing.ts';
 import type { Hop } from '../../service/key-values.ts';
 import type { NodeContext } from '../../store/context.ts';
@@ -151,6 +151,7 @@ export class RegisterRequests {
   }
 
   async #change(call: Routed, proposed: ChangeRequest): Promise<ChangeAnswer> {
+    if (call.deadline.isGivenUp) throw givenUp();
     const isHere = this.#context.catalog.isReplicaHere(call.key);
     const meeting = isHere ? this.#meetingPeer(call) : undefined;
     // A large value would cross to the meeting node whole. From here, only what has changed in it is sent.
@@ -208,7 +209,7 @@ export class RegisterRequests {
     const [sent, ofChange] = changeCall(key, proposed, Math.max(catalog.versionBaseOf(key), proposed.versionBase ?? 0));
     const extras = [...ofChange, ...turnExtras(call, meeting, null)];
     const { result, hop } = await this.#forward(call, meeting, ({ node }) =>
-      calls.call(node, requestId, deadline.leftMs, sent, editedChangeResult, extras),
+      calls.call(node, requestId, deadline.leftMs, sent, editedChangeResult, extras, { permit: deadline.permit }),
     );
     const [verdict, counts] = verdictIn(result);
     return { verdict, served: servedBy(hop, counts) };

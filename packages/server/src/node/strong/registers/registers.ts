@@ -340,7 +340,7 @@ export class Registers {
     const countMax = Math.min(CHANGES_TOGETHER_MAX - 1, Math.floor(EDITED_BYTES_MAX / this.#cache.bytesOf(key)));
     const others = this.#queues.companions<ChangeRequest, ChangeAnswer>(key, deadline, countMax);
     const requests = [request, ...others.map(({ change }) => change)];
-    const answers = this.#change(call, requests);
+    const answers = this.#change({ ...call, companions: others }, requests);
     for (const [at, other] of others.entries()) {
       const answer = answers.then((all) => all[at + 1] as ChangeAnswer);
       const late = () =>

@@ -24,6 +24,7 @@ import { sleep } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { HotKeys } from '../busy-keys/hot-keys.ts';
 import type { Reserved } from '../registers/intents/intent-proposer.ts';
+import { GaveWay } from '../registers/proposing/operation-run.ts';
 import type { IntentResolver } from './intent-resolver.ts';
 import { callFor, type IntentParts, type NamespaceCall } from './parts.ts';
 import type { Peeks, Snapshots } from './snapshots.ts';
@@ -155,7 +156,7 @@ export class Coordinator {
   /**
    * Commits a batch of transactions in order, each atomically, and retries after conflicts. Before each attempt, `mustLeave` is asked
    * whether another node should run the batch instead. If so, the result is `undefined`, and nothing was written.
-   * @throws QUORUM_UNAVAILABLE or RATE_LIMITED if nothing was written, OUTCOME_UNKNOWN
+   * @throws GaveWay, QUORUM_UNAVAILABLE or RATE_LIMITED if nothing was written, OUTCOME_UNKNOWN
    */
   commit(
     transactions: readonly Transaction[],
@@ -215,6 +216,7 @@ export class Coordinator {
       if (confirmed && tries === 0) return undefined;
     }
     if (group.deadline.leftMs <= this.roundMs(group, keys)) throw tooLate(group);
+    if (group.hasGivenUp?.()) throw new GaveWay();
     const rounds = reserved.map(({ reservation }) => reservation.ballot.round);
     const attempt = { id: setting.ownId, proposer: setting.proposer, keys, rounds };
     if (reserved.some(({ reservation }) => reservation.ballot.proposer !== attempt.proposer)) return undefined;

@@ -22,6 +22,8 @@ export interface NamespaceCall {
   readonly namespace: NamespaceId;
   readonly requestId: string;
   readonly deadline: Deadline;
+  /** For a batch of transactions: whether `Deadline.isGivenUp` holds for any of them. */
+  readonly hasGivenUp?: () => boolean;
 }
 
 export function callFor({ namespace, requestId, deadline }: NamespaceCall, key: string): OperationCall {

@@ -9,7 +9,9 @@ import {
   type TransactionOutcome,
 } from '@meridian/core/consensus/transactions/transaction';
 import type { CancelTimer, Clock } from '../../../ports/clock.ts';
+import { givenUp } from '../../runtime/errors.ts';
 import { CHANGE_BYTES_PENDING_MAX } from '../../runtime/limits.ts';
+import { GaveWay } from '../registers/proposing/operation-run.ts';
 import { type Ended, tooLate } from './coordinator.ts';
 import type { NamespaceCall } from './parts.ts';
 
@@ -35,7 +37,7 @@ interface Job extends Queued {
   readonly keys: readonly RecordKey[];
   readonly bytes: number;
   readonly outcome: PromiseWithResolvers<Answered | undefined>;
-  cancelTimer?: CancelTimer;
+  cancelTimer?: CancelTimer | undefined;
 }
 
 interface Group {
@@ -119,19 +121,33 @@ export class TransactionQueue {
     this.#startSoon();
   }
 
+  /** Those that were given up fail, and the rest of their batch is the next to run. */
+  #putBack(jobs: readonly Job[]): void {
+    for (const job of jobs.toReversed()) {
+      job.cancelTimer = undefined;
+      if (isGivenUp(job)) job.outcome.reject(givenUp());
+      else this.#waiting.unshift(job);
+    }
+  }
+
   async #work({ jobs, keys }: Group): Promise<void> {
     for (const key of keys) this.#busy.add(key);
     const first = jobs.reduce((one, other) => (other.call.deadline.atMs < one.call.deadline.atMs ? other : one));
     try {
-      const ended = await this.#run(jobs, first.call);
+      const ended = await this.#run(jobs, { ...first.call, hasGivenUp: () => jobs.some(isGivenUp) });
       for (const [at, job] of jobs.entries())
         job.outcome.resolve(ended && { outcome: ended.outcomes[at] as TransactionOutcome, values: ended.values });
     } catch (error) {
-      for (const job of jobs) job.outcome.reject(error);
+      if (error instanceof GaveWay) this.#putBack(jobs);
+      else for (const job of jobs) job.outcome.reject(error);
     }
     for (const key of keys) this.#busy.delete(key);
     this.#startSoon();
   }
+}
+
+function isGivenUp({ call }: Job): boolean {
+  return call.deadline.isGivenUp;
 }
 
 /**

@@ -179,7 +179,9 @@ export class TransactionRouting {
     const { namespace, requestId, deadline } = call;
     const sent = transactCall(namespace, transaction, this.#hotOf(transaction, call));
     const extras = transactExtras(transaction);
-    const result = await this.#context.calls.call(node, requestId, deadline.leftMs, sent, transactResult, extras);
+    const result = await this.#context.calls.call(node, requestId, deadline.leftMs, sent, transactResult, extras, {
+      isRead: isReadOnly(transaction),
+    });
     for (const key of result[5]) this.#hotKeys.onTold(recordKey(namespace, key), false);
     return outcomeIn(result);
   }

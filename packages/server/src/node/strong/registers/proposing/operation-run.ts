@@ -46,6 +46,8 @@ export interface OperationCall {
   readonly requestId: string;
   readonly deadline: Deadline;
   readonly meeting?: Meeting | undefined;
+  /** The other requests whose changes share the proposal. */
+  readonly companions?: readonly { readonly deadline: Deadline }[] | undefined;
 }
 
 /**
@@ -59,7 +61,7 @@ export interface Meeting {
   askForTurn(): Promise<boolean>;
 }
 
-/** A change has had no effect, and belongs at the meeting node. */
+/** A change has had no effect, and must be routed again: it belongs at the meeting node, or a change of its proposal was given up. */
 export class GaveWay extends Error {}
 
 export interface RunOutcome {
@@ -100,6 +102,7 @@ export class OperationRun implements Participant {
   readonly #replicas: ReplicaSet;
   readonly deadline: Deadline;
   readonly #meeting: Meeting | undefined;
+  readonly #companions: OperationCall['companions'];
   readonly #hops: Hop[] = [];
   #asked: Members = [];
   readonly #answered: StoreName[] = [];
@@ -127,7 +130,7 @@ export class OperationRun implements Participant {
   private constructor(
     context: RunContext,
     replicas: ReplicaSet,
-    { key, requestId, deadline, meeting }: OperationCall,
+    { key, requestId, deadline, meeting, companions }: OperationCall,
     first: Transition,
   ) {
     this.key = key;
@@ -136,20 +139,38 @@ export class OperationRun implements Participant {
     this.#replicas = replicas;
     this.deadline = deadline;
     this.#meeting = meeting;
+    this.#companions = companions;
     this.#operation = first.operation;
   }
 
   /**
    * Runs an operation from its `first` step, and resolves with its outcome.
-   * @throws QUORUM_UNAVAILABLE or RATE_LIMITED if nothing can have happened, otherwise OUTCOME_UNKNOWN; GaveWay if the call has a `meeting`
+   * @throws QUORUM_UNAVAILABLE or RATE_LIMITED if nothing can have happened, otherwise OUTCOME_UNKNOWN; GaveWay
    */
   static run(context: RunContext, replicas: ReplicaSet, call: OperationCall, first: Transition): Promise<RunOutcome> {
     const run = new OperationRun(context, replicas, call, first);
+    if (first.operation.changes.length > 0 && run.#isGivenUp) return Promise.reject(new GaveWay());
     run.#take(first);
     return run.#outcome.promise;
   }
 
+  get #isGivenUp(): boolean {
+    return this.deadline.isGivenUp || (this.#companions?.some(({ deadline }) => deadline.isGivenUp) ?? false);
+  }
+
+  /**
+   * Ends the run if this step would propose a change that was given up. A proposal that is already on its way may go on, because its ballot
+   * puts it before any later write.
+   */
+  #withholds({ operation }: Transition): boolean {
+    if (operation.sent.length <= this.#operation.sent.length || !this.#isGivenUp) return false;
+    this.#end();
+    this.#outcome.reject(outcomeIfStopped(this.#operation) === 'unknown' ? this.#failure(true) : new GaveWay());
+    return true;
+  }
+
   #take(step: Transition): void {
+    if (this.#withholds(step)) return;
     this.#operation = step.operation;
     if (step.kind === 'done') this.#finish(step);
     else if (step.kind === 'blocked') void this.#unblock(step.by);

@@ -1,0 +1,53 @@
+import { STATUS } from '@meridian/core/protocol/calls';
+import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
+import { PING, type Ping, REQUEST, type Request } from '@meridian/core/protocol/messages';
+import { describe, expect, it } from 'vitest';
+import type { Clock } from '../../ports/clock.ts';
+import { WritePermits } from './write-permits.ts';
+
+const UNDATED: Request = [REQUEST, 7, 'r', 5_000, [STATUS]];
+
+// The monotonic clocks of the simulator all begin at the same moment. Those of real processes do not.
+describe.each([
+  [0, 9_000_000],
+  [9_000_000, 0],
+])('a permit from a node that has run for %i ms to one that has run for %i ms', (senderMs, receiverMs) => {
+  function connect() {
+    const time = { nowMs: 0 };
+    const endAt = (startMs: number) => new WritePermits({ monotonicMs: () => startMs + time.nowMs } as Clock);
+    const [sender, receiver] = [endAt(senderMs), endAt(receiverMs)];
+    const plain = [PING, 0, 'a.b', 0, true, [], 0, true] as unknown as Ping;
+    const ping = (tookMs: number) =>
+      sender.onPing(withExtras(plain, [[EXTRA.monotonic, receiverMs + time.nowMs - tookMs]]));
+    const leftAfter = (tookMs: number): number => {
+      const request = withExtras(UNDATED, [[EXTRA.permit, sender.issue(1_000)]]);
+      time.nowMs += tookMs;
+      return receiver.of(request).leftMs();
+    };
+    return { time, receiver, ping, leftAfter };
+  }
+
+  it('loses the time of the write on its way, and that of the quickest ping', () => {
+    const { time, ping, leftAfter } = connect();
+    time.nowMs = 60_000;
+    ping(40);
+    ping(5_000);
+    expect([leftAfter(100), leftAfter(950)]).toEqual([850, 0]);
+  });
+
+  it('counts from the start of the connection until the first ping', () => {
+    const { time, leftAfter } = connect();
+    time.nowMs = 200;
+    expect(leftAfter(100)).toBe(690);
+  });
+
+  it('counts from the arrival for an earlier release, and ends with the connection', () => {
+    const { time, receiver } = connect();
+    time.nowMs = 60_000;
+    const permit = receiver.of(UNDATED);
+    time.nowMs += 4_000;
+    expect(permit.leftMs()).toBe(950);
+    receiver.close();
+    expect(permit.leftMs()).toBe(0);
+  });
+});

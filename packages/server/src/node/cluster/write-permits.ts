@@ -1,0 +1,96 @@
+import {
+  EXTRA,
+  type Extras,
+  extraOf,
+  type PermitRenewal,
+  permitRenewal,
+  type SentPermit,
+  sentPermit,
+  toldMonotonic,
+} from '@meridian/core/protocol/extra-fields';
+import type { Ping, Pong, Request } from '@meridian/core/protocol/messages';
+import type { Clock } from '../../ports/clock.ts';
+import type { WritePermit } from '../runtime/deadline.ts';
+import { SUSPECT_MS } from '../runtime/limits.ts';
+
+/** The receiver uses this share of each time that the sender waits, because two clocks never run at quite the same rate. */
+const USED_SHARE = 0.99;
+/** The quickest of so many pings tells the peer's clock, so that one which was held up does no harm. */
+const PINGS_KEPT = 4;
+
+/**
+ * Lets the receiver of a forwarded write know that its sender still waits (docs/internals/placement.md). One instance serves both directions
+ * of one connection. All times are those of the receiver's monotonic clock, which the sender knows from pings. A delay only makes a write
+ * look older.
+ *
+ * `Calls` keeps the sender's side of the bargain. Before the timeout, it gives up a write only `SUSPECT_MS` after both the write and the last
+ * ping that it has answered, and all its later pongs say so.
+ */
+export class WritePermits {
+  readonly #clock: Clock;
+  readonly #openedAtMs: number;
+  #isClosed = false;
+  /** By how much the peer's clock is at least ahead, for each of its last pings. */
+  #samplesMs: readonly number[] = [];
+  #aheadMs: number | undefined;
+  #givenUpHere = 0;
+  #givenUpThere = 0;
+  /** When this node sent the last ping that the peer has answered. */
+  #renewedAtMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#openedAtMs = clock.monotonicMs();
+  }
+
+  /** Returns the fields for the pong. */
+  onPing(ping: Ping): Extras {
+    const toldMs = extraOf(ping, EXTRA.monotonic, toldMonotonic);
+    if (toldMs === undefined) return [];
+    this.#samplesMs = [toldMs - this.#clock.monotonicMs(), ...this.#samplesMs].slice(0, PINGS_KEPT);
+    this.#aheadMs = Math.max(...this.#samplesMs);
+    return [[EXTRA.permit, [toldMs, this.#givenUpHere] satisfies PermitRenewal]];
+  }
+
+  onPong(pong: Pong): void {
+    const [pingedAtMs = 0, givenUp = 0] = extraOf(pong, EXTRA.permit, permitRenewal) ?? [];
+    this.#renewedAtMs = Math.max(this.#renewedAtMs, pingedAtMs);
+    this.#givenUpThere = Math.max(this.#givenUpThere, givenUp);
+  }
+
+  /** This node no longer waits for the call with this id, nor for any earlier one. */
+  onGivenUp(id: number): void {
+    this.#givenUpHere = Math.max(this.#givenUpHere, id);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** The permit for a write that this node sends now. */
+  issue(forMs: number): SentPermit {
+    const sentAtMs = this.#aheadMs === undefined ? null : this.#clock.monotonicMs() + this.#aheadMs;
+    return [sentAtMs && Math.max(0, Math.floor(sentAtMs)), Math.max(0, Math.floor(forMs))];
+  }
+
+  /** The permit of a write that has just arrived. Releases before 0.6.0 send none, so their time counts from now. */
+  of(request: Request): WritePermit {
+    const [, id, , timeoutMs] = request;
+    const sent = extraOf(request, EXTRA.permit, sentPermit);
+    const nowMs = this.#clock.monotonicMs();
+    const sentAtMs = sent ? Math.min(nowMs, sent[0] ?? this.#openedAtMs) : nowMs;
+    const endMs = sentAtMs + USED_SHARE * (sent?.[1] ?? timeoutMs);
+    let isOver = false;
+    return {
+      end: () => {
+        isOver = true;
+      },
+      leftMs: () => {
+        const heardUntilMs = sent ? Math.max(sentAtMs, this.#renewedAtMs) + USED_SHARE * SUSPECT_MS : endMs;
+        const leftMs = Math.min(endMs, heardUntilMs) - this.#clock.monotonicMs();
+        isOver ||= leftMs <= 0 || this.#isClosed || id <= this.#givenUpThere;
+        return isOver ? 0 : leftMs;
+      },
+    };
+  }
+}
