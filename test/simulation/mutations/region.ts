@@ -1,4 +1,4 @@
-import { type Mutation, scenario, seeds } from './mutation.ts';
+import { type Mutation, scenario } from './mutation.ts';
 
 /** Bugs that keep the stores of a region from acting as one. */
 export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -11,7 +11,7 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'const here = ranked.includes(undefined) ? 0 : -1;',
       },
     ],
-    foundBy: seeds('eventual-steps+two-stores+calm+plain'),
+    foundBy: scenario('region', 'allNodesWriteAtOneDecider'),
   },
   'decider-asks-nobody': {
     rule: 'a decider that may lag asks its neighbours first',

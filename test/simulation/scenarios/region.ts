@@ -271,6 +271,15 @@ function onThree(play: (cluster: TestCluster, decider: string, others: string[])
   });
 }
 
+/** Writes of Redis clients of one region follow each other, and so leave no concurrent values. */
+export function allNodesWriteAtOneDecider(): Promise<void> {
+  return onThree(async (cluster, decider, others) => {
+    await Promise.all([decider, ...others].map((node) => redis(cluster, node, 'three', ['SET', 'n', node])));
+    await cluster.settle();
+    deepStrictEqual((await cluster.get(decider, 'n', { in: 'three' })).length, 1);
+  });
+}
+
 /** The decider stops while its last increment is on the way to its disk. */
 export function aDeciderStopsDuringACommit(): Promise<void> {
   return onThree(async (cluster, decider, [one = '', other = '']) => {
