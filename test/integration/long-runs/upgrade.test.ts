@@ -28,11 +28,14 @@ it.each(PEERS)(
   },
 );
 
-describe(`after an upgrade from ${OLDEST_PEER} is finished`, () => {
+describe.each([
+  [OLDEST_PEER, '0005_protocol_13'],
+  [NEWEST, '0006_protocol_14'],
+])('after an upgrade from %s is finished', (release, migration) => {
   let executable: string;
   let server: PostgresServer;
   beforeAll(async () => {
-    [executable, server] = await Promise.all([releasedProgram(OLDEST_PEER), PostgresServer.start()]);
+    [executable, server] = await Promise.all([releasedProgram(release), PostgresServer.start()]);
   });
   afterAll(() => server?.remove());
 
@@ -40,7 +43,7 @@ describe(`after an upgrade from ${OLDEST_PEER} is finished`, () => {
     ['an embedded store', 'written by another version (format 7)', () => 'us-1'],
     [
       'a store on PostgreSQL',
-      'made by a newer version (0005_protocol_13)',
+      `made by a newer version (${migration})`,
       async (): Promise<NodeStore> => ({ name: 'us-1', store: server.url(await server.newDatabase()) }),
     ],
   ] as const;
