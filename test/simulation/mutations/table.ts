@@ -4,6 +4,7 @@ import { LAW_MUTATIONS } from './laws.ts';
 import { LAYOUT_MUTATIONS } from './layout.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
 import { LINK_MUTATIONS } from './links.ts';
+import { LOSS_MUTATIONS } from './losses.ts';
 import { MIXED_MUTATIONS } from './mixed.ts';
 import type { Mutation } from './mutation.ts';
 import { OFFER_MUTATIONS } from './offers.ts';
@@ -29,6 +30,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...COUNTER_MUTATIONS,
   ...LEASE_MUTATIONS,
   ...LAYOUT_MUTATIONS,
+  ...LOSS_MUTATIONS,
   ...REGISTER_MUTATIONS,
   ...REPLICATION_MUTATIONS,
   ...LINK_MUTATIONS,

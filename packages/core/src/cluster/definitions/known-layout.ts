@@ -1,4 +1,5 @@
 import type { StoreId, StoreName } from '../../base/ids.ts';
+import { layoutFingerprint } from '../placement/layout.ts';
 import { type LayoutDefinition, type RetiredStore, type RunningLayout, retirementOf } from './layout-definition.ts';
 
 /**
@@ -12,6 +13,8 @@ import { type LayoutDefinition, type RetiredStore, type RunningLayout, retiremen
 export class KnownLayout {
   #latest: LayoutDefinition | undefined;
   #saved: LayoutDefinition | undefined;
+  /** The last answer of `isOtherThan`, which every request needs. */
+  #compared: { readonly latest: LayoutDefinition; readonly file: string; readonly isOther: boolean } | undefined;
 
   get latest(): LayoutDefinition | undefined {
     return this.#latest;
@@ -28,6 +31,15 @@ export class KnownLayout {
    */
   get epoch(): number {
     return this.#latest?.running?.epoch ?? 0;
+  }
+
+  /** Whether nodes place keys by their cluster files, and have agreed on another layout than the one with the fingerprint `file`. */
+  isOtherThan(file: string): boolean {
+    const latest = this.#latest;
+    if (!latest || latest.running) return false;
+    if (this.#compared?.latest !== latest || this.#compared.file !== file)
+      this.#compared = { latest, file, isOther: layoutFingerprint(latest) !== file };
+    return this.#compared.isOther;
   }
 
   /** Whether one layout is replacing another. */

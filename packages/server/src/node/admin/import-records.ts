@@ -25,6 +25,7 @@ import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { RowToMerge } from '../store/merge-rows.ts';
 import { scheduleComparisons } from '../store/owed-comparisons.ts';
+import { type Membership, refuseOutside } from '../store/readiness.ts';
 import { type SentRows, sendRows } from '../store/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import { fromPortable } from './portable-record.ts';
@@ -32,7 +33,8 @@ import { fromPortable } from './portable-record.ts';
 type Dependencies = Pick<
   NodeContext,
   'calls' | 'catalog' | 'coverage' | 'localStore' | 'peers' | 'self' | 'store' | 'upgrade'
->;
+> &
+  Membership;
 
 /** Rows that go to the same replicas. */
 interface RowGroup {
@@ -71,6 +73,7 @@ export class RecordImport implements ImportService {
    * some nodes cannot read yet
    */
   async importRecords(records: readonly PortableRecord[], given: RequestOptions): Promise<ReplicateAnswer> {
+    refuseOutside(this.#context);
     const { upgrade } = this.#context;
     let options = given;
     const rows: RowToMerge[] = [];

@@ -183,7 +183,11 @@ export class Status implements StatusService {
     const peers = this.peersHealth();
     const isWell = figures && isWritable && bootstrap.isBootstrapped() && peers.every(({ reachable }) => reachable);
     return {
-      status: isLeaving ? 'stopping' : isWell && !isDamaged(this.#context) ? 'ok' : 'degraded',
+      status: isLeaving
+        ? 'stopping'
+        : isWell && !bootstrap.isFileDisputed && !isDamaged(this.#context)
+          ? 'ok'
+          : 'degraded',
       node: self.node,
       region: self.region,
       version: this.#version,

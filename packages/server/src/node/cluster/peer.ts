@@ -88,6 +88,11 @@ export class Peer {
   versions: PeerVersions | undefined;
   /** What the peer reports about its cluster file and the stores that it reaches. `undefined` until a ping brings it. */
   layout: PeerLayout | undefined;
+  /**
+   * Whether the peer and this node both place keys by their cluster files, and these differ. They then treat each other as down, because
+   * they would count different replicas as a majority, and leave the wrong keys out of their streams.
+   */
+  placesOtherwise = false;
   /** How far the peer's store has got in an online change of the layout. */
   progress: LayoutProgress = NO_PROGRESS;
   /** How many keys and bytes the peer's store has received in the current change of the layout. */

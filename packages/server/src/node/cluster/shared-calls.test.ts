@@ -72,7 +72,7 @@ describe('quorum writes', () => {
       expect(await cluster.get('eu-1', 'key-19')).toEqual(['key-19']);
     }));
 
-  it('are sent by calls to a node with another cluster file, which may not keep the key', () =>
+  it('are not confirmed by a node with another cluster file, which may not keep the key', () =>
     onCluster({ us: 1, eu: 1 }, async (cluster) => {
       cluster.changeClusterFile((region) => ({
         ...region,
@@ -81,9 +81,7 @@ describe('quorum writes', () => {
       cluster.crash('eu-1');
       await cluster.start('eu-1');
       await cluster.settle();
-      const calls = watchCalls(cluster);
-      await codeOf(cluster.put('us-1', 'key', 'value', { level: 'quorum', timeoutMs: 5_000 }));
-      expect(calls).toContain('merge to eu-1');
+      expect(await codeOf(cluster.put('us-1', 'key', 'value', { level: 'quorum' }))).toBe('QUORUM_UNAVAILABLE');
     }));
 
   it.each([REPLICATION_BATCH, APPLIED])('are sent by calls if messages of kind %i are lost', (lost) =>

@@ -60,15 +60,36 @@ describe('the agreed layout', () => {
       await cluster.time.sleep(30_000);
       for (const node of NODES)
         expect(await layoutAt(cluster, node)).toMatchObject({ version: 1, differingNodes: ['eu-1', 'us-1'] });
-      // Now the other one is down, and the two are a majority.
+      // The two are a majority, but cannot tell whether the third is down, or cut off and still serving.
       cluster.crash('ap-1');
       await cluster.time.sleep(10_000);
-      expect(await layoutAt(cluster, 'us-1')).toMatchObject({ version: 2, differingNodes: [] });
-      weigh(cluster, 'eu', 1);
+      expect(await layoutAt(cluster, 'us-1')).toMatchObject({ version: 1 });
       await cluster.start('ap-1');
       await cluster.time.sleep(30_000);
-      for (const node of NODES)
-        expect(await layoutAt(cluster, node)).toMatchObject({ version: 2, differingNodes: ['ap-1'] });
+      for (const node of NODES) expect(await layoutAt(cluster, node)).toMatchObject({ version: 2, differingNodes: [] });
+    });
+  });
+
+  it('keeps a node with an empty disk and another file from serving', async () => {
+    await onCluster(THREE_REGIONS, async (cluster) => {
+      weigh(cluster, 'eu', 2);
+      cluster.wipe('ap-1');
+      await cluster.start('ap-1');
+      await cluster.settle();
+      await expect(cluster.get('ap-1', 'key')).rejects.toThrow('has not agreed on');
+      await cluster.put('us-1', 'key', 'value', { level: 'quorum' });
+    });
+  });
+
+  it('lets a shared store go on if one of its nodes has another file', async () => {
+    await onCluster({ us: 1, eu: { sharing: 2 } }, async (cluster) => {
+      weigh(cluster, 'eu', 2);
+      cluster.crash('eu-1');
+      await cluster.start('eu-1');
+      await cluster.time.sleep(30_000);
+      await expect(cluster.get('eu-1', 'key')).rejects.toThrow('has not agreed on');
+      await cluster.put('us-1', 'key', 'value', { level: 'quorum' });
+      expect(await cluster.get('eu-2', 'key', { level: 'quorum' })).toEqual(['value']);
     });
   });
 });

@@ -84,9 +84,12 @@ export class LayoutAgreement {
       });
   }
 
+  /** The live peers, and those that count as down only because of their cluster files. */
   #live() {
     const { peers } = this.#context;
-    return [...peers.all()].filter((peer) => peers.isLive(peer));
+    return [...peers.all()].filter(
+      (peer) => peers.isLive(peer) || (peer.placesOtherwise && peer.isUp && peers.isResponding(peer)),
+    );
   }
 
   /** The reason why this node may not propose the layout of its cluster file now, or `undefined` if it may. */
@@ -131,7 +134,7 @@ export class LayoutAgreement {
     );
   }
 
-  /** Nodes whose cluster files differ from the agreed layout. They may look for keys on the wrong stores. */
+  /** Nodes whose cluster files differ from the agreed layout. They refuse requests. */
   differingNodes(): readonly NodeName[] {
     const { catalog, self, hashes, layoutFingerprint: ofFile } = this.#context;
     const { latest } = catalog.layout;

@@ -9,6 +9,8 @@ type Dependencies = Pick<
   'bootstrap' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'
 >;
 
+export type Membership = Pick<NodeContext, 'bootstrap' | 'peers' | 'placement' | 'refusals' | 'self'>;
+
 /**
  * Whether this store counts toward a quorum: it has finished its bootstrap, and is known to have lost no writes. Keep `writesBlocked` last:
  * a call of it counts as a waiting write, which can make the store take a new id if no peer has answered yet.
@@ -26,8 +28,9 @@ export function isDamaged({ store, lostKeys }: Dependencies): boolean {
 }
 
 /** Says why this node is outside the cluster and so lacks its data, as a phrase to follow "it". `undefined` if it belongs to the cluster. */
-export function whyOutside({ placement, self, peers, refusals, bootstrap }: Dependencies): string | undefined {
+export function whyOutside({ placement, self, peers, refusals, bootstrap }: Membership): string | undefined {
   if (placement.node(self.node) === undefined) return 'has left the cluster';
+  if (bootstrap.isFileDisputed) return 'has a cluster file whose stores the cluster has not agreed on';
   if (bootstrap.isBootstrapped()) return undefined;
   const refusal = bootstrap.isNeverBootstrapped ? refusals.ofEmptyStore : undefined;
   if (bootstrap.isAlone || peers.isStranger || refusal?.isStranger) return 'is not in the layout of the cluster yet';
@@ -38,7 +41,7 @@ export function whyOutside({ placement, self, peers, refusals, bootstrap }: Depe
  * Refuses a request on a node that is outside the cluster. Such a node has no data, and no peer would give it any.
  * @throws REPLICA_UNAVAILABLE
  */
-export function refuseOutside(context: Dependencies): void {
+export function refuseOutside(context: Membership): void {
   const why = whyOutside(context);
   if (why !== undefined) throw notInLayout(why);
 }

@@ -292,12 +292,19 @@ export class Heartbeat {
       return;
     }
     peers.pinged(peer, ping, claims);
+    peer.placesOtherwise = this.#placesOtherwise(peer);
     this.#context.upgrade.onPing(peer);
     this.#identity.compareWith(peer);
     if (peers.sharesStore(peer)) reportOthersProgress(this.#context);
     peers.refresh(peer, coverage.appliedOf);
     coverage.onProgress();
     if (isFirst) this.#identity.onMet(false);
+  }
+
+  #placesOtherwise({ layout, progress }: Peer): boolean {
+    const { catalog, layoutFingerprint } = this.#context;
+    const areFilesInUse = catalog.layout.epoch === 0 && progress.epoch === 0;
+    return areFilesInUse && layout !== undefined && layout.file !== layoutFingerprint;
   }
 
   onPong(peer: Peer, pong: Pong): void {

@@ -117,6 +117,13 @@ export class PeerCalls {
     const epoch = extraOf(request, EXTRA.epoch, requestEpoch) ?? 0;
     if (epoch !== this.#context.catalog.layout.epoch && dependsOnLayout(call))
       return this.#onOtherEpoch(from, request, epoch, permit);
+    if (epoch === 0 && this.#context.peers.get(from)?.placesOtherwise && dependsOnLayout(call))
+      return Promise.reject(
+        new MeridianError(
+          'REPLICA_UNAVAILABLE',
+          `The cluster files of ${from} and ${this.#context.self.node} have different stores. Correct the one that "meridian status" names.`,
+        ),
+      );
     return this.#onKnownLayout(from, request, permit);
   }
 

@@ -133,13 +133,14 @@ export class PeerMessages implements TransportHandler {
         break;
       case wire.FOLLOW:
         notices.onReturn();
-        if (this.#mayFollow(from, message)) sender.onFollow(from, peer.storeName, message);
+        if (this.#mayFollow(from, message) && !peer.placesOtherwise) sender.onFollow(from, peer.storeName, message);
         break;
       case wire.UNFOLLOW:
         sender.onUnfollow(from, message);
         break;
       case wire.REPLICATION_BATCH:
-        receiver.onChanges(from, message);
+        // A node of release 0.5.0 sends its stream whatever the files say.
+        if (!peer.placesOtherwise) receiver.onChanges(from, message);
         break;
       case wire.APPLIED:
         sender.onApplied(from, message);

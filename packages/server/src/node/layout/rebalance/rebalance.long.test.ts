@@ -294,7 +294,7 @@ describe('changing the layout of a running cluster', () => {
       };
       cluster.changeClusterFile((region) => next.find(({ name }) => name === region.name) ?? region);
       await cluster.start('eu-1');
-      expect(await codeOf(cluster.put('eu-1', 'key', 'new', strong))).toBe('QUORUM_UNAVAILABLE');
+      expect(await codeOf(cluster.put('eu-1', 'key', 'new', strong))).toBe('REPLICA_UNAVAILABLE');
       isUninformed = false;
       await untilStable(cluster);
       expect(await cluster.get('eu-1', 'key', { ...strong, level: 'strong' })).toEqual(['old']);

@@ -68,8 +68,8 @@ describe('a store that must hold more keys after a change of the cluster file', 
       await cluster.settle();
       expect(isBootstrapped(cluster, 'us-2')).toBe(false);
       expect((await cluster.node('us-2').service.status.health()).store.isFilled).toBe(false);
-      expect(await codeOf(cluster.get('us-2', MOVED, { level: 'quorum' }))).toBe('QUORUM_UNAVAILABLE');
-      expect(await codeOf(cluster.get('ap-1', MOVED, { level: 'quorum' }))).toBe('QUORUM_UNAVAILABLE');
+      expect(await codeOf(cluster.get('us-2', MOVED, { level: 'quorum' }))).toBe('REPLICA_UNAVAILABLE');
+      expect(await codeOf(cluster.get('ap-1', MOVED, { level: 'quorum' }))).toBe('REPLICA_UNAVAILABLE');
       await cluster.start('eu-1');
       await cluster.settle();
       // Which keys us-1 holds alone with it is not looked at: no store may be missing where a key has three replicas.
@@ -333,7 +333,7 @@ describe('a bootstrap', () => {
   function fillingOf(alone: StoreAlone, log: Log = silent, inherited: VersionVector = new Map()): Bootstrap {
     const { clock, store } = alone;
     const deciding = [{ sources: placement.allStores().map(({ name }) => name), replicaCounts: [3] }];
-    const catalog = { decidingLayouts: () => deciding, change: {} } as unknown as Catalog;
+    const catalog = { decidingLayouts: () => deciding, change: {}, layout: {} } as unknown as Catalog;
     const peers = greetedPeers(alone, true);
     return new Bootstrap(
       {

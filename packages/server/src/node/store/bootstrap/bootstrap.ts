@@ -208,6 +208,17 @@ export class Bootstrap {
     return older.length > 0 && !older.some((name) => this.#parts.peers.isStoreLive(name));
   }
 
+  /**
+   * Whether this node's cluster file places keys in a way that its cluster has not agreed on. A node that knows of no agreement yet goes by
+   * the files of its peers. The only node of a cluster needs nobody's consent.
+   */
+  get isFileDisputed(): boolean {
+    const { catalog, peers } = this.#parts;
+    if (peers.count === 0) return false;
+    if (catalog.layout.latest) return catalog.layout.isOtherThan(this.#fingerprint);
+    return [...peers.all()].some(({ placesOtherwise }) => placesOtherwise);
+  }
+
   /** Called every `PING_MS`, and whenever a stream has made progress. */
   onTick(): void {
     if (!this.isBootstrapped()) inBackground(this.#parts.log, 'filling', this.check());
@@ -315,6 +326,8 @@ export class Bootstrap {
   #mayLack(stores: readonly StoreName[]): boolean {
     const unread = stores.filter((name) => !this.#parts.peers.isBackWithNewDisk(name));
     const { catalog, store } = this.#parts;
+    // A store that is not known to have the changed file may still serve by the old one, and may have the only replica of some keys.
+    if (unread.some((name) => this.isFileDisputed && !catalog.layout.isWithout(name))) return false;
     const keepsItsPlace = !catalog.change && (catalog.layout.epoch > 0 || this.#olderStores().length === 0);
     if (unread.length > 0 && this.isNeverBootstrapped && keepsItsPlace)
       return catalog
