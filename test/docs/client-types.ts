@@ -17,6 +17,7 @@ const ANSWERS: Readonly<Record<string, readonly [operation: string, list?: strin
   MachineFigures: ['getMachine'],
   NodeHistory: ['getHistory'],
   RingAnswer: ['getRing'],
+  AcceptedLoss: ['acceptLoss'],
   LayoutInfo: ['getLayout'],
   LayoutChange: ['getRebalance'],
   LayoutPlan: ['rebalance'],

@@ -240,6 +240,13 @@ export interface RingAnswer {
   }[];
 }
 
+export interface AcceptedLoss {
+  /** The stores that had lost their data; none if there was no loss. */
+  readonly stores: readonly string[];
+  /** The namespaces that may lack acknowledged writes. */
+  readonly namespaces: readonly string[];
+}
+
 export interface LayoutInfo {
   /** Rises with each change. It is also the `ETag`. */
   readonly version: number;

@@ -48,6 +48,7 @@ export class ClusterClient {
       finishUpgrade: 0,
       sendTestAlert: 0,
       retireStore: 1,
+      acceptLoss: 0,
       changeLayout: 2,
       steerLayoutChange: 1,
       wan: 1,
@@ -233,6 +234,12 @@ export class ClusterClient {
   async retireStore(store: string): Promise<Api.LayoutInfo> {
     const answer = await this.#requests.ask('POST', '/admin/layout', { action: 'retire', store }, { repeated: 'same' });
     return this.#requests.withList<Api.LayoutInfo>(answer, 'regions');
+  }
+
+  /** Accepts that acknowledged writes may be lost with a majority of their replicas, so that such strong keys are served again. */
+  async acceptLoss(): Promise<Api.AcceptedLoss> {
+    const answer = await this.#requests.ask('POST', '/admin/loss', { action: 'accept' }, { repeated: 'same' });
+    return this.#requests.withList<Api.AcceptedLoss>(answer, 'stores');
   }
 
   /**

@@ -80,7 +80,7 @@ const LASTING: readonly Call[] = [
 ];
 const ABOUT_THE_CLUSTER: readonly Call[] = [
   ...(['namespaces', 'droppedNamespaces', 'health', 'regions', 'slowRequests', 'grants', 'tokens', 'roles'] as const),
-  ...(['busiestKeys', 'machine', 'sendTestAlert'] as const),
+  ...(['busiestKeys', 'machine', 'sendTestAlert', 'acceptLoss'] as const),
   ...(['upgradeStatus', 'finishUpgrade', 'layout', 'layoutChange', 'metrics', 'history', 'backups'] as const),
 ]
   .map((method): Call => [method])

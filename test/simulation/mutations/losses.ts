@@ -13,4 +13,14 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/wiring/heartbeat.ts`, find: 'this.#placesOtherwise(peer)', replacement: 'false' }],
     foundBy: scenario('cluster-files', 'allNodesGetAnotherFileInTurn'),
   },
+  'lost-majority-unnoticed': {
+    rule: 'strong keys whose majority came back empty are refused',
+    edits: [{ file: `${NODE}/repair/lost-majority.ts`, find: 'if (namespaces.length > 0)', replacement: 'if (false)' }],
+    foundBy: scenario('lost-majority', 'largerRegionComesBackEmpty'),
+  },
+  'loss-not-passed-on': {
+    rule: 'a store that is filled later hears of the loss',
+    edits: [{ file: `${NODE}/wiring/heartbeat.ts`, find: 'this.#learnLosses(ping);', replacement: '' }],
+    foundBy: scenario('lost-majority', 'emptyStoresFillInTurn'),
+  },
 };

@@ -135,6 +135,10 @@ export const EXTRA = {
   isLeaving: 47,
   /** REQUEST with a TRANSACT: `Transaction.readOnlyKeys`, in the shape `sentReadOnlyKeys`. A node that skips it gives turns on them too. */
   readOnlyKeys: 52,
+  /** PING: set while the sender's store is bootstrapped onto an empty disk, or after damage. The shape is `flag`. */
+  lacksFormerData: 53,
+  /** PING: losses of a majority, in the shape `toldLosses`. */
+  losses: 54,
 } as const;
 /**
  * The versions that a node announces. Fields:
@@ -248,6 +252,11 @@ export type SentPermit = ValueOf<typeof sentPermit>;
 /** Fields: the monotonic time in the ping, and the id up to which the sender has given up its calls because of a silence. */
 export const permitRenewal = tuple(whole, whole);
 export type PermitRenewal = ValueOf<typeof permitRenewal>;
+/** The fields of each `Loss`: its stores, its namespaces, `mark` and `placedBy`. */
+export const toldLosses = list(
+  tuple(list(storeName, 4096), list(text<NamespaceId>(200), 100_000), whole, whole),
+  10_000,
+);
 export const OTHER_IDS_MAX = 16;
 /** See `ChangeRequest.otherIds`. */
 export const otherRequestIds = list(text(32), OTHER_IDS_MAX);

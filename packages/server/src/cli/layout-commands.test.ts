@@ -133,6 +133,15 @@ Meanwhile all present copies stay in use, so none is missing. A store that fails
   });
 });
 
+describe('layout accept-loss', () => {
+  it('warns and asks first, and says if there is nothing to accept', async () => {
+    const refused = await meridian(['layout', 'accept-loss'], 'n\n');
+    expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('revoked tokens may be valid again') });
+    const { code, out } = await meridian(['layout', 'accept-loss', '--yes']);
+    expect([code, out]).toEqual([0, expect.stringContaining('knows of no loss')]);
+  });
+});
+
 describe('layout retire', () => {
   beforeEach(loseSecondStore);
 

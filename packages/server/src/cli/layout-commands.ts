@@ -62,4 +62,13 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     .option('--yes', 'do not ask')
     .addHelpText('after', examples('meridian layout retire eu-1', 'meridian layout retire eu-1 --yes'))
     .action(async (store: string, flags) => (await import('./commands/layout.ts')).retire(store, flags, dependencies));
+
+  command(
+    'accept-loss',
+    'continue after most replicas lost their data',
+    'Accepts the loss that "meridian status" reports. The refused strong keys are served again as they have survived, and get versions above the lost ones.',
+  )
+    .option('--yes', 'do not ask')
+    .addHelpText('after', examples('meridian layout accept-loss'))
+    .action(async (flags) => (await import('./commands/layout.ts')).acceptLoss(flags, dependencies));
 }

@@ -33,6 +33,8 @@ export interface LayoutDefinition {
    * Missing until the layout is first changed online. From then on, nodes take the layout from this field, not from their cluster files.
    */
   readonly running?: RunningLayout | undefined;
+  /** An operator has accepted each `Loss` of definitions whose mark is below this. */
+  readonly lossesAcceptedBelow?: number | undefined;
 }
 
 /** The layout of a running cluster. During a change there are two: data moves from `before` to `after`, phase by phase. */
@@ -86,6 +88,7 @@ export function definitionOf({ version, regions }: Layout, before: LayoutDefinit
     phase: 'stable',
     regions: placedOf(regions),
     retired: before?.retired ?? [],
+    lossesAcceptedBelow: before?.lossesAcceptedBelow,
   };
 }
 

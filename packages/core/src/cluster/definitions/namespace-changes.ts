@@ -48,6 +48,13 @@ function nextVersionBase(others: readonly Pick<Former, 'versionBase'>[], nowMs: 
   return byClock > highest ? byClock : highest + BASE_STEP;
 }
 
+/** The definition after a `Loss` with this mark is accepted. Dropped namespaces get the new base too, because they can be restored. */
+export function withVersionsAbove(definition: Definition, mark: number, nowMs: number): Definition {
+  const { kept = [] } = definition;
+  const versionBase = nextVersionBase([{ versionBase: mark }, definition, ...kept], nowMs);
+  return { ...definition, versionBase, kept: kept.map((drop) => ({ ...drop, versionBase })) };
+}
+
 /** The definition after its namespace is dropped. The data can be restored for `keepMs`; with 0 it is removed at once. */
 export function dropped(definition: Definition, nowMs: number, keepMs: number): Definition {
   if (keepMs <= 0) return { ...definition, isDropped: true };

@@ -11,7 +11,7 @@ import { printLine, styles } from '../output/print.ts';
 import { type Column, table } from '../output/table.ts';
 import { regionsIn, storesOf } from './apply-layout.ts';
 
-type RetireFlags = ClientFlags & ConfirmFlags;
+type ConfirmedFlags = ClientFlags & ConfirmFlags;
 
 const COLUMNS: readonly Column[] = [
   { title: 'REGION' },
@@ -79,10 +79,24 @@ export async function steer(action: LayoutAction, flags: ClientFlags, dependenci
   await printOutcome(line, change, flags, dependencies);
 }
 
-export async function retire(store: string, flags: RetireFlags, dependencies: Dependencies): Promise<void> {
+export async function retire(store: string, flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
   const question = `Retire the store ${store}? Writes that only it has are missing until it comes back.`;
   await confirm(question, flags, dependencies);
   const layout = await clientOf(flags, dependencies).retireStore(store);
   const line = `Retired the store ${store}. The others remove deleted data without waiting for it.`;
   await printOutcome(line, layout, flags, dependencies);
+}
+
+export async function acceptLoss(flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
+  const question =
+    'Go on without the lost writes? Keys may have older values, held locks may be free, transactions may be partial, and revoked tokens may be valid again.';
+  await confirm(question, flags, dependencies);
+  const accepted = await clientOf(flags, dependencies).acceptLoss();
+  const { stores, namespaces } = accepted;
+  const where = namespaces.length === 0 ? '' : ` Writes may be missing in ${namespaces.join(', ')}.`;
+  const line =
+    stores.length === 0
+      ? 'This node knows of no loss that is still to be accepted.'
+      : `Accepted the loss of ${stores.join(', ')}.${where}`;
+  await printOutcome(line, accepted, flags, dependencies);
 }

@@ -46,12 +46,18 @@ const Layout = model('Layout', {
   }),
 });
 
+const AcceptedLoss = model('AcceptedLoss', {
+  stores: Type.Array(Type.String(), { description: 'The stores that had lost their data; none if there was no loss.' }),
+  namespaces: Type.Array(Type.String(), { description: 'The namespaces that may lack acknowledged writes.' }),
+});
+
 const tags = ['Administration'];
 const HEADERS = { ETag: { type: 'string' } };
 const LayoutErrors = ['LAYOUT_CONFLICT', 'UPGRADE_NOT_READY', 'QUORUM_UNAVAILABLE', 'OUTCOME_UNKNOWN'] as const;
 
 export function layoutRoutes(app: App, http: HttpContext): void {
   changeRoute(app, http);
+  lossRoute(app, http);
   app.route({
     method: 'GET',
     url: '/admin/layout',
@@ -87,6 +93,29 @@ export function layoutRoutes(app: App, http: HttpContext): void {
       const { store } = request.body as { store: string };
       return outcomeOf(await service.layout.retire(store, options));
     }),
+  });
+}
+
+function lossRoute(app: App, http: HttpContext): void {
+  app.route({
+    method: 'POST',
+    url: '/admin/loss',
+    config: { body: 'json' },
+    schema: {
+      tags,
+      operationId: 'acceptLoss',
+      summary: 'Go on after a majority of replicas has lost its data',
+      description:
+        'The refused strong keys are served again as they have survived, and get versions above the lost ones.',
+      querystring: NoQuery,
+      headers: OptionsHeaders,
+      body: strictModel('LossAcceptance', { action: oneOf(['accept']) }),
+      response: responses({ 200: jsonAnswer('What was accepted.', AcceptedLoss) }, [...LayoutErrors, ...WRITE_ERRORS]),
+    },
+    handler: jsonHandler(http, async (service, options) => ({
+      status: 200,
+      body: await service.layout.acceptLoss(options),
+    })),
   });
 }
 

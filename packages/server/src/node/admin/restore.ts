@@ -25,11 +25,13 @@ import { resultOf } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { KeyWrite } from '../store/next-record.ts';
+import { type Membership, refuseOutside } from '../store/readiness.ts';
 
 type Dependencies = Pick<
   NodeContext,
   'catalog' | 'clock' | 'clusterClock' | 'valueCompressor' | 'placement' | 'seal' | 'upgrade'
->;
+> &
+  Membership;
 
 /** A namespace that a restore has prepared is removed if the restore is not completed within this time. */
 const FILL_MS_MAX = 7 * 24 * 3_600_000;
@@ -94,6 +96,7 @@ export class Restore implements RestoreService {
     how: RestoreWay,
     options: RequestOptions,
   ): Promise<RestoreCounts> {
+    refuseOutside(this.#context);
     const { catalog } = this.#context;
     // `into` is the id of a hidden namespace that was prepared for this restore, or the name of a live one. `'dropped'` means that the
     // namespace's data is to be deleted.

@@ -47,6 +47,7 @@ type Dependencies = Pick<
   | 'hashes'
   | 'lifecycle'
   | 'localStore'
+  | 'losses'
   | 'lostKeys'
   | 'metrics'
   | 'valueCompressor'
@@ -181,13 +182,10 @@ export class Status implements StatusService {
     const { isFinished, waitingFor } = upgrade.status();
     const figures = await this.storeMetrics();
     const peers = this.peersHealth();
+    const needsOperator = bootstrap.isFileDisputed || isDamaged(this.#context) || this.#context.losses.open.length > 0;
     const isWell = figures && isWritable && bootstrap.isBootstrapped() && peers.every(({ reachable }) => reachable);
     return {
-      status: isLeaving
-        ? 'stopping'
-        : isWell && !bootstrap.isFileDisputed && !isDamaged(this.#context)
-          ? 'ok'
-          : 'degraded',
+      status: isLeaving ? 'stopping' : isWell && !needsOperator ? 'ok' : 'degraded',
       node: self.node,
       region: self.region,
       version: this.#version,

@@ -39,6 +39,8 @@ export class Peer {
   isFilled = false;
   /** The id of the peer's store, if the peer reports that the store was retired and is back with a disk that has never been bootstrapped. */
   neverFilledAs: StoreId | undefined;
+  /** Whether the peer's last ping said that its store is being bootstrapped onto an empty disk, or after damage. */
+  lacksFormerData = false;
   /** How often the peer has reported that its store is being bootstrapped. */
   unfilledReports = 0;
   /** Whether the peer can reach its own store. A node may be up, but cut off from its database or waiting for a stalled disk. */

@@ -142,6 +142,8 @@ describe('a cluster of three that loses a disk while another store is retired', 
         await cluster.start('ap-1');
         cluster.heal();
         await cluster.time.sleep(MINUTE_MS);
+        await expect(cluster.get('us-1', 'lock', { in: 'exact', level: 'strong' })).rejects.toThrow('accept-loss');
+        await cluster.node('us-1').service.layout.acceptLoss(optionsOf());
         for (const node of NODES) {
           expect(cluster.node(node).metrics().isFilled).toBe(true);
           expect(await cluster.get(node, 'key', { level: 'quorum' })).toEqual(['value']);

@@ -18,6 +18,11 @@ export interface LayoutService {
    */
   retire(store: string, options: RequestOptions): Promise<LayoutAnswer>;
   /**
+   * Accepts that acknowledged writes may be lost with a majority of their replicas. Does nothing if this node knows of no such loss.
+   * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
+   */
+  acceptLoss(options: RequestOptions): Promise<AcceptedLoss>;
+  /**
    * Computes what a change to the layout `regions` would move, without changing anything. Without `regions`, it plans a layout that
    * balances the stores of each region.
    * @throws INVALID_BODY, LAYOUT_CONFLICT with the reason if the change is impossible
@@ -44,11 +49,18 @@ export const LAYOUT_RIGHTS: Rights<LayoutService> = {
   agreed: onCluster('monitor'),
   status: onCluster('monitor'),
   retire: onCluster('admin', { act: 'retire store', target: 0 }),
+  acceptLoss: onCluster('admin', { act: 'accept loss' }),
   // Planning changes nothing, but still needs `admin`: its answer names all namespaces, and computing it keeps the node busy.
   plan: onCluster('admin'),
   change: onCluster('admin', { act: 'change layout' }),
   steer: onCluster('admin', { act: (action: string) => `${action} change of layout` }),
 };
+
+/** The stores that had lost their data, and the namespaces that may lack writes. */
+export interface AcceptedLoss {
+  readonly stores: readonly StoreName[];
+  readonly namespaces: readonly string[];
+}
 
 /** The layout that the nodes agreed on. */
 export interface LayoutAnswer {

@@ -21,6 +21,7 @@ import type { NamespaceQuotas } from './chunks/namespace-quotas.ts';
 import type { StoreChunks } from './chunks/store-chunks.ts';
 import type { Coverage } from './coverage.ts';
 import type { LocalStore } from './local-store.ts';
+import type { Losses } from './losses.ts';
 import type { LostKeys } from './lost-keys.ts';
 import type { ValueCompressor } from './value-compressor.ts';
 
@@ -80,6 +81,7 @@ export interface NodeContext {
   readonly layoutFingerprint: number;
   readonly store: Store;
   readonly localStore: LocalStore;
+  readonly losses: Losses;
   readonly lostKeys: LostKeys;
   readonly valueCompressor: ValueCompressor;
   readonly catalog: Catalog;

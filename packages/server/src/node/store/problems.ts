@@ -1,4 +1,5 @@
 import type { NodeContext } from './context.ts';
+import { storesIn } from './losses.ts';
 import { whyOutside } from './readiness.ts';
 
 type Dependencies = Pick<
@@ -7,6 +8,7 @@ type Dependencies = Pick<
   | 'clusterClock'
   | 'bootstrap'
   | 'localStore'
+  | 'losses'
   | 'lostKeys'
   | 'metrics'
   | 'peers'
@@ -30,6 +32,7 @@ export function problemsOf(context: Dependencies): readonly string[] {
     ...(outside === undefined ? [] : [`it ${outside}`]),
     ...storeProblem(context),
     ...lostKeysProblem(context),
+    ...lossProblem(context),
     ...(bootstrap.isBootstrapped() || outside !== undefined
       ? []
       : ['its store is being filled, and counts in no quorum until then']),
@@ -63,6 +66,13 @@ function lostKeysProblem({ lostKeys }: Dependencies): readonly string[] {
   if (lostKeys.withoutReplica().length === 0) return [];
   const files = named(lostKeys.salvage?.files ?? []);
   return [`damaged files${files} held keys that no other store has, so it refuses requests for them`];
+}
+
+function lossProblem({ losses: { open } }: Dependencies): readonly string[] {
+  if (open.length === 0) return [];
+  return [
+    `acknowledged writes may be lost with most or all of their replicas${named(storesIn(open))}, and such strong keys are refused; to go on: meridian layout accept-loss`,
+  ];
 }
 
 function storeProblem({ store, localStore }: Dependencies): readonly string[] {

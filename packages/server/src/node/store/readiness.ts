@@ -27,6 +27,12 @@ export function isDamaged({ store, lostKeys }: Dependencies): boolean {
   return store.damagedFiles !== undefined || lostKeys.withoutReplica().length > 0;
 }
 
+/** Whether this store is being bootstrapped onto an empty disk, or after damage. Other bootstraps keep what the store had. */
+export function lacksFormerData({ bootstrap, lostKeys }: Pick<NodeContext, 'bootstrap' | 'lostKeys'>): boolean {
+  if (bootstrap.isBootstrapped()) return false;
+  return bootstrap.isNeverBootstrapped || (lostKeys.salvage?.stage ?? 'filled') !== 'filled';
+}
+
 /** Says why this node is outside the cluster and so lacks its data, as a phrase to follow "it". `undefined` if it belongs to the cluster. */
 export function whyOutside({ placement, self, peers, refusals, bootstrap }: Membership): string | undefined {
   if (placement.node(self.node) === undefined) return 'has left the cluster';

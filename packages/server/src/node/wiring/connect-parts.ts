@@ -3,6 +3,7 @@ import { ClockWatch } from '../cluster/clock-watch.ts';
 import type { Unstreamed } from '../cluster/peer.ts';
 import { CurrentPlacement } from '../layout/current-placement.ts';
 import { Links } from '../links/links.ts';
+import { noteLostMajority } from '../repair/lost-majority.ts';
 import { LINK_LIMITS } from '../runtime/limits.ts';
 import { WriteGate } from '../store/write-gate.ts';
 import { buildContext } from './context.ts';
@@ -50,6 +51,7 @@ export function connectParts(options: NodeOptions) {
       registers: registers.chosenFlags.isOverdue || registers.unfinished.isOverdue,
     }),
     inheritedClaims: () => streams.receiver.inheritedClaims(),
+    noteLosses: (): Promise<void> => noteLostMajority(context),
     removeAbsent: (heldData, mayLack) => upkeep.removeAbsent(heldData, mayLack),
   });
   const registers = connectRegisters(context, options);

@@ -19,6 +19,7 @@ import { StoreChunks } from '../store/chunks/store-chunks.ts';
 import { type NodeContext, newMetrics, type Self } from '../store/context.ts';
 import { Coverage } from '../store/coverage.ts';
 import { LocalStore, type LocalStoreHooks } from '../store/local-store.ts';
+import { Losses } from '../store/losses.ts';
 import { LostKeys } from '../store/lost-keys.ts';
 import { untilReady } from '../store/readiness.ts';
 import { ValueCompressor } from '../store/value-compressor.ts';
@@ -31,6 +32,7 @@ export interface LaterParts extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWr
   readonly hasPendingComparisons: () => boolean;
   readonly unstreamed: NodeContext['unstreamed'];
   readonly inheritedClaims: () => VersionVector;
+  readonly noteLosses: () => Promise<void>;
   readonly removeAbsent: RemoveAbsent;
 }
 
@@ -55,13 +57,14 @@ export function buildContext(
   const store = lostKeys.guardedStore();
   const clusterClock = new ClusterClock(clock, peers);
   const fingerprint = layoutFingerprint(placement.layout);
+  const fileHash = Number(BigInt.asUintN(32, hashes.text(fingerprint)));
   const storeChunks = new StoreChunks({ ...options, catalog, clusterClock, onDamaged: later.onDamaged });
   const isRetired = (name: StoreName): boolean => catalog.layout.isWithout(name);
   const upgrade = new Upgrade({ ...options, peers, isRetired, program: options.version });
   const valueCompressor = new ValueCompressor(options.compressor);
-  const { inheritedClaims, removeAbsent } = later;
+  const { inheritedClaims, noteLosses, removeAbsent } = later;
   const bootstrap: Bootstrap = new Bootstrap(
-    { ...options, peers, catalog, inheritedClaims, removeAbsent },
+    { ...options, peers, catalog, inheritedClaims, noteLosses, removeAbsent },
     fingerprint,
   );
   const metrics = newMetrics();
@@ -92,9 +95,10 @@ export function buildContext(
     self,
     lifecycle: { isStarted: false, isLeaving: false, isStopping: false },
     placement,
-    layoutFingerprint: Number(BigInt.asUintN(32, hashes.text(fingerprint))),
+    layoutFingerprint: fileHash,
     store,
     localStore,
+    losses: new Losses({ store, catalog, clusterClock, layoutFingerprint: fileHash, log }),
     lostKeys,
     valueCompressor,
     catalog,

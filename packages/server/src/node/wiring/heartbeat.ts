@@ -9,6 +9,7 @@ import {
   PROBLEMS_MAX,
   reportedNamespaces,
   reportedUsage,
+  toldLosses,
   withExtras,
 } from '@meridian/core/protocol/extra-fields';
 import { GREETING, type Greeting, PING, type Ping, PONG, type Pong } from '@meridian/core/protocol/messages';
@@ -17,12 +18,13 @@ import { ClaimExchange } from '../cluster/claim-exchange.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { troubledLinks } from '../cluster/troubled-links.ts';
 import { copiedHere } from '../layout/rebalance/copied-data.ts';
+import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity.ts';
 import { layoutProgress } from '../store/layout-notes.ts';
 import { problemsOf } from '../store/problems.ts';
 import { notedPromise } from '../store/promise-note.ts';
-import { stepsAside } from '../store/readiness.ts';
+import { lacksFormerData, stepsAside } from '../store/readiness.ts';
 import { reportOthersProgress } from '../store/shared-store-nodes.ts';
 
 type Dependencies = Pick<
@@ -38,6 +40,7 @@ type Dependencies = Pick<
   | 'bootstrap'
   | 'layoutFingerprint'
   | 'localStore'
+  | 'losses'
   | 'log'
   | 'lostKeys'
   | 'metrics'
@@ -123,8 +126,8 @@ export class Heartbeat {
       claims,
     ]);
     // Ping at once, without waiting for the next tick. Only a ping carries this node's clock, which the peer may need for its first
-    // write.
-    this.#ping(peer);
+    // write. It names accepted losses too, so that a node that has missed an acceptance gives out no versions before it has learned of it.
+    this.#ping(peer, this.#state(this.#context.losses.known));
   }
 
   onGreeting(peer: Peer, greeting: Greeting): void {
@@ -222,7 +225,7 @@ export class Heartbeat {
   }
 
   /** Builds the fields of a ping that are the same for every peer, so that one tick computes them only once. */
-  #state(): Extras {
+  #state(losses = this.#context.losses.open): Extras {
     this.#claims.take(this.#context.coverage.claims());
     const { upgrade, peers, layoutFingerprint, catalog, store, self, bootstrap } = this.#context;
     const isBackWithNewDisk = catalog.layout.isWithout(self.store) && bootstrap.isNeverBootstrapped;
@@ -232,6 +235,7 @@ export class Heartbeat {
       .map((problem) => problem.slice(0, PROBLEM_LENGTH_MAX));
     const { records, registers } = this.#context.unstreamed();
     const troubled = troubledLinks(this.#context);
+    const lost = losses.map(({ stores, namespaces, mark, placedBy }) => [stores, namespaces, mark, placedBy]);
     const always: Extras = [
       [EXTRA.monotonic, Math.floor(this.#context.clock.monotonicMs())],
       [EXTRA.versions, upgrade.announced()],
@@ -243,6 +247,8 @@ export class Heartbeat {
       ...(peers.hasUntold ? [[EXTRA.untold, true] as const] : []),
       ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
       ...(this.#isLeaving && this.#isStoreWorking() ? [[EXTRA.isLeaving, true] as const] : []),
+      ...(lacksFormerData(this.#context) ? [[EXTRA.lacksFormerData, true] as const] : []),
+      ...(lost.length === 0 ? [] : [[EXTRA.losses, lost] as const]),
       ...(isBackWithNewDisk ? [[EXTRA.neverFilled, true] as const] : []),
     ];
     if (catalog.layout.epoch === 0) return always;
@@ -276,6 +282,7 @@ export class Heartbeat {
       peer.node,
       withExtras<Pong>([PONG, ping[1]], [...this.#claims.confirmation(peer), ...renewal]),
     );
+    this.#learnLosses(ping);
     if (!claims) return;
     const usage = requestLimits && extraOf(ping, EXTRA.usage, reportedUsage);
     if (usage) requestLimits.onReport(usage);
@@ -299,6 +306,14 @@ export class Heartbeat {
     peers.refresh(peer, coverage.appliedOf);
     coverage.onProgress();
     if (isFirst) this.#identity.onMet(false);
+  }
+
+  #learnLosses(ping: Ping): void {
+    const { losses, log } = this.#context;
+    const told = extraOf(ping, EXTRA.losses, toldLosses);
+    if (!told) return;
+    const lost = told.map(([stores, namespaces, mark, placedBy]) => ({ stores, namespaces, mark, placedBy }));
+    inBackground(log, 'noting a loss', losses.learn(lost));
   }
 
   #placesOtherwise({ layout, progress }: Peer): boolean {

@@ -46,7 +46,7 @@ export function connectLayout(
   const arrivals = new Arrivals(context, absentRecords);
   const leftoverBytes = new LeftoverBytes(context);
   const layoutChanges = new LayoutChanges(context, layoutAgreement);
-  const layoutRequests = new LayoutRequests(context, layoutAgreement, layoutChanges, knownStores);
+  const layoutRequests = new LayoutRequests(context, layoutAgreement, layoutChanges, knownStores, definitions);
   const layoutNews = new LayoutNews(context);
   const layoutConnections = new LayoutConnections(context, transport, layoutNews);
   const storeSteps = new StoreSteps(context, {

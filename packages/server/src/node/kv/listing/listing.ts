@@ -54,6 +54,7 @@ type Dependencies = Pick<
   | 'bootstrap'
   | 'hashes'
   | 'localStore'
+  | 'losses'
   | 'lostKeys'
   | 'valueCompressor'
   | 'peers'
@@ -126,6 +127,8 @@ export class Listing implements ListingService {
     const isBounded = namespace.mode === 'strong' && asked.maxStalenessMs !== undefined;
     const level = isBounded ? 'strong' : levelIn(namespace, asked);
     const isStrong = level === 'strong';
+    if (namespace.mode === 'strong' && (isStrong || level === 'quorum'))
+      this.#context.losses.refuseNamespace(namespace.id);
     const options = begin(this.#context.clock, { ...asked, level: isStrong ? 'quorum' : level });
     const purpose = cursorPurpose(namespace, range);
     const progress = this.#begin(namespace, range, purpose, options, isStrong);

@@ -5,8 +5,10 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { NOTHING, plus, rounded, type Size } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
+import type { DefinitionRegisters } from '../../namespaces/definition-registers.ts';
 import { isDoneWithin } from '../../runtime/timing.ts';
 import type {
+  AcceptedLoss,
   LayoutAction,
   LayoutAnswer,
   LayoutChangeStatus,
@@ -17,6 +19,7 @@ import type {
 import type { RequestOptions } from '../../service/request.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { KnownStores } from '../../strong/registers/known-stores.ts';
+import { acceptLoss } from '../accept-loss.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
 import { evenedLayout, planChange } from '../layout-planning.ts';
 import { retireStore } from '../retirement.ts';
@@ -31,6 +34,8 @@ type Dependencies = Pick<
   | 'clusterClock'
   | 'coverage'
   | 'hashes'
+  | 'log'
+  | 'losses'
   | 'peers'
   | 'placement'
   | 'self'
@@ -48,12 +53,20 @@ export class LayoutRequests implements LayoutService {
   readonly #agreement: LayoutAgreement;
   readonly #changes: LayoutChanges;
   readonly #knownStores: KnownStores;
+  readonly #definitions: DefinitionRegisters;
 
-  constructor(context: Dependencies, agreement: LayoutAgreement, changes: LayoutChanges, knownStores: KnownStores) {
+  constructor(
+    context: Dependencies,
+    agreement: LayoutAgreement,
+    changes: LayoutChanges,
+    knownStores: KnownStores,
+    definitions: DefinitionRegisters,
+  ) {
     this.#context = context;
     this.#agreement = agreement;
     this.#changes = changes;
     this.#knownStores = knownStores;
+    this.#definitions = definitions;
   }
 
   async agreed(options: RequestOptions): Promise<LayoutAnswer> {
@@ -62,6 +75,16 @@ export class LayoutRequests implements LayoutService {
 
   async retire(store: string, options: RequestOptions): Promise<LayoutAnswer> {
     return this.#answerOf(await retireStore(this.#context, this.#agreement, this.#knownStores, store, options));
+  }
+
+  acceptLoss(options: RequestOptions): Promise<AcceptedLoss> {
+    return acceptLoss(this.#context, this.#agreement, this.#definitions, options);
+  }
+
+  /** A change could not end while strong keys are refused, because it proposes their values to the new replicas. */
+  #refuseAfterLoss(): void {
+    const { catalog, losses } = this.#context;
+    for (const { id, mode } of catalog.held()) if (mode === 'strong') losses.refuseNamespace(id);
   }
 
   #answerOf(definition: LayoutDefinition): LayoutAnswer {
@@ -96,6 +119,7 @@ export class LayoutRequests implements LayoutService {
       ? continuedLayout(present, completeRegions(wanted, present))
       : await evenedLayout(this.#context);
     if (!wanted && layoutFingerprint({ regions }) === layoutFingerprint({ regions: present })) return this.status();
+    this.#refuseAfterLoss();
     await this.#settled();
     await this.#changes.apply(regions, version, options, rounded(moves.reduce<Size>(plus, NOTHING)));
     return this.status();
@@ -103,6 +127,7 @@ export class LayoutRequests implements LayoutService {
 
   /** Starts to move a namespace to the replicas of another placement, while requests are served. @throws LAYOUT_CONFLICT */
   async move(namespace: Namespace, placement: Placement, options: RequestOptions): Promise<void> {
+    this.#refuseAfterLoss();
     await this.#settled();
     await this.#changes.move(namespace, placement, options);
   }

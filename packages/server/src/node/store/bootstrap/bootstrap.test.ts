@@ -345,6 +345,7 @@ describe('a bootstrap', () => {
         random,
         log,
         inheritedClaims: () => inherited,
+        noteLosses: async () => {},
         removeAbsent: async () => {},
       },
       fingerprint,

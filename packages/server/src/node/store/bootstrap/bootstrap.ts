@@ -52,6 +52,8 @@ interface BootstrapParts {
   readonly log: Log;
   /** Returns how far the peers had merged the writes of other stores. The bootstrap takes over these claims for stores that no longer exist. */
   readonly inheritedClaims: () => VersionVector;
+  /** Records on disk what the peers could not give back, because they had lost it too. If it fails, it is called again later. */
+  readonly noteLosses: () => Promise<void>;
   /**
    * The last step of a bootstrap. It learns which deleted records the peers have garbage-collected, and removes them here too if
    * this store held data before the bootstrap. If it fails, it is called again later.
@@ -303,6 +305,7 @@ export class Bootstrap {
 
   /** Runs the last steps of a bootstrap, and then records on disk that the store is bootstrapped, unless a newer bootstrap has begun meanwhile. */
   async #end(fill: number, note: string | undefined, filledFrom: number): Promise<void> {
+    await this.#parts.noteLosses();
     await this.#inheritClaims(fill);
     await this.#parts.removeAbsent(note !== undefined, (stores) => this.#mayLack(stores));
     if (fill !== this.count) return;

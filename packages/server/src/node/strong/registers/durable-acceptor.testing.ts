@@ -77,6 +77,7 @@ export function onAcceptor(play: (acceptor: AcceptorAlone) => Promise<void>): Pr
         peers,
         log: SILENT,
         localStore,
+        losses: { of: () => undefined },
         bootstrap: { isBootstrapped: () => node.isBootstrapped },
         writesBlocked: () => node.gate,
       } as unknown as NodeContext;

@@ -50,6 +50,7 @@ type Dependencies = Pick<
   | 'hashes'
   | 'links'
   | 'localStore'
+  | 'losses'
   | 'log'
   | 'peers'
   | 'store'
@@ -69,6 +70,7 @@ const nothing = (): void => undefined;
  * 1. A promise or an acceptance is on disk before the reply is sent.
  * 2. A store that is being bootstrapped from its peers answers nothing, because it may have lost earlier promises.
  * 3. A reply names every store that held a read lease from this one when the accepted value became visible.
+ * 4. No question is answered about a key whose loss waits for an operator (`Losses`).
  */
 export class DurableAcceptor {
   readonly commits: CommitWatch;
@@ -148,6 +150,7 @@ export class DurableAcceptor {
     questions.forEach((question, at) => {
       const key = keys[at] as RecordKey;
       if (!question || !catalog.isHeldHere(key) || this.#isWithRetired(key, question)) return;
+      if (this.#context.losses.of(key)) return;
       if (question.kind === 'accept' && !this.#mayAccept(key, question.value)) return;
       // Two kinds of message are answered outside the batched commit: queries, because they write nothing, and further messages for a
       // key that is already in the batch, because one commit can write a key only once.

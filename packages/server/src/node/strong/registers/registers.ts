@@ -53,6 +53,7 @@ type Dependencies = Pick<
   | 'hashes'
   | 'links'
   | 'localStore'
+  | 'losses'
   | 'upgrade'
   | 'valueCompressor'
   | 'peers'
@@ -205,6 +206,7 @@ export class Registers {
 
   #read(call: OperationCall): Promise<RunOutcome> {
     const replicas = this.#replicasOf(call.key);
+    this.#context.losses.refuse(call.key);
     replicas.ensureReachable('Nothing was read.');
     return this.#run(replicas, call, startRead(replicas.proposer, replicas.attempt(0)));
   }
@@ -354,6 +356,7 @@ export class Registers {
   async #change(call: OperationCall, requests: readonly ChangeRequest[]): Promise<readonly ChangeAnswer[]> {
     const { key, deadline } = call;
     const replicas = this.#replicasOf(key);
+    this.#context.losses.refuse(key);
     replicas.ensureReachable('Nothing was written.');
     const entry = this.#cache.take(key);
     const floor = floorOf(this.#context.store, key);

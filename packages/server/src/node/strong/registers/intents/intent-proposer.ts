@@ -14,7 +14,7 @@ import type { KeyQueues } from '../proposing/key-queues.ts';
 import { type OperationCall, ROUNDS_AHEAD, type RunOutcome } from '../proposing/operation-run.ts';
 import type { ReplicaSet } from '../proposing/replica-set.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'store'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'losses' | 'clusterClock' | 'store'>;
 
 /** The parts of the proposer that transactions share with changes of single keys. */
 export interface Proposing {
@@ -102,6 +102,7 @@ export class IntentProposer {
   async reserve(call: OperationCall, promisedRound: number, mayOffer: boolean): Promise<Reserved> {
     const { key } = call;
     const { replicas, done } = await this.#inForce(call, (current) => {
+      this.#context.losses.refuse(key);
       current.ensureReachable('Nothing was written.');
       const above = promisedRound + ROUNDS_AHEAD;
       return startIntentOperation(

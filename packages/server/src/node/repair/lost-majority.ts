@@ -1,0 +1,59 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { areMajorityOf } from '@meridian/core/cluster/definitions/loss';
+import { CATALOG_NAMESPACE, definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
+import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
+import type { NodeContext } from '../store/context.ts';
+import { lacksFormerData } from '../store/readiness.ts';
+
+type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'losses' | 'lostKeys' | 'peers' | 'self' | 'store'>;
+
+/**
+ * Finds out whether this store has lost its data together with a majority. Call it when a bootstrap has read its peers, and before it takes
+ * over their claims. Of several such stores, the first to get here sees that the others are still empty, and they hear of the loss from it.
+ * @throws if it cannot tell yet, or cannot write; the bootstrap must then try again
+ */
+export async function noteLostMajority(context: Dependencies): Promise<void> {
+  const { peers, self, losses, bootstrap } = context;
+  if (lacksFormerData(context) && (!bootstrap.isNeverBootstrapped || hadAnotherDisk(context))) {
+    const others = [...peers.all()].filter((peer) => !peers.sharesStore(peer));
+    const unheard = others.find((peer) => peers.isLive(peer) && peer.layout === undefined);
+    if (unheard) throw new MeridianError('REPLICA_UNAVAILABLE', `${unheard.node} has not said yet what it has lost.`);
+    const emptied = others.filter(
+      (peer) =>
+        peer.lacksFormerData &&
+        !peers.nodesOf(peer.storeName).some(({ isFilled, storeId }) => isFilled && storeId === peer.storeId),
+    );
+    const stores = [...new Set([self.store, ...emptied.map(({ storeName }) => storeName)])];
+    const namespaces = namespacesDecidedBy(context, stores);
+    if (namespaces.length > 0) await losses.add(stores, namespaces);
+  }
+  await losses.save();
+}
+
+/** Tells a replaced disk from the first one of a store. A disk has positions for the ids that it has had itself. */
+function hadAnotherDisk({ peers, self, store }: Dependencies): boolean {
+  const ids = [...peers.all()].flatMap(({ applied }) => [...applied.keys()]);
+  return ids.some((id) => storeNameOf(id) === self.store && id !== store.id && !store.positions.has(id));
+}
+
+/** The namespaces in which these stores alone could acknowledge writes of some of this store's keys. */
+function namespacesDecidedBy(
+  { catalog, self, bootstrap }: Dependencies,
+  stores: readonly StoreName[],
+): readonly NamespaceId[] {
+  const isLost = (deciding: readonly Replica[]): boolean => {
+    // While two layouts decide together, only the old replicas are sure to have the earlier writes.
+    const replicas = catalog.quorum(deciding).layouts?.[0] ?? deciding;
+    // A damaged store knows which of the keys without another replica it has lost: see `LostKeys`.
+    if (replicas.length === 1 && !bootstrap.isNeverBootstrapped) return false;
+    return replicas.some(({ store }) => store === self.store) && areMajorityOf(stores, replicas);
+  };
+  const lost = catalog
+    .held()
+    .filter((namespace) => ALL_PARTITIONS.some((partition) => isLost(catalog.replicasAt(namespace, partition))));
+  const ids = lost.map(({ id }) => id);
+  return isLost(catalog.replicas(definitionKey(LAYOUT_NAME))) ? [CATALOG_NAMESPACE, ...ids] : ids;
+}

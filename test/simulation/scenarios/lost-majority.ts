@@ -1,0 +1,109 @@
+// So many disks are lost that acknowledged writes may be gone. No client may be answered as if nothing had happened.
+
+import { deepStrictEqual, match, ok, rejects } from 'node:assert';
+import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { codeOf, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
+import { matching, onStrongCluster } from '@meridian/server/node/strong/registers/strong-cluster.testing';
+import { isolate, until } from './staging.testing.ts';
+
+const LARGER = ['us-1', 'us-2'];
+const NODES = [...LARGER, 'eu-1'];
+const TWO_AND_ONE = { us: 2, eu: 1 };
+const REFUSAL = { code: 'QUORUM_UNAVAILABLE', message: /accept-loss/ };
+
+async function startEmpty(cluster: TestCluster, nodes: readonly string[]): Promise<void> {
+  for (const node of nodes) cluster.wipe(node);
+  cluster.heal();
+  for (const node of nodes) await cluster.start(node);
+  await cluster.settle();
+}
+
+async function expectHealth(cluster: TestCluster, expected: 'ok' | 'degraded'): Promise<void> {
+  for (const { name } of cluster.simulated.members) {
+    const { status, problems } = await cluster.node(name).service.status.health();
+    deepStrictEqual(status, expected);
+    match(problems.join(), expected === 'ok' ? /^$/ : /accept-loss/);
+  }
+}
+
+function acceptLoss(cluster: TestCluster, node: string) {
+  return cluster.node(node).service.layout.acceptLoss(optionsOf());
+}
+
+/** The larger of two regions writes alone, and is then lost. No ETag comes twice, also if it happens again. */
+export function largerRegionComesBackEmpty(): Promise<void> {
+  return onStrongCluster(TWO_AND_ONE, { placement: TWO_AND_ONE }, async (clients, cluster) => {
+    for (const order of ['first', 'second']) {
+      await clients.put('us-1', order, 'open');
+      await cluster.settle();
+      isolate(cluster, 'eu-1');
+      await cluster.settle();
+      const paid = await clients.put('us-1', order, 'paid');
+      await startEmpty(cluster, LARGER);
+      // The loss outlasts a restart of all nodes, and another lost disk.
+      for (const node of NODES) cluster.crash(node);
+      for (const node of NODES) await cluster.start(node);
+      await cluster.settle();
+      await startEmpty(cluster, ['us-2']);
+      for (const node of NODES) {
+        await rejects(clients.get(node, order), REFUSAL);
+        await rejects(clients.put(node, order, 'cancelled'), REFUSAL);
+        deepStrictEqual(await clients.relaxed(node, order), 'open');
+        await cluster.put(node, 'eventual', 'works');
+      }
+      await expectHealth(cluster, 'degraded');
+
+      deepStrictEqual(await acceptLoss(cluster, 'us-2'), { stores: LARGER, namespaces: ['exact'] });
+      await expectHealth(cluster, 'ok');
+      deepStrictEqual(await clients.get('eu-1', order), 'open');
+      await clients.put('eu-1', order, 'cancelled');
+      deepStrictEqual(await codeOf(clients.put('eu-1', order, 'sent', matching(paid))), 'CONDITION_FAILED');
+      deepStrictEqual(await acceptLoss(cluster, 'eu-1'), { stores: [], namespaces: [] });
+    }
+    await startEmpty(cluster, ['eu-1']);
+    await expectHealth(cluster, 'ok');
+  });
+}
+
+/** The second empty store finds only complete peers. It must not decide with the survivor once the first is down. */
+export function emptyStoresFillInTurn(): Promise<void> {
+  return onStrongCluster(TWO_AND_ONE, { placement: TWO_AND_ONE }, async (clients, cluster) => {
+    isolate(cluster, 'eu-1');
+    await cluster.settle();
+    await clients.create('us-1', 'lock', 'first');
+    cluster.passes = (_from, to, message) => to !== 'us-2' || message[0] !== REPLICATION_BATCH;
+    await startEmpty(cluster, LARGER);
+    cluster.passes = () => true;
+    await until(cluster, 'us-2 is filled', () => cluster.node('us-2').isBootstrapped);
+    for (const node of NODES) cluster.crash(node);
+    for (const node of ['us-2', 'eu-1']) await cluster.start(node);
+    await cluster.settle();
+    await rejects(clients.create('eu-1', 'lock', 'second'), REFUSAL);
+  });
+}
+
+/** With equal regions, each majority has a store in both. So nothing is lost, and nobody is asked. */
+export function halfOfTheReplicasComeBackEmpty(): Promise<void> {
+  const regions = { us: 2, eu: 2 };
+  return onStrongCluster(regions, { placement: regions }, async (clients, cluster) => {
+    await clients.put('us-1', 'order', 'paid');
+    await startEmpty(cluster, LARGER);
+    deepStrictEqual(await clients.get('us-1', 'order'), 'paid');
+    await expectHealth(cluster, 'ok');
+  });
+}
+
+/** The keys of the other stores go on working. */
+export function onlyReplicaComesBackEmpty(): Promise<void> {
+  return onStrongCluster({ us: 3 }, {}, async (clients, cluster) => {
+    const keys = Array.from({ length: 20 }, (_none, at) => `job-${at}`);
+    for (const key of keys) await clients.create('us-1', key, 'first');
+    await startEmpty(cluster, ['us-3']);
+    const takeAll = () => Promise.all(keys.map((key) => codeOf(clients.create('us-1', key, 'second'))));
+    deepStrictEqual(new Set(await takeAll()), new Set(['KEY_EXISTS', REFUSAL.code]));
+    await expectHealth(cluster, 'degraded');
+    deepStrictEqual(await acceptLoss(cluster, 'us-1'), { stores: ['us-3'], namespaces: ['default', 'exact'] });
+    ok((await takeAll()).includes('no error'));
+    await expectHealth(cluster, 'ok');
+  });
+}
