@@ -23,4 +23,19 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/wiring/heartbeat.ts`, find: 'this.#learnLosses(ping);', replacement: '' }],
     foundBy: scenario('lost-majority', 'emptyStoresFillInTurn'),
   },
+  'returning-store-awaited': {
+    rule: 'a bootstrap does not wait until a majority has taken a retired store back',
+    edits: [{ file: `${NODE}/gc/removed-elsewhere.ts`, find: 'peers.returning(name)', replacement: 'undefined' }],
+    foundBy: scenario('retirement', 'retiredStoreHasLastCopyOfChosenValue'),
+  },
+  'record-of-retired-kept': {
+    rule: 'a new disk keeps no deleted record that it has copied from a retired store',
+    edits: [{ file: `${NODE}/wiring/upkeep.ts`, find: ' || mayHaveCopiedDeleted', replacement: '' }],
+    foundBy: scenario('retirement', 'secondDiskIsLostBesideRetiredStore'),
+  },
+  'register-of-retired-kept': {
+    rule: 'a new disk keeps no register of a retired store that may have been deleted',
+    edits: [{ file: `${NODE}/gc/removed-elsewhere.ts`, find: 'doubtful.length > 0', replacement: 'false' }],
+    foundBy: scenario('retirement', 'secondDiskIsLostAfterRegisterWasRemoved'),
+  },
 };

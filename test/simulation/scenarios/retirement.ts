@@ -1,7 +1,7 @@
 // A store that was retired comes back with a value whose deletion the others have removed.
 
-import { deepStrictEqual } from 'node:assert';
-import { ABSENT, MERGE, REGISTER, REMOVED } from '@meridian/core/protocol/calls';
+import { deepStrictEqual, ok, rejects } from 'node:assert';
+import { ABSENT, DIGESTS, MERGE, REGISTER, REMOVED } from '@meridian/core/protocol/calls';
 import { REQUEST } from '@meridian/core/protocol/messages';
 import {
   codeOf,
@@ -21,6 +21,8 @@ import {
   until,
   untilRemoved,
 } from './staging.testing.ts';
+
+const NODES = ['us-1', 'eu-1', 'ap-1'];
 
 async function retireAndDelete(cluster: TestCluster, namespace: string): Promise<void> {
   await cluster.settle();
@@ -92,4 +94,69 @@ function createAtReturnedStore(level: 'eventual' | 'quorum' | 'strong'): Promise
     },
     removeSoon,
   );
+}
+
+/** eu-1 starts empty, and the retired ap-1 comes back with its old disk. Each needs the other, and both must be filled. */
+async function loseSecondDisk(cluster: TestCluster): Promise<void> {
+  cluster.wipe('eu-1');
+  cluster.heal();
+  cluster.passes = () => true;
+  // The new disk reads the old values before it hears that they were deleted.
+  cluster.split('eu-1', 'us-1');
+  await cluster.start('eu-1');
+  await cluster.settle();
+  cluster.heal();
+  await cluster.time.sleep(30_000);
+  for (const node of NODES) ok(cluster.node(node).isBootstrapped, `${node} is not filled`);
+}
+
+/** The retired store has a write of its own, and a deleted value. Only the deleted one may be gone. */
+export function secondDiskIsLostBesideRetiredStore(): Promise<void> {
+  return onCluster(
+    THREE_REGIONS,
+    async (cluster) => {
+      await createLocks(cluster);
+      await cluster.put('us-1', 'key', 'deleted');
+      await retireAndDelete(cluster, 'default');
+      await cluster.put('ap-1', 'young', 'only here');
+      await cluster.put('eu-1', 'lock', 'taken', LOCKS);
+      await loseSecondDisk(cluster);
+      for (const node of NODES) {
+        deepStrictEqual(await cluster.get(node, 'key'), [], `a deleted key is back at ${node}`);
+        deepStrictEqual(await cluster.get(node, 'young'), ['only here']);
+        deepStrictEqual(await cluster.get(node, 'lock', LOCKS), ['taken']);
+        deepStrictEqual((await cluster.node(node).service.status.health()).problems, []);
+      }
+    },
+    removeSoon,
+  );
+}
+
+/** The lost disk and the retired store have chosen a value of which the third store knows nothing. */
+export function retiredStoreHasLastCopyOfChosenValue(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    await cluster.settle();
+    cluster.split('us-1', 'ap-1');
+    cluster.passes = (_from, _to, message) => !isCall(message, DIGESTS);
+    await cluster.put('ap-1', 'lock', 'taken', LOCKS);
+    await cluster.settle();
+    isolate(cluster, 'ap-1');
+    await cluster.settle();
+    await cluster.node('us-1').service.layout.retire('ap-1', optionsOf());
+    if ([...cluster.disk('us-1').durableKeys()].some((key) => key.endsWith('\0lock'))) throw new Error('us-1 has it');
+    await loseSecondDisk(cluster);
+    for (const node of NODES) deepStrictEqual(await cluster.get(node, 'lock', LOCKS), ['taken']);
+  });
+}
+
+/** Only the lost disk could tell whether the third store has removed a register or has missed it. So an operator is asked. */
+export function secondDiskIsLostAfterRegisterWasRemoved(): Promise<void> {
+  return afterDeleteWithoutRetired(async (cluster) => {
+    await loseSecondDisk(cluster);
+    await rejects(cluster.get('us-1', 'key', LOCKS), /accept-loss/);
+    await cluster.node('us-1').service.layout.acceptLoss(optionsOf());
+    for (const node of NODES)
+      deepStrictEqual(await cluster.get(node, 'key', LOCKS), [], `a deleted key is back at ${node}`);
+  });
 }

@@ -81,6 +81,11 @@ export class KnownLayout {
     return isAway(this.#latest, store) && isAway(this.#saved, store);
   }
 
+  /** Whether the store was ever retired, even if it has come back. */
+  wasRetired(store: StoreName): boolean {
+    return this.#latest?.retired.some((entry) => entry.store === store) ?? false;
+  }
+
   /** The retired stores that have not come back. */
   away(): readonly RetiredStore[] {
     return this.#latest?.retired.filter(({ returnedAs }) => returnedAs === undefined) ?? [];

@@ -11,6 +11,7 @@ import {
 import { isEnough } from '@meridian/core/cluster/placement/quorum';
 import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { floorFor, highestFloor } from '@meridian/core/consensus/paxos/floor';
+import { isAbsent } from '@meridian/core/consensus/paxos/register';
 import { ABSENT, absentResult, REMOVED, type RemovedCall, removedResult } from '@meridian/core/protocol/calls';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR, join, meet } from '@meridian/core/record/causality/version-vector';
@@ -18,6 +19,7 @@ import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 import { pagesOf } from '../store/pages.ts';
+import { lacksFormerData } from '../store/readiness.ts';
 import { floorOfNamespace, raisedFloor } from '../store/register-floors.ts';
 import { type Removed, untracedRemoval } from '../store/removed-notes.ts';
 
@@ -28,6 +30,7 @@ type Dependencies = Pick<
   | 'catalog'
   | 'clusterClock'
   | 'localStore'
+  | 'losses'
   | 'lostKeys'
   | 'peers'
   | 'self'
@@ -100,7 +103,7 @@ export async function takeOverFloors(
   if (ids.length === 0) return;
   const { peers, store, calls, localStore } = context;
   const others = peers.otherStores().map(([name]) => name);
-  const away = others.filter((name) => !peers.isStoreServing(name));
+  const away = others.filter((name) => !sourceOf(context, name));
   if (!mayLack(away))
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
@@ -108,7 +111,7 @@ export async function takeOverFloors(
       { stores: away },
     );
   // Ask only peers that have writes, because no others can have removed something. So a new cluster sends no messages here.
-  const serving = others.filter((name) => !away.includes(name)).map((name) => peers.ofStore(name) as Peer);
+  const serving = others.flatMap((name) => sourceOf(context, name) ?? []);
   const asked = serving.filter(({ sequence }) => sequence > 0).map(({ node }) => node);
   if (asked.length === 0) return;
   const call: RemovedCall = [REMOVED, ids];
@@ -130,6 +133,20 @@ export async function takeOverFloors(
   });
 }
 
+/**
+ * The node from which this store can learn what another one holds. A bootstrap also takes a retired store that is returning, because the
+ * majority that takes it back may need this store. It does not while an intact store cannot say which of the old values were deleted.
+ */
+function sourceOf(context: Dependencies, name: StoreName): Peer | undefined {
+  const { peers, bootstrap } = context;
+  if (peers.isStoreServing(name)) return peers.ofStore(name);
+  const returning = peers.returning(name);
+  if (!returning || bootstrap.isBootstrapped()) return undefined;
+  const live = [...peers.all()].filter((peer) => peers.isLive(peer));
+  const areAllEmpty = lacksFormerData(context) && live.every((peer) => peer.lacksFormerData);
+  return areAllEmpty || live.some(({ isFilled }) => isFilled) ? returning : undefined;
+}
+
 async function removeFormer(context: Dependencies, id: NamespaceId): Promise<void> {
   const { store, lostKeys } = context;
   // Skip a namespace that has no replica on another store, because then no other store can have removed any of its keys.
@@ -146,7 +163,40 @@ async function removeFormer(context: Dependencies, id: NamespaceId): Promise<voi
     // ballots.
     const removable = registers.filter((row) => !hasValue(row) || isRemoved(context, row.key, lacking.get(row.key)));
     if (removable.length > 0) await remove(context, id, removable);
+    const doubtful = registers.filter(
+      (row) => isDoubtful(context, id, row, lacking.get(row.key)) && !removable.includes(row),
+    );
+    if (doubtful.length > 0) await giveUp(context, id, doubtful, lacking);
   }
+}
+
+/**
+ * Whether a register that too few replicas lack may still have been removed, while one of the others was retired. A value above the floor
+ * cannot have been, so those that lack it have only missed it.
+ */
+function isDoubtful(
+  { catalog, store }: Dependencies,
+  id: NamespaceId,
+  { key, record }: StoredRow,
+  lacking: ReadonlySet<StoreName> | undefined,
+): boolean {
+  if (!lacking?.size || (decodeBallots(record).accepted?.round ?? 0) > floorOfNamespace(store, id).round) return false;
+  return catalog.replicas(key).some(({ store: name }) => !lacking.has(name) && catalog.layout.wasRetired(name));
+}
+
+/** Removes registers that were most likely deleted. Nobody can prove that any more, so it first records a loss if any has a value. */
+async function giveUp(
+  context: Dependencies,
+  id: NamespaceId,
+  rows: readonly StoredRow[],
+  lacking: ReadonlyMap<RecordKey, ReadonlySet<StoreName>>,
+): Promise<void> {
+  const { catalog, losses } = context;
+  const stores = rows
+    .filter(({ record }) => !isAbsent(decodeRegister(record).accepted?.value ?? null))
+    .flatMap(({ key }) => catalog.replicas(key).flatMap(({ store }) => (lacking.get(key)?.has(store) ? [] : store)));
+  if (stores.length > 0) await losses.add([...new Set(stores)], [id]);
+  await remove(context, id, rows);
 }
 
 async function remove(context: Dependencies, id: NamespaceId, removable: readonly StoredRow[]): Promise<void> {
@@ -207,12 +257,12 @@ async function lackingAt(
  * @throws REPLICA_UNAVAILABLE if the answer depends on a replica that cannot be reached
  */
 function isRemoved(context: Dependencies, key: RecordKey, lacking: ReadonlySet<StoreName> | undefined): boolean {
-  const { catalog, peers, self } = context;
+  const { catalog, self } = context;
   if (!lacking || lacking.size === 0) return false;
   const replicas = catalog.replicas(key);
   const others = replicas.filter(({ store }) => !lacking.has(store)).map(({ store }) => store);
   if (!isEnough(catalog.quorum(replicas), new Set(others))) return true;
-  const away = replicas.filter(({ store }) => store !== self.store && !peers.isStoreServing(store));
+  const away = replicas.filter(({ store }) => store !== self.store && !sourceOf(context, store));
   // The replicas that have not answered are up, but are bootstrapping too. Waiting for them could deadlock, because they may be waiting for
   // this store. So keep the register.
   if (away.length === 0) return false;

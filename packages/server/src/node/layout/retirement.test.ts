@@ -154,14 +154,23 @@ describe('a cluster of three that loses a disk while another store is retired', 
     },
   );
 
-  it('does not go on without the old disk of the retired store, which may be the last to have a chosen value', async () => {
-    await onCluster(THREE_REGIONS, async (cluster) => {
-      await retireAndLose(cluster, losses['is replaced']);
-      await cluster.start('ap-1');
-      await cluster.time.sleep(MINUTE_MS);
-      expect(cluster.node('eu-1').metrics().isFilled).toBe(false);
-    });
-  });
+  it.each(Object.entries(losses))(
+    'loses nothing if the retired store comes back as it was, and the disk %s',
+    (_name, lose) =>
+      onCluster(THREE_REGIONS, async (cluster) => {
+        await retireAndLose(cluster, lose);
+        await cluster.start('ap-1');
+        await cluster.time.sleep(MINUTE_MS);
+        for (const node of NODES) {
+          expect(await cluster.node(node).service.status.health()).toMatchObject({
+            status: 'ok',
+            layout: { retired: [] },
+          });
+          expect(await cluster.get(node, 'key', { level: 'quorum' })).toEqual(['value']);
+          expect(await cluster.get(node, 'lock', { in: 'exact', level: 'strong' })).toEqual(['taken']);
+        }
+      }),
+  );
 });
 
 describe('a store with several nodes', () => {

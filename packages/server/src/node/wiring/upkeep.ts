@@ -32,13 +32,15 @@ export function connectUpkeep(
   { registers, chosenFlags, absentRecords, knownStores }: RegisterParts,
   { namespaces }: LayoutParts,
 ) {
-  const { clock } = context;
+  const { clock, peers, catalog } = context;
   const { compareEveryMs = COMPARE_EVERY_MS, removeEveryMs = REMOVE_EVERY_MS } = options;
   const { tombstonesKeptMs: keptMs = TOMBSTONES_KEPT_MS } = options;
   const storeComparison = new StoreComparison(context, namespaces, absentRecords);
   const expiryPromises = new ExpiryPromises(context, identity.maySend);
   const removeAbsent: RemoveAbsent = async (heldData, mayLack) => {
-    if (heldData) await compareInBootstrap(context, storeComparison);
+    // An empty disk may have copied deleted values from a store that was retired.
+    const mayHaveCopiedDeleted = [...peers.all()].some(({ storeName }) => catalog.layout.wasRetired(storeName));
+    if (heldData || mayHaveCopiedDeleted) await compareInBootstrap(context, storeComparison);
     await learnRemovals(context, mayLack);
     await expiryPromises.takeOver();
   };

@@ -40,6 +40,7 @@ type Dependencies = Pick<
   | 'bootstrap'
   | 'hashes'
   | 'localStore'
+  | 'losses'
   | 'lostKeys'
   | 'peers'
   | 'self'
