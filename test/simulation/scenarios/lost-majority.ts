@@ -82,6 +82,21 @@ export function emptyStoresFillInTurn(): Promise<void> {
   });
 }
 
+/** The survivor is bootstrapped again, for a changed cluster file, and so forgets how far it had followed the lost disks. */
+export function survivorForgetsLostDisks(): Promise<void> {
+  return onStrongCluster(TWO_AND_ONE, { placement: TWO_AND_ONE }, async (clients, cluster) => {
+    for (const node of NODES) cluster.crash(node);
+    cluster.changeClusterFile((region) => ({
+      ...region,
+      stores: region.stores.map((store) => ({ ...store, capacity: 2 })),
+    }));
+    await cluster.start('eu-1');
+    await startEmpty(cluster, LARGER);
+    await cluster.settle();
+    await rejects(clients.create('eu-1', 'lock', 'second'), REFUSAL);
+  });
+}
+
 /** With equal regions, each majority has a store in both. So nothing is lost, and nobody is asked. */
 export function halfOfTheReplicasComeBackEmpty(): Promise<void> {
   const regions = { us: 2, eu: 2 };
