@@ -8,7 +8,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
 import { printLine, styles } from '../output/print.ts';
 import type { Column } from '../output/table.ts';
-import { localReadsOf, placementText } from '../placement.ts';
+import { localReadsOf, placementText, regionRisk } from '../placement.ts';
 
 interface CreateFlags extends ClientFlags, Pick<NamespaceSettings, 'mode' | 'conflict' | 'placement'> {
   readonly defaultTtl?: number | 'null';
@@ -60,7 +60,13 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
   const after = await client.putNamespace(name, settings);
   const isMoving = before && !isDeepStrictEqual(before.placement, after.placement);
   const moving = isMoving ? ' Its data moves while requests are served: see "meridian status".' : '';
-  await printOutcome(`${before ? 'Changed' : 'Created'} ${name}.${moving}`, after, flags, dependencies);
+  const risk = after.mode === 'strong' && after.placement ? regionRisk(after.placement) : undefined;
+  await printOutcome(
+    `${before ? 'Changed' : 'Created'} ${name}.${moving}${risk ? ` ${risk}` : ''}`,
+    after,
+    flags,
+    dependencies,
+  );
 }
 
 export async function list(flags: ClientFlags & { dropped?: boolean }, dependencies: Dependencies): Promise<void> {
