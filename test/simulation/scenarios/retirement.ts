@@ -106,7 +106,11 @@ async function loseSecondDisk(cluster: TestCluster): Promise<void> {
   await cluster.start('eu-1');
   await cluster.settle();
   cluster.heal();
-  await cluster.time.sleep(30_000);
+  for (let waitedMs = 0; waitedMs < 30_000; waitedMs += 100) {
+    for (const node of NODES.filter((name) => cluster.node(name).isBootstrapped))
+      deepStrictEqual(await cluster.get(node, 'key'), [], `a deleted key is back at ${node}`);
+    await cluster.time.sleep(100);
+  }
   for (const node of NODES) ok(cluster.node(node).isBootstrapped, `${node} is not filled`);
 }
 
@@ -122,7 +126,6 @@ export function secondDiskIsLostBesideRetiredStore(): Promise<void> {
       await cluster.put('eu-1', 'lock', 'taken', LOCKS);
       await loseSecondDisk(cluster);
       for (const node of NODES) {
-        deepStrictEqual(await cluster.get(node, 'key'), [], `a deleted key is back at ${node}`);
         deepStrictEqual(await cluster.get(node, 'young'), ['only here']);
         deepStrictEqual(await cluster.get(node, 'lock', LOCKS), ['taken']);
         deepStrictEqual((await cluster.node(node).service.status.health()).problems, []);
