@@ -103,6 +103,13 @@ class History {
   /** What the store held after each transaction. */
   readonly #claims: VersionVector[] = [new Map()];
 
+  /** The texts that a commit has left in the store. The others were replaced or removed within their own commit. */
+  readonly #stored = new Set<string>();
+
+  onCommit({ rows }: Commit): void {
+    for (const { record } of rows) this.#stored.add(new TextDecoder().decode(record));
+  }
+
   turn(claims: VersionVector): number {
     return this.#claims.push(claims) - 1;
   }
@@ -136,12 +143,16 @@ class History {
     });
   }
 
-  /** Whether the key had lost this text for good at `atMs`. Ignores removals, which are not reported to other nodes. */
+  /**
+   * Whether the key had lost this text for good at `atMs`. Ignores removals, which are not reported to other nodes. A commit that writes a
+   * key and then removes it is such a removal.
+   */
   isReplaced(key: RecordKey, text: string | undefined, atMs: number): boolean {
     const versions = this.#of(key);
     return versions.every((version, at) => {
-      const next = versions[at + 1];
-      return version.text !== text || (next?.text !== undefined && next.resolvedAtMs < atMs);
+      if (version.text !== text) return true;
+      const left = versions.slice(at + 1).find((later) => later.text === undefined || this.#stored.has(later.text));
+      return left?.text !== undefined && (versions[at + 1] as Version).resolvedAtMs < atMs;
     });
   }
 }
@@ -182,6 +193,7 @@ class Run {
       clock: this.clock,
       random: this.random.fork(),
     });
+    this.#shared.onCommit((commit) => this.history.onCommit(commit));
     this.nodes = Array.from({ length: NODES }, () => {
       const view = new NodeView(this.#shared, this.time);
       const cache = new SimulatedCache(this.server, this.clock);
