@@ -32,6 +32,12 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
         find: 'base.ballot.round <= floor.round',
         replacement: 'false',
       },
+      // This also keeps such an offer out, unless an earlier release has removed the key.
+      {
+        file: 'packages/core/src/consensus/paxos/removal.ts',
+        find: 'round: promisedElsewhere',
+        replacement: 'round: 0',
+      },
     ],
     foundBy: scenario('offers', 'lateOfferMeetsRemovedKey'),
   },

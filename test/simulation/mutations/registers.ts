@@ -190,6 +190,61 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('registers', 'registerDeletedWhileReplicaIsAway'),
   },
+  'removed-row-vouches': {
+    rule: 'a reply without a value does not vouch for a ballot at or below its floor',
+    edits: [
+      {
+        file: 'packages/core/src/consensus/paxos/register-read.ts',
+        find: 'floorIn(committed).round < ballot.round',
+        replacement: 'true',
+      },
+    ],
+    foundBy: scenario('held-questions', 'registerIsReadWhileRemoved'),
+  },
+  'promises-elsewhere-forgotten': {
+    rule: 'the floor of a store that removes a register covers what the others had promised',
+    edits: [
+      {
+        file: 'packages/core/src/consensus/paxos/removal.ts',
+        find: 'round: promisedElsewhere',
+        replacement: 'round: 0',
+      },
+    ],
+    foundBy: scenario('held-questions', 'registerIsChangedWhileRemoved'),
+  },
+  'bare-promise-proves-listing': {
+    rule: 'a row with only a promise proves no value of a listing',
+    edits: [
+      {
+        file: 'packages/core/src/replication/quorums/listing-proof.ts',
+        find: 'accepted && compareBallots(accepted',
+        replacement: '!accepted || compareBallots(accepted',
+      },
+    ],
+    foundBy: scenario('held-questions', 'registerIsListedWhileRemoved'),
+  },
+  'late-absence-trusted': {
+    rule: 'a quorum read makes sure that a missing record was not removed meanwhile',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/quorum-reads.ts',
+        find: 'hasLateAbsence && first.merged',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('held-questions', 'recordIsReadWhileRemoved'),
+  },
+  'minority-listed': {
+    rule: 'a quorum listing reads a value that only a minority shows',
+    edits: [
+      {
+        file: 'packages/server/src/node/kv/listing/listed-items.ts',
+        find: '!doubts.includes(true)',
+        replacement: 'true',
+      },
+    ],
+    foundBy: scenario('held-questions', 'recordIsListedWhileRemoved'),
+  },
   'floor-forgotten': {
     rule: 'a store promises for removed registers what it had promised for them',
     edits: [

@@ -13,7 +13,7 @@ import { wireShapes } from './wire-shapes.testing.ts';
 const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
   12: 'c063af8693745a11bdd5d49f0c5124afa89caa29a31dcf555112534db9b2a205',
   13: '36cba5b8bdd0ecd2b86142cf7b37aed09bcc8bdd719232d8f5244f088f6a6df1',
-  14: '36cba5b8bdd0ecd2b86142cf7b37aed09bcc8bdd719232d8f5244f088f6a6df1',
+  14: '5512651d0b3f138a6a90e25a18091392cb1169fc37bc754be75188d1dd5efb9b',
 };
 
 /** All versions that this program supports. */

@@ -29,3 +29,6 @@ export const REGIONS_SINCE = 13;
 
 /** The first version whose nodes keep the snapshots of LevelDB away from its compactions. */
 export const SOUND_STORES_SINCE = 14;
+
+/** The first version whose replicas say what they have promised when they agree to a removal. No tombstone of a register goes without that. */
+export const REPORTED_PROMISES_SINCE = 14;

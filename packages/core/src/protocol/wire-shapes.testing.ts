@@ -1,6 +1,7 @@
 import { sentEdit } from '../record/edits/edit-fields.ts';
 import {
   absentResult,
+  agreementResult,
   backupResult,
   changeResult,
   consultResult,
@@ -38,7 +39,7 @@ import {
 } from './calls.ts';
 import { announcedVersions, sentDetails } from './extra-fields.ts';
 import { messageIn } from './messages.ts';
-import { LIVES_SINCE, REGIONS_SINCE } from './protocol.ts';
+import { LIVES_SINCE, REGIONS_SINCE, REPORTED_PROMISES_SINCE } from './protocol.ts';
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
 export function wireShapes(version: number): string {
@@ -57,7 +58,7 @@ export function wireShapes(version: number): string {
     announcedVersions,
     absentResult,
     digestsResult,
-    tombstonesResult,
+    version < REPORTED_PROMISES_SINCE ? tombstonesResult : agreementResult,
     removedResult,
     backupResult,
     listedResult,

@@ -5,6 +5,7 @@ import type { StoreName } from '../../base/ids.ts';
 import { hasTraces } from '../transactions/traces.ts';
 import { sameBallot } from './ballot.ts';
 import type { AcceptReply, Held, Member, QueryReply } from './messages.ts';
+import { isRefusedByFloor } from './offer.ts';
 import { ended, type Operation, type Phase, retrying, sending, type Transition, waiting } from './operation.ts';
 import { isAcceptance, startPrepare, whileUndecided } from './proposal-rounds.ts';
 import { isFenced } from './readers.ts';
@@ -75,7 +76,8 @@ export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle
   if (isQuorum(accepts, counts)) return found(operation, queries, proposal);
   const chosen = chosenBy(queries);
   if (chosen) return found(operation, queries, chosen.proposal);
-  return whileUndecided(operation, accepts);
+  // A replica whose floor is above the proposal would refuse it again. It can only take the value under a new ballot.
+  return whileUndecided(isRefusedByFloor(accepts) ? { ...operation, mustPrepare: true } : operation, accepts);
 }
 
 /**

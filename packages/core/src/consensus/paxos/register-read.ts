@@ -42,10 +42,17 @@ export function isKnownChosen({ ballot }: Proposal, replies: Tally<Reply>): bool
     sameBallot(reply.accepted?.ballot, ballot) &&
     isFenced(reply, ballot, replies);
   if (isQuorum(replies, hasSame)) return true;
-  const hasNoneAbove = (reply: Reply): boolean =>
-    isHolding(reply) && (!reply.accepted || compareBallots(reply.accepted.ballot, ballot) <= 0);
+  const hasNoneAbove = (reply: Reply): boolean => isHolding(reply) && hasAcceptedNoneAbove(ballot, reply);
   const isCommitted = repliesOf(replies).some((reply) => isHolding(reply) && sameBallot(reply.committed, ballot));
   return isCommitted && isQuorum(replies, hasNoneAbove);
+}
+
+/**
+ * Replies come from different moments. A replica without a value may have accepted a tombstone, and removed it after another replica had
+ * answered with the old value. Only its floor can rule that out.
+ */
+function hasAcceptedNoneAbove(ballot: Ballot, { accepted, committed }: Holding): boolean {
+  return accepted ? compareBallots(accepted.ballot, ballot) <= 0 : floorIn(committed).round < ballot.round;
 }
 
 export function isHolding(reply: Reply): reply is Held | Promised {
@@ -84,8 +91,9 @@ export function floorAmong(holdings: readonly Holding[]): Floor {
 }
 
 /**
- * The floor with the lowest version among the replies. All replicas raise their floors before any removes a key. So if these replicas hold no
- * value, none above this floor was ever chosen.
+ * The floor with the lowest version among the promises of a majority. If these replicas hold no value, none above this floor was ever chosen.
+ * All replicas raise their floors before any removes a key, and one that has removed it refuses what another had promised before that
+ * (`floorAfterRemoval`).
  */
 export function lowestFloorAmong(holdings: readonly Holding[]): Floor {
   return holdings

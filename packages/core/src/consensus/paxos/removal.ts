@@ -1,5 +1,6 @@
 import { hasTraces } from '../transactions/traces.ts';
 import { type Ballot, sameBallot } from './ballot.ts';
+import { type Floor, floorFor, highestFloor, stateAbove } from './floor.ts';
 import { isAbsent, type Proposal, type RegisterState } from './register.ts';
 
 /**
@@ -27,4 +28,18 @@ export function removableProposal(state: RegisterState): Proposal | undefined {
 export function agreesToRemove(state: RegisterState | undefined, tombstone: Ballot): boolean {
   if (!state?.accepted) return state?.missed === undefined;
   return state.accepted === state.committed && sameBallot(state.accepted.ballot, tombstone);
+}
+
+/** What a replica reports when it agrees: the highest round that it may have promised for the key. */
+export function promisedRoundOf(state: RegisterState | undefined, floor: Floor): number {
+  return stateAbove(floor, state).promised.round;
+}
+
+/**
+ * The floor that a store must reach as it removes a row. It also covers what the others had promised when they agreed. One of them may have
+ * given its promise together with the old value, before it got the tombstone. If this store promised that ballot too, and reported no row, the
+ * proposer would build on the deleted value.
+ */
+export function floorAfterRemoval(state: RegisterState, promisedElsewhere: number): Floor {
+  return highestFloor([floorFor(state), { round: promisedElsewhere, version: 0 }]);
 }

@@ -63,7 +63,8 @@ function registerIn(shown: Shown, quorum: Quorum): Proven | undefined {
     if (committed && (!chosen || compareBallots(committed.ballot, chosen.ballot) > 0)) chosen = committed;
   if (!chosen) return undefined;
   const { ballot, value } = chosen;
-  const notAbove = states.filter(({ accepted }) => !accepted || compareBallots(accepted.ballot, ballot) <= 0);
+  // A row with only a promise proves nothing: it may have taken the place of a later tombstone that was removed.
+  const notAbove = states.filter(({ accepted }) => accepted && compareBallots(accepted.ballot, ballot) <= 0);
   if (!isEnough(quorum, new Set(notAbove.map(({ store }) => store)))) return undefined;
   // A value with an expiry time needs a quorum read, because the replicas' clocks decide whether it has expired, and their answers to a
   // listing do not include their clocks.

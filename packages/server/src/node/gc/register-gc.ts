@@ -17,7 +17,7 @@ import {
   type RegisterValue,
   registerRecord,
 } from '@meridian/core/consensus/paxos/register';
-import { removableProposal } from '@meridian/core/consensus/paxos/removal';
+import { floorAfterRemoval, removableProposal } from '@meridian/core/consensus/paxos/removal';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { StoredRow, UpdateDecision, UpdateView } from '../../ports/store.ts';
@@ -76,6 +76,9 @@ interface Group {
   readonly stores: readonly StoreName[];
   readonly tombstones: Tombstone[];
 }
+
+/** The tombstones whose removal all replicas have agreed to, each with the highest round that they had promised. */
+type Agreed = ReadonlyMap<Tombstone, number>;
 
 interface Outcome {
   /** The rows that cannot be removed yet. */
@@ -180,12 +183,12 @@ export class RegisterGc {
     // A row that has only promised a Paxos ballot, and accepted nothing, can be removed without asking the other replicas. Its promise is
     // preserved by raising the namespace's floor, the ballot that the store treats as promised for every key without a row.
     const asked = tombstones.filter(({ ballot }) => ballot !== undefined);
-    const agreed = new Set(members && absent.length === 0 ? await this.#agreed(id, members, asked) : []);
+    const agreed = new Map(members && absent.length === 0 ? await this.#agreed(id, members, asked) : []);
     const removable = tombstones.filter((tombstone) => tombstone.ballot === undefined || agreed.has(tombstone));
     const isCurrent = (): boolean => mayRemove() && this.#isCurrent(members, stores);
     const removed = new Set<Tombstone>();
     for (let at = 0; at < removable.length; at += AT_ONCE)
-      for (const one of await this.#remove(id, removable.slice(at, at + AT_ONCE), isCurrent)) removed.add(one);
+      for (const one of await this.#remove(id, removable.slice(at, at + AT_ONCE), agreed, isCurrent)) removed.add(one);
     const left = tombstones.filter((tombstone) => !removed.has(tombstone));
     return { left: left.map(({ row }) => ({ ...row, waitsFor: absent })), removed: removed.size };
   }
@@ -195,7 +198,7 @@ export class RegisterGc {
     return members?.every(({ id }, at) => id === now?.[at]?.id) ?? false;
   }
 
-  async #agreed(id: NamespaceId, members: Members, tombstones: readonly Tombstone[]): Promise<readonly Tombstone[]> {
+  async #agreed(id: NamespaceId, members: Members, tombstones: readonly Tombstone[]): Promise<Agreed> {
     // Keep the floors of all replicas close, by asking them to raise theirs to at least this store's. A floor is the Paxos ballot that
     // counts as promised for every key without a row. A store with a much higher floor than the others would reject their ballots for new
     // keys.
@@ -203,17 +206,18 @@ export class RegisterGc {
     const floor = highestFloor([own, ...tombstones.map(({ state }) => floorFor(state))]);
     const asked = tombstones.map(({ row, state }) => ({ key: row.key, ...(state.committed as Proposal) }));
     const answers = await this.#parts.questions.ask(members, floor, asked);
-    return tombstones.filter((_tombstone, at) => answers[at]);
+    return new Map(answers.flatMap((round, at) => (round === undefined ? [] : [[tombstones[at] as Tombstone, round]])));
   }
 
   async #remove(
     id: NamespaceId,
     tombstones: readonly Tombstone[],
+    agreed: Agreed,
     isCurrent: () => boolean,
   ): Promise<readonly Tombstone[]> {
     const { localStore, storeChunks } = this.#context;
     const keys = tombstones.map(({ row }) => row.key);
-    const removed = await localStore.update(keys, (view) => this.#decide(view, id, tombstones, isCurrent));
+    const removed = await localStore.update(keys, (view) => this.#decide(view, id, tombstones, agreed, isCurrent));
     storeChunks.onRemoved(removed.map(({ row }) => row.key));
     // This store remembers in memory that the tombstone was chosen by Paxos. Forget that now. With the row gone, it would look as if this
     // store had missed a chosen value.
@@ -234,19 +238,21 @@ export class RegisterGc {
     view: UpdateView,
     id: NamespaceId,
     tombstones: readonly Tombstone[],
+    agreed: Agreed,
     isCurrent: () => boolean,
   ): UpdateDecision<readonly Tombstone[]> {
     const { store, localStore } = this.#context;
     if (view.store !== store.id || !isCurrent()) return { writes: [], result: [] };
     const floors: Floor[] = [];
-    const removed = tombstones.filter(({ row, ballot, state: scanned }, at) => {
+    const removed = tombstones.filter((tombstone, at) => {
+      const { row, ballot, state: scanned } = tombstone;
       const bytes = view.record(at);
       const state = bytes && localStore.addChosen(row.key, decodeRegister(bytes));
       if (!state || state.missed) return false;
       if (ballot ? !sameBallot(removableProposal(state)?.ballot, ballot) : state.accepted) return false;
       // A new promise means that a change is under way. The floor would refuse it, and its proposer could not tell whether it took effect.
       if (!sameBallot(state.promised, scanned.promised)) return false;
-      floors.push(floorFor(state));
+      floors.push(floorAfterRemoval(state, agreed.get(tombstone) ?? 0));
       return true;
     });
     const rows = removed.map(({ row }) => ({

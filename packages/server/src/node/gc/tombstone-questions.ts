@@ -1,18 +1,25 @@
-import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
+import {
+  type NamespaceId,
+  type NodeName,
+  namespaceIdOf,
+  type RecordKey,
+  type StoreName,
+} from '@meridian/core/base/ids';
 import { decodeRegister, encodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
 import { type Floor, promisingFloor } from '@meridian/core/consensus/paxos/floor';
 import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
 import type { Proposal } from '@meridian/core/consensus/paxos/register';
-import { agreesToRemove } from '@meridian/core/consensus/paxos/removal';
-import { TOMBSTONES, type TombstonesCall, tombstonesResult } from '@meridian/core/protocol/calls';
+import { agreesToRemove, promisedRoundOf } from '@meridian/core/consensus/paxos/removal';
+import { agreementResult, TOMBSTONES, type TombstonesCall } from '@meridian/core/protocol/calls';
+import { REPORTED_PROMISES_SINCE } from '@meridian/core/protocol/protocol';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateDecision } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
 import type { NodeContext } from '../store/context.ts';
 import { isCounted } from '../store/readiness.ts';
-import { countedRemoval, raisedFloor } from '../store/register-floors.ts';
+import { countedRemoval, floorOf, raisedFloor } from '../store/register-floors.ts';
 import { sendRows } from '../store/send-rows.ts';
 import type { KnownStores } from '../strong/registers/known-stores.ts';
 
@@ -39,6 +46,14 @@ const KEYS_MAX = 512;
 /** The tombstone of a Paxos register, known to be chosen, whose removal the other replicas are asked to agree to. */
 export interface AskedTombstone extends Proposal {
   readonly key: RecordKey;
+}
+
+/** If replicas agree to a removal, a round that covers all that they have promised for the key. Otherwise `undefined`. */
+type Agreement = number | undefined;
+
+/** Earlier releases do not, and a removal could make them read the deleted value. So tombstones stay while a replica runs one. */
+function reportsPromises(peer: Peer | undefined): boolean {
+  return (peer?.protocol ?? 0) >= REPORTED_PROMISES_SINCE;
 }
 
 /**
@@ -72,16 +87,19 @@ export class TombstoneQuestions {
    * A replica may refuse because it holds the same tombstone under an earlier Paxos ballot. Neither replication nor anti-entropy would
    * repair that, so a replica that refuses is sent this store's copy.
    */
-  async ask(members: Members, floor: Floor, tombstones: readonly AskedTombstone[]): Promise<readonly boolean[]> {
+  async ask(members: Members, floor: Floor, tombstones: readonly AskedTombstone[]): Promise<readonly Agreement[]> {
     const { self, peers } = this.#context;
     const others = members.filter(({ name }) => name !== self.store);
     const answers = await Promise.all(
       others.map(async ({ name, id }) => {
         const peer = peers.ofStore(name);
-        return peer?.storeId === id ? this.#askOne(peer, members, floor, tombstones) : [];
+        return peer?.storeId === id && reportsPromises(peer) ? this.#askOne(peer, members, floor, tombstones) : [];
       }),
     );
-    return tombstones.map((_tombstone, at) => answers.every((answer) => answer[at] === true));
+    return tombstones.map((_tombstone, at) => {
+      const rounds = answers.map((answer) => answer[at]);
+      return rounds.every((round) => round !== undefined) ? Math.max(0, ...rounds) : undefined;
+    });
   }
 
   async #askOne(
@@ -89,22 +107,22 @@ export class TombstoneQuestions {
     members: Members,
     floor: Floor,
     tombstones: readonly AskedTombstone[],
-  ): Promise<readonly boolean[]> {
+  ): Promise<readonly Agreement[]> {
     const { calls } = this.#context;
     const names = members.map(({ name, id }) => [name, id] as const);
-    const askSome = async (some: readonly AskedTombstone[]): Promise<readonly boolean[]> => {
+    const askSome = async (some: readonly AskedTombstone[]): Promise<readonly Agreement[]> => {
       const asked = some.map(({ key, ballot }) => [key, ballot.round, ballot.proposer] as const);
       const call: TombstonesCall = [TOMBSTONES, names, [floor.round, floor.version], asked];
-      const answer = await calls.call(node, 'removal', TIMEOUT_MS, call, tombstonesResult).catch(() => undefined);
-      const [id, agreed = []] = answer ?? [];
-      if (id !== storeId || agreed.length !== some.length) return some.map(() => false);
+      const answer = await calls.call(node, 'removal', TIMEOUT_MS, call, agreementResult).catch(() => undefined);
+      const [id, agreed = [], promisedRound] = answer ?? [];
+      if (id !== storeId || agreed.length !== some.length) return some.map(() => undefined);
       const refused = some.filter((_tombstone, at) => !agreed[at]);
       const rows = refused.map(({ key, ballot, value }) => chosenRow(key, ballot, value));
       // A failure can be ignored: the replica will refuse again in the next pass, and is then sent the tombstones again.
       await sendRows(calls, node, rows, OPTIONS).catch(() => undefined);
-      return agreed;
+      return agreed.map((agrees) => (agrees ? promisedRound : undefined));
     };
-    const answers: Promise<readonly boolean[]>[] = [];
+    const answers: Promise<readonly Agreement[]>[] = [];
     for (let at = 0; at < tombstones.length; at += KEYS_MAX) answers.push(askSome(tombstones.slice(at, at + KEYS_MAX)));
     return (await Promise.all(answers)).flat();
   }
@@ -113,25 +131,32 @@ export class TombstoneQuestions {
    * Answers a replica that asks whether tombstones may be removed. Before this store says yes, it raises its floor on disk. The floor is
    * the Paxos ballot that counts as promised for every key without a row.
    */
-  async onTombstones([, members, [round, version], tombstones]: TombstonesCall): Promise<readonly unknown[]> {
-    const { store, catalog, localStore } = this.#context;
+  async onTombstones(
+    from: NodeName,
+    [, members, [round, version], tombstones]: TombstonesCall,
+  ): Promise<readonly unknown[]> {
+    const { store, catalog, localStore, peers } = this.#context;
     const { id } = store;
+    if (!reportsPromises(peers.get(from))) return [id, []];
     const ids = new Map(members);
-    const answers = await localStore.update(
+    const answer = await localStore.update(
       tombstones.map(([key]) => key),
-      (view): UpdateDecision<readonly boolean[]> => {
+      (view): UpdateDecision<readonly [agreed: readonly boolean[], promisedRound: number]> => {
         // Agree to nothing while the layout changes, because other stores may be copying these keys.
         if (view.store !== id || catalog.layout.isChanging || !isCounted(this.#context))
-          return { writes: [], result: [] };
+          return { writes: [], result: [[], 0] };
         const floor = { round, version };
         const namespaces = new Set<NamespaceId>();
         const writes: RecordWrite[] = [];
+        let promisedRound = 0;
         const agreed = tombstones.map(([key, of, proposer], at) => {
           if (!catalog.isHeldHere(key) || !this.#areAll(ids, key)) return false;
           if (!this.#agrees(key, view.record(at), { round: of, proposer })) return false;
           namespaces.add(namespaceIdOf(key));
           const bytes = view.record(at);
-          const promising = bytes && promisingFloor(decodeRegister(bytes), floor);
+          const state = bytes && decodeRegister(bytes);
+          promisedRound = Math.max(promisedRound, promisedRoundOf(state, floorOf(view, key)));
+          const promising = promisingFloor(state, floor);
           if (promising) writes.push({ key, record: encodeRegister(promising) });
           return true;
         });
@@ -141,10 +166,10 @@ export class TombstoneQuestions {
             ...countedRemoval(view, namespace),
           ]),
         );
-        return { writes, notes, result: agreed };
+        return { writes, notes, result: [agreed, promisedRound] };
       },
     );
-    return [id, answers];
+    return [id, ...answer];
   }
 
   /**

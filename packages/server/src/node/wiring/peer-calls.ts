@@ -260,7 +260,7 @@ export class PeerCalls {
       case asked.DIGESTS:
         return answerDigests(this.#context, from, call);
       case asked.TOMBSTONES:
-        return this.#targets.tombstoneQuestions.onTombstones(call);
+        return this.#targets.tombstoneQuestions.onTombstones(from, call);
       case asked.REMOVED:
         return answerRemoved(this.#context, call);
       case asked.BACKUP:

@@ -1,6 +1,7 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { plainKeyOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { isEnough } from '@meridian/core/cluster/placement/quorum';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { mergeRecords } from '@meridian/core/record/causality/merge';
 import { EMPTY_RECORD, type VersionedRecord } from '@meridian/core/record/causality/record';
@@ -9,7 +10,7 @@ import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import { contextOfAll } from '@meridian/core/record/view/contexts';
 import { type Proven, provenBy, type Shown } from '@meridian/core/replication/quorums/listing-proof';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
-import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
+import { decodeStored, isReadable, unseenFromMs } from '@meridian/core/replication/stored-record';
 import type { ListItem, SeenValue } from '../../service/key-values.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { damagedRecord } from '../../store/store-errors.ts';
@@ -75,19 +76,39 @@ export class ListedItems {
   }
 
   /**
-   * Finds the keys of a strong listing that need no further read, because the rows from a majority of their replicas prove their current
-   * value. Returns one entry for each key: that value, or `undefined` if the key needs a strong read of its own.
+   * Finds the keys of a listing that need no further read, because the rows from a majority of their replicas prove their current
+   * value. Returns one entry for each key: that value, or `undefined` if the key needs a read of its own. It returns no list if
+   * merging the rows is enough.
    */
-  proofsOf(namespace: Namespace, rows: MergedPages['rows']): readonly (Proven | undefined)[] {
-    return rows.map(([key, shown]) => this.#proofOf(namespace, key, shown));
+  proofsOf(
+    { namespace, isStrong, options }: ListingProgress,
+    rows: MergedPages['rows'],
+  ): readonly (Proven | undefined)[] | undefined {
+    if (isStrong) return rows.map(([key, shown]) => this.#proofOf(namespace, key, shown));
+    return options.level === 'quorum' ? this.#quorumProofsOf(namespace, rows) : undefined;
   }
 
   /**
-   * Yields the items of a listing at level strong. `proofs` has the values that the replicas' pages have already established. Every other
-   * key gets a strong read of its own.
+   * At level quorum, only a value that too few replicas show needs a read. The others may lack it because they
+   * have removed its tombstone meanwhile.
+   */
+  #quorumProofsOf(namespace: Namespace, rows: MergedPages['rows']): readonly (Proven | undefined)[] | undefined {
+    const { catalog } = this.#context;
+    const doubts = rows.map(
+      ([key, shown]) =>
+        !isEnough(catalog.quorum(catalog.replicasIn(namespace, key)), shown) &&
+        [...shown.values()].some((row) => unseenFromMs(row) !== 0),
+    );
+    if (!doubts.includes(true)) return undefined;
+    return rows.map(([key, shown], at) => (doubts[at] ? undefined : { record: this.#combined(key, shown) }));
+  }
+
+  /**
+   * Yields the items of a listing from a majority. `proofs` has the values that the replicas' pages have already established. Every other
+   * key gets a read of its own.
    * @throws the error of the first key that cannot be read
    */
-  async *strong(
+  async *provenOrRead(
     progress: ListingProgress,
     rows: MergedPages['rows'],
     proofs: readonly (Proven | undefined)[],
@@ -154,16 +175,16 @@ export class ListedItems {
     keys: readonly RecordKey[],
   ): Promise<readonly PromiseSettledResult<ListedItem>[]> {
     const { namespace, options } = progress;
-    const strong = {
+    const ofRead = {
       ...options,
-      level: 'strong',
+      level: progress.isStrong ? 'strong' : 'quorum',
       session: undefined,
       takesCompressed: () => true,
     } as const;
     let rounds = 0;
     const items = await Promise.allSettled(
       keys.map(async (key): Promise<ListedItem> => {
-        const { head, values } = await this.#keyValues.get(namespace.name, plainKeyOf(key), strong);
+        const { head, values } = await this.#keyValues.get(namespace.name, plainKeyOf(key), ofRead);
         rounds = Math.max(rounds, head.receipt.rounds);
         return {
           context: head.context,

@@ -298,13 +298,13 @@ export class Listing implements ListingService {
     else if (progress.stalenessMs !== null) progress.stalenessMs = Math.max(progress.stalenessMs, stalenessMs);
     progress.seen = join(progress.seen, pages.seen);
     let taken = 0;
-    if (progress.isStrong) {
-      const proofs = this.#items.proofsOf(progress.namespace, rows);
+    const proofs = this.#items.proofsOf(progress, rows);
+    if (proofs) {
       if (progress.isWithoutDeleted && isShownByFew(pages, proofs)) {
         progress.isWithoutDeleted = false;
         return;
       }
-      for await (const [key, item] of this.#items.strong(progress, rows, proofs)) {
+      for await (const [key, item] of this.#items.provenOrRead(progress, rows, proofs)) {
         taken += 1;
         if (add(progress, key, item)) break;
       }

@@ -210,12 +210,19 @@ export class DurableAcceptor {
 
   #query(key: RecordKey, question: Query): Reply | undefined | Promise<Reply> {
     const bytes = this.#context.localStore.readBytes(key);
-    if (bytes instanceof Promise) return bytes.then((later) => this.#held(key, question, later));
+    if (bytes instanceof Promise) return bytes.then((later) => this.#heldLater(key, question, later));
     try {
       return this.#held(key, question, bytes);
     } catch {
       return undefined;
     }
+  }
+
+  /** Another node of a shared store may just have removed the row. A reply without a value must have the floor that covers it. */
+  #heldLater(key: RecordKey, question: Query, bytes: Uint8Array | undefined): Reply | Promise<Reply> {
+    const { shared } = this.#context.store;
+    const refreshing = shared && !(bytes && decodeBallots(bytes).accepted) ? shared.refreshNotes(0) : undefined;
+    return refreshing ? refreshing.then(() => this.#held(key, question, bytes)) : this.#held(key, question, bytes);
   }
 
   #held(key: RecordKey, question: Query, bytes: Uint8Array | undefined): Reply {

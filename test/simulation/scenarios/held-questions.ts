@@ -1,0 +1,155 @@
+// A quorum joins answers from different moments. Here a deleted key is removed between the first answer and the last.
+
+import { deepStrictEqual, ok } from 'node:assert';
+import { plainKeyOf } from '@meridian/core/base/ids';
+import { MERGE, READ, READ_MANY, REGISTER, SCAN, TOMBSTONES } from '@meridian/core/protocol/calls';
+import { CHOSEN, type Message, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
+import {
+  onCluster,
+  optionsOf,
+  type Regions,
+  type TestCluster,
+  THREE_REGIONS,
+} from '../../../packages/server/src/node/cluster.testing.ts';
+import {
+  createLocks,
+  createNamespace,
+  deleteKey,
+  LOCKS,
+  REMOVAL_MS,
+  removeSoon,
+  until,
+  untilRemoved,
+} from './staging.testing.ts';
+
+const STRONG = { in: 'bank', level: 'strong', timeoutMs: 30_000 } as const;
+const LATE = 'ap-1';
+const CATCH_UP_MS = 50;
+
+const isCall = (message: Message, kinds: readonly number[]): boolean =>
+  message[0] === REQUEST && kinds.includes(message[4][0]);
+
+/**
+ * ap-1 misses the delete of a key that holds 100, and begins `request`. Its questions are held until it has caught up, and until the others
+ * have removed the key and `afterRemoval` has run.
+ */
+function whileRemoved(
+  mode: 'strong' | 'eventual',
+  regions: Regions,
+  request: (cluster: TestCluster) => Promise<void>,
+  afterRemoval?: (cluster: TestCluster) => Promise<unknown>,
+): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const { network, members } = cluster.simulated;
+    await createNamespace(cluster, STRONG.in, { mode });
+    await cluster.put('us-1', 'key', '100', STRONG);
+    // This puts the ballots of ap-1 above those of the others.
+    await Promise.all(Array.from({ length: 50 }, (_, at) => cluster.put(LATE, `other-${at}`, '1', STRONG)));
+    await cluster.settle();
+    const [news, questions] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const removers = new Set<string>();
+    let isAsking = false;
+    network.heldUntil = (from, to, message) => {
+      const isNews = message[0] === CHOSEN || message[0] === REPLICATION_BATCH || isCall(message, [REGISTER, MERGE]);
+      if (to === LATE && isNews) return news.promise;
+      if (to === LATE && isCall(message, [TOMBSTONES])) {
+        removers.add(from);
+        return news.promise.then(() => cluster.time.sleep(CATCH_UP_MS));
+      }
+      if (from !== LATE || !isCall(message, [REGISTER, READ, READ_MANY, SCAN])) return undefined;
+      isAsking = true;
+      return questions.promise;
+    };
+    await cluster.node('us-1').service.keyValues.delete(STRONG.in, 'key', undefined, optionsOf(STRONG));
+    if (mode === 'eventual') await cluster.settle();
+    else await until(cluster, 'all others ask to remove the key', () => removers.size === members.length - 1);
+    const answered = request(cluster);
+    await until(cluster, `${LATE} asks the others`, () => isAsking);
+    news.resolve();
+    await untilRemoved(
+      cluster,
+      members.map(({ name }) => name).filter((name) => name !== LATE),
+      'key',
+    );
+    await afterRemoval?.(cluster);
+    questions.resolve();
+    await answered;
+  };
+  return onCluster(regions, play, (cluster) => {
+    removeSoon(cluster);
+    cluster.simulated.removeEveryMs = 100;
+  });
+}
+
+async function expectAbsent(cluster: TestCluster): Promise<void> {
+  deepStrictEqual(await cluster.get(LATE, 'key', STRONG), [], 'a strong read shows a deleted value');
+}
+
+async function expectUnlisted(cluster: TestCluster, level: 'quorum' | 'strong'): Promise<void> {
+  const { items } = await cluster
+    .node(LATE)
+    .service.listing.list(STRONG.in, { prefix: 'key', limit: 10 }, optionsOf({ ...STRONG, level }));
+  deepStrictEqual(
+    items.map(({ key }) => key),
+    [],
+    'a listing from a majority shows a deleted key',
+  );
+}
+
+export function registerIsReadWhileRemoved(): Promise<void> {
+  return whileRemoved('strong', THREE_REGIONS, expectAbsent);
+}
+
+export function registerIsChangedWhileRemoved(): Promise<void> {
+  return whileRemoved('strong', { ...THREE_REGIONS, sa: 1 }, async (cluster) => {
+    await cluster
+      .node(LATE)
+      .service.keyValues.edit(STRONG.in, 'key', { kind: 'increment', by: '1' }, optionsOf(STRONG));
+    deepStrictEqual(await cluster.get('us-1', 'key', STRONG), ['1'], 'an increment has built on a deleted value');
+  });
+}
+
+/** A second delete leaves rows that have only a promise. */
+export function registerIsListedWhileRemoved(): Promise<void> {
+  const deleteAgain = (cluster: TestCluster) =>
+    cluster.node('eu-1').service.keyValues.delete(STRONG.in, 'key', undefined, optionsOf(STRONG));
+  return whileRemoved(
+    'strong',
+    THREE_REGIONS,
+    (cluster) => expectUnlisted(cluster, 'strong'),
+    async (cluster) => {
+      await untilRemoved(cluster, [LATE], 'key');
+      await deleteAgain(cluster);
+    },
+  );
+}
+
+export function recordIsReadWhileRemoved(): Promise<void> {
+  return whileRemoved('eventual', THREE_REGIONS, expectAbsent);
+}
+
+export function recordIsListedWhileRemoved(): Promise<void> {
+  return whileRemoved('eventual', THREE_REGIONS, (cluster) => expectUnlisted(cluster, 'quorum'));
+}
+
+/** Release 0.5.0 does not report its promises, and trusts a reply without a row. So no tombstone may go while a replica runs it. */
+export function tombstoneStaysBesideEarlierRelease(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const nodes = ['us-1', 'eu-1', LATE];
+    await createLocks(cluster);
+    await cluster.put('us-1', 'key', '100', LOCKS);
+    await deleteKey(cluster, 'us-1', 'key', LOCKS.in);
+    await cluster.time.sleep(2 * REMOVAL_MS);
+    for (const node of nodes)
+      ok([...cluster.disk(node).durableKeys()].map(plainKeyOf).includes('key'), `${node} has removed it`);
+    cluster.crash(LATE);
+    cluster.member(LATE).protocol = PROTOCOL_VERSION;
+    await cluster.start(LATE);
+    await untilRemoved(cluster, nodes, 'key');
+  };
+  return onCluster(THREE_REGIONS, play, (cluster) => {
+    removeSoon(cluster);
+    cluster.member(LATE).protocol = 13;
+  });
+}
