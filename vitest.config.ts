@@ -10,7 +10,7 @@ const LONG = ['test/*/long-runs/*.test.ts', '{packages/*/src,test}/**/*.long.tes
 const MOCKED = ['packages/*/src/**/*.mocked.test.ts'];
 const INTEGRATION = ['test/integration/**/*.test.ts'];
 const PROPERTY = ['{packages/*/src,test}/**/*.{property,fuzz}.test.ts'];
-const SIMULATION = ['{test/simulation,packages/server/src/node}/**/*.test.ts'];
+const SIMULATION = ['{test/simulation,test/explorer,packages/server/src/node}/**/*.test.ts'];
 const CONFORMANCE = ['test/{conformance,imports}/**/*.test.ts'];
 const LIBRARIES = '**/node_modules/**';
 

@@ -1,0 +1,72 @@
+import { RegisterModel, type RegisterPlan } from './register-model.ts';
+import { type Result, search } from './search.ts';
+import { TransactionModel, type TransactionPlan } from './transaction-model.ts';
+
+type Plans = Readonly<Record<string, RegisterPlan | TransactionPlan>>;
+
+const IN_STEP = [100, 100, 100] as const;
+const NEW = ['nothing', 'nothing', 'nothing'] as const;
+const MISSED_DELETE = ['deleted', 'deleted', 100] as const;
+const BOTH = { actions: { x: 1, y: 1 } };
+const ALL = ['a', 'b', 'c'];
+const OFFER = { action: 1, at: 'a', offers: true } as const;
+const RIVAL_OFFER = { action: 10, at: 'c', offers: true } as const;
+const DELETE = { action: 'delete', at: 'a', offers: true } as const;
+const READ = { action: 'read', at: 'c' } as const;
+
+/** What `make test` searches. */
+export const QUICK_PLANS: Plans = {
+  'read-after-missed-delete': { disks: MISSED_DELETE, requests: [READ], removers: ALL },
+  'offer-after-missed-delete': { disks: MISSED_DELETE, requests: [RIVAL_OFFER], removers: ['a'] },
+  'write-and-read': { disks: NEW, requests: [{ action: 1, at: 'a' }, READ] },
+  'two-offers': { disks: NEW, requests: [OFFER, RIVAL_OFFER] },
+  'offer-without-change': { disks: [100, 100, 'nothing'], requests: [{ ...DELETE, at: 'c' }] },
+  retry: { disks: IN_STEP, requests: [{ ...OFFER, attempts: 2 }] },
+  'lost-disk': { disks: IN_STEP, requests: [{ action: 1, at: 'a' }], losesDisk: true },
+  'late-intent': { transactions: [BOTH], timeouts: 1 },
+  'transaction-and-read': { transactions: [BOTH, { actions: { x: 'read' } }], timeouts: 1 },
+  'transaction-and-snapshot': { transactions: [BOTH, { actions: { x: 'read', y: 'read' } }], timeouts: 0 },
+  'two-transactions': {
+    transactions: [
+      { ...BOTH, leavesTraces: true },
+      { actions: { x: 10, y: 10 }, leavesTraces: true },
+    ],
+    timeouts: 0,
+  },
+};
+
+/** What `make test-long` searches besides. */
+export const LONG_PLANS: Plans = {
+  'four-replicas': { disks: [...MISSED_DELETE, 'deleted'], requests: [{ action: 1, at: 'c' }], removers: ['a', 'b'] },
+  'offer-while-all-remove': { disks: MISSED_DELETE, requests: [RIVAL_OFFER], removers: ALL },
+  'read-again-after-missed-delete': { disks: MISSED_DELETE, requests: [{ ...READ, attempts: 2 }], removers: ['a'] },
+  'two-writes': {
+    disks: IN_STEP,
+    requests: [
+      { action: 1, at: 'a' },
+      { action: 10, at: 'c' },
+    ],
+  },
+  'delete-and-read': { disks: IN_STEP, requests: [DELETE, READ], removers: ['a'] },
+  'delete-and-offer': { disks: IN_STEP, requests: [DELETE, RIVAL_OFFER], removers: ['a'] },
+  'cached-ballot': { disks: IN_STEP, requests: [OFFER, { ...OFFER, action: 2 }] },
+  'two-offers-and-lost-disk': { disks: IN_STEP, requests: [OFFER, RIVAL_OFFER], losesDisk: true },
+  'transaction-and-write': { transactions: [BOTH, { actions: { x: 10 } }], timeouts: 0 },
+  'late-intent-and-write': { transactions: [{ ...BOTH, leavesTraces: true }, { actions: { x: 10 } }], timeouts: 1 },
+  'write-skew': {
+    transactions: [
+      { actions: { x: 'read', y: 1 }, leavesTraces: true },
+      { actions: { x: 10, y: 'read' }, leavesTraces: true },
+    ],
+    timeouts: 0,
+  },
+};
+
+/** This many states fit into Node's usual heap. */
+const STATES_MAX = 5_000_000;
+
+export function explore(name: string, statesMax = STATES_MAX): Promise<Result> {
+  const plan = QUICK_PLANS[name] ?? LONG_PLANS[name];
+  if (!plan) throw new Error(`There is no plan called ${name}.`);
+  return 'disks' in plan ? search(new RegisterModel(plan), statesMax) : search(new TransactionModel(plan), statesMax);
+}

@@ -1,0 +1,180 @@
+// The node's own classes for transactions, on ports that hand each question to the search. Each key has one replica here: that a majority
+// behaves like one is what `RegisterModel` checks.
+
+import { MeridianError } from '@meridian/core/base/errors';
+import { type NamespaceId, plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
+import type { ProposerId } from '@meridian/core/consensus/paxos/ballot';
+import type { Member, Question, Reply } from '@meridian/core/consensus/paxos/messages';
+import type { Done, Transition } from '@meridian/core/consensus/paxos/operation';
+import { onAnswers, outcomeIfStopped, retry, startChanges, startRead } from '@meridian/core/consensus/paxos/proposer';
+import { request as someChange } from '@meridian/core/consensus/paxos/register.testing';
+import { isReadOnly, type Transaction } from '@meridian/core/consensus/transactions/transaction';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
+import { Deadline } from '@meridian/server/node/runtime/deadline';
+import { Decisions } from '@meridian/server/node/strong/registers/intents/decisions';
+import { IntentProposer } from '@meridian/server/node/strong/registers/intents/intent-proposer';
+import { StatusCache } from '@meridian/server/node/strong/registers/intents/status-cache';
+import { TracedReads } from '@meridian/server/node/strong/registers/intents/traced-reads';
+import { BallotCache } from '@meridian/server/node/strong/registers/proposing/ballot-cache';
+import { Coordinator } from '@meridian/server/node/strong/transactions/coordinator';
+import { IntentResolver } from '@meridian/server/node/strong/transactions/intent-resolver';
+import { callFor } from '@meridian/server/node/strong/transactions/parts';
+import { Snapshots } from '@meridian/server/node/strong/transactions/snapshots';
+import { membersOf } from './members.ts';
+import { diskWith } from './replica.ts';
+import { type Actions, mutationOf, type Numbers, numberIn } from './serial-order.ts';
+
+export const FIRST_DISK = diskWith(100, 1);
+const MEMBERS = membersOf(1, false);
+const nothing = (): undefined => undefined;
+/** Deadlines and pauses never end. */
+const STOPPED_CLOCK = { monotonicMs: () => 0, timer: () => nothing };
+/** Pauses end at once, because the search delays what follows them in every possible way. */
+const HASTY_CLOCK = { ...STOPPED_CLOCK, timer: (_ms: number, end: () => void) => queueMicrotask(end) };
+const CALL = {
+  namespace: 'bank.1' as NamespaceId,
+  requestId: 'search',
+  deadline: new Deadline(STOPPED_CLOCK as never, 60_000),
+};
+
+export interface TransactionRequest {
+  /** With only one key, it is a plain read or write. */
+  readonly actions: Actions;
+  /** Whether its node dies once it has answered, and leaves its traces to others. */
+  readonly leavesTraces?: boolean;
+}
+
+export interface NodePorts {
+  /** Resolves without a reply if the question times out. */
+  ask(key: string, question: Question): Promise<Reply | undefined>;
+  onBroken(reason: string): void;
+}
+
+/**
+ * Tries one request once, on a new node. A node with a higher `rank` has higher ballots. Resolves with
+ * `undefined` if the request has had no effect.
+ */
+export async function runOnNewNode(
+  { actions, leavesTraces = false }: TransactionRequest,
+  rank: number,
+  ports: NodePorts,
+): Promise<Numbers | undefined> {
+  const { coordinator, change } = newNode(rank, leavesTraces, ports);
+  const entries = Object.entries(actions);
+  const [only] = entries;
+  if (entries.length === 1 && typeof only?.[1] === 'number') return { [only[0]]: await change(only[0], only[1]) };
+  const transaction: Transaction = {
+    steps: entries.map(([key, action]) => ({
+      key,
+      action: action === 'read' ? 'get' : mutationOf(action),
+      condition: { kind: 'always' },
+    })),
+    session: EMPTY_VECTOR,
+    idempotencyRecord: undefined,
+    isForUpdate: false,
+    isOnlyRepeat: false,
+  };
+  let tries = 0;
+  const outcome = isReadOnly(transaction)
+    ? await coordinator.read(transaction, CALL)
+    : (await coordinator.commit([transaction], CALL, () => tries++ > 0))?.outcomes[0];
+  if (outcome?.kind !== 'applied') return undefined;
+  return Object.fromEntries(
+    outcome.results.map(({ counter, value }, at) => [entries[at]?.[0], counter ? Number(counter) : numberIn(value)]),
+  );
+}
+
+function newNode(rank: number, leavesTraces: boolean, ports: NodePorts) {
+  const statusCache = new StatusCache();
+  const proposer = {
+    id: `n.1/${rank}` as ProposerId,
+    quorum: { required: 1 },
+    compression: NO_COMPRESSION,
+    statusOf: statusCache.of,
+  };
+  // Rounds are counted for each key, so that they do not depend on the order in which the replies about different keys arrive.
+  const replicaSets = new Map<RecordKey, ReturnType<typeof newReplicaSet>>();
+  const replicasOf = (key: RecordKey) => replicaSets.get(key) ?? replicaSets.set(key, newReplicaSet()).get(key)!;
+
+  function newReplicaSet() {
+    let round = 0;
+    const attempt = (above: number) => {
+      round = Math.max(round + 1, above) + 1;
+      return { round, wallMs: 0, members: MEMBERS };
+    };
+    return { proposer, attempt, attemptNear: attempt, ensureReachable: nothing, roundMs: 0 };
+  }
+
+  /** Stands in for `OperationRun`. It tries twice, except to propose an intent. */
+  async function run(key: RecordKey, first: Transition): Promise<Done> {
+    for (let step = first; ; ) {
+      const { operation } = step;
+      if (step.kind === 'done') return step;
+      if (step.kind === 'wait') {
+        const reply = await ports.ask(plainKeyOf(key), step.send?.message as Question);
+        step = onAnswers(operation, [{ member: MEMBERS[0] as Member, reply }]);
+        continue;
+      }
+      const giveUp = (): never => {
+        throw new MeridianError(
+          outcomeIfStopped(operation) === 'unknown' ? 'OUTCOME_UNKNOWN' : 'QUORUM_UNAVAILABLE',
+          'The time is over.',
+        );
+      };
+      if (operation.attempts > 1 || operation.intentOperation === 'propose') giveUp();
+      if (step.kind === 'blocked')
+        await decisions
+          .decide(step.by, { ...CALL, key })
+          .catch((error) => (error instanceof MeridianError ? giveUp() : Promise.reject(error)));
+      step = retry(operation, replicasOf(key).attempt(operation.seenRound));
+    }
+  }
+
+  async function change(name: string, by: number): Promise<number> {
+    const { key } = callFor(CALL, name);
+    const changes = [{ ...someChange(), mutation: mutationOf(by) }];
+    const { result } = await run(key, startChanges(proposer, changes, replicasOf(key).attempt(20), undefined));
+    if (result.kind !== 'change') throw new MeridianError('OUTCOME_UNKNOWN', 'The request may have been forgotten.');
+    return Number(result.verdicts[0]?.counter);
+  }
+
+  const context = {
+    catalog: { isInForce: () => true, isReplicaHere: () => true, versionBaseOf: () => 0 },
+    clock: STOPPED_CLOCK,
+    clusterClock: { wallMs: () => 0 },
+    store: { note: nothing },
+    lifecycle: {},
+    log: { debug: nothing, error: ({ reason }: { reason: string }) => ports.onBroken(reason) },
+  };
+  const atOnce = (_keys: unknown, _deadline: unknown, work: () => unknown) => work();
+  const intentProposer = new IntentProposer(context as never, {
+    cache: new BallotCache(),
+    queues: { run: atOnce, runOnAll: atOnce } as never,
+    replicasOf: replicasOf as never,
+    runOnce: async (_replicas, { key }, first) => ({ done: await run(key, first), hops: [], asked: 1, answered: 1 }),
+    promisedRound: async () => 0,
+    chosenHere: async () => undefined,
+  });
+  const decisions = new Decisions(intentProposer, statusCache);
+  // The node's own store has heard nothing since the beginning.
+  const acceptor = { held: async () => FIRST_DISK.row } as never;
+  const reads = {
+    read: async (key: RecordKey) =>
+      (await run(key, startRead(proposer, { round: 0, wallMs: 0, members: MEMBERS }))).result,
+  } as never;
+  const tracedReads = new TracedReads(context as never, { reads, acceptor, intentProposer, decisions, statusCache });
+  const parts = { intentProposer, decisions, statusCache, tracedReads, acceptor };
+  const hasty = { ...context, clock: HASTY_CLOCK } as never;
+  const notices = {
+    tell: (_key: RecordKey, id: string, status: 'committed') => statusCache.learn(id, status),
+  } as never;
+  const coordinator = new Coordinator(hasty, {
+    ...parts,
+    snapshots: new Snapshots(parts),
+    intentResolver: new IntentResolver(leavesTraces ? (context as never) : hasty, parts, notices),
+    hotKeys: { mark: nothing, meetingPeer: nothing } as never,
+    random: { uint32: () => 0, id: () => '' },
+  });
+  return { coordinator, change };
+}
