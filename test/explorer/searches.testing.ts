@@ -17,6 +17,6 @@ export function itFindsBugs(pairs: readonly (readonly [string, string])[]): void
 
   it.each(pairs)('the bug %s is found in %s', async (mutation, plan) => {
     const call = { mutation, module: 'test/explorer/plans.ts', name: 'explore', args: [plan] };
-    expect((await mutated.call<Result>(call)).verdict).toBe('wrong');
+    expect((await mutated.call<Result>(call)).history).toMatch(/No order explains this|An invariant is broken/);
   });
 }

@@ -145,6 +145,7 @@ function newNode(rank: number, leavesTraces: boolean, ports: NodePorts) {
     clusterClock: { wallMs: () => 0 },
     store: { note: nothing },
     lifecycle: {},
+    losses: { refuse: nothing },
     log: { debug: nothing, error: ({ reason }: { reason: string }) => ports.onBroken(reason) },
   };
   const atOnce = (_keys: unknown, _deadline: unknown, work: () => unknown) => work();
