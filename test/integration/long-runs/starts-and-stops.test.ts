@@ -61,9 +61,13 @@ describe('a node that is stopped during its start', () => {
     cluster = await newCluster({ 'eu-central': [{ name: 'eu-1', store }] });
     const node = cluster.spawn('eu-1', { args: ['--stop-timeout-ms', String(STOP_TIMEOUT_MS)] });
     await eventually(async () => taken.size > 0, { what: 'a connection to the database', everyMs: 10 });
+    // SIGHUP is no stop signal.
+    node.signal('SIGHUP');
+    await new Promise((done) => setTimeout(done, STOP_TIMEOUT_MS + 500));
+    expect(node.stderr).toEqual([]);
     expect(await node.stop()).toEqual({ code: 1, signal: null });
     expect(node.stderr).toEqual([
-      `meridian: stopped while starting: the start did not finish within ${STOP_TIMEOUT_MS} ms`,
+      `meridian: stopped while starting: the start did not finish within ${STOP_TIMEOUT_MS} ms of the stop signal`,
     ]);
   });
 });

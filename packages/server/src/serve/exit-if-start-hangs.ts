@@ -7,13 +7,17 @@ import { onStopSignals } from '../cli/stop-signals.ts';
 export function exitIfStartHangs(graceMs: number): () => void {
   let timer: NodeJS.Timeout | undefined;
   const exit = (): void => {
-    process.stderr.write(`meridian: stopped while starting: the start did not finish within ${graceMs} ms\n`);
+    process.stderr.write(
+      `meridian: stopped while starting: the start did not finish within ${graceMs} ms of the stop signal\n`,
+    );
     process.exit(1);
   };
   const onStop = (): void => {
     timer ??= setTimeout(exit, graceMs);
   };
-  const removeListeners = onStopSignals(process, onStop, () => undefined);
+  // Without a terminal, SIGHUP asks to reload the certificates, and must not end a long check of the store.
+  const signals = process.stdout.isTTY ? undefined : (['SIGINT', 'SIGTERM'] as const);
+  const removeListeners = onStopSignals(process, onStop, () => undefined, signals);
   process.once('disconnect', onStop);
   return () => {
     clearTimeout(timer);

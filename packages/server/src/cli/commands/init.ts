@@ -96,6 +96,7 @@ async function initOnHosts(given: string, flags: InitFlags, dependencies: Depend
     `  cd ${shellWord(given)} && meridian doctor`,
     '',
     `No node has ${secrets.join(', ')}. Keep a copy in a safe place.`,
+    'The .gitignore in that folder keeps all files with secrets out of git.',
     ...(flags.backup === undefined ? [] : [`Without ${NAMES.backupKey}, no backup can be read.`]),
   ];
   await printLine(dependencies.stderr, lines.join('\n'));

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { REPAIRED_NOTE } from '../../../ports/store.ts';
 import { DamageFound, isCorruption } from '../damage/damaged-file.ts';
 import type { Database } from '../database.ts';
-import { bytesToWrite } from '../disk-space.ts';
+import { bytesToWrite, OPEN_BYTES_MIN } from '../disk-space.ts';
 import { COUNT_KEY, isKnownFormat, KIND, ROWS_FOLDER } from '../stored-form.ts';
 import { NoRoomForRows, type RoomCheck } from '../write-rows.ts';
 import { type Faults, type Inspection, inspectTables, type OnProgress } from './inspect-tables.ts';
@@ -23,7 +23,7 @@ export async function repairStore(database: Database, found: Inspection, hasRoom
   const wasWrong = isAnyWrong(faults) || records !== database.records;
   if (keys > 0 || wasWrong) {
     const bytes = bytesToWrite(keys, bytesToRewrite);
-    if (!hasRoomFor(bytes)) throw new NoRoomForRows(bytes);
+    if (!hasRoomFor(bytes)) throw new NoRoomForRows(bytes + OPEN_BYTES_MIN);
     const toPut = new Map([[COUNT_KEY, String(records)]]);
     if (wasWrong) toPut.set(KIND.note + REPAIRED_NOTE, JSON.stringify(faults));
     await database.correct(toDelete, toPut, toRewrite);
