@@ -94,7 +94,11 @@ export class CheckedStore {
       return;
     }
     const expected = expectedAt(since).map(nameOf);
-    const only = (names: string[], others: string[]) => names.filter((name) => !others.includes(name)).slice(0, 5);
+    const only = (names: string[], others: string[]) =>
+      names
+        .filter((name) => !others.includes(name))
+        .slice(0, 5)
+        .join();
     assert.fail(`${what} shows [${only(shown, expected)}] in place of [${only(expected, shown)}], or another order`);
   }
 }

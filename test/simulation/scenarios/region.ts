@@ -151,7 +151,7 @@ async function withoutLostUpdate(
   };
   const drawn = new Set<string>();
   const draw = async (node: string, key: string): Promise<boolean> => {
-    const number = `${await ask(node, 'INCR', key)} of ${key}`;
+    const number = `${Number(await ask(node, 'INCR', key))} of ${key}`;
     ok(!drawn.has(number), `${number} was drawn twice`);
     drawn.add(number);
     return true;
