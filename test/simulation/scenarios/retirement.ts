@@ -1,8 +1,10 @@
 // A store that was retired comes back with a value whose deletion the others have removed.
 
 import { deepStrictEqual, ok, rejects } from 'node:assert';
+import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { ABSENT, DIGESTS, MERGE, REGISTER, REMOVED } from '@meridian/core/protocol/calls';
-import { REQUEST } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { raisedFloor } from '@meridian/server/node/store/register-floors';
 import {
   codeOf,
   onCluster,
@@ -148,6 +150,17 @@ export function retiredStoreHasLastCopyOfChosenValue(): Promise<void> {
     await cluster.settle();
     await cluster.node('us-1').service.layout.retire('ap-1', optionsOf());
     if ([...cluster.disk('us-1').durableKeys()].some((key) => key.endsWith('\0lock'))) throw new Error('us-1 has it');
+    // Promises that a store gives while it is cut off end up in its floor, although nothing was deleted.
+    await cluster.member('ap-1').process?.store.update([], (view) => ({
+      writes: [],
+      notes: new Map(raisedFloor(view, namespaceIdFor(LOCKS.in, 1), { round: 1_000, version: 0 })),
+      result: undefined,
+    }));
+    // us-1 must still lack the value when the new disk decides whether to keep it.
+    cluster.simulated.network.isLost = (from, to, message) =>
+      (to === 'us-1'
+        ? message[0] === REPLICATION_BATCH || isCall(message, MERGE)
+        : from === 'us-1' && isCall(message, DIGESTS)) && !cluster.member('eu-1').process?.node.isBootstrapped;
     await loseSecondDisk(cluster);
     for (const node of NODES) deepStrictEqual(await cluster.get(node, 'lock', LOCKS), ['taken']);
   });

@@ -163,25 +163,43 @@ async function removeFormer(context: Dependencies, id: NamespaceId): Promise<voi
     // ballots.
     const removable = registers.filter((row) => !hasValue(row) || isRemoved(context, row.key, lacking.get(row.key)));
     if (removable.length > 0) await remove(context, id, removable);
-    const doubtful = registers.filter(
-      (row) => isDoubtful(context, id, row, lacking.get(row.key)) && !removable.includes(row),
+    const suspects = registers.filter(
+      (row) => mayHaveMissedRemoval(context, row.key, lacking.get(row.key)) && !removable.includes(row),
     );
+    const doubtful = await belowFloors(context, id, suspects, lacking);
     if (doubtful.length > 0) await giveUp(context, id, doubtful, lacking);
   }
 }
 
-/**
- * Whether a register that too few replicas lack may still have been removed, while one of the others was retired. A value above the floor
- * cannot have been, so those that lack it have only missed it.
- */
-function isDoubtful(
-  { catalog, store }: Dependencies,
-  id: NamespaceId,
-  { key, record }: StoredRow,
+/** Whether a register that too few replicas lack may still have been removed, while one of the others was retired. */
+function mayHaveMissedRemoval(
+  { catalog }: Dependencies,
+  key: RecordKey,
   lacking: ReadonlySet<StoreName> | undefined,
 ): boolean {
-  if (!lacking?.size || (decodeBallots(record).accepted?.round ?? 0) > floorOfNamespace(store, id).round) return false;
+  if (!lacking?.size) return false;
   return catalog.replicas(key).some(({ store: name }) => !lacking.has(name) && catalog.layout.wasRetired(name));
+}
+
+/**
+ * Leaves out the registers that are above the floor of a store that lacks them, because that store has only missed them. This store's own
+ * floor would not tell: it also covers the promises that it has given while it was cut off.
+ */
+async function belowFloors(
+  { calls, peers }: Dependencies,
+  id: NamespaceId,
+  rows: readonly StoredRow[],
+  lacking: ReadonlyMap<RecordKey, ReadonlySet<StoreName>>,
+): Promise<readonly StoredRow[]> {
+  let left = rows;
+  for (const name of new Set(rows.flatMap(({ key }) => [...(lacking.get(key) ?? [])]))) {
+    const { node } = peers.ofStore(name) as Peer;
+    const [, [removed]] = await calls.call(node, 'fill', TIMEOUT_MS, [REMOVED, [id]], removedResult);
+    const [floorRound = 0] = removed?.[0] ?? [];
+    const isAbove = ({ record }: StoredRow): boolean => (decodeBallots(record).accepted?.round ?? 0) > floorRound;
+    left = left.filter((row) => !(lacking.get(row.key)?.has(name) && isAbove(row)));
+  }
+  return left;
 }
 
 /** Removes registers that were most likely deleted. Nobody can prove that any more, so it first records a loss if any has a value. */
