@@ -104,7 +104,7 @@ class Inspector {
     });
     if (this.#indexed.size > this.#records) await this.#read(INDEX, (key, value) => this.#onIndexEntry(key, value));
     // The fault only ever leaves too many entries in the index. With too few, the rows that lack one may be wanted, and must not be deleted.
-    if (this.#indexed.size < this.#storedCount) throw new DamagedRead();
+    if (this.#returned.size > 0 && this.#indexed.size < this.#storedCount) throw new DamagedRead();
     return {
       faults: this.#faults,
       toDelete: [...this.#toDelete].map(bytesOf),
