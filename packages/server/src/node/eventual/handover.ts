@@ -170,9 +170,10 @@ function stopping(): MeridianError {
   return new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was written. Try another node.');
 }
 
+/** With `REPLICA_UNAVAILABLE`, the write would go on to another region, whose copy lags behind the replicas that are writing here. */
 function undecided(): MeridianError {
   return new MeridianError(
-    'REPLICA_UNAVAILABLE',
+    'RATE_LIMITED',
     'Another replica in this region may be writing this key, and does not answer in time. Nothing was written. Try again later.',
   );
 }
