@@ -221,7 +221,7 @@ export class DurableAcceptor {
   /** Another node of a shared store may just have removed the row. A reply without a value must have the floor that covers it. */
   #heldLater(key: RecordKey, question: Query, bytes: Uint8Array | undefined): Reply | Promise<Reply> {
     const { shared } = this.#context.store;
-    const refreshing = shared && !(bytes && decodeBallots(bytes).accepted) ? shared.refreshNotes(0) : undefined;
+    const refreshing = shared && !(bytes && decodeBallots(bytes).accepted) ? shared.refresh() : undefined;
     return refreshing ? refreshing.then(() => this.#held(key, question, bytes)) : this.#held(key, question, bytes);
   }
 
