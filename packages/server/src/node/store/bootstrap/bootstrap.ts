@@ -218,7 +218,7 @@ export class Bootstrap {
     const { catalog, peers } = this.#parts;
     if (peers.count === 0) return false;
     if (catalog.layout.latest) return catalog.layout.isOtherThan(this.#fingerprint);
-    return [...peers.all()].some(({ placesOtherwise }) => placesOtherwise);
+    return [...peers.all()].some(({ isUp, placesOtherwise }) => isUp && placesOtherwise);
   }
 
   /** Called every `PING_MS`, and whenever a stream has made progress. */
