@@ -3,8 +3,9 @@ import type { PartitionBy } from '@meridian/core/base/hash-tag';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definition';
 import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
-import { recreated } from '@meridian/core/cluster/definitions/namespace-changes';
+import { recreated, withVersionsAbove } from '@meridian/core/cluster/definitions/namespace-changes';
 import {
+  CATALOG_NAMESPACE,
   DEFAULT_DEFINITION,
   type Definition,
   namespaceNameOf,
@@ -20,7 +21,7 @@ import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'placement' | 'upgrade'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'losses' | 'placement' | 'upgrade'>;
 
 /** The longest default lifetime and ledger retention: 100 years, the same limit as for the lifetime of a single value. */
 const TTL_SECONDS_MAX = 100 * 366 * 24 * 3600;
@@ -107,10 +108,21 @@ export class Namespaces implements NamespaceService {
       if (former && !former.isDropped) refuseMove(this.#context.catalog.placed(namespaceOf(name, former)), change);
       const definition = changed(former, { ...change, partitionBy });
       if (isNew) ensureLasting(definition.placement, this.#context);
-      return definition;
+      return isNew ? this.#aboveLostVersions(definition) : definition;
     });
     const { catalog } = this.#context;
     return { namespace: catalog.placed(namespaceOf(name, definition)), isNew };
+  }
+
+  /** If definitions were ever lost, a namespace of this name may have been among them, and have given out versions that nobody remembers. */
+  #aboveLostVersions(definition: Definition): Definition {
+    const { losses, clusterClock } = this.#context;
+    const marks = losses.known
+      .filter(({ namespaces }) => namespaces.includes(CATALOG_NAMESPACE))
+      .map(({ mark }) => mark);
+    if (marks.length === 0 || definition.mode !== 'strong') return definition;
+    const { versionBase } = withVersionsAbove(definition, Math.max(...marks), clusterClock.wallMs());
+    return { ...definition, versionBase };
   }
 
   /** Nodes of 0.4.0 would look for a key with a hash tag in the wrong store. So a namespace is partitioned by key until they are gone. */
