@@ -24,6 +24,12 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.node }} refuses requests, because damaged files held data that no other store has"
+      - alert: MeridianMajorityLost
+        expr: meridian_open_losses > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.node }} knows that acknowledged writes may be lost with a majority of their replicas"
       - alert: MeridianRegionAway
         # Leaves out what nodes say of their own region: one of them can be down while the region answers.
         expr: |

@@ -94,6 +94,13 @@ tests:
     promql_expr_test:
       - { expr: 'count(ALERTS{alertname="MeridianDiskDamagesData",alertstate="firing",node="mended"})', eval_time: 2m, exp_samples: [{ labels: '{}', value: 1 }] }
       - { expr: 'count by (node) (ALERTS{alertname="MeridianStoreDamaged",alertstate="firing"})', eval_time: 15m, exp_samples: [{ labels: '{node="alone"}', value: 1 }] }
+  - name: a loss waits for an operator
+    interval: 1m
+    input_series:
+      - { series: 'meridian_open_losses{node="waits"}', values: '0x10 1x50' }
+      - { series: 'meridian_open_losses{node="accepted"}', values: '1x10 0x50' }
+    promql_expr_test:
+      - { expr: 'count by (node) (ALERTS{alertname="MeridianMajorityLost",alertstate="firing"})', eval_time: 15m, exp_samples: [{ labels: '{node="waits"}', value: 1 }] }
   - name: one link stays full, another is full for a moment, and a third goes through a relay
     interval: 1m
     input_series:

@@ -21,7 +21,7 @@ async function startEmpty(cluster: TestCluster, nodes: readonly string[]): Promi
 async function expectHealth(cluster: TestCluster, expected: 'ok' | 'degraded'): Promise<void> {
   for (const { name } of cluster.simulated.members) {
     const { status, problems } = await cluster.node(name).service.status.health();
-    deepStrictEqual(status, expected);
+    deepStrictEqual([status, cluster.node(name).metrics().openLosses > 0], [expected, expected === 'degraded']);
     match(problems.join(), expected === 'ok' ? /^$/ : /accept-loss/);
   }
 }
@@ -120,5 +120,23 @@ export function onlyReplicaComesBackEmpty(): Promise<void> {
     deepStrictEqual(await acceptLoss(cluster, 'us-1'), { stores: ['us-3'], namespaces: ['default', 'exact'] });
     ok((await takeAll()).includes('no error'));
     await expectHealth(cluster, 'ok');
+  });
+}
+
+/** Even the namespace is lost, and an application creates it again at its start. The old ETags must not match its new values. */
+export function lostNamespaceIsCreatedAgain(): Promise<void> {
+  return onStrongCluster(TWO_AND_ONE, { placement: TWO_AND_ONE }, async (_clients, cluster) => {
+    const firstVersion = async (): Promise<number> => {
+      await cluster
+        .node('us-1')
+        .service.namespaces.put('late', { mode: 'strong', placement: TWO_AND_ONE }, optionsOf());
+      return Number((await cluster.put('us-1', 'lock', 'taken', { in: 'late', level: 'strong' })).head.version);
+    };
+    isolate(cluster, 'eu-1');
+    await cluster.settle();
+    const lost = await firstVersion();
+    await startEmpty(cluster, LARGER);
+    await acceptLoss(cluster, 'us-1');
+    ok((await firstVersion()) > lost, 'a fencing token has come twice');
   });
 }

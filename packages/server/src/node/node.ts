@@ -198,6 +198,7 @@ export class MeridianNode {
         ),
       isWritable: writeProbe.isWritable,
       isDamaged: isDamaged(context),
+      openLosses: context.losses.open.length,
       clockAheadMs: context.clusterClock.ownAheadMs(),
       requestsRefused: context.requestLimits?.refused,
     };

@@ -68,6 +68,7 @@ export class Metrics {
       'Damaged files that this store has had since the node started',
       (now) => now.filesDamaged,
     );
+    add('open_losses', 'Losses of a majority of replicas that no operator has accepted yet', (now) => now.openLosses);
     add('store_damaged', '1 while this store refuses requests because of damaged files', (now) =>
       now.isDamaged ? 1 : 0,
     );

@@ -96,7 +96,7 @@ export async function acceptLoss(flags: ConfirmedFlags, dependencies: Dependenci
   const where = namespaces.length === 0 ? '' : ` Writes may be missing in ${namespaces.join(', ')}.`;
   const line =
     stores.length === 0
-      ? 'This node knows of no loss that is still to be accepted.'
+      ? 'This node knows of no loss that is still to be accepted. A loss shows only once the nodes with empty disks all run, and one of them is filled.'
       : `Accepted the loss of ${stores.join(', ')}.${where}`;
   await printOutcome(line, accepted, flags, dependencies);
 }

@@ -36,7 +36,8 @@ export function lacksFormerData({ bootstrap, lostKeys }: Pick<NodeContext, 'boot
 /** Says why this node is outside the cluster and so lacks its data, as a phrase to follow "it". `undefined` if it belongs to the cluster. */
 export function whyOutside({ placement, self, peers, refusals, bootstrap }: Membership): string | undefined {
   if (placement.node(self.node) === undefined) return 'has left the cluster';
-  if (bootstrap.isFileDisputed) return 'has a cluster file whose stores the cluster has not agreed on';
+  if (bootstrap.isFileDisputed)
+    return 'has a cluster file whose stores, capacities, zones or order of regions the cluster has not agreed on';
   if (bootstrap.isBootstrapped()) return undefined;
   const refusal = bootstrap.isNeverBootstrapped ? refusals.ofEmptyStore : undefined;
   if (bootstrap.isAlone || peers.isStranger || refusal?.isStranger) return 'is not in the layout of the cluster yet';

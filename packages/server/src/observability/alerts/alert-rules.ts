@@ -54,6 +54,14 @@ export const ALERT_RULES: readonly AlertRule[] = [
     find: ofNode(({ node }) => node.isDamaged),
   },
   {
+    name: 'MeridianMajorityLost',
+    severity: 'page',
+    forMs: MINUTE,
+    label: 'node',
+    summary: '{} knows that acknowledged writes may be lost with a majority of their replicas',
+    find: ofNode(({ node }) => node.openLosses > 0),
+  },
+  {
     name: 'MeridianRegionAway',
     severity: 'page',
     forMs: 5 * MINUTE,
