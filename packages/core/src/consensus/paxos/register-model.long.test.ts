@@ -24,7 +24,7 @@ describe('each rule of those who use the core is needed: without it', () => {
     ['what was taken over counts as accepted, in spite of promises', 'hearsay-told-apart', 4000, FIVE_WIPED, WRONG], // 1
     ['a tombstone is removed that only a majority has', 'removed-by-all', 300, { removal: true }, WRONG], // 42
     ['promises for a removed register are forgotten', 'floor-kept', 300, { removal: true }, WRONG], // 36
-    ['an old proposal reaches a store that had nothing to remove', 'floor-raised-first', 4000, FAR, WRONG],
+    ['an old proposal reaches a store that had nothing to remove', 'floor-raised-first', 10_000, FAR, WRONG],
     ['an old row comes back after the removal', 'floor-for-rows', 4000, { removal: true, far: true }, WRONG], // 6
     ['a new store does not know what was removed', 'floor-taken-over', 2000, { ...ALL, removal: true }, WRONG], // 4
     ['a change is applied again after the removal', 'requests-remembered', 300, { removal: true }, WRONG], // 146
