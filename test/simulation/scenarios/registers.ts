@@ -65,6 +65,14 @@ export function registerDeletedWhileReplicaIsAway(): Promise<void> {
       cluster.heal();
       await cluster.settle();
       deepStrictEqual(await cluster.get('ap-1', 'key', LOCKS), [], 'a deleted key is back');
+      // The other two would outvote an old value. So ask a majority that needs ap-1.
+      cluster.crash('eu-1');
+      await cluster.settle();
+      deepStrictEqual(
+        await cluster.get('ap-1', 'key', LOCKS),
+        [],
+        'a deleted key is back once another replica is down',
+      );
     },
     removeSoon,
   );

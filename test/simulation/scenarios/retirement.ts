@@ -56,6 +56,10 @@ export function retiredStoreRejoinsWithDeletedRegister(): Promise<void> {
     await cluster.time.sleep(20_000);
     for (const node of ['ap-1', 'us-1', 'eu-1'])
       deepStrictEqual(await cluster.get(node, 'key', LOCKS), [], `a deleted key is back at ${node}`);
+    // The other two would outvote an old value. So ask a majority that needs ap-1.
+    cluster.crash('eu-1');
+    await cluster.settle();
+    deepStrictEqual(await cluster.get('ap-1', 'key', LOCKS), [], 'a deleted key is back once another replica is down');
   });
 }
 
