@@ -12,6 +12,8 @@ import {
 } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
+import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import { FETCH, fetchResult, SCAN, scanResult } from '@meridian/core/protocol/calls';
 import type { KeyRange } from '@meridian/core/replication/digests/range-digests';
 import { isReadable } from '@meridian/core/replication/stored-record';
@@ -55,6 +57,8 @@ interface Counts {
   /** The number of records that were sent to the peers and changed something there. */
   sent: number;
   received: number;
+  /** The number of undecided proposals of the peers that this store has not accepted, because it has promised a higher ballot. */
+  refused: number;
 }
 
 /** The state of a running comparison with one other store. */
@@ -140,6 +144,16 @@ export class StoreComparison implements ComparisonService {
     const eventual = this.#context.catalog.held().filter(({ mode }) => mode === 'eventual');
     const ids = eventual.map(({ id }) => id);
     await this.#compareStore(store, ids, noCounts(), options);
+  }
+
+  /**
+   * Compares one strong namespace. Returns whether this store now knows of every proposal that the peer's had accepted before, or of a
+   * later one. @throws CallFailed, MeridianError
+   */
+  async takeRegistersOf(peer: Peer, id: NamespaceId, options: RequestOptions): Promise<boolean> {
+    const counts = noCounts();
+    await this.#compareNamespace({ peer, counts, options }, id, true);
+    return counts.refused === 0;
   }
 
   /** Compares the namespaces `ids` with one store. With `isPatient`, writes in flight get time to replicate before keys are compared. */
@@ -251,6 +265,9 @@ export class StoreComparison implements ComparisonService {
       const { changed } = await localStore.merge(rows.map(([key, bytes]) => ({ key, bytes })));
       counts.received += changed.length;
       fetched = new Map(rows);
+      const undecided = rows.filter(([, bytes]) => isUndecided(bytes));
+      const own = undecided.length > 0 ? await localStore.readAllBytes(undecided.map(([key]) => key)) : [];
+      counts.refused += undecided.filter(([, bytes], at) => hasAcceptedLess(own[at], bytes)).length;
     }
     // A store that is being bootstrapped gets all rows from the streams.
     const found = peer.isFilled ? await localStore.readAllBytes(toSend) : [];
@@ -283,8 +300,19 @@ function mayBeNews(mine: Uint8Array, theirs: Uint8Array | undefined): boolean {
   return !theirs || !sameBytes(mine, theirs);
 }
 
+function isUndecided(row: Uint8Array): boolean {
+  if (!isRegisterBytes(row)) return false;
+  const { accepted, committed } = decodeBallots(row);
+  return accepted !== committed;
+}
+
+function hasAcceptedLess(mine: Uint8Array | undefined, theirs: Uint8Array): boolean {
+  const [own, other] = [mine, theirs].map((row) => row && decodeBallots(row).accepted);
+  return other !== undefined && (!own || compareBallots(own, other) < 0);
+}
+
 function noCounts(): Counts {
-  return { different: new Set(), compared: new Set(), keys: 0, sent: 0, received: 0 };
+  return { different: new Set(), compared: new Set(), keys: 0, sent: 0, received: 0, refused: 0 };
 }
 
 function isUnreachable(error: unknown): boolean {

@@ -2,16 +2,15 @@ import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/
 import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import type { RegisterState } from '@meridian/core/consensus/paxos/register';
+import type { StoreComparison } from '../repair/compare-stores.ts';
 import { inBackground } from '../runtime/timing.ts';
-import type { NodeContext } from '../store/context.ts';
 import { stalenessMs } from '../store/staleness.ts';
 import type { ChosenFlags } from '../strong/registers/chosen/chosen-flags.ts';
 import type { UnfinishedProposals } from '../strong/registers/chosen/unfinished-proposals.ts';
 import type { TraceSweep } from '../strong/transactions/trace-sweep.ts';
+import { MajorityChecks, type MajorityContext } from './majority-checks.ts';
 import type { PageRequest } from './page.ts';
 import { isWanted } from './source-rows.ts';
-
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'peers' | 'store'>;
 
 /** A little less than a feed waits for a page, so that an idle one gets a new look each time. */
 const LOOK_MS = 200;
@@ -24,6 +23,7 @@ export interface UnshownParts {
   readonly chosenFlags: ChosenFlags;
   readonly unfinished: UnfinishedProposals;
   readonly traceSweep: TraceSweep;
+  readonly storeComparison: StoreComparison;
 }
 
 /** A key whose row may lag behind an acknowledged write. */
@@ -46,14 +46,16 @@ interface Look {
  * but not flagged as chosen, or stands in the intent of a transaction. Such a key stays as fresh as it was at the last look before.
  */
 export class UnshownValues {
-  readonly #context: Dependencies;
+  readonly #context: MajorityContext;
   readonly #parts: UnshownParts;
   readonly #looks = new Map<NamespaceId, Look>();
+  readonly #majority: MajorityChecks;
   #reads = 0;
 
-  constructor(context: Dependencies, parts: UnshownParts) {
+  constructor(context: MajorityContext, parts: UnshownParts) {
     this.#context = context;
     this.#parts = parts;
+    this.#majority = new MajorityChecks(context, parts.storeComparison);
   }
 
   /** The rows of these keys show every write that was acknowledged this long ago. `null` if that is unknown. */
@@ -69,8 +71,9 @@ export class UnshownValues {
 
   #look(id: NamespaceId, last: Look | undefined, nowMs: number): Look {
     const { chosenFlags, unfinished, traceSweep } = this.#parts;
-    const behindMs = unfinished.knowsAll && traceSweep.knowsAll ? stalenessMs(this.#context, id) : null;
-    const freshAtMs = behindMs === null ? UNKNOWN : nowMs - behindMs;
+    const behindMs = stalenessMs(this.#context, id);
+    const heldAtMs = Math.max(behindMs === null ? UNKNOWN : nowMs - behindMs, this.#majority.freshAtMs(id));
+    const freshAtMs = unfinished.knowsAll && traceSweep.knowsAll ? heldAtMs : UNKNOWN;
     const doubted = new Map<RecordKey, Doubted>();
     for (const keys of [unfinished.keys(), traceSweep.keysWithIntents(), chosenFlags.keys()])
       for (const key of keys) {
@@ -81,7 +84,11 @@ export class UnshownValues {
         if (before && this.#reads < READS_MAX)
           inBackground(this.#context.log, 'reading a row for watchers', this.#update(key, before, freshAtMs));
       }
-    for (const [other, { atMs }] of this.#looks) if (atMs < nowMs - KEPT_MS) this.#looks.delete(other);
+    for (const [other, { atMs }] of this.#looks) {
+      if (atMs >= nowMs - KEPT_MS) continue;
+      this.#looks.delete(other);
+      this.#majority.forget(other);
+    }
     const look = { atMs: nowMs, freshAtMs, doubted };
     this.#looks.set(id, look);
     return look;

@@ -109,7 +109,17 @@ export function connectService(
   const watchLimits = { ...WATCH_LIMITS, ...options.watchLimits };
   const watches = new Watches(
     context,
-    { namespaces, keyValues, registerRequests, promptFlags, chosenFlags, unfinished, traceSweep, tokens },
+    {
+      namespaces,
+      keyValues,
+      registerRequests,
+      promptFlags,
+      chosenFlags,
+      unfinished,
+      traceSweep,
+      tokens,
+      storeComparison,
+    },
     watchLimits,
   );
   const channels = new Channels(context, namespaces, new Relay(context.links, context.clock, options.random));

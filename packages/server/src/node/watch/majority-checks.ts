@@ -1,0 +1,103 @@
+import type { NamespaceId } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { Peer } from '../cluster/peer.ts';
+import { quorumProblem } from '../kv/listing/listed-stores.ts';
+import type { StoreComparison } from '../repair/compare-stores.ts';
+import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
+import { inBackground } from '../runtime/timing.ts';
+import { replicasPerRegion } from '../store/catalog.ts';
+import type { NodeContext } from '../store/context.ts';
+
+export type MajorityContext = Pick<
+  NodeContext,
+  'bootstrap' | 'catalog' | 'clock' | 'log' | 'peers' | 'placement' | 'self' | 'store'
+>;
+
+/** The shortest pause between two checks of a namespace. After a long check, the pause is twice as long as the check. */
+const PAUSE_MS = 2_000;
+const RUNNING_MAX = 8;
+const OPTIONS = { requestId: 'watch', level: 'eventual', timeoutMs: 5_000 } as const;
+
+interface Checked {
+  freshAtMs: number;
+  dueAtMs: number;
+}
+
+/**
+ * Keeps a watched strong namespace fresh while one of its stores is away. It would be wrong just to leave that store out of the staleness:
+ * only its own stream carries what it has proposed. But every majority has each acknowledged value, so this store compares itself with one.
+ */
+export class MajorityChecks {
+  readonly #context: MajorityContext;
+  readonly #comparison: StoreComparison;
+  /** What was found holds only for one id of this store, and one layout. */
+  #basis = '';
+  readonly #checked = new Map<NamespaceId, Checked>();
+  #running = 0;
+
+  constructor(context: MajorityContext, comparison: StoreComparison) {
+    this.#context = context;
+    this.#comparison = comparison;
+  }
+
+  /** This store has accepted every value that was acknowledged by this time, or a later one. Begins the next check if it is due. */
+  freshAtMs(id: NamespaceId): number {
+    const { catalog, clock, log, store } = this.#context;
+    const basis = `${store.id} ${catalog.layout.epoch}`;
+    if (basis !== this.#basis) this.#checked.clear();
+    this.#basis = basis;
+    const checked = this.#checked.get(id) ?? { freshAtMs: Number.NEGATIVE_INFINITY, dueAtMs: Number.NEGATIVE_INFINITY };
+    this.#checked.set(id, checked);
+    const namespace = catalog.byId(id);
+    const isDue = checked.dueAtMs <= clock.monotonicMs() && this.#running < RUNNING_MAX && !catalog.layout.isChanging;
+    if (isDue && namespace && namespace !== 'dropped' && !this.#holders(namespace).every(this.#isServing))
+      inBackground(log, 'comparing a watched namespace', this.#check(namespace, checked));
+    return checked.freshAtMs;
+  }
+
+  forget(id: NamespaceId): void {
+    this.#checked.delete(id);
+  }
+
+  async #check(namespace: Namespace, checked: Checked): Promise<void> {
+    const { clock } = this.#context;
+    const beganAtMs = clock.monotonicMs();
+    checked.dueAtMs = Number.POSITIVE_INFINITY;
+    this.#running += 1;
+    try {
+      if (await this.#compare(namespace, beganAtMs)) checked.freshAtMs = beganAtMs;
+    } finally {
+      this.#running -= 1;
+      checked.dueAtMs = clock.monotonicMs() + Math.max(PAUSE_MS, 2 * (clock.monotonicMs() - beganAtMs));
+    }
+  }
+
+  async #compare(namespace: Namespace, beganAtMs: number): Promise<boolean> {
+    // A store that has just started may yet find that its disk is an old copy.
+    const counts = (peer: Peer): boolean => this.#isServing(peer) && peer.upAtMs < beganAtMs - GREETINGS_OF_COPY_MS;
+    const asked = this.#holders(namespace).filter(counts);
+    if (!this.#isMajority(namespace, asked)) return false;
+    const areTaken = await Promise.all(
+      asked.map((peer) => this.#comparison.takeRegistersOf(peer, namespace.id, OPTIONS).catch(() => false)),
+    );
+    return this.#isMajority(
+      namespace,
+      asked.filter((peer, at) => areTaken[at] && counts(peer)),
+    );
+  }
+
+  #isMajority(namespace: Namespace, others: readonly Peer[]): boolean {
+    const stores = new Set([this.#context.self.store, ...others.map(({ storeName }) => storeName)]);
+    return quorumProblem(this.#context, namespace, stores) === undefined;
+  }
+
+  readonly #isServing = ({ isFilled, storeName }: Peer): boolean =>
+    isFilled && this.#context.peers.isStoreServing(storeName);
+
+  /** One node of each other store in the namespace's regions. */
+  #holders(namespace: Namespace): readonly Peer[] {
+    const { peers } = this.#context;
+    const all = peers.otherStores().flatMap(([name]) => peers.ofStore(name) ?? []);
+    return all.filter(({ region }) => replicasPerRegion(namespace, region) > 0);
+  }
+}
