@@ -109,10 +109,11 @@ export class Cluster {
     return ports;
   }
 
-  /** Waits until each of these nodes reaches every other, and counts for quorums. */
+  /** Waits until each of these nodes reaches every other, has caught up, and counts for quorums. */
   async waitUntilConnected(nodes = this.nodes): Promise<void> {
     const areConnected = async () => {
       const healths = await Promise.all(nodes.map((node) => this.client(node).health()));
+      if (healths.some(({ problems }) => String(problems).includes('catching up'))) return false;
       return healths.every(({ peers, store }) => store.isFilled === true && peers.every(({ reachable }) => reachable));
     };
     await eventually(areConnected, { what: 'connected nodes with filled stores' });

@@ -22,7 +22,7 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'if (others.length >= 0) return false;',
       },
     ],
-    foundBy: scenario('region', 'aDeciderThatComesBackKnowsTheLocks'),
+    foundBy: scenario('region', 'aDeciderThatLostItsNeighboursKnowsTheLocks'),
   },
   'no-handover': {
     rule: 'while two stores decide, each announces its updates to the other',

@@ -8,6 +8,7 @@ import { LOSS_MUTATIONS } from './losses.ts';
 import { MIXED_MUTATIONS } from './mixed.ts';
 import type { Mutation } from './mutation.ts';
 import { OFFER_MUTATIONS } from './offers.ts';
+import { READINESS_MUTATIONS } from './readiness.ts';
 import { REGION_MUTATIONS } from './region.ts';
 import { REGISTER_MUTATIONS } from './registers.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
@@ -26,6 +27,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...TRANSACTION_MUTATIONS,
   ...RIGHTS_MUTATIONS,
   ...STEP_MUTATIONS,
+  ...READINESS_MUTATIONS,
   ...REGION_MUTATIONS,
   ...COUNTER_MUTATIONS,
   ...LEASE_MUTATIONS,

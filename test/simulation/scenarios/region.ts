@@ -308,6 +308,24 @@ export function aNeighbourDecidesOnce(): Promise<void> {
 
 /** The node that comes back is first on the ring for some of the locks, and has not heard of them. */
 export function aDeciderThatComesBackKnowsTheLocks(): Promise<void> {
+  return knowsTheLocks(
+    (cluster) => cluster.crash('us-1'),
+    (cluster) => cluster.start('us-1'),
+  );
+}
+
+/** It has reached the other regions all the time, so it does not know that it was away. */
+export function aDeciderThatLostItsNeighboursKnowsTheLocks(): Promise<void> {
+  const leave = (cluster: TestCluster): void => {
+    for (const node of US.slice(1)) cluster.split('us-1', node);
+  };
+  return knowsTheLocks(leave, async (cluster) => cluster.heal());
+}
+
+function knowsTheLocks(
+  leave: (cluster: TestCluster) => void,
+  comeBack: (cluster: TestCluster) => Promise<void>,
+): Promise<void> {
   return onRegion(async (cluster) => {
     const locks = Array.from({ length: 40 }, (_none, at) => `lock-${at}`);
     const take = (node: string) =>
@@ -316,11 +334,11 @@ export function aDeciderThatComesBackKnowsTheLocks(): Promise<void> {
           redis(cluster, node, 'three', ['EVAL', "return redis.call('SETNX', KEYS[1], 1)", '1', lock]),
         ),
       );
-    cluster.crash('us-1');
+    leave(cluster);
     await cluster.time.sleep(3_000);
     ok((await take('us-3')).every((reply) => reply === 1));
     cluster.passes = (_from, to, [kind]) => to !== 'us-1' || kind !== REPLICATION_BATCH;
-    await cluster.start('us-1');
+    await comeBack(cluster);
     await cluster.time.sleep(2_000);
     for (const node of ['us-4', 'us-1']) deepStrictEqual(new Set(await take(node)), new Set([0]));
   });

@@ -77,6 +77,8 @@ export interface HttpContext {
   readonly tls: (TlsHandshakes & ClientCertificates) | undefined;
   /** How many requests were refused because the node had too many. */
   refusedForLoad: number;
+  /** Whether the node has lost the rest of its region. */
+  readonly isCutOff?: (() => boolean) | undefined;
   /** New requests are refused. Set by `HttpServer.stop`. */
   isStopping: boolean;
   /** Answers close their connections, so that clients connect to another node. Set before the node stops. */

@@ -45,6 +45,7 @@ export interface Opening {
   /** The cluster of the node. Default: the one node `us-east-1`. */
   readonly cluster?: NodeSetup;
   readonly limits?: Partial<HttpLimits>;
+  readonly isCutOff?: () => boolean;
   readonly withWan?: boolean;
   readonly hasConsole?: boolean;
   readonly corsOrigins?: readonly string[];
@@ -90,6 +91,7 @@ export async function openHttp(opening: Opening = {}): Promise<Opened> {
     trustedProxies,
     limits,
     corsOrigins,
+    isCutOff: opening.isCutOff,
     allowedHosts: opening.allowedHosts,
     tls,
     wan: withWan ? wan : undefined,

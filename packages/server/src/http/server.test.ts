@@ -21,6 +21,14 @@ afterEach(async () => {
 
 const client = () => new RawClient(port);
 
+it.each([true, false])('closes a connection after a 503 only if the node is cut off: %s', async (isCutOff) => {
+  opened = await openHttp({ isCutOff: () => isCutOff });
+  port = (await opened.http.listen('127.0.0.1', 0)).port;
+  opened.service.status.isReady = () => false;
+  const wire = await client().send('GET /health/ready HTTP/1.1\r\nHost: a\r\n\r\n').until('unavailable');
+  expect(wire.text.includes('Connection: close')).toBe(isCutOff);
+});
+
 describe('letClientsLeave', () => {
   const get = 'GET /kv/a?raw HTTP/1.1\r\nHost: a\r\n\r\n';
   const LONG_MS = 1_000_000;

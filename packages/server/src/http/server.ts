@@ -37,6 +37,8 @@ export interface HttpServerOptions {
   readonly requestLimits?: RequestLimits | undefined;
   /** Addresses and subnets of proxies whose `X-Forwarded-For` counts. */
   readonly trustedProxies?: readonly string[] | undefined;
+  /** Whether the node has lost the rest of its region. */
+  readonly isCutOff?: (() => boolean) | undefined;
   readonly metrics: MetricsSource;
   readonly history: HistorySource;
   readonly machine: Machine;
@@ -187,6 +189,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     pauses: new Pauses(limits.pauseMsMin),
     compressor: options.compressor,
     refusedForLoad: 0,
+    isCutOff: options.isCutOff,
     isStopping: false,
     closesConnections: false,
   };

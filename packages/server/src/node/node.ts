@@ -159,6 +159,9 @@ export class MeridianNode {
     return this.#parts.context.bootstrap.isBootstrapped();
   }
 
+  /** Whether this node has lost the rest of its region. Front ends then close connections, so that a load balancer can move them. */
+  readonly isCutOff = (): boolean => this.#parts.context.absence.isCutOff;
+
   get layoutProgress(): ReturnType<NodeParts['layoutChanges']['progress']> {
     return this.#parts.layoutChanges.progress();
   }

@@ -21,6 +21,7 @@ interface Opening {
   readonly rateLimits?: RateLimits;
   /** Default: one without threads, which cannot end a script. */
   readonly lua?: ScriptEngine;
+  readonly isCutOff?: () => boolean;
 }
 
 const SETTINGS = {
@@ -32,7 +33,7 @@ const SETTINGS = {
 };
 
 /** Starts a Redis port in front of a simulated node, until the test ends. */
-export async function openResp({ limits, rules, rateLimits, lua = inThreadLua }: Opening = {}) {
+export async function openResp({ limits, rules, rateLimits, isCutOff, lua = inThreadLua }: Opening = {}) {
   const node = await SimulatedNode.start({ accessRules: rules });
   const { service } = node;
   const logged: string[] = [];
@@ -47,6 +48,7 @@ export async function openResp({ limits, rules, rateLimits, lua = inThreadLua }:
     clock: systemClock,
     random: systemRandom,
     lua,
+    isCutOff,
     log,
     version: 'test',
     limits: { ...SETTINGS, ...limits },

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { encodeCommand } from '../../../../test/support/resp-client.ts';
 import { holdWrites, openResp } from './resp.testing.ts';
 
@@ -239,6 +239,20 @@ describe('the Redis port', () => {
       '+PONG',
     ]);
     expect(server.door.refusedForLoad).toBe(1);
+  });
+
+  it('closes its connections, ever more seldom, while the node is cut off', async () => {
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const { connect } = await openResp({ isCutOff: () => true });
+    for (const keptMs of [5_000, 5_000, 11_000]) {
+      const client = connect();
+      await client.send('PING');
+      vi.advanceTimersByTime(keptMs);
+      expect(await client.send('PING')).toBe('+PONG');
+      vi.advanceTimersByTime(1_000);
+      expect(await client.send('PING')).toBe('closed');
+    }
   });
 
   it('answers what has begun before it stops', async () => {

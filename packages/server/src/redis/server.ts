@@ -19,11 +19,15 @@ import { Statistics } from './statistics.ts';
 export interface RespServerOptions
   extends Pick<Door, 'access' | 'requestLimits' | 'clock' | 'random' | 'lua' | 'log' | 'version'> {
   readonly limits: RespSettings & Partial<RespLimits>;
+  /** Whether the node has lost the rest of its region. */
+  readonly isCutOff?: (() => boolean) | undefined;
   /** Without it, clients speak without TLS. */
   readonly tls?: (TlsHandshakes & ClientCertificates) | undefined;
 }
 
 const WATCH_MS = 250;
+/** The time that a load balancer gets to notice that the node is cut off. Before that, it would send clients back here. */
+const CUT_OFF_MS = 6_000;
 /** How long a connection may be silent before the system checks whether the client still exists. */
 const PROBE_MS = 60_000;
 /** No client gives up within a shorter pause of this process. */
@@ -44,8 +48,10 @@ export class RespServer implements Turns {
   readonly #watching = setInterval(() => this.#watch(), WATCH_MS).unref();
   #unflushed: Connection[] = [];
   #heldBytes = 0;
+  readonly #isCutOff: RespServerOptions['isCutOff'];
+  #cutOffMs = 0;
 
-  constructor({ limits: given, tls, ...parts }: RespServerOptions) {
+  constructor({ limits: given, tls, isCutOff, ...parts }: RespServerOptions) {
     const roomFor = (bytes: number): number => Math.max(bytes, given.valueBytesMax + BESIDE_VALUE_BYTES);
     const { commandBytesMax, answerBytesMax } = RESP_LIMITS;
     const limits = {
@@ -69,6 +75,7 @@ export class RespServer implements Turns {
       refusedForLoad: 0,
     };
     this.#tls = tls;
+    this.#isCutOff = isCutOff;
     this.#limits = new ConnectionLimits(limits.connectionsMax, limits.connectionsPerAddressMax);
     this.#queue = new RequestQueue<Connection>(limits.queueMsMax || Infinity, performance, setImmediate, {
       handle: (connection) => connection.work(false),
@@ -171,6 +178,10 @@ export class RespServer implements Turns {
   #watch(): void {
     this.door.statistics.sample();
     for (const connection of this.#connections) connection.watch(WATCH_MS);
+    this.#cutOffMs = this.#isCutOff?.() ? this.#cutOffMs + WATCH_MS : 0;
+    // The pauses double, because a client that comes back again and again has no other node.
+    if (this.#cutOffMs >= CUT_OFF_MS && Number.isInteger(Math.log2(this.#cutOffMs / CUT_OFF_MS)))
+      for (const connection of this.#connections) connection.end();
   }
 }
 

@@ -208,6 +208,7 @@ async function assembleNode(options: NodeStart) {
   const http = await createHttpServer({
     machine,
     access: meridian.access,
+    isCutOff: meridian.isCutOff,
     requestLimits: meridian.requestLimits,
     metrics,
     history,

@@ -32,6 +32,7 @@ export async function openRedisPort(
   const { ThreadedLua } = await import('../adapters/lua/threaded-lua.ts');
   const server = new RespServer({
     access: meridian.access,
+    isCutOff: meridian.isCutOff,
     requestLimits: meridian.requestLimits,
     clock: meridian.clusterClock,
     random: systemRandom,

@@ -60,7 +60,7 @@ export function commonHeaders(requestId: string, type: string): string {
  * connections this saves a fifth of the processor time of reads.
  */
 export function send(http: HttpContext, raw: ServerResponse, status: number, headers: string, body?: string): void {
-  if (http.closesConnections) closeIfStopping(http, raw);
+  if (http.closesConnections || (status === 503 && http.isCutOff?.())) closeAfterAnswer(http, raw);
   http.arriving.release(raw.req);
   const answer =
     body === undefined
@@ -119,10 +119,10 @@ export function pairsOf(headers: string): string[] {
 }
 
 /**
- * For a node that is about to stop: closes the connection after this answer. A connection with further requests stays open until they
+ * For a node that stops or is cut off: closes the connection after this answer. A connection with further requests stays open until they
  * are answered, unless the node refuses new requests already.
  */
-function closeIfStopping({ isStopping }: HttpContext, raw: ServerResponse): void {
+function closeAfterAnswer({ isStopping }: HttpContext, raw: ServerResponse): void {
   if (isStopping || !isFollowed(raw)) raw.shouldKeepAlive = false;
 }
 
@@ -195,7 +195,7 @@ export function sendBody(http: HttpContext, raw: ServerResponse, headers: string
     send(http, raw, 200, headers, only);
     return;
   }
-  if (http.closesConnections) closeIfStopping(http, raw);
+  if (http.closesConnections) closeAfterAnswer(http, raw);
   http.arriving.release(raw.req);
   raw.writeHead(200, pairsOf(`${headers}Content-Length: ${body.byteLength}\r\n`));
   raw.cork();

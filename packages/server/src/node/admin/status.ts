@@ -38,6 +38,7 @@ import { ringOf } from './ring.ts';
 
 type Dependencies = Pick<
   NodeContext,
+  | 'absence'
   | 'adapterProblems'
   | 'calls'
   | 'catalog'
@@ -165,11 +166,12 @@ export class Status implements StatusService {
   }
 
   /**
-   * Whether clients should use other nodes: this one has lost its database while other nodes of the same store still reach it, or its disk
-   * is stalled.
+   * Whether clients should use other nodes: this one is cut off, is catching up, has a stalled disk, or has lost its database while other
+   * nodes of the same store still reach it.
    */
   #isOutdone(): boolean {
-    const { store, peers } = this.#context;
+    const { absence, store, peers } = this.#context;
+    if (absence.isCutOff || absence.isCatchingUp) return true;
     if (stepsAside(this.#context)) return true;
     if (store.shared?.isAnswering !== false) return false;
     return peers.sharingStore().some((peer) => peers.isLive(peer) && peer.isServing);
@@ -185,7 +187,11 @@ export class Status implements StatusService {
     const needsOperator = bootstrap.isFileDisputed || isDamaged(this.#context) || this.#context.losses.open.length > 0;
     const isWell = figures && isWritable && bootstrap.isBootstrapped() && peers.every(({ reachable }) => reachable);
     return {
-      status: isLeaving ? 'stopping' : isWell && !needsOperator ? 'ok' : 'degraded',
+      status: isLeaving
+        ? 'stopping'
+        : isWell && !needsOperator && !this.#context.absence.isCatchingUp
+          ? 'ok'
+          : 'degraded',
       node: self.node,
       region: self.region,
       version: this.#version,

@@ -77,9 +77,9 @@ export async function catchUpWithNeighbours(
 
 /** Merges what each of some neighbours has answered. */
 export async function mergeFetched(
-  context: Dependencies,
+  context: Pick<NodeContext, 'clock' | 'localStore' | 'store'>,
   answers: readonly RowEntries[],
-  request: RunningRequest,
+  request: Pick<RunningRequest, 'deadline'>,
 ): Promise<void> {
   const { localStore } = context;
   const merge = async (rows: RowEntries): Promise<void> => {
@@ -92,12 +92,12 @@ export async function mergeFetched(
 }
 
 /** Resolves with the first `needed` answers, or with fewer once all have answered or failed. */
-function fetchFrom(
-  { calls, peers }: Dependencies,
+export function fetchFrom(
+  { calls, peers }: Pick<NodeContext, 'calls' | 'peers'>,
   neighbours: readonly Peer[],
   needed: number,
   keys: readonly RecordKey[],
-  { requestId, deadline }: RunningRequest,
+  { requestId, deadline }: Pick<RunningRequest, 'requestId' | 'deadline'>,
 ): Promise<readonly RowEntries[]> {
   const asked = neighbours.filter(
     (peer) => peer.isFilled && peer.isServing && peers.isLive(peer) && !peers.isQuiet(peer) && !peers.isRetired(peer),

@@ -10,16 +10,19 @@ import type { NodeContext } from '../store/context.ts';
 import type { KeyAccess } from '../store/next-record.ts';
 import { storeWithin } from '../store/readiness.ts';
 import type { AbsentRecords } from './absent-records.ts';
+import { fetchMissed, mayHaveMissed } from './missed-writes.ts';
 import { readQuorum } from './quorum-reads.ts';
 import type { RecordReads } from './record-reads.ts';
 
 type Dependencies = Pick<
   NodeContext,
+  | 'absence'
   | 'calls'
   | 'catalog'
   | 'clock'
   | 'coverage'
   | 'bootstrap'
+  | 'lifecycle'
   | 'localStore'
   | 'log'
   | 'lostKeys'
@@ -53,6 +56,7 @@ const CONTEXT_WAIT_MS = 1_000;
  * Reads a key from other replicas before it is written, and merges what they have into this store:
  * - A write at level session must follow everything that its session has seen.
  * - While this store is being bootstrapped, it may lack values that the write replaces or deletes.
+ * - So may a store whose node was away, until it has caught up.
  * - A context may include an earlier write of the same client that this store lacks, and that the new one must replace.
  * - In a last-writer-wins namespace, a context may include values that are hidden under the winner. This store must have them
  *   to keep them in the ledger.
@@ -74,6 +78,7 @@ export class ReadBeforeWrite {
 
   isNeeded(write: KeyAccess, request: RunningRequest): boolean {
     if (!this.#context.bootstrap.isBootstrapped()) return true;
+    if (mayHaveMissed(this.#context, write.key)) return true;
     if (mustReadMajority(write, request) || this.#lacksSession(write, request)) return true;
     const { key, mutation, context } = write;
     if (!context || !mutation || mutation.kind === 'edit') return false;
@@ -82,6 +87,7 @@ export class ReadBeforeWrite {
 
   async read(write: KeyAccess, request: RunningRequest): Promise<ReadBefore> {
     const { key } = write;
+    if (mayHaveMissed(this.#context, key)) await fetchMissed(this.#context, [key], request);
     const current = await this.#readCurrent(write, request);
     if (current) await this.#merge(key, current, request);
     if (current?.mergedBefore && !this.#context.bootstrap.isBootstrapped())

@@ -15,6 +15,7 @@ import type { sharedCallsOf } from '../cluster/shared-calls.ts';
 import type { Upgrade } from '../cluster/upgrade.ts';
 import type { Links } from '../links/links.ts';
 import type { RequestLimits } from '../rate-limits/request-limits.ts';
+import type { Absence } from './absence.ts';
 import type { Bootstrap } from './bootstrap/bootstrap.ts';
 import type { Catalog } from './catalog.ts';
 import type { NamespaceQuotas } from './chunks/namespace-quotas.ts';
@@ -89,6 +90,7 @@ export interface NodeContext {
   readonly storeChunks: StoreChunks;
   readonly coverage: Coverage;
   readonly bootstrap: Bootstrap;
+  readonly absence: Absence;
   readonly peers: Peers;
   readonly refusals: Refusals;
   readonly links: Links;

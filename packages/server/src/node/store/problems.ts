@@ -4,6 +4,7 @@ import { whyOutside } from './readiness.ts';
 
 type Dependencies = Pick<
   NodeContext,
+  | 'absence'
   | 'adapterProblems'
   | 'clusterClock'
   | 'bootstrap'
@@ -29,7 +30,7 @@ export function problemsOf(context: Dependencies): readonly string[] {
   const aheadMs = clusterClock.ownAheadMs();
   const refusals = [...peers.all()].flatMap(({ node, refusal }) => (refusal ? [[node, refusal.reason] as const] : []));
   return [
-    ...(outside === undefined ? [] : [`it ${outside}`]),
+    ...(outside === undefined ? absenceProblem(context) : [`it ${outside}`]),
     ...storeProblem(context),
     ...lostKeysProblem(context),
     ...lossProblem(context),
@@ -60,6 +61,11 @@ const NAMES_MAX = 3;
 function named(names: readonly string[]): string {
   const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : '';
   return names.length === 0 ? '' : ` (${names.slice(0, NAMES_MAX).join(', ')}${more})`;
+}
+
+function absenceProblem({ absence }: Dependencies): readonly string[] {
+  if (absence.isCutOff) return ['it is not ready, because it is cut off from the rest of its region'];
+  return absence.isCatchingUp ? ['it is not ready, because it is catching up on the writes that it has missed'] : [];
 }
 
 function lostKeysProblem({ lostKeys }: Dependencies): readonly string[] {

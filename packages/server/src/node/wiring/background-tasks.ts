@@ -29,6 +29,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     { start: () => inBackground(log, 'removing leftover bytes', parts.leftoverBytes.remove()) },
     context.peers,
     context.links,
+    context.absence,
     parts.catalogWatch,
     parts.service.drops,
     parts.writeProbe,

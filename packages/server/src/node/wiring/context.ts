@@ -12,6 +12,7 @@ import { Deadline } from '../runtime/deadline.ts';
 import { notReadyToWrite } from '../runtime/errors.ts';
 import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
+import { Absence } from '../store/absence.ts';
 import { Bootstrap, type RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
 import { Catalog } from '../store/catalog.ts';
 import { NamespaceQuotas } from '../store/chunks/namespace-quotas.ts';
@@ -112,6 +113,7 @@ export function buildContext(
     ),
     bootstrap,
     peers,
+    absence: new Absence({ bootstrap, clock, isRetired, peers, region, store }),
     refusals: new Refusals(peers),
     links,
     calls,

@@ -29,6 +29,7 @@ import { reportOthersProgress } from '../store/shared-store-nodes.ts';
 
 type Dependencies = Pick<
   NodeContext,
+  | 'absence'
   | 'links'
   | 'adapterProblems'
   | 'alertNews'

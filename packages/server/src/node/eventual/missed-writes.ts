@@ -1,0 +1,68 @@
+import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { quorumOf, type Replica } from '@meridian/core/cluster/placement/by-distance';
+import type { RunningRequest } from '../runtime/deadline.ts';
+import { storeTooSlow } from '../runtime/errors.ts';
+import { FIRST_GREETING_MS } from '../runtime/limits.ts';
+import { isDoneWithin } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { fetchFrom, mergeFetched } from './neighbours.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  'absence' | 'calls' | 'catalog' | 'clock' | 'lifecycle' | 'localStore' | 'peers' | 'self' | 'store'
+>;
+type Request = Pick<RunningRequest, 'requestId' | 'deadline'>;
+
+/** Whether this region's clients may have written a key of an eventual namespace while this node was away, and this store lacks that. */
+export function mayHaveMissed(context: Dependencies, key: RecordKey): boolean {
+  if (!context.absence.isBehind) return false;
+  const { catalog, localStore } = context;
+  const namespace = catalog.byId(namespaceIdOf(key));
+  if (namespace === 'dropped' || namespace?.mode !== 'eventual' || !catalog.isReplicaHere(key)) return false;
+  if (localStore.failure !== undefined || localStore.isStalled) return false;
+  return sourcesOf(context, catalog.replicas(key)).stores.length > 0;
+}
+
+/** Merges such writes into this store, as far as they can be had in half of the request's time. Never rejects. */
+export async function fetchMissed(context: Dependencies, keys: readonly RecordKey[], request: Request): Promise<void> {
+  const groups = Map.groupBy(keys, (key) => context.catalog.replicas(key));
+  const merged = Promise.all([...groups].map(([replicas, some]) => fetchGroup(context, replicas, some, request))).then(
+    (fetched) => mergeFetched(context, fetched.flat(), request),
+  );
+  await request.deadline
+    .share(1 / 2)
+    .race(merged, storeTooSlow)
+    .catch(() => undefined);
+}
+
+async function fetchGroup(
+  context: Dependencies,
+  replicas: readonly Replica[],
+  keys: readonly RecordKey[],
+  request: Request,
+) {
+  const { clock, lifecycle, peers } = context;
+  const { stores, needed } = sourcesOf(context, replicas);
+  const meetingMs = (lifecycle.startedAtMs ?? 0) + FIRST_GREETING_MS - clock.monotonicMs();
+  await isDoneWithin(clock, meetingMs, () => stores.filter((store) => peers.isStoreLive(store)).length >= needed);
+  return fetchFrom(
+    context,
+    stores.flatMap((store) => peers.ofStore(store) ?? []),
+    needed,
+    keys,
+    request,
+  );
+}
+
+/**
+ * A majority of the region's replicas has each of its writes. If this store is the only one, the region's other stores have sent their
+ * writes to other regions. These are asked only until the node is ready, because a ready node promises local latency.
+ */
+function sourcesOf({ absence, peers, self }: Dependencies, replicas: readonly Replica[]) {
+  const others = replicas.filter(({ store }) => store !== self.store);
+  const near = others.filter(({ region }) => region === self.region).map(({ store }) => store);
+  if (near.length > 0) return { stores: near, needed: quorumOf(near.length + 1) - 1 };
+  const hasNeighbours = peers.otherStores().some(([, [node]]) => node?.region === self.region);
+  const far = hasNeighbours ? others.map(({ store }) => store).filter((store) => absence.awaits(store)) : [];
+  return { stores: far, needed: far.length };
+}
