@@ -34,6 +34,50 @@ export const LINK_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('links', 'importHoldsUpNobodyElse'),
   },
+  'large-row-not-overtaken': {
+    rule: 'small writes pass a large value',
+    edits: [
+      {
+        file: 'packages/server/src/node/replication/sender.ts',
+        find: 'onTick(this.#heldUpAt(follower))',
+        replacement: 'onTick(undefined)',
+      },
+    ],
+    foundBy: scenario('small-writes', 'smallWritesPassALargeValue'),
+  },
+  'former-stream-still-crosses': {
+    rule: 'a new stream does not wait for the batches of the one before',
+    edits: [
+      {
+        file: 'packages/server/src/node/replication/sender.ts',
+        find: 'transfer.cancel();',
+        replacement: 'void transfer;',
+      },
+    ],
+    foundBy: scenario('small-writes', 'smallWritesPassWhileCatchingUp'),
+  },
+  'stream-keeps-no-bases': {
+    rule: 'a small change costs little while several regions write the key',
+    edits: [
+      {
+        file: 'packages/server/src/node/replication/shorten-rows.ts',
+        find: 'this.#sent.get(stream, key)',
+        replacement: 'undefined',
+      },
+    ],
+    foundBy: scenario('small-writes', 'changesOfThreeRegionsCostLittle'),
+  },
+  'lag-begins-at-the-start': {
+    rule: 'the lag is the age of the backlog, also after a restart',
+    edits: [
+      {
+        file: 'packages/server/src/node/replication/sender.ts',
+        find: 'Math.max(oldMs, ',
+        replacement: 'Math.max(0, ',
+      },
+    ],
+    foundBy: scenario('links', 'lagOutlastsRestarts'),
+  },
   'known-value-not-put-back': {
     rule: 'a value that a reply leaves out is the one that the proposer has named',
     edits: [

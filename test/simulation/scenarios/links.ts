@@ -3,7 +3,6 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import { sameBytes } from '@meridian/core/base/bytes';
 import { FRAGMENT, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
-import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import type { Level } from '@meridian/server/node/service/request';
 import {
   onCluster,
@@ -13,38 +12,8 @@ import {
   THREE_REGIONS,
 } from '../../../packages/server/src/node/cluster.testing.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
-import {
-  createLocks,
-  createNamespace,
-  deleteKey,
-  LOCKS,
-  removeSoon,
-  unlessRefused,
-  untilRemoved,
-} from './staging.testing.ts';
-
-const MB = 1_000_000;
-
-function onLinks(
-  mbit: number,
-  regions: Regions,
-  play: (cluster: TestCluster) => Promise<void>,
-  bulkBytesPerSecondMax = Number.POSITIVE_INFINITY,
-): Promise<void> {
-  return onCluster(regions, play, (cluster) => {
-    const { simulated } = cluster;
-    removeSoon(cluster);
-    simulated.streamLimits = STREAM_LIMITS;
-    simulated.linkLimits = { bulkBytesPerSecondMax };
-    simulated.network.wires.mbit = mbit;
-  });
-}
-
-function putBytes(cluster: TestCluster, namespace: string, key: string, body: Uint8Array, timeoutMs = 20_000) {
-  const options = optionsOf({ level: namespace === LOCKS.in ? 'strong' : 'eventual', timeoutMs });
-  const value = { body, contentType: 'application/octet-stream' };
-  return unlessRefused(cluster.node('us-1').service.keyValues.put(namespace, key, value, undefined, options));
-}
+import { bytesOf, MB, onLinks, putBytes } from './links.testing.ts';
+import { createLocks, createNamespace, deleteKey, LOCKS, unlessRefused, untilRemoved } from './staging.testing.ts';
 
 async function shows(
   cluster: TestCluster,
@@ -56,17 +25,6 @@ async function shows(
 ) {
   const { values } = await cluster.node(node).service.keyValues.get(namespace, key, optionsOf({ level }));
   return values.some((value) => sameBytes(value.body, body));
-}
-
-/** The bytes that cross for some work and its consequences, beyond those of an idle cluster. */
-async function bytesOf(cluster: TestCluster, work: () => Promise<unknown>): Promise<number> {
-  const { wires } = cluster.simulated.network;
-  const [before, beganAtMs] = [wires.bytes, cluster.time.nowMs];
-  await work();
-  await cluster.settle();
-  const after = wires.bytes;
-  await cluster.time.sleep(cluster.time.nowMs - beganAtMs);
-  return after - before - (wires.bytes - after);
 }
 
 async function importInto(cluster: TestCluster, namespace: string, bytes: number): Promise<Uint8Array> {
@@ -313,5 +271,25 @@ export function oneWayCutFailsNoStrongWrite(): Promise<void> {
       cluster.passes = (from, to) => from !== 'eu-1' || to !== 'us-1';
     });
     while (cluster.time.nowMs < cutAtMs + 5_000) await cluster.put('eu-1', 'own', 'x', { ...LOCKS, timeoutMs: 5_000 });
+  });
+}
+
+/** A backlog needs the link for over half a minute. */
+export function lagOutlastsRestarts(): Promise<void> {
+  return onLinks(1, { us: 1, eu: 1 }, async (cluster) => {
+    const { time } = cluster;
+    cluster.split('us-1', 'eu-1');
+    await importInto(cluster, 'default', 4 * MB);
+    const writtenAtMs = time.nowMs;
+    await time.sleep(20_000);
+    cluster.heal();
+    for (const node of ['eu-1', 'us-1']) {
+      await time.sleep(5_000);
+      cluster.crash(node);
+      await cluster.start(node);
+      await time.sleep(3_000);
+      const [lagMs, ageMs] = [cluster.node('us-1').metrics().peers[0]?.lagMs ?? 0, time.nowMs - writtenAtMs];
+      ok(Math.abs(lagMs - ageMs) < 1_000, `the lag is ${lagMs} ms of ${ageMs} after a restart of ${node}`);
+    }
   });
 }

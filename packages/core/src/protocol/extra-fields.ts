@@ -139,6 +139,10 @@ export const EXTRA = {
   lacksFormerData: 53,
   /** PING: losses of a majority, in the shape `toldLosses`. */
   losses: 54,
+  /** REQUEST with a FETCH: what the sender has of these keys, in the shape `heldRows`. Sent only once all nodes know version 14. */
+  held: 58,
+  /** REQUEST with a MERGE of no rows: large records to fetch if they differ little, in the shape `changedKeys`. */
+  changed: 59,
 } as const;
 /**
  * The versions that a node announces. Fields:
@@ -217,11 +221,19 @@ export type SentDetails = ValueOf<typeof sentDetails>;
 export const knownValues = list(tuple(whole, flag, bytes), 1024);
 export type KnownValues = ValueOf<typeof knownValues>;
 /**
- * For each row that is a delta: its index, and whether another store of the receiver's region has the row. For a record that such a store
- * gets whole, the origin's sequence in the record follows, and otherwise 0.
+ * For each row that is a delta: its index, and whether another store of the receiver's region has the row. For a record the origin's
+ * sequence in it follows, and otherwise 0. Before version 14 it is 0 unless such a store has the row.
  */
 export const deltaRows = list(tuple(whole, flag, whole), 100_000);
 export type DeltaRows = ValueOf<typeof deltaRows>;
+/**
+ * Fields: the number of the stream that waits for the rows, and the block sums for each key. The rows of the answer are deltas. Without a
+ * stream, it leaves out those that are large.
+ */
+export const heldRows = tuple(nullable(whole), list(bytes, 1_000));
+export type HeldRows = ValueOf<typeof heldRows>;
+export const CHANGED_KEYS_MAX = 16;
+export const changedKeys = list(recordKey, CHANGED_KEYS_MAX);
 export const TROUBLED_LINKS_MAX = 100;
 /** For each link: the peer, for how many seconds it has been full, and the node that carries it. */
 export const announcedLinks = list(

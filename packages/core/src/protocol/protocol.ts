@@ -21,6 +21,9 @@ export const LANES_SINCE = 13;
 /** The first version whose nodes can read rows and values that are sent as deltas. */
 export const DELTAS_SINCE = 13;
 
+/** The first version whose followers keep the last records of a stream as bases, and fetch records as deltas on their own. */
+export const STREAM_BASES_SINCE = 14;
+
 /** The first version whose replicas take offers, and whose nodes give turns on single keys. */
 export const OFFERS_SINCE = 13;
 

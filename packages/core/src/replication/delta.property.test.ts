@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { MalformedBytes } from '../base/bytes.ts';
+import { blockSumsOf, deltaBySums } from './block-sums.ts';
 import { applyDelta, deltaOf } from './delta.ts';
 
 const hash = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest().readBigUInt64BE();
@@ -21,6 +23,32 @@ const edited = fc
     for (const [at, removed, added] of edits) target.splice(at % target.length, removed, ...added);
     return { base, target: Uint8Array.from(target) };
   });
+
+describe('a delta from block sums', () => {
+  it('brings back the target, and takes a few blocks for each change', () => {
+    fc.assert(
+      fc.property(edited, ({ base, target }) => {
+        const delta = deltaBySums(blockSumsOf(base), target, hash);
+        expect(delta.length).toBeLessThan(16 * Math.sqrt(base.length));
+        expect(hash(applyDelta(base, delta, hash, BYTES_MAX) as Uint8Array)).toBe(hash(target));
+      }),
+    );
+  });
+
+  it('works between empty, short, uniform and unrelated values', () => {
+    const values = [new Uint8Array(), noise(1, 63), noise(1, 64), new Uint8Array(9_000), noise(2, 9_000)];
+    for (const base of values)
+      for (const target of values) {
+        const delta = deltaBySums(blockSumsOf(base), target, hash);
+        expect(delta.length).toBeLessThan(base === target ? 150 : target.length + 20);
+        expect(hash(applyDelta(base, delta, hash, BYTES_MAX) as Uint8Array)).toBe(hash(target));
+      }
+  });
+
+  it('refuses blocks without a length', () => {
+    expect(() => deltaBySums(new Uint8Array(5), noise(1, 100), hash)).toThrow(MalformedBytes);
+  });
+});
 
 describe('a delta', () => {
   it('brings back the target, and takes little more than the changes', () => {

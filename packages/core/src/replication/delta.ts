@@ -4,10 +4,10 @@ import { ByteReader, ByteWriter, MalformedBytes } from '../base/bytes.ts';
  * A delta describes bytes by their difference from a *base* that the receiver probably has. It knows nothing of what the bytes mean.
  *
  * Format: the hash of the result in 8 bytes, and its length. Then pairs follow: a blob of new bytes, and a stretch to copy from the base, as
- * its length and offset. The delta does not name its base. A wrong base gives a wrong hash, and the receiver then asks for the whole.
+ * its length and offset. The delta does not name its base. A wrong base gives a wrong hash, and the receiver then asks for the row.
  */
 
-type Hash = (bytes: Uint8Array) => bigint;
+export type Hash = (bytes: Uint8Array) => bigint;
 
 const HASH_BYTES = 8;
 /** A copy takes about six bytes, so shorter matches hardly pay. */
@@ -17,13 +17,9 @@ const INDEXED_MAX = 1_024;
 
 /** Returns a delta that turns `base` into `target`, or `undefined` if more than half of the target is new. */
 export function deltaOf(base: Uint8Array, target: Uint8Array, hash: Hash): Uint8Array | undefined {
-  const writer = new ByteWriter();
-  writer.raw(new Uint8Array(HASH_BYTES));
-  writer.varint(target.length);
+  const writer = new DeltaWriter(target);
   let newBytesLeft = target.length / 2;
   let places: Map<number, number> | undefined;
-  /** The target is described up to here. */
-  let done = 0;
   /** How much further on the last match stood in the base. After a change in place, the next match is there too. */
   let shift = 0;
   let misses = 0;
@@ -37,27 +33,49 @@ export function deltaOf(base: Uint8Array, target: Uint8Array, hash: Hash): Uint8
     }
     if (length < MATCH_BYTES_MIN) {
       // A long match shows within one stride. After that the search skips ever further, so unrelated values cost little.
-      at += ++misses % strideOf(base) === 0 ? at - done : 1;
+      at += ++misses % strideOf(base) === 0 ? at - writer.done : 1;
       continue;
     }
-    for (; at > done && from > 0 && base[from - 1] === target[at - 1]; length++) {
+    for (; at > writer.done && from > 0 && base[from - 1] === target[at - 1]; length++) {
       at--;
       from--;
     }
-    newBytesLeft -= at - done;
+    newBytesLeft -= at - writer.done;
     if (newBytesLeft < 0) return undefined;
-    writer.blob(target.subarray(done, at));
-    writer.varint(length);
-    writer.varint(from);
+    writer.copy(at, length, from);
     [shift, misses] = [from - at, 0];
     at += length;
-    done = at;
   }
-  if (target.length - done > newBytesLeft) return undefined;
-  writer.blob(target.subarray(done));
-  const delta = writer.take();
-  viewOf(delta).setBigUint64(0, hash(target));
-  return delta;
+  return target.length - writer.done > newBytesLeft ? undefined : writer.finish(hash);
+}
+
+/** Writes the delta of a target from its beginning to its end. What is not copied goes into it as new bytes. */
+export class DeltaWriter {
+  readonly #writer = new ByteWriter();
+  readonly #target: Uint8Array;
+  /** The target is described up to here. */
+  done = 0;
+
+  constructor(target: Uint8Array) {
+    this.#target = target;
+    this.#writer.raw(new Uint8Array(HASH_BYTES));
+    this.#writer.varint(target.length);
+  }
+
+  /** Says that the target has at `at` what the base has at `from`. */
+  copy(at: number, length: number, from: number): void {
+    this.#writer.blob(this.#target.subarray(this.done, at));
+    this.#writer.varint(length);
+    this.#writer.varint(from);
+    this.done = at + length;
+  }
+
+  finish(hash: Hash): Uint8Array {
+    this.#writer.blob(this.#target.subarray(this.done));
+    const delta = this.#writer.take();
+    viewOf(delta).setBigUint64(0, hash(this.#target));
+    return delta;
+  }
 }
 
 /** The length of the bytes that a delta describes. @throws MalformedBytes */

@@ -1,6 +1,17 @@
 import type { Sequence } from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import { lastTimeOf } from '@meridian/core/record/causality/record';
+import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import { isReadable } from '@meridian/core/replication/stored-record';
 
 const CHECKPOINTS_MAX = 2048;
+
+/** When the first of these records was last written, by the cluster's clock. A register does not tell: a read can write its row again. */
+export function firstWrittenAtMs(rows: RowEntries): number | undefined {
+  const first = rows.find(([, row]) => !isRegisterBytes(row) && isReadable(row));
+  return first && lastTimeOf(decodeRecord(first[1]));
+}
 
 /** Remembers roughly when sequences were committed, in bounded memory. Replication lag is computed from it. */
 export class CommitTimes {

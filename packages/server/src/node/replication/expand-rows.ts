@@ -12,7 +12,6 @@ import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { deltaRows, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
 import { type ReplicationBatch, rowsOf } from '@meridian/core/protocol/messages';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
-import { decodeVector } from '@meridian/core/record/codec/record-codec';
 import { applyDelta, lengthAfter } from '@meridian/core/replication/delta';
 import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -20,7 +19,9 @@ import { FLOW } from '../links/traffic.ts';
 import { LARGE_BYTES, STREAM_STALL_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { baseIn, gatewayOf } from './row-sources.ts';
+import { fetchDifferences } from './fetch-differences.ts';
+import { baseIn, gatewayOf, lastWriteIn } from './row-sources.ts';
+import { StreamBases, type StreamName } from './stream-bases.ts';
 
 export type ExpandDependencies = Pick<
   NodeContext,
@@ -37,8 +38,7 @@ const DISTRUST_MS = 60_000;
 const FETCH_MAX = { keys: 1_000, bytes: 1024 * 1024 };
 
 /** The stream that the batches belong to. */
-export interface Source {
-  readonly node: NodeName;
+export interface Source extends StreamName {
   readonly storeId: StoreId;
   readonly isBootstrap: boolean;
   isCurrent(): boolean;
@@ -63,12 +63,13 @@ export function hasDeltas(batch: ReplicationBatch): boolean {
 }
 
 /**
- * Makes rows whole again that `shorten-rows.ts` has sent as deltas. It looks for a base in the earlier batches, in this store, and at a
+ * Makes rows whole again that `shorten-rows.ts` has sent as deltas. It looks for a base in what the stream has brought, in this store, and at a
  * neighbour. The hash in a delta proves that the result is the very row that the origin meant, so nothing that is merged depends on a guess.
  * Where no base fits, it fetches the origin's present row, which has all writes of the one that was meant.
  */
 export class RowExpander {
   readonly #context: ExpandDependencies;
+  readonly #received = new StreamBases();
   readonly #distrustedUntilMs = new WeakMap<Peer, number>();
 
   constructor(context: ExpandDependencies) {
@@ -85,6 +86,7 @@ export class RowExpander {
     const rows = byBatch.flat();
     await this.#findNearby(source, rows.filter(isOpen));
     if (!source.isCurrent()) return undefined;
+    await this.#fetchChanges(source, rows.filter(isOpen).filter(isChange));
     const open = rows.filter(isOpen);
     const fetched = await this.#fetch(source.node, open);
     for (const row of open) row.whole = fetched.get(row.key);
@@ -116,7 +118,8 @@ export class RowExpander {
     const isAcceptArriving = links.isArriving(source.node, FLOW.requests);
     const own = await localStore.readAllBytes(open.map(({ key }) => key));
     for (const [at, row] of open.entries()) {
-      this.#apply(row, row.earlier?.whole, own[at]);
+      if (isChange(row)) this.#expandChange(source, row, own[at]);
+      else this.#apply(row, row.earlier?.whole, own[at]);
       this.#applyTo(row, localStore.recent.get(row.key)?.bytes);
       this.#apply(row, ...localStore.recent.earlierRows(row.key));
     }
@@ -145,6 +148,23 @@ export class RowExpander {
       if (row.earlier && awaited.has(row.earlier)) awaited.add(row);
     }
     return { rows: left.filter((row) => isOpen(row) && awaited.has(row)), neighbours };
+  }
+
+  #expandChange(source: Source, row: Row, own: Uint8Array | undefined): void {
+    const { key, sequence } = row;
+    const last = this.#received.get(source, key);
+    // A record that was fetched has the writes of those that were on their way meanwhile.
+    if (last && last.sequence >= sequence) row.whole = last.row;
+    this.#apply(row, last?.row, row.earlier?.whole, own);
+    if (row.whole) this.#received.keepIfNewer(source, key, { row: row.whole, sequence });
+  }
+
+  async #fetchChanges(source: Source, rows: readonly Row[]): Promise<void> {
+    const calls = [...chunksOf(rows)].map((keys) => fetchDifferences(this.#context, source.node, keys, source.stream));
+    const fetched = new Map((await Promise.all(calls)).flat());
+    for (const [key, row] of fetched)
+      this.#received.keep(source, key, { row, sequence: lastWriteIn(row, source.storeId) });
+    for (const row of rows) row.whole = fetched.get(row.key);
   }
 
   #apply(row: Row, ...candidates: readonly (Uint8Array | undefined)[]): void {
@@ -184,6 +204,11 @@ function isStrong(catalog: NodeContext['catalog'], key: RecordKey): boolean {
   return typeof namespace === 'object' && namespace.mode === 'strong';
 }
 
+/** Whether it is a changed record from an origin that keeps `StreamBases`. */
+function isChange({ isAtNeighbour, sequence }: Row): boolean {
+  return !isAtNeighbour && sequence > 0;
+}
+
 function isOpen({ whole }: Row): boolean {
   return whole === undefined;
 }
@@ -201,7 +226,7 @@ function rowsIn(batch: ReplicationBatch, latest: Map<RecordKey, Row>): Row[] {
 
 /** Whether a neighbour's row is older than the one that was meant. If it is newer, waiting for it would be in vain. */
 function isBefore(theirs: Uint8Array | undefined, origin: StoreId, { sequence }: Row): boolean {
-  return theirs === undefined || (!isRegisterBytes(theirs) && sequenceIn(decodeVector(theirs), origin) < sequence);
+  return theirs === undefined || (!isRegisterBytes(theirs) && lastWriteIn(theirs, origin) < sequence);
 }
 
 /** Each key once. */

@@ -395,7 +395,7 @@ export class StreamReceiver {
     const isBootstrap = origin.isBootstrap && !this.#context.store.positions.get(storeId)?.isFilled;
     const isCurrent = (): boolean => this.#isFollowed(origin) && origin.stream === stream;
     const sent = [...origin.inbox];
-    const whole = await this.#expander.expand({ node, storeId, isBootstrap, isCurrent }, sent);
+    const whole = await this.#expander.expand({ node, stream, storeId, isBootstrap, isCurrent }, sent);
     if (!isCurrent()) return;
     if (!whole) {
       this.#ask(origin);

@@ -1,7 +1,9 @@
 // What both ends of a stream must agree on when a row is sent as a delta.
 
-import { compareKeys, type RecordKey, type RegionName, type StoreName } from '@meridian/core/base/ids';
+import { compareKeys, type RecordKey, type RegionName, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { sequenceIn } from '@meridian/core/record/causality/version-vector';
+import { decodeVector } from '@meridian/core/record/codec/record-codec';
 import type { NodeContext } from '../store/context.ts';
 import { bytesOf } from '../strong/registers/known-values.ts';
 
@@ -19,6 +21,11 @@ export function baseIn(row: Uint8Array): Uint8Array | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** The sequence of the origin's last write in a record, or 0 for a register. */
+export function lastWriteIn(row: Uint8Array, origin: StoreId): number {
+  return isRegisterBytes(row) ? 0 : sequenceIn(decodeVector(row), origin);
 }
 
 /**

@@ -25,13 +25,14 @@ export class SendAhead {
     this.#context = context;
   }
 
-  /** Takes the rows of one commit. Those of a namespace go together or not at all, because they may belong to one atomic write. */
-  offer(node: NodeName, rows: readonly StoredRow[]): void {
+  /** Takes the rows of one commit, and returns whether all were sent. Those of a namespace go together or not at all. */
+  offer(node: NodeName, rows: readonly StoredRow[]): boolean {
     const { calls, links } = this.#context;
     const spent = this.#spent.get(node) ?? { bytes: 0, byNamespace: new Map<NamespaceId, number>() };
     this.#spent.set(node, spent);
     // Consensus itself brings registers to their replicas.
     const records = rows.filter(({ record }) => !isRegisterBytes(record));
+    let unsent = records.length;
     for (const [namespace, ofNamespace] of Map.groupBy(records, ({ key }) => namespaceIdOf(key))) {
       const bytes = ofNamespace.reduce((sum, { key, record }) => sum + key.length + record.length, 0);
       const namespaceBytes = (spent.byNamespace.get(namespace) ?? 0) + bytes;
@@ -39,9 +40,11 @@ export class SendAhead {
         continue;
       spent.byNamespace.set(namespace, namespaceBytes);
       spent.bytes += bytes;
+      unsent -= ofNamespace.length;
       const entries = ofNamespace.map(({ key, record }) => [key, record] as const);
       calls.call(node, 'ahead', { timeoutMs: STREAM_STALL_MS }, [MERGE, entries], mergeResult).catch(() => undefined);
     }
+    return unsent === 0;
   }
 
   onTick(): void {

@@ -4,6 +4,7 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import type { ChangesPage, StoredRow } from '../../ports/store.ts';
+import { LINK_LIMITS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 import { StreamSender } from './sender.ts';
 
@@ -38,11 +39,12 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
   };
   const batches: ReplicationBatch[] = [];
   const links = {
+    limits: LINK_LIMITS,
     isUp: () => true,
     queuedBytes: () => 0,
-    send: (_to: NodeName, message: Message): boolean => {
+    transfer: (_to: NodeName, message: Message): object | undefined => {
       if (message[0] === REPLICATION_BATCH) batches.push(message);
-      return true;
+      return { cancel: () => false };
     },
   };
   const catalog = { isHeldBy: () => true, layout: { isRetired: () => false } };
@@ -53,6 +55,7 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
       links,
       peers: new Map(),
       clock: new ProcessClock(time, 0),
+      clusterClock: { wallMs: () => 1 },
       log: silent,
     } as unknown as NodeContext,
     {
@@ -123,11 +126,11 @@ describe('sending from a store that other nodes write to', () => {
     store.sequence = 2 as Sequence;
     sender.onCommit({ from: 1 as Sequence, upTo: 2 as Sequence, rows: [row(2)], isWhole: true });
     store.sequence = 3 as Sequence;
-    const [{ changes }, { send }] = [store, links];
+    const [{ changes }, { transfer }] = [store, links];
     store.changes = (after, limits) => {
-      links.send = () => false;
+      links.transfer = () => undefined;
       sender.hurry({ node: US });
-      links.send = send;
+      links.transfer = transfer;
       store.changes = changes;
       return changes(after, limits);
     };
@@ -143,13 +146,13 @@ describe('sending over a full transport', () => {
   it('waits for the next tick before it reads on', async () => {
     const { store, links, sender, batches, run, follow } = shipping(5, [row(1), row(2), row(3), row(4), row(5)]);
     const { changes } = store;
-    const { send } = links;
+    const { transfer } = links;
     let reads = 0;
     store.changes = (after, limits) => {
       reads += 1;
       return changes(after, limits);
     };
-    links.send = () => false;
+    links.transfer = () => undefined;
     follow();
     await run(100);
     expect(reads).toBe(1);
@@ -158,7 +161,7 @@ describe('sending over a full transport', () => {
       await run(100);
     }
     expect(reads).toBe(4);
-    links.send = send;
+    links.transfer = transfer;
     sender.onTick();
     await run(100);
     expect(batches.map(([, , , from, upTo, isWhole]) => [from, upTo, isWhole])).toEqual([

@@ -22,13 +22,16 @@ import { decodeVector } from '@meridian/core/record/codec/record-codec';
 import { isWanted } from '@meridian/core/replication/change-stream';
 import type { Commit, StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
+import type { Transfer } from '../links/bulk-sender.ts';
 import { FLOW } from '../links/traffic.ts';
 import { LARGE_BYTES, type StreamLimits } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 import { heldAtStart } from '../store/disk-notes.ts';
-import { CommitTimes } from './commit-times.ts';
+import { CommitTimes, firstWrittenAtMs } from './commit-times.ts';
+import { Overtaker } from './overtaker.ts';
+import { lastWriteIn } from './row-sources.ts';
 import { SendAhead } from './send-ahead.ts';
-import { type ShortenDependencies, shortenRows } from './shorten-rows.ts';
+import { RowShortener, type ShortenDependencies } from './shorten-rows.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'log'> & ShortenDependencies;
 
@@ -44,6 +47,13 @@ const PACE_MS = 5;
 
 /** A follower that lags by more than this has a backlog, even if it was sent everything. */
 const BACKLOG_MS = 500;
+
+interface SentBatch {
+  readonly from: Sequence;
+  readonly upTo: Sequence;
+  readonly bytes: number;
+  readonly transfer: Transfer;
+}
 
 /** What this node knows of a follower: a node that reads this store's changes for its own store. */
 interface Follower {
@@ -75,11 +85,16 @@ interface Follower {
    * count, because none of them has to be sent to the follower.
    */
   wantedFrom: Sequence;
+  /** A write from before the start of this node that the follower lacked, and its monotonic time. `CommitTimes` does not know these. */
+  oldWrite: { readonly upTo: Sequence; readonly atMs: number } | undefined;
   /** Batches that were sent and not acknowledged, in order. */
-  readonly inFlight: { readonly upTo: Sequence; readonly bytes: number }[];
+  readonly inFlight: SentBatch[];
   inFlightBytes: number;
   /** The end of the latest batch whose deltas stand for large rows. The follower may have to wait for their bases, or fetch the rows. */
   largeDeltasTo: Sequence;
+  /** The end of the latest batch with a large row, whole or not. */
+  largeRowsTo: Sequence;
+  readonly overtaker: Overtaker;
   isReading: boolean;
   /** The monotonic time at which the last batch was sent to the follower. */
   sentAtMs: number;
@@ -122,6 +137,7 @@ export class StreamSender {
   readonly #served = new Set<StoreName>();
   readonly #times: CommitTimes;
   readonly #ahead: SendAhead;
+  readonly #shortener: RowShortener;
   readonly #startSequence: Sequence;
   #isStopped = false;
   #rowsSent = 0;
@@ -132,6 +148,7 @@ export class StreamSender {
     this.#context = context;
     this.#parts = parts;
     this.#ahead = new SendAhead(context);
+    this.#shortener = new RowShortener(context);
     this.#startSequence = store.shared ? store.sequence : heldAtStart(store);
     this.#times = new CommitTimes(store.sequence, clock.monotonicMs());
   }
@@ -179,6 +196,12 @@ export class StreamSender {
   lagMs(node: NodeName): number | undefined {
     const follower = this.#followers.get(node);
     if (!follower) return undefined;
+    const { claim, oldWrite } = follower;
+    const oldMs = oldWrite && claim < oldWrite.upTo ? this.#context.clock.monotonicMs() - oldWrite.atMs : 0;
+    return Math.max(oldMs, this.#lagSinceStartMs(follower));
+  }
+
+  #lagSinceStartMs(follower: Follower): number {
     if (follower.claim >= follower.wantedTo) return 0;
     const before = Math.max(follower.claim, follower.wantedFrom) as Sequence;
     return Math.max(0, this.#context.clock.monotonicMs() - this.#times.after(before));
@@ -217,6 +240,8 @@ export class StreamSender {
       this.#parts.onOwnWriteMissing(seen, true);
     if (this.#context.store.shared && seen > this.#context.store.sequence) this.#parts.onOwnWriteMissing(seen, false);
     this.#served.add(storeName);
+    // The follower would drop these batches, and the new stream would wait behind them.
+    for (const { transfer } of former?.inFlight ?? []) transfer.cancel();
     const follower: Follower = {
       node,
       storeName,
@@ -230,9 +255,16 @@ export class StreamSender {
       wholeTo: isBootstrap ? NO_SEQUENCE : applied,
       wantedTo: former?.storeId === followerId ? former.wantedTo : NO_SEQUENCE,
       wantedFrom: former?.storeId === followerId ? former.wantedFrom : NO_SEQUENCE,
+      oldWrite: former?.storeId === followerId ? former.oldWrite : undefined,
       inFlight: [],
       inFlightBytes: 0,
       largeDeltasTo: NO_SEQUENCE,
+      largeRowsTo: NO_SEQUENCE,
+      overtaker: new Overtaker(
+        this.#context,
+        node,
+        (row) => this.#maySendAhead(follower) && this.#isWantedBy(follower, row),
+      ),
       isReading: false,
       sentAtMs: this.#context.clock.monotonicMs(),
       held: [],
@@ -297,6 +329,12 @@ export class StreamSender {
     this.#pump(follower);
   }
 
+  /** See `RowShortener.onFetched`. */
+  onFetched(node: NodeName, stream: number | null, rows: RowEntries): void {
+    const follower = this.#followers.get(node);
+    if (follower?.stream === stream) this.#shortener.onFetched(follower, rows);
+  }
+
   /** Treats the claim in a follower's ping as an acknowledgement, in case the real acknowledgement was lost. */
   onClaim(node: NodeName, followerId: StoreId, applied: Sequence): void {
     // Forget the follower if its store has a new id. The store will request a new stream under that id, possibly from another node that
@@ -309,11 +347,10 @@ export class StreamSender {
   onCommit(commit: Commit): void {
     this.#times.add(commit.upTo, this.#context.clock.monotonicMs());
     for (const follower of this.#followers.values()) {
-      if (this.#hasBacklog(follower))
-        this.#ahead.offer(
-          follower.node,
-          commit.rows.filter((row) => this.#isWantedBy(follower, row)),
-        );
+      if (this.#hasBacklog(follower)) {
+        const rows = commit.rows.filter((row) => this.#isWantedBy(follower, row));
+        if (this.#ahead.offer(follower.node, rows)) follower.overtaker.onSentAhead(commit);
+      }
       if (follower.isReading) continue;
       if (follower.readTo === commit.from && this.#knowsEnd(follower) && this.#hasRoom(follower)) {
         this.#hold(follower, commit.rows, commit.upTo, commit.isWhole);
@@ -327,14 +364,25 @@ export class StreamSender {
     }
   }
 
-  #hasBacklog({ node, isBootstrap, claim, largeDeltasTo }: Follower): boolean {
-    const { links, catalog, bootstrap } = this.#context;
+  #hasBacklog(follower: Follower): boolean {
+    const { node, claim, largeDeltasTo } = follower;
+    const { links } = this.#context;
     const isBehind =
-      claim < largeDeltasTo || links.queuedBytes(node, FLOW.stream) > 0 || (this.lagMs(node) ?? 0) > BACKLOG_MS;
+      claim < largeDeltasTo || links.queuedBytes(node, FLOW.stream) > 0 || this.#lagSinceStartMs(follower) > BACKLOG_MS;
+    return isBehind && this.#maySendAhead(follower);
+  }
+
+  #maySendAhead({ isBootstrap }: Follower): boolean {
+    const { catalog, bootstrap } = this.#context;
     // While keys are being copied, only streams know which rows a store may take.
-    return (
-      isBehind && !isBootstrap && !catalog.layout.isChanging && bootstrap.isBootstrapped() && this.#parts.maySend()
-    );
+    return !isBootstrap && !catalog.layout.isChanging && bootstrap.isBootstrapped() && this.#parts.maySend();
+  }
+
+  /** The cursor of a follower in another region, while a large row is on its way to it. */
+  #heldUpAt(follower: Follower): Sequence | undefined {
+    const cursor = follower.inFlight[0]?.from;
+    if (cursor === undefined || cursor >= follower.largeRowsTo) return undefined;
+    return this.#context.links.measuredBytes(follower.node) > 0 && this.#maySendAhead(follower) ? cursor : undefined;
   }
 
   /** Called when the link to this node has taken some of the stream. */
@@ -348,8 +396,10 @@ export class StreamSender {
    * still advances. Requests with a session token may be waiting there for that claim.
    */
   onTick(): void {
+    this.#shortener.onTick();
     this.#ahead.onTick();
     for (const follower of this.#followers.values()) {
+      follower.overtaker.onTick(this.#heldUpAt(follower));
       this.#pump(follower);
       this.#finishView(follower);
     }
@@ -414,6 +464,7 @@ export class StreamSender {
     // The transport has refused a batch meanwhile, so this page would leave a gap. The next tick reads again.
     if (follower.readTo !== before) return;
     this.#hold(follower, page.rows, page.upTo, page.isComplete);
+    if (before < this.#startSequence) this.#noteOldWrite(follower);
     if (follower.held.length > 0) this.#send(follower, follower.isWhole);
     // A long stretch of the index may have nothing for this follower. Report the progress, or it would consider the stream lost.
     const isSilent = this.#context.clock.monotonicMs() - follower.sentAtMs >= SILENCE_MS_MAX;
@@ -424,10 +475,18 @@ export class StreamSender {
     if (follower.readTo > before) this.#pump(follower);
   }
 
+  /** A new store lacks all records, so their age would say nothing about its lag. */
+  #noteOldWrite(follower: Follower): void {
+    const wallMs = follower.oldWrite || follower.isBootstrap ? undefined : firstWrittenAtMs(follower.held);
+    if (wallMs === undefined) return;
+    const { clock, clusterClock } = this.#context;
+    follower.oldWrite = { upTo: follower.readTo, atMs: clock.monotonicMs() - (clusterClock.wallMs() - wallMs) };
+  }
+
   /** Adds the rows that the follower needs to its next batch. Without any, a later batch or tick tells it how far the index was read. */
   #hold(follower: Follower, rows: readonly StoredRow[], upTo: Sequence, isWhole: boolean): void {
     const wanted: RowEntries = rows
-      .filter((row) => this.#isWantedBy(follower, row))
+      .filter((row) => this.#isWantedBy(follower, row) && !this.#isEcho(follower, row))
       .map((row) => [row.key, row.record] as const);
     const [from, bytes] = [follower.readTo, bytesOfRows(wanted)];
     if (wanted.length > 0) this.#noteWanted(follower, from, upTo);
@@ -469,6 +528,16 @@ export class StreamSender {
   }
 
   /**
+   * Whether a record is new only by what this store has merged from others. By the time it arrived, an earlier batch would have raised the
+   * follower's claim above this store's writes in it. Small records are not worth the check.
+   */
+  #isEcho({ isBootstrap, wholeTo }: Follower, { record }: StoredRow): boolean {
+    if (isBootstrap || record.length < this.#context.links.limits.deltasFromBytes || isRegisterBytes(record))
+      return false;
+    return lastWriteIn(record, this.#context.store.id) <= wholeTo;
+  }
+
+  /**
    * Whether this store is the one that must replicate a Paxos register: it proposed the value, and knows that the value was chosen.
    *
    * The caller need not check rows at or below the follower's claim, because every change of a register gives its row a new sequence.
@@ -484,10 +553,9 @@ export class StreamSender {
     const { held: rows, heldBytes: bytes, readTo: upTo } = follower;
     follower.held = [];
     follower.heldBytes = 0;
-    const { links, peers, store } = this.#context;
+    const { links, store } = this.#context;
     const { node, storeId, sentTo, stream } = follower;
-    const peer = peers.get(node);
-    const short = peer && shortenRows(this.#context, peer, follower.isBootstrap, rows);
+    const short = this.#shortener.shorten(follower, rows);
     const batch: ReplicationBatch = [
       REPLICATION_BATCH,
       store.id,
@@ -498,7 +566,12 @@ export class StreamSender {
       short?.rows ?? rows,
       stream,
     ];
-    if (!links.send(node, short ? withExtras(batch, [[EXTRA.deltas, short.deltas]]) : batch)) {
+    const transfer = links.transfer(
+      node,
+      short ? withExtras(batch, [[EXTRA.deltas, short.deltas]]) : batch,
+      'replication',
+    );
+    if (!transfer) {
       // The transport refused the batch, so rewind. Nothing is lost: pings tell the follower this store's sequence, and it requests the
       // stream again from its cursor.
       follower.readTo = follower.sentTo;
@@ -507,9 +580,10 @@ export class StreamSender {
     }
     follower.sentAtMs = this.#context.clock.monotonicMs();
     follower.sentTo = upTo;
-    follower.inFlight.push({ upTo, bytes });
+    follower.inFlight.push({ from: sentTo, upTo, bytes, transfer });
     follower.inFlightBytes += bytes;
     if (short && bytes - bytesOfRows(short.rows) >= LARGE_BYTES) follower.largeDeltasTo = upTo;
+    if (bytes >= LARGE_BYTES && rows.some(([, row]) => row.length >= LARGE_BYTES)) follower.largeRowsTo = upTo;
     if (isWhole) {
       follower.isBootstrap = false;
       follower.wholeTo = upTo;

@@ -2,74 +2,107 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { DeltaRows } from '@meridian/core/protocol/extra-fields';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
-import { DELTAS_SINCE } from '@meridian/core/protocol/protocol';
-import { sequenceIn } from '@meridian/core/record/causality/version-vector';
-import { decodeVector } from '@meridian/core/record/codec/record-codec';
+import { DELTAS_SINCE, STREAM_BASES_SINCE } from '@meridian/core/protocol/protocol';
 import { deltaOf } from '@meridian/core/replication/delta';
+import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { Peer } from '../cluster/peer.ts';
+import { SMALL_BYTES } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
-import { baseIn, gatewayOf } from './row-sources.ts';
+import { baseIn, gatewayOf, lastWriteIn } from './row-sources.ts';
+import { StreamBases, type StreamName } from './stream-bases.ts';
 
 export type ShortenDependencies = Pick<
   NodeContext,
-  'bootstrap' | 'catalog' | 'hashes' | 'links' | 'localStore' | 'peers' | 'self' | 'store' | 'upgrade'
+  'bootstrap' | 'catalog' | 'clusterClock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'self' | 'store' | 'upgrade'
 >;
 
-interface ShortRow {
-  readonly delta: Uint8Array;
-  readonly isAtNeighbour: boolean;
+interface Stream extends StreamName {
+  readonly isBootstrap: boolean;
 }
-
-/** The deltas of rows that go to several followers. `null` if a row has none. */
-const deltasOfCommits = new WeakMap<Uint8Array, Uint8Array | null>();
 
 /**
  * Replaces the large rows of a batch for another region by deltas, where the follower should have a base:
- * - A changed record builds on the one that it has replaced.
+ * - A changed record builds on the last one of its key in this stream, or on the one that it has replaced.
  * - A register builds on its own value, which consensus has already brought to the follower.
  * - Any other row builds on itself if a neighbour of the follower gets it whole, or has it already. So it crosses to a region once.
  *
- * Returns `undefined` if all rows stay whole. `expand-rows.ts` has the other end.
+ * `expand-rows.ts` has the other end.
  */
-export function shortenRows(
-  context: ShortenDependencies,
-  follower: Pick<Peer, 'region' | 'storeName'>,
-  isBootstrap: boolean,
-  whole: RowEntries,
-): { readonly rows: RowEntries; readonly deltas: DeltaRows } | undefined {
-  const { links, self, store, upgrade } = context;
-  if (follower.region === self.region || !upgrade.isOn(DELTAS_SINCE)) return undefined;
-  const deltas: DeltaRows[number][] = [];
-  const rows = whole.map((entry, at) => {
-    const [key, row] = entry;
-    const short = row.length >= links.limits.deltasFromBytes && shortRow(context, follower, isBootstrap, key, row);
-    if (!short) return entry;
-    const hasSequence = short.isAtNeighbour && !isRegisterBytes(row);
-    deltas.push([at, short.isAtNeighbour, hasSequence ? sequenceIn(decodeVector(row), store.id) : 0]);
-    return [key, short.delta] as const;
-  });
-  return deltas.length > 0 ? { rows, deltas } : undefined;
-}
+export class RowShortener {
+  readonly #context: ShortenDependencies;
+  readonly #sent = new StreamBases();
+  /** The last delta of each row, because most go to several followers. */
+  #deltas = new WeakMap<Uint8Array, { readonly earlier: Uint8Array; readonly delta: Uint8Array | undefined }>();
 
-function shortRow(
-  context: ShortenDependencies,
-  { region, storeName }: Pick<Peer, 'region' | 'storeName'>,
-  isBootstrap: boolean,
-  key: RecordKey,
-  row: Uint8Array,
-): ShortRow | undefined {
-  const { hashes, localStore } = context;
-  if (!isBootstrap) {
-    let delta = deltasOfCommits.get(row);
-    if (delta === undefined) {
-      const base = isRegisterBytes(row) ? baseIn(row) : localStore.replaced.baseOf(row);
-      delta = (base && deltaOf(base, row, hashes.bytes)) ?? null;
-      if (base) deltasOfCommits.set(row, delta);
-    }
-    if (delta) return { delta, isAtNeighbour: false };
+  constructor(context: ShortenDependencies) {
+    this.#context = context;
   }
-  if ((gatewayOf(context, key, region) ?? storeName) === storeName) return undefined;
-  const base = baseIn(row);
-  const delta = base && deltaOf(base, row, hashes.bytes);
-  return delta && { delta, isAtNeighbour: true };
+
+  /** Returns `undefined` if all rows stay whole. */
+  shorten(stream: Stream, whole: RowEntries): { readonly rows: RowEntries; readonly deltas: DeltaRows } | undefined {
+    const { links, peers, self, store, upgrade } = this.#context;
+    const peer = peers.get(stream.node);
+    if (!peer || peer.region === self.region || !upgrade.isOn(DELTAS_SINCE)) return undefined;
+    const keepsBases = !stream.isBootstrap && upgrade.isOn(STREAM_BASES_SINCE);
+    const deltas: DeltaRows[number][] = [];
+    const rows = whole.map((entry, at) => {
+      const [key, row] = entry;
+      if (row.length < links.limits.deltasFromBytes) {
+        this.#sent.forget(key);
+        return entry;
+      }
+      const change = stream.isBootstrap ? undefined : this.#changeOf(stream, key, row);
+      if (keepsBases && (change || row.length >= SMALL_BYTES))
+        this.#sent.keepIfNewer(stream, key, { row, sequence: lastWriteIn(row, store.id), isOnlyAtOrigin: !change });
+      const delta = change ?? (this.#isAtNeighbour(peer, key) ? this.#deltaOn(row, row) : undefined);
+      if (!delta) return entry;
+      deltas.push([at, !change, keepsBases || !change ? lastWriteIn(row, store.id) : 0]);
+      return [key, delta] as const;
+    });
+    return deltas.length > 0 ? { rows, deltas } : undefined;
+  }
+
+  /** The follower had no base for these records, and has fetched them. The next deltas build on them. */
+  onFetched(stream: StreamName, rows: RowEntries): void {
+    for (const [key, row] of rows)
+      this.#sent.keep(stream, key, { row, sequence: lastWriteIn(row, this.#context.store.id) });
+  }
+
+  /** A record that is kept as a base must not keep its own base in memory. */
+  onTick(): void {
+    this.#deltas = new WeakMap();
+  }
+
+  #changeOf(stream: Stream, key: RecordKey, row: Uint8Array): Uint8Array | undefined {
+    if (isRegisterBytes(row)) return this.#deltaOn(row, row);
+    const { localStore, clusterClock } = this.#context;
+    const sent = this.#sent.get(stream, key);
+    const replaced = localStore.replaced.baseOf(row);
+    if (!sent || sent.isOnlyAtOrigin) {
+      if (replaced || !sent) return this.#deltaOn(replaced, row);
+      const mayBeRemoved = (deadFromMs(sent.row) ?? Number.POSITIVE_INFINITY) <= clusterClock.wallMs();
+      return mayBeRemoved ? undefined : this.#deltaOn(sent.row, row);
+    }
+    const delta = this.#deltaOn(sent.row, row);
+    if (delta && delta.length < SMALL_BYTES) return delta;
+    // That delta repeats what other stores have written since, which the follower gets from them.
+    const own = this.#deltaOn(replaced, row);
+    return own && 2 * own.length < (delta ?? row).length ? own : (delta ?? own);
+  }
+
+  #isAtNeighbour({ region, storeName }: Peer, key: RecordKey): boolean {
+    return (gatewayOf(this.#context, key, region) ?? storeName) !== storeName;
+  }
+
+  #deltaOn(earlier: Uint8Array | undefined, row: Uint8Array): Uint8Array | undefined {
+    if (!earlier) return undefined;
+    const known = this.#deltas.get(row);
+    if (known?.earlier === earlier) return known.delta;
+    const base = baseIn(earlier);
+    const delta = base && deltaOf(base, row, this.#context.hashes.bytes);
+    // Otherwise each version of a busy key would keep the one before it in memory until the next tick.
+    this.#deltas.delete(earlier);
+    this.#deltas.set(row, { earlier, delta });
+    return delta;
+  }
 }

@@ -3,7 +3,15 @@ import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/bas
 import { flag } from '@meridian/core/base/shape';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import * as asked from '@meridian/core/protocol/calls';
-import { EXTRA, extraOf, knownValues, requestEpoch, sentPermit } from '@meridian/core/protocol/extra-fields';
+import {
+  changedKeys,
+  EXTRA,
+  extraOf,
+  heldRows,
+  knownValues,
+  requestEpoch,
+  sentPermit,
+} from '@meridian/core/protocol/extra-fields';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import type * as wire from '@meridian/core/protocol/messages';
 import { isReadable } from '@meridian/core/replication/stored-record';
@@ -21,6 +29,8 @@ import type { LayoutNews } from '../layout/rebalance/layout-news.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { Channels } from '../pubsub/channels.ts';
 import { answerDigests } from '../repair/digest-comparison.ts';
+import { differencesOf, fetchDifferences } from '../replication/fetch-differences.ts';
+import type { StreamSender } from '../replication/sender.ts';
 import { Deadline, type WritePermit } from '../runtime/deadline.ts';
 import { givenUp } from '../runtime/errors.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
@@ -57,6 +67,7 @@ export interface CallTargets {
   readonly recordReads: RecordReads;
   readonly decidedReads: DecidedReads;
   readonly recordWrites: RecordWrites;
+  readonly sender: StreamSender;
   readonly listing: Listing;
   readonly status: Status;
   readonly acceptor: DurableAcceptor;
@@ -81,7 +92,7 @@ const NO_KEYS: readonly RecordKey[] = [];
  * because they must reach nodes that follow another one. So are calls about status, backups and subscribers.
  */
 function dependsOnLayout(call: asked.Call): boolean {
-  if (call[0] === asked.MERGE) return !call[1].every(([key]) => isInCatalog(key));
+  if (call[0] === asked.MERGE) return call[1].length === 0 || !call[1].every(([key]) => isInCatalog(key));
   if (call[0] === asked.SUBSCRIBERS) return false;
   return call[0] !== asked.FETCH && call[0] !== asked.STATUS && call[0] !== asked.LATEST && call[0] !== asked.BACKUP;
 }
@@ -233,8 +244,11 @@ export class PeerCalls {
         return this.#targets.decidedReads.onCall(call, requestId, deadline);
       case asked.WRITE_STEP:
         return recordWrites.onStepCall(from, request, call, deadline);
-      case asked.MERGE:
-        return this.#onMerge(call[1]);
+      case asked.MERGE: {
+        const changed = extraOf(request, EXTRA.changed, changedKeys);
+        if (!changed) return this.#onMerge(call[1]);
+        return fetchDifferences(this.#context, from, changed, null).then((rows) => this.#onMerge(rows));
+      }
       case asked.WRITE:
         return recordWrites.onCall(from, request, call, deadline);
       case asked.SCAN:
@@ -245,8 +259,8 @@ export class PeerCalls {
         return status.onStatus();
       case asked.FETCH:
         return extraOf(request, EXTRA.isDeciding, flag)
-          ? recordWrites.handover.onAnnounced(from, call[1]).then(() => this.#onFetch(call[1]))
-          : this.#onFetch(call[1]);
+          ? recordWrites.handover.onAnnounced(from, call[1]).then(() => this.#onFetch(from, request, call[1]))
+          : this.#onFetch(from, request, call[1]);
       case asked.REGISTER:
         return acceptor.onCall(from, call, deadline.leftMs, extraOf(request, EXTRA.known, knownValues));
       case asked.CHANGE:
@@ -301,12 +315,16 @@ export class PeerCalls {
     return [store.id, changed.length, changed.filter(({ isConflict }) => isConflict).length];
   }
 
-  async #onFetch(keys: readonly RecordKey[]): Promise<RowEntries> {
+  async #onFetch(from: NodeName, request: wire.Request, keys: readonly RecordKey[]): Promise<RowEntries> {
     const found = await this.#context.localStore.readAllBytes(keys);
-    return keys.flatMap((key, at) => {
+    const rows = keys.flatMap((key, at) => {
       const bytes = found[at];
       // Leave out a damaged record, because the caller would fail to decode it.
       return bytes && isReadable(bytes) ? [[key, bytes] as const] : [];
     });
+    const held = extraOf(request, EXTRA.held, heldRows);
+    if (!held) return rows;
+    this.#targets.sender.onFetched(from, held[0], rows);
+    return differencesOf(this.#context, keys, held, rows);
   }
 }

@@ -1,0 +1,74 @@
+import { ByteReader, ByteWriter, MalformedBytes } from '../base/bytes.ts';
+import { DeltaWriter, type Hash } from './delta.ts';
+
+/**
+ * Block sums let a sender make a delta on a base that only the receiver has, as in rsync (Tridgell and Mackerras, 1996). They are the length
+ * of a block, and a checksum of each whole block of the base. The checksums may be weak, because the hash in the delta shows a false match.
+ */
+
+const SUM_BYTES = 4;
+const BLOCK_BYTES_MIN = 64;
+const FACTOR = 0x2c1b3c6d;
+
+/** They take about 1 KB for a base of 100 KB, and 10 KB for one of 8 MiB. */
+export function blockSumsOf(base: Uint8Array): Uint8Array {
+  // Longer blocks need fewer sums, but each change costs a whole block.
+  const blockBytes = Math.max(BLOCK_BYTES_MIN, Math.ceil(Math.sqrt(1.5 * base.length)));
+  const sums = new DataView(new ArrayBuffer(SUM_BYTES * Math.floor(base.length / blockBytes)));
+  for (let at = 0; at < sums.byteLength; at += SUM_BYTES)
+    sums.setInt32(at, sumOf(base, (at / SUM_BYTES) * blockBytes, blockBytes));
+  const writer = new ByteWriter();
+  writer.varint(blockBytes);
+  writer.raw(new Uint8Array(sums.buffer));
+  return writer.take();
+}
+
+/** Returns a delta that turns the base of these sums into `target`. At worst it holds all of the target. @throws MalformedBytes */
+export function deltaBySums(encoded: Uint8Array, target: Uint8Array, hash: Hash): Uint8Array {
+  const { blockBytes, sums } = decodeSums(encoded);
+  const blocks = new Map(sums.map((sum, block) => [sum, block] as const).reverse());
+  const writer = new DeltaWriter(target);
+  const lastAt = sums.length === 0 ? -1 : target.length - blockBytes;
+  for (let at = 0; at <= lastAt; ) {
+    const match = findBlock(blocks, blockBytes, target, at);
+    if (!match) {
+      // The search skips ever further, so unrelated values cost little.
+      at += blockBytes + Math.floor((at - writer.done) / 4);
+      continue;
+    }
+    at = match.at + blockBytes;
+    for (let next = match.block + 1; at <= lastAt && sums[next] === sumOf(target, at, blockBytes); next++)
+      at += blockBytes;
+    writer.copy(match.at, at - match.at, match.block * blockBytes);
+  }
+  return writer.finish(hash);
+}
+
+/** Looks for a block that begins less than one block after `from`. If the target is unchanged there, one does. */
+function findBlock(blocks: ReadonlyMap<number, number>, blockBytes: number, target: Uint8Array, from: number) {
+  let leavingFactor = 1;
+  for (let left = blockBytes; left > 0; left--) leavingFactor = Math.imul(leavingFactor, FACTOR);
+  let sum = sumOf(target, from, blockBytes);
+  for (let at = from; at < from + blockBytes && at + blockBytes <= target.length; at++) {
+    const block = blocks.get(sum);
+    if (block !== undefined) return { at, block };
+    sum =
+      (Math.imul(sum, FACTOR) + (target[at + blockBytes] ?? 0) - Math.imul(target[at] as number, leavingFactor)) | 0;
+  }
+  return undefined;
+}
+
+function sumOf(bytes: Uint8Array, from: number, length: number): number {
+  let sum = 0;
+  for (let at = from; at < from + length; at++) sum = (Math.imul(sum, FACTOR) + (bytes[at] as number)) | 0;
+  return sum;
+}
+
+function decodeSums(encoded: Uint8Array): { readonly blockBytes: number; readonly sums: readonly number[] } {
+  const reader = new ByteReader(encoded);
+  const blockBytes = reader.varint();
+  const length = Math.floor((encoded.length - reader.at) / SUM_BYTES);
+  if (blockBytes < Math.max(BLOCK_BYTES_MIN, length)) throw new MalformedBytes('the blocks are too short');
+  const view = new DataView(encoded.buffer, encoded.byteOffset + reader.at);
+  return { blockBytes, sums: Array.from({ length }, (_none, block) => view.getInt32(SUM_BYTES * block)) };
+}

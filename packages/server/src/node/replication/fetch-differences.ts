@@ -1,0 +1,53 @@
+import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
+import { EXTRA, type HeldRows } from '@meridian/core/protocol/extra-fields';
+import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import { blockSumsOf, deltaBySums } from '@meridian/core/replication/block-sums';
+import { applyDelta } from '@meridian/core/replication/delta';
+import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
+import { LARGE_BYTES, STREAM_STALL_MS } from '../runtime/limits.ts';
+import type { NodeContext } from '../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'calls' | 'hashes' | 'localStore' | 'peers'>;
+
+const NO_ROW = new Uint8Array(0);
+
+/**
+ * Fetches a peer's records as deltas on those of this store. Any of them may be missing from the result. `stream` is the number of the
+ * peer's stream that waits for them. Without one, only those are fetched that differ little.
+ * @throws CallFailed, MeridianError
+ */
+export async function fetchDifferences(
+  { calls, hashes, localStore, peers }: Dependencies,
+  node: NodeName,
+  keys: readonly RecordKey[],
+  stream: number | null,
+): Promise<RowEntries> {
+  const own = await localStore.readAllBytes(keys);
+  const bases = new Map(
+    keys.flatMap((key, at) => (own[at] || stream !== null ? [[key, own[at] ?? NO_ROW] as const] : [])),
+  );
+  if (bases.size === 0) return [];
+  const held: HeldRows = [stream, [...bases.values()].map(blockSumsOf)];
+  const patience = { timeoutMs: STREAM_STALL_MS + (peers.get(node)?.rttMs ?? 0) };
+  const deltas = await calls.call(node, 'stream', patience, [FETCH, [...bases.keys()]], fetchResult, [
+    [EXTRA.held, held],
+  ]);
+  return deltas.flatMap(([key, delta]) => {
+    const row = applyDelta(bases.get(key) ?? NO_ROW, delta, hashes.bytes, MESSAGE_BYTES_MAX);
+    return row ? [[key, row] as const] : [];
+  });
+}
+
+/** The answer to such a call, from the rows that this store has of its keys. @throws MalformedBytes */
+export function differencesOf(
+  { hashes }: Pick<NodeContext, 'hashes'>,
+  keys: readonly RecordKey[],
+  [stream, sums]: HeldRows,
+  rows: RowEntries,
+): RowEntries {
+  const sumsByKey = new Map(keys.map((key, at) => [key, sums[at]]));
+  return rows
+    .map(([key, row]) => [key, deltaBySums(sumsByKey.get(key) ?? NO_ROW, row, hashes.bytes)] as const)
+    .filter(([, delta]) => stream !== null || delta.length < LARGE_BYTES);
+}

@@ -1,0 +1,86 @@
+import { NO_SEQUENCE, type NodeName, type RecordKey, type Sequence } from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
+import { CHANGED_KEYS_MAX, EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
+import { bytesOfRows, type RowEntries } from '@meridian/core/protocol/message-fields';
+import { STREAM_BASES_SINCE } from '@meridian/core/protocol/protocol';
+import type { Commit, StoredRow } from '../../ports/store.ts';
+import { LARGE_BYTES, STREAM_STALL_MS } from '../runtime/limits.ts';
+import { sleep } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'store' | 'upgrade'>;
+
+const PAGE_MAX = { rowsMax: 256, bytesMax: LARGE_BYTES };
+/** A round ends after the page with which it has read or found so much. There is at most one in each tick. */
+const ROUND_MAX = { pages: 64, readBytes: 16 * 1024 * 1024, smallBytes: 4 * LARGE_BYTES };
+
+/**
+ * Brings a follower the small writes that wait behind a large row of its stream. It reads the index of changes a second time, so unlike
+ * `SendAhead` it misses none. Of a large record it sends only the key, and the follower fetches the change if that is small.
+ *
+ * The stream still brings all of them, so whatever fails here is not tried again.
+ */
+export class Overtaker {
+  readonly #context: Dependencies;
+  readonly #node: NodeName;
+  readonly #isWanted: (row: StoredRow) => boolean;
+  #heldUpAt: Sequence | undefined;
+  #readTo = NO_SEQUENCE;
+  #isBusy = false;
+
+  constructor(context: Dependencies, node: NodeName, isWanted: (row: StoredRow) => boolean) {
+    this.#context = context;
+    this.#node = node;
+    this.#isWanted = isWanted;
+  }
+
+  onSentAhead({ from, upTo }: Commit): void {
+    if (this.#readTo === from) this.#readTo = upTo;
+  }
+
+  /** `heldUpAt` is the follower's cursor while a large row is on its way. A row that crosses between two ticks is not overtaken. */
+  onTick(heldUpAt: Sequence | undefined): void {
+    const isStuck = heldUpAt !== undefined && heldUpAt === this.#heldUpAt;
+    this.#heldUpAt = heldUpAt;
+    if (!isStuck || this.#isBusy) return;
+    this.#readTo = Math.max(this.#readTo, heldUpAt) as Sequence;
+    this.#isBusy = true;
+    const onEnd = (): void => {
+      this.#isBusy = false;
+    };
+    this.#sendRound().then(onEnd, onEnd);
+  }
+
+  async #sendRound(): Promise<void> {
+    const { calls, upgrade } = this.#context;
+    const { small, large } = await this.#readRound();
+    const send = (rows: RowEntries, extras?: Extras) =>
+      calls.call(this.#node, 'ahead', { timeoutMs: STREAM_STALL_MS }, [MERGE, rows], mergeResult, extras);
+    await Promise.allSettled([
+      small.length > 0 && send(small),
+      large.length > 0 && upgrade.isOn(STREAM_BASES_SINCE) && send([], [[EXTRA.changed, large]]),
+    ]);
+  }
+
+  async #readRound(): Promise<{ readonly small: RowEntries; readonly large: readonly RecordKey[] }> {
+    const { store, clock } = this.#context;
+    const small: RowEntries[number][] = [];
+    const large: RecordKey[] = [];
+    for (let [pages, readBytes] = [0, 0]; pages < ROUND_MAX.pages && this.#readTo < store.sequence; pages++) {
+      // Client requests run between the pages.
+      if (pages > 0) await sleep(clock, 1);
+      const { rows, upTo } = await store.changes(this.#readTo, PAGE_MAX);
+      this.#readTo = upTo;
+      for (const row of rows) {
+        readBytes += row.record.length;
+        if (isRegisterBytes(row.record) || !this.#isWanted(row)) continue;
+        if (row.record.length < LARGE_BYTES) small.push([row.key, row.record]);
+        else large.push(row.key);
+      }
+      const isFull = large.length >= CHANGED_KEYS_MAX || bytesOfRows(small) >= ROUND_MAX.smallBytes;
+      if (isFull || readBytes >= ROUND_MAX.readBytes) break;
+    }
+    return { small, large };
+  }
+}

@@ -1,0 +1,60 @@
+import { sameBytes } from '@meridian/core/base/bytes';
+import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import { AgedMap } from '../runtime/aged-map.ts';
+
+const BYTES_MAX = 32 * 1024 * 1024;
+/** About what a base takes in memory besides its row. */
+const ENTRY_BYTES = 512;
+
+/** A stream, by the node at its other end and the number of its request. */
+export interface StreamName {
+  readonly node: NodeName;
+  readonly stream: number;
+}
+
+interface Base {
+  readonly row: Uint8Array;
+  /** The origin's sequence in the record. */
+  readonly sequence: number;
+  /** Whether only the origin keeps it, because it has crossed whole. The follower has it in its store, until the key changes there. */
+  readonly isOnlyAtOrigin?: boolean;
+}
+
+/**
+ * The last record of each key that has crossed a stream, as the base of the next delta. Each end keeps its own. Their stores would not do:
+ * while several regions write a key, no two stores hold the same record.
+ */
+export class StreamBases {
+  readonly #byKey = new AgedMap<RecordKey, readonly (Base & StreamName)[]>();
+  #bytes = 0;
+
+  get({ node, stream }: StreamName, key: RecordKey): Base | undefined {
+    return this.#byKey.get(key)?.find((base) => base.node === node && base.stream === stream);
+  }
+
+  /** A fetched record overtakes the batches on their way. Those must not replace it, or the two ends would keep different ones. */
+  keepIfNewer(name: StreamName, key: RecordKey, base: Base): void {
+    if (base.sequence > (this.get(name, key)?.sequence ?? 0)) this.keep(name, key, base);
+  }
+
+  keep({ node, stream }: StreamName, key: RecordKey, base: Base): void {
+    const others = this.#byKey.get(key)?.filter((other) => other.node !== node) ?? [];
+    const same = others.find(({ row }) => row === base.row || sameBytes(row, base.row));
+    // A view would keep all of its page or message in memory.
+    const row = same?.row ?? (base.row.buffer.byteLength > 2 * base.row.length ? new Uint8Array(base.row) : base.row);
+    const bases = [...others, { ...base, row, node, stream }];
+    this.forget(key);
+    this.#byKey.put(key, bases);
+    this.#bytes += bytesOf(bases);
+    while (this.#bytes > BYTES_MAX) this.forget(this.#byKey.oldest as RecordKey);
+  }
+
+  forget(key: RecordKey): void {
+    const bases = this.#bytes > 0 && this.#byKey.take(key);
+    if (bases) this.#bytes -= bytesOf(bases);
+  }
+}
+
+function bytesOf(bases: readonly Base[]): number {
+  return [...new Set(bases.map(({ row }) => row))].reduce((sum, row) => sum + row.length, bases.length * ENTRY_BYTES);
+}
