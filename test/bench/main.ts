@@ -15,6 +15,7 @@ import { joinPart } from './parts/join.ts';
 import { lagPart } from './parts/lag.ts';
 import { latencyPart } from './parts/latency.ts';
 import { layoutPart } from './parts/layout.ts';
+import { lossPart } from './parts/loss.ts';
 import { memoryPart } from './parts/memory.ts';
 import { mergingPart } from './parts/merging.ts';
 import { overloadPart } from './parts/overload.ts';
@@ -59,6 +60,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   watch: watchPart,
   bytes: bytesPart,
   'catch-up': catchUpPart,
+  loss: lossPart,
   layout: layoutPart,
   join: joinPart,
   compare: comparePart,

@@ -21,6 +21,7 @@ export const PARTS = [
   'watch',
   'bytes',
   'catch-up',
+  'loss',
   'layout',
   'join',
   'compare',

@@ -40,7 +40,8 @@ function targetText(target: Target | undefined): string {
 }
 
 export function amount(value: number, unit: Unit): string {
-  const digits = unit === 'ms' ? (value < 10 ? 2 : 1) : Number(unit === 'transfers/s' && value < 100);
+  const digits =
+    unit === 'ms' ? (value < 10 ? 2 : 1) : Number((unit === 'transfers/s' || unit === 'Mbit/s') && value < 100);
   const text = value.toLocaleString('en', { minimumFractionDigits: digits, maximumFractionDigits: digits });
   return `${text} ${unit}`;
 }
