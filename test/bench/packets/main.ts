@@ -104,7 +104,7 @@ async function measure(): Promise<Carried> {
   await until('the first key', async () => (await keysHeld(http, FAR_URL)) > 0);
   const catchUp = await mbitOf(async () => VALUE_BYTES * (await keysHeld(http, FAR_URL)));
   await until('the last key', async () => (await keysHeld(http, FAR_URL)) >= keys);
-  return { plain, catchUp, strong: await strongMbit(valuesIn(4 * shape.rttMs)) };
+  return { plain, catchUp, strong: await strongMbit(valuesIn(8 * shape.rttMs)) };
 }
 
 process.once('SIGTERM', () => void session.close().then(() => process.exit(1)));

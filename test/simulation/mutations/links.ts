@@ -23,6 +23,39 @@ export const LINK_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('large-values+calm+plain'),
   },
+  'loss-taken-for-a-queue': {
+    rule: 'bulk data gets most of a link that loses packets',
+    edits: [
+      {
+        file: 'packages/server/src/node/links/send-window.ts',
+        find: 'isLossy = sample.arrivedAtMs < this.#lossyUntilMs',
+        replacement: 'isLossy = false',
+      },
+    ],
+    foundBy: scenario('lossy-links', 'importFillsLossyLink'),
+  },
+  'pacing-taken-for-a-queue': {
+    rule: 'bulk data gets most of a link whose TCP paces it',
+    edits: [
+      {
+        file: 'packages/server/src/node/links/send-window.ts',
+        find: 'this.#shortestMs - this.#shortestUrgentMs > QUEUE_MS / 4',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('lossy-links', 'importFillsPacedLink'),
+  },
+  'queue-ignored-under-loss': {
+    rule: 'bulk data does not fill a link that loses packets either',
+    edits: [
+      {
+        file: 'packages/server/src/node/links/send-window.ts',
+        find: 'queueMs = this.#routerQueueMs',
+        replacement: 'queueMs = 0',
+      },
+    ],
+    foundBy: scenario('lossy-links', 'importOverThinLossyLinkHoldsUpNobody'),
+  },
   'nothing-sent-ahead': {
     rule: 'a backlog does not hold back the small writes of other namespaces',
     edits: [

@@ -158,9 +158,11 @@ export class BulkSender {
   }
 
   onMarkSeen([, receivedBytes, sentAtMs]: MarkSeen): void {
+    const sample = { sentAtMs, arrivedAtMs: this.#ageMs(), receivedBytes };
+    if (receivedBytes === 0) this.#window?.onUrgentSample(sample);
     if (receivedBytes < this.#receivedBytes || receivedBytes > this.#sentBytes) return;
     this.#receivedBytes = receivedBytes;
-    this.#window?.onSample({ sentAtMs, arrivedAtMs: this.#ageMs(), receivedBytes });
+    this.#window?.onSample(sample);
     this.#pumpAndTell();
   }
 
@@ -243,7 +245,9 @@ export class BulkSender {
     this.#endsAt[queued.flow] = this.#sentBytes;
     this.#window?.onSent(this.#sentBytes - this.#receivedBytes);
     this.#capFreeAtMs = Math.max(this.#capFreeAtMs, clock.monotonicMs() - BURST_MS) + bytes / bytesPerMsMax;
-    if (this.#sentBytes - this.#markedBytes >= markBytes) this.#mark();
+    if (this.#sentBytes - this.#markedBytes < markBytes) return;
+    this.#mark();
+    if (this.#window?.takeUrgentMark(this.#ageMs())) this.#parts.send([MARK, 0, this.#ageMs()], 'urgent', 'heartbeat');
   }
 
   #end(queued: Queued): void {
