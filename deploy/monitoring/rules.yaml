@@ -41,6 +41,12 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.peer_region }} cannot be reached from another region"
+      - alert: MeridianLinkFailing
+        expr: max by (peer_region) (meridian_link_failing) == 1
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "large data does not cross a link to {{ $labels.peer_region }}"
       - alert: MeridianDiskFullSoon
         expr: |
           meridian_store_free_bytes / (meridian_store_free_bytes + meridian_store_used_bytes) < 0.05

@@ -101,6 +101,13 @@ tests:
       - { series: 'meridian_open_losses{node="accepted"}', values: '1x10 0x50' }
     promql_expr_test:
       - { expr: 'count by (node) (ALERTS{alertname="MeridianMajorityLost",alertstate="firing"})', eval_time: 15m, exp_samples: [{ labels: '{node="waits"}', value: 1 }] }
+  - name: one link keeps dropping large packets, and another until a relay takes over
+    interval: 1m
+    input_series:
+      - { series: 'meridian_link_failing{region="ap",node="ap-1",peer="us-1",peer_region="us"}', values: '0x10 1x50' }
+      - { series: 'meridian_link_failing{region="ap",node="ap-1",peer="eu-1",peer_region="eu"}', values: '0x29 1 0x30' }
+    promql_expr_test:
+      - { expr: 'count(ALERTS{alertname="MeridianLinkFailing",alertstate="firing"})', eval_time: 30m, exp_samples: [{ labels: '{}', value: 1 }] }
   - name: one link stays full, another is full for a moment, and a third goes through a relay
     interval: 1m
     input_series:

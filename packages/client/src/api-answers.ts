@@ -55,6 +55,8 @@ export interface HealthAnswer {
       readonly queuedBytes: number;
       /** For how long bulk data has had to wait for the link, or 0. */
       readonly fullForMs: number;
+      /** Whether the peer is heard, but large data does not get through. */
+      readonly isFailing?: boolean;
       readonly via: string | null;
     };
   }[];

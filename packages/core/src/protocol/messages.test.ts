@@ -13,7 +13,7 @@ import { wireShapes } from './wire-shapes.testing.ts';
 const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
   12: 'c063af8693745a11bdd5d49f0c5124afa89caa29a31dcf555112534db9b2a205',
   13: '36cba5b8bdd0ecd2b86142cf7b37aed09bcc8bdd719232d8f5244f088f6a6df1',
-  14: '5512651d0b3f138a6a90e25a18091392cb1169fc37bc754be75188d1dd5efb9b',
+  14: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
 };
 
 /** All versions that this program supports. */
@@ -49,7 +49,7 @@ describe('the protocol', () => {
     ]) {
       expect(wireShapes(PROTOCOL_VERSION)).toContain(shape.name);
     }
-    for (let kind = wire.GREETING; kind <= wire.CANCEL; kind++)
+    for (let kind = wire.GREETING; kind <= wire.ECHO; kind++)
       expect(wireShapes(PROTOCOL_VERSION)).toContain(`(${kind}, `);
   });
 });
@@ -94,6 +94,7 @@ const messages: Readonly<Record<string, readonly unknown[]>> = {
   applied: [wire.APPLIED, 'us-1.a1', 'eu-1.b2', 7, 7],
   ping: [wire.PING, 1, 'us-1.a1', 7, true, [], 9, true],
   pong: [wire.PONG, 1],
+  echo: [wire.ECHO, false, bytes],
   chosen: [wire.CHOSEN, 'us-1.a1/x1', ['shop.1\0k'], [7]],
   'chosen of nothing': [wire.CHOSEN, '', [], []],
   answer: [wire.ANSWER, 1, null, { any: ['thing'] }],

@@ -29,7 +29,7 @@ import {
   transactionName,
   vector,
 } from './message-fields.ts';
-import { LANES_SINCE, PROTOCOL_VERSION, REGIONS_SINCE } from './protocol.ts';
+import { LANES_SINCE, PROTOCOL_VERSION, REGIONS_SINCE, TRIALS_SINCE } from './protocol.ts';
 
 /**
  * The kinds of message between nodes. Each message is an array whose first field is its kind. The comments list the other fields
@@ -55,6 +55,7 @@ export const MARK = 14;
 export const MARK_SEEN = 15;
 export const BACKLOG = 16;
 export const CANCEL = 17;
+export const ECHO = 18;
 
 /**
  * The first message on a connection. Fields: the sender's store name, store id and sequence, whether that store is bootstrapped, and its claims.
@@ -157,7 +158,7 @@ const published = tuple(
  * length of 0 says that the rest will not come.
  */
 const fragment = tuple(only(FRAGMENT), whole, whole, whole, whole, bytes);
-/** Measures the bulk lane. Fields: how many bytes were sent in it before this message, and the time by the sender's clock. */
+/** Measures a lane. Fields: how many bytes of bulk data were sent in it before this message, and the time by the sender's clock. */
 const mark = tuple(only(MARK), whole, whole);
 /** The answer to a mark, with the same fields. */
 const markSeen = tuple(only(MARK_SEEN), whole, whole);
@@ -165,6 +166,8 @@ const markSeen = tuple(only(MARK_SEEN), whole, whole);
 const backlog = tuple(only(BACKLOG), list(whole, 16));
 /** Says that the sender no longer waits for the answer to the call with this id. */
 const cancel = tuple(only(CANCEL), whole);
+/** Tests a connection. The transport itself sends it back on the same one. Fields: whether it is on its way back, and any bytes. */
+const echo = tuple(only(ECHO), flag, bytes);
 
 const messages = [
   greeting,
@@ -185,11 +188,12 @@ const messages = [
   markSeen,
   backlog,
   cancel,
+  echo,
 ] as const;
 
 /** The shape of the messages of a version of the protocol. */
 export function messageIn(version: number): Shape<readonly [number, ...unknown[]]> {
-  const known = version < LANES_SINCE ? messages.slice(0, FRAGMENT) : messages;
+  const known = version < TRIALS_SINCE ? messages.slice(0, version < LANES_SINCE ? FRAGMENT : ECHO) : messages;
   const kinds = version < REGIONS_SINCE ? known.with(REQUEST, requestOf(allCalls.slice(0, READ_STEP))) : known;
   return oneOfOrLater(kinds.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)));
 }

@@ -30,6 +30,9 @@ export const OFFERS_SINCE = 13;
 /** The first version whose nodes know zones, `partitionBy` and short session tokens, and take steps on several keys from each other. */
 export const REGIONS_SINCE = 13;
 
+/** The first version whose nodes test the ways between them with echoes. Two nodes do so as soon as both can. */
+export const TRIALS_SINCE = 14;
+
 /** The first version whose nodes keep the snapshots of LevelDB away from its compactions. */
 export const SOUND_STORES_SINCE = 14;
 

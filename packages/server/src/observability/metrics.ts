@@ -237,6 +237,9 @@ export class Metrics {
     this.#peerGauge('link_detour', '1 while a third node carries the connection', metrics, ({ link }) =>
       Number(link.via !== null),
     );
+    this.#peerGauge('link_failing', '1 while large data does not cross the link', metrics, ({ link }) =>
+      Number(link.isFailing),
+    );
     this.#peerGauge('link_queued_bytes', 'What waits in memory for the link', metrics, ({ link }) => link.queuedBytes);
     this.#readEach({
       name: 'link_sent_bytes_total',

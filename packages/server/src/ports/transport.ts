@@ -71,6 +71,8 @@ export interface Transport {
   isUp(node: NodeName): boolean;
   /** The third node that carries the connection to this one, while there is no direct link. */
   detourTo(node: NodeName): NodeName | undefined;
+  /** Whether the node is heard, but large data does not cross to it or back. Only the end that makes the connections finds that out. */
+  isFailing?(node: NodeName): boolean;
   /**
    * Connects to these nodes from now on, and to no others. This node may be among them, and is ignored. A node that moves to another
    * address may be listed with both: they are tried in turn. A connection that is open stays, whatever its address.

@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net';
+import { LANES_SINCE } from '@meridian/core/protocol/protocol';
 import type { PeerTls } from '../tls/peer-tls.ts';
 import type { TcpPeer } from './dialer.ts';
 import { type DialerHandshake, dialerHandshake, type HandshakeSelf, type Intent } from './handshake.ts';
@@ -64,7 +65,9 @@ export class Connector {
       return;
     }
     const purpose = { ...intent.purpose, kind: 'relay', other: address.node } as const;
-    this.#connect(attempt, relay, { purpose, mayProve: intent.mayProve });
+    // A relay does not read what it carries, so it need not know trials.
+    const mayProve = intent.purpose.kind === 'trial' ? (version: number) => version >= LANES_SINCE : intent.mayProve;
+    this.#connect(attempt, relay, { purpose, mayProve });
   }
 
   stop(): void {

@@ -32,6 +32,8 @@ export class Dialer {
   refusal: string | undefined;
   /** Since when the peer has refused this node, because another one of its name is connected. */
   secondSinceMs: number | undefined;
+  /** A connection is being made on a way that has passed its trial. No other attempt may take its place. */
+  isMoving = false;
   cancelRetry: CancelTimer | undefined;
   /** Reasons already logged since the peer was last connected, so that each is logged once. */
   readonly loggedReasons = new Set<string>();

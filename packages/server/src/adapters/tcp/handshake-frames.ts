@@ -36,17 +36,17 @@ export interface Hello {
   readonly offersTls: boolean;
 }
 
-const PURPOSES = ['main', 'bulk', 'relay'] as const;
+const PURPOSES = ['main', 'bulk', 'relay', 'trial'] as const;
 
 /** What a connection is for. From version 13 on, the dialer says so with its proof. */
 export interface Purpose {
-  /** `relay` asks the listener to pass all further bytes on to the node `other`. */
+  /** `relay` asks the listener to pass all further bytes on to the node `other`. A `trial` carries only echoes, and exists from version 14 on. */
   readonly kind: (typeof PURPOSES)[number];
   /** A random id of the dialer's process. By it the listener tells a new connection of its peer from a second node with that name. */
   readonly session: string;
   /** Of two main connections of a process, the one with the higher number stays. A bulk connection has the number of its main one. */
   readonly number: number;
-  /** For a main connection, the node that carries it. It is empty if there is none. */
+  /** For a main connection or a trial, the node that carries it. It is empty if there is none. */
   readonly other: string;
 }
 

@@ -1,10 +1,12 @@
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Transform, type TransformCallback } from 'node:stream';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
-import { PONG } from '@meridian/core/protocol/messages';
+import { ANSWER, PONG } from '@meridian/core/protocol/messages';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { A, B, C, carrying, idOf, Listener, realTime } from '../../../../../test/conformance/transport.ts';
 import { KeptLog, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
@@ -15,17 +17,27 @@ import type { TcpOptions } from './tcp-transport.ts';
 
 const { until, pause } = realTime;
 const REDIAL_MS = 200;
+const MTU = 1_400;
 
 /** Stands between `a` and `b`, and drops what it is told to without a word. */
 async function firewallBefore(port: number) {
   const sockets: Socket[] = [];
   let isClosed = false;
+  const narrow = { out: false, back: false };
+  // As in TCP, nothing passes a packet that is dropped.
+  const pass = (from: Socket, to: Socket, direction: keyof typeof narrow) => {
+    const transform = (bytes: Buffer, _encoding: string, done: TransformCallback) => {
+      if (!narrow[direction] || bytes.length <= MTU) done(null, bytes);
+    };
+    from.pipe(new Transform({ transform })).pipe(to.setNoDelay());
+  };
   const server = createServer((near) => {
     sockets.push(near.on('error', () => {}));
     if (isClosed) return;
     const far = connect(port, '127.0.0.1').on('error', () => near.destroy());
     sockets.push(far);
-    near.pipe(far).pipe(near);
+    pass(near, far, 'out');
+    pass(far, near, 'back');
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const forget = () => {
@@ -43,7 +55,7 @@ async function firewallBefore(port: number) {
     isClosed = true;
     forget();
   };
-  return { port: (server.address() as AddressInfo).port, forget, open, close };
+  return { port: (server.address() as AddressInfo).port, forget, open, close, narrow };
 }
 
 /** Three nodes in three regions, which ping each other. */
@@ -82,9 +94,17 @@ async function start(optionsOf: (node: NodeName) => Partial<TcpOptions> = () => 
       return b.listener.messages.some(({ from, message }) => from === A && idOf(message) === id);
     });
   };
+  const passesLarge = (direction: 'out' | 'back', lane: Lane) => {
+    const id = ++lastId;
+    const [sender, receiver, to] = direction === 'out' ? [a, b, B] : [b, a, A];
+    return until(() => {
+      sender.transport.send(to, [ANSWER, id, null, randomBytes(2 * MTU)], lane);
+      return receiver.listener.messages.some(({ message }) => message[0] === ANSWER && message[1] === id);
+    });
+  };
   await passes('bulk');
   await until(() => c.transport.isUp(A) && c.transport.isUp(B));
-  return { a, b, c, firewall, passes };
+  return { a, b, c, firewall, passes, passesLarge };
 }
 
 function withTls() {
@@ -121,5 +141,31 @@ describe('a node whose connection goes silent', () => {
     firewall.close();
     await pause(5 * REDIAL_MS);
     expect([a.transport.detourTo(B), b.transport.detourTo(A)]).toEqual([undefined, undefined]);
+  });
+});
+
+describe('a link that drops only large packets', () => {
+  it.each([
+    ['out', 'bulk'],
+    ['back', 'urgent'],
+  ] as const)('is avoided until it is mended (%s, %s)', async (direction, lane) => {
+    const { a, firewall, passesLarge } = await start();
+    firewall.narrow[direction] = true;
+    await passesLarge(direction, lane);
+    await pause(2 * REDIAL_MS);
+    expect(a.transport.detourTo(B)).toBe(C);
+    firewall.narrow[direction] = false;
+    await until(() => a.transport.isUp(B) && a.transport.detourTo(B) === undefined);
+  });
+
+  it('is reported if there is no relay, and used again once it is mended', async () => {
+    const { a, firewall, passes, passesLarge } = await start(() => ({ relayRegions: [] }));
+    firewall.narrow.back = true;
+    const arrival = passesLarge('back', 'bulk');
+    await until(() => a.transport.isFailing?.(B) === true);
+    await passes('urgent');
+    firewall.narrow.back = false;
+    await arrival;
+    await until(() => a.transport.isFailing?.(B) === false);
   });
 });

@@ -1,9 +1,12 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { LANES_SINCE } from '@meridian/core/protocol/protocol';
+import { LANES_SINCE, TRIALS_SINCE } from '@meridian/core/protocol/protocol';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Dialer } from './dialer.ts';
 import type { TcpLimits } from './limits.ts';
+import type { PeerConnection } from './peer-connection.ts';
 import type { PeerLink } from './peer-link.ts';
+import { Trial } from './trial.ts';
+import { WayChoice } from './way-choice.ts';
 
 /** Time is counted in looks, so that a process that was paused does not blame its peers. There are so many in `redialMs`. */
 const LOOKS = 4;
@@ -23,6 +26,8 @@ export interface OtherWaysParts {
   relaysTo(node: NodeName): readonly NodeName[];
   /** Makes a new main connection in place of the present one, unless `isNeeded` says no by then. Calls `onEnd` in either case. */
   connect(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void;
+  /** Makes a connection that carries only echoes. `onEnd` gets none if that fails. */
+  connectTrial(node: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void;
 }
 
 interface Way {
@@ -41,13 +46,16 @@ interface Trouble {
   relaysTried: number;
   readonly direct: Way;
   readonly relayed: Way;
+  /** Only for a peer that knows trials. */
+  choice?: WayChoice | undefined;
 }
 
 /**
  * Finds another way to a peer that this node is to connect to:
  * - If its connection is silent in either direction, it dials again while the old one is still open. A firewall may have forgotten that one.
  * - If that does not help, or there is no connection, it asks a third node to carry one.
- * - While a third node does, it tries the direct link again and again.
+ * - If a way works only in part, or the direct link is back, it moves to the way that `WayChoice` names. A peer of release 0.5.0 knows no
+ *   trials, so a handshake with it ends a detour.
  */
 export class OtherWays {
   readonly #parts: OtherWaysParts;
@@ -69,6 +77,15 @@ export class OtherWays {
     this.#cancelTimer();
   }
 
+  /** Ends the trials of a peer that has left the layout. */
+  forget(dialer: Dialer): void {
+    this.#troubles.get(dialer)?.choice?.stop();
+  }
+
+  isFailing(dialer: Dialer): boolean {
+    return this.#troubles.get(dialer)?.choice?.isFailing ?? false;
+  }
+
   #look(dialer: Dialer): void {
     const link = this.#parts.linkTo(dialer.node);
     const trouble = this.#troubleOf(dialer);
@@ -85,21 +102,42 @@ export class OtherWays {
     trouble.wasRelayed = link?.via !== undefined;
     trouble.heard = heard;
     for (const way of [trouble.direct, trouble.relayed]) way.pause -= 1;
+    this.#choose(dialer, link, trouble);
+    if (dialer.isMoving) return;
     // A node of release 0.4.0 would take a second connection for a second node of this name. And a refusal is the same on every way.
     if ((link && link.main.version < LANES_SINCE) || dialer.refusal !== undefined) return;
     const isUnchanged = (): boolean => {
       const main = this.#parts.linkTo(dialer.node)?.main;
       return isDeaf ? main?.pongs === pongs : main?.heardAtMs === heard;
     };
+    const returnsUntried = link?.via !== undefined && !trouble.choice;
     // Without a connection, the dialer itself tries the direct way.
-    if (link && (link.via || trouble.looks >= LOOKS) && trouble.direct.pause <= 0)
-      this.#try(dialer, trouble.direct, undefined, PAUSE_LOOKS.direct, link.via ? () => true : isUnchanged);
+    if (link && (returnsUntried || trouble.looks >= LOOKS) && trouble.direct.pause <= 0)
+      this.#try(dialer, trouble.direct, undefined, PAUSE_LOOKS.direct, returnsUntried ? () => true : isUnchanged);
     if (trouble.looks < RELAY_AFTER_LOOKS || trouble.relayed.pause > 0) return;
     const relays = this.#parts.relaysTo(dialer.node);
     if (relays.length === 0) return;
     const via = relays[trouble.relaysTried++ % relays.length];
     const pause = trouble.relaysTried % relays.length === 0 ? PAUSE_LOOKS.afterAllRelays : PAUSE_LOOKS.relay;
     this.#try(dialer, trouble.relayed, via, pause, () => isUnchanged() || !this.#parts.linkTo(dialer.node));
+  }
+
+  #choose(dialer: Dialer, link: PeerLink | undefined, trouble: Trouble): void {
+    if (link && link.main.version < TRIALS_SINCE) {
+      trouble.choice?.stop();
+      trouble.choice = undefined;
+    } else if (link)
+      trouble.choice ??= new WayChoice({
+        relays: () => this.#parts.relaysTo(dialer.node),
+        newTrial: (via) => new Trial((onEnd) => this.#parts.connectTrial(dialer.node, via, onEnd)),
+      });
+    const better = trouble.choice?.look(link, Math.max(trouble.looks, trouble.unansweredLooks));
+    if (!better || dialer.isMoving || dialer.refusal !== undefined) return;
+    dialer.isMoving = true;
+    const onEnd = (): void => {
+      dialer.isMoving = false;
+    };
+    this.#parts.connect(dialer, better.via, () => true, onEnd);
   }
 
   #try(dialer: Dialer, way: Way, via: NodeName | undefined, pause: number, isNeeded: () => boolean): void {

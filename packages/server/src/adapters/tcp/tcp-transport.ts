@@ -3,7 +3,7 @@ import { TLSSocket } from 'node:tls';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { mayRelay } from '@meridian/core/cluster/placement/relays';
 import type { Message } from '@meridian/core/protocol/messages';
-import { LANES_SINCE, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { LANES_SINCE, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, TRIALS_SINCE } from '@meridian/core/protocol/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
@@ -103,6 +103,8 @@ class TcpNode implements TcpTransport {
   /** Incoming connections without a proof, oldest first. */
   readonly #unproved = new Set<PeerConnection>();
   readonly #open = new Set<PeerConnection>();
+  /** The latest incoming trial of each peer and way. The end of one that has failed may never arrive here. */
+  readonly #trials = new Map<string, PeerConnection>();
   #server: Server | undefined;
   #handler: TransportHandler | undefined;
   #isListening = false;
@@ -129,8 +131,9 @@ class TcpNode implements TcpTransport {
         onProved: (connection, peer, version) => this.#proved(connection, peer, version),
         onRelay: (connection, socket) => this.#carry(connection, socket),
         onTlsNeeded: (connection) => this.#dialWithTls(connection),
-        onPartialMessage: (connection) => this.#handler?.onPartialMessage?.(connection.peer as NodeName),
-        onMessage: (connection, message) => this.#handler?.onMessage(connection.peer as NodeName, message),
+        onPartialMessage: (connection) => this.#handlerOf(connection)?.onPartialMessage?.(connection.peer as NodeName),
+        onMessage: (connection, message) =>
+          this.#handlerOf(connection)?.onMessage(connection.peer as NodeName, message),
         onTooLarge: (connection, bytes) => this.#tooLarge(connection, bytes),
         onClosed: (connection, reason, rejection) => this.#closed(connection, reason, rejection),
       },
@@ -145,6 +148,7 @@ class TcpNode implements TcpTransport {
       linkTo: (node) => this.#live.get(node),
       relaysTo: (node) => this.#relaysTo(node),
       connect: (...attempt) => this.#connectAnew(...attempt),
+      connectTrial: (...attempt) => this.#connectTrial(...attempt),
     });
     this.#connectTo(options.peers);
   }
@@ -181,6 +185,10 @@ class TcpNode implements TcpTransport {
     this.#connectTo(places);
   }
 
+  #handlerOf({ purpose }: PeerConnection): TransportHandler | undefined {
+    return purpose?.kind === 'trial' ? undefined : this.#handler;
+  }
+
   #regionOf(node: NodeName): RegionName {
     return this.#regions.get(node) ?? this.#options.regionOf?.(node) ?? ('' as RegionName);
   }
@@ -214,6 +222,7 @@ class TcpNode implements TcpTransport {
   /** Its connection is not closed here, because it may still carry messages. */
   #forget(dialer: Dialer): void {
     this.#dialers.delete(dialer.node);
+    this.#otherWays.forget(dialer);
     dialer.cancelRetry?.();
     if (dialer.provedAtMs === undefined) dialer.connection?.close('it is not in the layout any more');
   }
@@ -254,6 +263,11 @@ class TcpNode implements TcpTransport {
 
   detourTo(node: NodeName): NodeName | undefined {
     return this.#live.get(node)?.via;
+  }
+
+  isFailing(node: NodeName): boolean {
+    const dialer = this.#dialers.get(node);
+    return dialer !== undefined && this.#otherWays.isFailing(dialer);
   }
 
   requireVersion(version: number): void {
@@ -320,6 +334,10 @@ class TcpNode implements TcpTransport {
 
   #dial(dialer: Dialer): void {
     if (this.#isStopping || this.#live.has(dialer.node) || (dialer.isProbe && dialer.connection)) return;
+    if (dialer.isMoving) {
+      dialer.cancelRetry = this.#options.clock.timer(this.#limits.backoffMinMs, () => this.#dial(dialer));
+      return;
+    }
     const { tls } = this.#options;
     const usesTls = tls !== undefined && (tls.mode === 'require' || dialer.offersTls);
     dialer.offersTls = false;
@@ -356,6 +374,20 @@ class TcpNode implements TcpTransport {
         dialer.cancelRetry?.();
         dialer.connection = connection;
         this.#proved(connection, dialer.node, version);
+      },
+    });
+  }
+
+  #connectTrial(peer: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void {
+    const purpose = { kind: 'trial', session: this.#session, number: 0, other: via ?? '' } as const;
+    this.#connector.connect({
+      ...(this.#stopAt(peer) as Stop),
+      relay: via && this.#stopAt(via),
+      intent: { purpose, mayProve: (version) => version >= TRIALS_SINCE },
+      onFailed: () => onEnd(),
+      onProved: (connection) => {
+        this.#open.add(connection);
+        onEnd(connection);
       },
     });
   }
@@ -433,9 +465,10 @@ class TcpNode implements TcpTransport {
     const link = this.#live.get(peer);
     const former = link?.main;
     const isOfFormer = purpose !== undefined && purpose.session === former?.purpose?.session;
+    const isWayAllowed = (): boolean => !purpose?.other || this.#mayRelay(purpose.other as NodeName, peer);
     const isWanted = {
-      main: () =>
-        !this.#isOutdated(connection, peer) && (!purpose?.other || this.#mayRelay(purpose.other as NodeName, peer)),
+      main: () => !this.#isOutdated(connection, peer) && isWayAllowed(),
+      trial: () => (!former || isOfFormer) && isWayAllowed(),
       bulk: () => link?.awaits(purpose as Purpose),
       relay: () => this.#mayCarry(peer, purpose?.other as NodeName),
     }[purpose?.kind ?? 'main']();
@@ -455,6 +488,12 @@ class TcpNode implements TcpTransport {
   #proved(connection: PeerConnection, peer: NodeName, version: number): void {
     this.#unproved.delete(connection);
     const { purpose } = connection;
+    if (purpose?.kind === 'trial') {
+      const way = `${peer} ${purpose.other}`;
+      this.#trials.get(way)?.close('the next trial has begun');
+      this.#trials.set(way, connection);
+      return;
+    }
     if (purpose?.kind === 'bulk') {
       this.#live.get(peer)?.attach(connection);
       return;
@@ -490,6 +529,7 @@ class TcpNode implements TcpTransport {
   #closed(connection: PeerConnection, reason: string, blamed: Rejection | undefined): void {
     this.#unproved.delete(connection);
     void connection.closed().then(() => this.#open.delete(connection));
+    if (connection.purpose?.kind === 'trial') return;
     const dialer = this.#dialerOf(connection);
     const { peer, remote } = connection;
     const link = peer && this.#live.get(peer);

@@ -112,6 +112,10 @@ export class WanTransport implements Transport {
     return delayMs === 0 && link.bytes === 0 ? this.#inner.send(to, message, lane) : link.send(message, delayMs);
   }
 
+  isFailing(node: NodeName): boolean {
+    return this.#inner.isFailing?.(node) ?? false;
+  }
+
   detourTo(node: NodeName): NodeName | undefined {
     return this.#detours.get(node) ?? this.#inner.detourTo(node);
   }

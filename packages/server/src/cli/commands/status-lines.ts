@@ -68,7 +68,7 @@ function linkLines({ peers, node }: Health, style: Style): string[] {
     if (!link) return [];
     const kinds = Object.entries(link.sentBytes).filter(([, bytes]) => bytes > 0);
     const largest = kinds.sort(([, one], [, other]) => other - one).slice(0, KINDS_SHOWN);
-    const isWell = link.fullForMs === 0 && link.via === null;
+    const isWell = link.fullForMs === 0 && link.via === null && !link.isFailing;
     return [
       [
         `${!reachable ? style('red', '○') : isWell ? style('green', '●') : style('yellow', '◐')} ${peer}`,

@@ -55,6 +55,9 @@ const HealthBody = model('Health', {
         bytesPerSecond: Type.Integer({ description: 'Over the last few seconds.' }),
         queuedBytes: Type.Integer({ description: "What waits in this node's memory for the link." }),
         fullForMs: Type.Integer({ description: 'For how long bulk data has had to wait for the link, or 0.' }),
+        isFailing: Type.Optional(
+          Type.Boolean({ description: 'Whether the peer is heard, but large data does not get through.' }),
+        ),
         via: nullable(
           Type.String({ description: 'The node that carries the connection while the direct link is down.' }),
         ),

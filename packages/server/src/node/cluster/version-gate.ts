@@ -80,6 +80,10 @@ export class VersionGate implements Transport {
     return !this.#waiting.has(to) && this.#inner.send(to, message, lane);
   }
 
+  isFailing(node: NodeName): boolean {
+    return this.#inner.isFailing?.(node) ?? false;
+  }
+
   detourTo(node: NodeName): NodeName | undefined {
     return this.#inner.detourTo(node);
   }

@@ -168,11 +168,12 @@ export class Links {
     };
   }
 
-  troubleOf(node: NodeName): Pick<LinkStatus, 'fullForMs' | 'via'> {
+  troubleOf(node: NodeName): Pick<LinkStatus, 'fullForMs' | 'via' | 'isFailing'> {
     const fullTicks = this.#bulk.get(node)?.sender.fullTicks ?? 0;
     return {
       fullForMs: fullTicks >= FULL_TICKS ? fullTicks * PING_MS : 0,
       via: this.#parts.transport.detourTo(node) ?? null,
+      isFailing: this.#parts.transport.isFailing?.(node) ?? false,
     };
   }
 

@@ -196,6 +196,8 @@ export interface LinkStatus {
   readonly fullForMs: number;
   /** The third node that carries the connection while the direct link is down. */
   readonly via: NodeName | null;
+  /** Whether the peer is heard, but large data does not get through. Only the end with the smaller name reports it. */
+  readonly isFailing: boolean;
 }
 
 export interface LayoutHealth extends LayoutChangeStatus {

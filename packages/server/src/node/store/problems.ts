@@ -8,6 +8,7 @@ type Dependencies = Pick<
   | 'adapterProblems'
   | 'clusterClock'
   | 'bootstrap'
+  | 'links'
   | 'localStore'
   | 'losses'
   | 'lostKeys'
@@ -38,6 +39,7 @@ export function problemsOf(context: Dependencies): readonly string[] {
       ? []
       : ['its store is being filled, and counts in no quorum until then']),
     ...refusals.map(([node, reason]) => `it cannot connect to ${node}: ${reason}`),
+    ...linkProblems(context),
     ...(aheadMs === 0
       ? []
       : [`its clock is ${durationText(aheadMs)} ${aheadMs > 0 ? 'ahead of' : 'behind'} the cluster's`]),
@@ -46,6 +48,11 @@ export function problemsOf(context: Dependencies): readonly string[] {
       : ['its disk returns other bytes than were written: replace it soon']),
     ...adapterProblems(),
   ];
+}
+
+function linkProblems({ links, peers }: Dependencies): readonly string[] {
+  const failing = [...peers.all()].filter(({ node }) => links.troubleOf(node).isFailing);
+  return failing.map(({ node }) => `large data does not cross its link to ${node}: check the MTU and packet loss`);
 }
 
 /** Formats a duration in the largest unit (s, min or h) of which it has at least two. */

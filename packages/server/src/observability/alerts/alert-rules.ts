@@ -71,6 +71,14 @@ export const ALERT_RULES: readonly AlertRule[] = [
     find: regionsAway,
   },
   {
+    name: 'MeridianLinkFailing',
+    severity: 'page',
+    forMs: 5 * MINUTE,
+    label: 'peer_region',
+    summary: 'large data does not cross a link to {}',
+    find: ({ node: { peers } }) => regionsOf(peers.filter(({ link }) => link.isFailing)),
+  },
+  {
     name: 'MeridianDiskFullSoon',
     severity: 'page',
     forMs: 15 * MINUTE,

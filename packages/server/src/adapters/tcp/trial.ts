@@ -1,0 +1,67 @@
+import { randomBytes } from 'node:crypto';
+import type { PeerConnection } from './peer-connection.ts';
+
+/** More than the largest packet, and less than TCP sends before its first acknowledgement. Compression cannot shorten it. */
+const LARGE = randomBytes(10 * 1024);
+/** An echo is late if it is still missing at the second look. At the third a new connection is made, because TCP repeats ever more rarely. */
+const ECHO_LOOKS = { late: 2, lost: 3 };
+
+/** Tests one way to a peer, on a connection that carries nothing else: large data crosses in both directions, once for each look. */
+export class Trial {
+  readonly #connect: (onEnd: (connection?: PeerConnection) => void) => void;
+  #connection: PeerConnection | undefined;
+  #isConnecting = false;
+  #isStopped = false;
+  #asked = 0;
+  #waitedLooks = 0;
+  /** For how many looks all echoes have come in time, counted from the first one. */
+  goodLooks = 0;
+  /** How many of its connections have failed, or could not be made. */
+  failures = 0;
+
+  constructor(connect: (onEnd: (connection?: PeerConnection) => void) => void) {
+    this.#connect = connect;
+  }
+
+  look(): void {
+    const connection = this.#connection;
+    if (connection?.isClosed) this.#fail();
+    else if (connection?.echoes === this.#asked) {
+      this.goodLooks += this.goodLooks === 0 ? 1 : 1 + this.#waitedLooks;
+      this.#ask(connection);
+    } else if (connection) {
+      if (++this.#waitedLooks >= ECHO_LOOKS.late) this.goodLooks = 0;
+      if (this.#waitedLooks >= ECHO_LOOKS.lost) this.#fail();
+    }
+    if (!this.#connection && !this.#isConnecting) this.#begin();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#connection?.close('its trial is over');
+  }
+
+  #begin(): void {
+    this.#isConnecting = true;
+    this.#connect((connection) => {
+      this.#isConnecting = false;
+      this.#connection = connection;
+      if (this.#isStopped) this.stop();
+      else if (connection) this.#ask(connection);
+      else this.#fail();
+    });
+  }
+
+  #ask(connection: PeerConnection): void {
+    this.#asked = connection.echoes + 1;
+    this.#waitedLooks = 0;
+    connection.askForEcho(LARGE);
+  }
+
+  #fail(): void {
+    this.#connection?.close('its trial has failed');
+    this.#connection = undefined;
+    this.goodLooks = 0;
+    this.failures += 1;
+  }
+}

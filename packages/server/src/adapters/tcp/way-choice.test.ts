@@ -1,0 +1,76 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { describe, expect, it } from 'vitest';
+import type { PeerConnection } from './peer-connection.ts';
+import type { PeerLink } from './peer-link.ts';
+import { Trial } from './trial.ts';
+import { WayChoice } from './way-choice.ts';
+
+/** Plays two minutes in which every handshake succeeds, but data crosses a way only while it `delivers`. Returns the changes of the way. */
+function movesIf(delivers: (way: string, second: number) => boolean): { way: string; second: number }[] {
+  let second = 0;
+  const connect = (way = 'direct') => {
+    let asked = 0;
+    let echoes = 0;
+    return {
+      askForEcho: () => void asked++,
+      close: () => {},
+      get echoes() {
+        if (delivers(way, second)) echoes = asked;
+        return echoes;
+      },
+    } as unknown as PeerConnection;
+  };
+  const choice = new WayChoice({
+    relays: () => ['first', 'second'] as NodeName[],
+    newTrial: (via) => new Trial((onEnd) => onEnd(connect(via))),
+  });
+  const moves = [];
+  for (let link = { bulk: connect() } as PeerLink; second < 120; second += 0.5) {
+    const better = choice.look(link, 0);
+    if (!better) continue;
+    link = { via: better.via, bulk: connect(better.via) } as PeerLink;
+    moves.push({ way: better.via ?? 'direct', second });
+  }
+  return moves;
+}
+
+describe('the way to a peer', () => {
+  it('goes around a link that fails, and returns soon after it is mended', () => {
+    const moves = movesIf((way, second) => way !== 'direct' || second >= 60);
+    expect(moves.map(({ way }) => way)).toEqual(['first', 'direct']);
+    expect(moves[0]?.second).toBeLessThan(5);
+    expect(moves[1]?.second).toBeLessThan(63);
+  });
+
+  it('is not blamed for a peer that was away', () => {
+    const choice = new WayChoice({ relays: () => [], newTrial: () => new Trial((onEnd) => onEnd()) });
+    const link = {} as PeerLink;
+    for (let silentLooks = 0; silentLooks < 10; silentLooks++) choice.look(link, silentLooks);
+    choice.look(link, 0);
+    expect(choice.isFailing).toBe(false);
+  });
+
+  it('passes over a relay that fails too', () => {
+    expect(movesIf((way) => way === 'second').map(({ way }) => way)).toEqual(['second']);
+  });
+
+  it('leaves a relay that begins to fail', () => {
+    const moves = movesIf((way, second) => way === 'second' || (way === 'first' && second < 30));
+    expect(moves.map(({ way }) => way)).toEqual(['first', 'second']);
+  });
+
+  it.each([
+    [2, 1],
+    [2, 2],
+    [3, 5],
+    [5, 10],
+  ])('stays away from a link that is down for %i s and up for %i s in turns', (down, up) => {
+    const moves = movesIf((way, second) => way !== 'direct' || second % (down + up) >= down);
+    expect(moves.at(-1)?.way).toBe('first');
+    expect(moves.at(-1)?.second).toBeLessThan(40);
+  });
+
+  it.each([2, 3, 10])('stays as it is if the peer pauses for %i s again and again', (pause) => {
+    expect(movesIf((_way, second) => second % (pause + 3) >= pause)).toEqual([]);
+  });
+});
