@@ -13,6 +13,7 @@ export const OTHER_KINDS: Readonly<Record<string, string>> = {
   laws: 'test/simulation/laws/run.ts',
   leases: 'test/simulation/leases/leases.ts',
   'lease-scenarios': 'test/simulation/leases/lease-scenarios.ts',
+  'slow-parts': 'test/simulation/slow-parts/twins.ts',
   backups: 'test/simulation/backups/backups.ts',
   'backup-months': 'test/simulation/backups/backup-months.ts',
   restores: 'test/simulation/backups/restores.ts',

@@ -23,6 +23,10 @@ export class Watcher {
     return new Set(this.#keys);
   }
 
+  has(key: string): boolean {
+    return this.#keys.has(key);
+  }
+
   /** Leaves its node for this one, and returns once it has caught up there. */
   connect(node: string): Promise<void> {
     return this.#open(node, 'ready', false);

@@ -6,7 +6,7 @@ import { CLUSTER, replayCommand } from '../kinds.ts';
 import { type Failure, Soak } from './soak.ts';
 
 /** The other kinds have only a fixed number of cases. */
-const KINDS = [CLUSTER, 'laws', 'leases', 'backups', 'backup-months', 'restores', 'engine'];
+const KINDS = [CLUSTER, 'laws', 'leases', 'slow-parts', 'backups', 'backup-months', 'restores', 'engine'];
 const SEED_MAX = 1_000_000;
 const { isTTY } = process.stderr;
 /** A terminal has one line that changes. A log gets a new line each time. */
