@@ -90,6 +90,24 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "a link to {{ $labels.peer_region }} is down, and a third node carries its traffic"
+      - alert: MeridianDiskSlow
+        expr: meridian_store_slow == 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "the disk or database of {{ $labels.node }} is much slower than the others"
+      - alert: MeridianNodeSlow
+        expr: meridian_node_slow == 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.node }} answers late: its processor is too busy, or its network is unsteady"
+      - alert: MeridianLinkUnsteady
+        expr: max by (peer) (meridian_link_unsteady) == 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "a link to {{ $labels.peer }} loses packets, or comes and goes"
       - alert: MeridianClockOff
         expr: meridian_clock_ahead_ms != 0
         for: 10m

@@ -117,3 +117,14 @@ tests:
     promql_expr_test:
       - { expr: 'count(ALERTS{alertname="MeridianLinkFull",alertstate="firing"})', eval_time: 30m, exp_samples: [{ labels: '{}', value: 1 }] }
       - { expr: 'count(ALERTS{alertname="MeridianLinkDetoured",alertstate="firing"})', eval_time: 30m, exp_samples: [{ labels: '{}', value: 1 }] }
+  - name: a slow disk, a slow node and an unsteady link
+    interval: 1m
+    input_series:
+      - { series: 'meridian_store_slow{node="throttled"}', values: '0x10 1x50' }
+      - { series: 'meridian_store_slow{node="hiccup"}', values: '0x28 1x2 0x30' }
+      - { series: 'meridian_node_slow{node="starved"}', values: '0x10 1x50' }
+      - { series: 'meridian_link_unsteady{node="us-1",peer="eu-1"}', values: '0x10 1x50' }
+    promql_expr_test:
+      - { expr: 'count(ALERTS{alertname="MeridianDiskSlow",alertstate="firing"})', eval_time: 30m, exp_samples: [{ labels: '{}', value: 1 }] }
+      - { expr: 'count(ALERTS{alertname="MeridianNodeSlow",alertstate="firing"})', eval_time: 30m, exp_samples: [{ labels: '{}', value: 1 }] }
+      - { expr: 'count(ALERTS{alertname="MeridianLinkUnsteady",alertstate="firing"})', eval_time: 30m, exp_samples: [{ labels: '{}', value: 1 }] }

@@ -14,6 +14,7 @@ import { REGISTER_MUTATIONS } from './registers.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
 import { RIGHTS_MUTATIONS } from './rights.ts';
 import { SHARING_MUTATIONS } from './sharing.ts';
+import { SLOW_PART_MUTATIONS } from './slow-parts.ts';
 import { STEP_MUTATIONS } from './steps.ts';
 import { TRANSACTION_MUTATIONS } from './transactions.ts';
 import { WATCH_MUTATIONS } from './watch.ts';
@@ -29,6 +30,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...STEP_MUTATIONS,
   ...READINESS_MUTATIONS,
   ...REGION_MUTATIONS,
+  ...SLOW_PART_MUTATIONS,
   ...COUNTER_MUTATIONS,
   ...LEASE_MUTATIONS,
   ...LAYOUT_MUTATIONS,

@@ -139,6 +139,8 @@ export const EXTRA = {
   lacksFormerData: 53,
   /** PING: losses of a majority, in the shape `toldLosses`. */
   losses: 54,
+  /** PING: how well the sender delivers, in the shape `toldGrades`. It is left out while all is well. */
+  grades: 55,
   /** REQUEST with a FETCH: what the sender has of these keys, in the shape `heldRows`. Sent only once all nodes know version 14. */
   held: 58,
   /** REQUEST with a MERGE of no rows: large records to fetch if they differ little, in the shape `changedKeys`. */
@@ -169,6 +171,11 @@ export type AnnouncedLayout = ValueOf<typeof announcedLayout>;
  * that phase.
  */
 export const announcedEpoch = tuple(whole, flag);
+/**
+ * Fields: what the sender's commits take in ms; the grades of its disk, of most of its links, and of the link to the receiver; and whether
+ * the trouble of that link is lasting.
+ */
+export const toldGrades = tuple(whole, whole, whole, whole, flag);
 /** An amount of data, as a number of keys and a number of bytes. */
 export const announcedSize = tuple(whole, whole);
 /**

@@ -38,3 +38,6 @@ export const SOUND_STORES_SINCE = 14;
 
 /** The first version whose replicas say what they have promised when they agree to a removal. No tombstone of a register goes without that. */
 export const REPORTED_PROMISES_SINCE = 14;
+
+/** From this version on, pings say how well their sender delivers. */
+export const GRADES_SINCE = 14;

@@ -15,6 +15,7 @@ import type { RequestLimits } from './service/request-limits.ts';
 import type { ServiceAccess } from './service/service.ts';
 import { isDamaged } from './store/readiness.ts';
 import { shareCommits } from './store/shared-store-nodes.ts';
+import { slowParts } from './store/slow-parts.ts';
 import { stalenessMs } from './store/staleness.ts';
 import { type BackgroundTask, backgroundTasks } from './wiring/background-tasks.ts';
 import { connectParts, type NodeParts } from './wiring/connect-parts.ts';
@@ -200,6 +201,7 @@ export class MeridianNode {
           localReads ? { name, held: this.#parts.heldLeases.in(id).length } : [],
         ),
       isWritable: writeProbe.isWritable,
+      slow: slowParts(context),
       isDamaged: isDamaged(context),
       openLosses: context.losses.open.length,
       clockAheadMs: context.clusterClock.ownAheadMs(),

@@ -59,6 +59,7 @@ const nodeFigures = {
   clockAheadMs: 0,
   isFilled: true,
   isWritable: true,
+  slow: { disk: false, node: false, links: [] },
   peers: [],
   namespacesWithoutBackup: ['local'],
   backups: [{ target: 'nightly', ageSeconds: null, problem: 'Cannot reach it.' }],

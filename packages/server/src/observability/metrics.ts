@@ -163,6 +163,13 @@ export class Metrics {
     this.#storeGauge('store_used_bytes', 'What this store takes on its disk', metrics, 'bytesUsed');
     this.#storeGauge('store_free_bytes', 'What is free on the disk of this store', metrics, 'bytesFree');
     add('store_writable', '0 while the disk is full or failing', (now) => (now.isWritable ? 1 : 0));
+    add('store_slow', '1 while its commits are much slower than those of the other stores', (now) =>
+      Number(now.slow.disk),
+    );
+    add('node_slow', '1 while this node answers most of its peers late', (now) => Number(now.slow.node));
+    this.#peerGauge('link_unsteady', '1 while the link loses packets, or comes and goes', metrics, (peer) =>
+      Number(metrics().slow.links.includes(peer.node)),
+    );
     this.#peerGauge('peer_reachable', '1 while the peer answers', metrics, (peer) => (peer.reachable ? 1 : 0));
     this.#peerGauge('peer_round_trip_ms', 'Round trip to the peer', metrics, (peer) => peer.rttMs);
     this.#peerGauge(

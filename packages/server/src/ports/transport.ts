@@ -48,6 +48,8 @@ export interface TransportHandler {
   onDown(node: NodeName, reason: string): void;
   /** Called when the node begins to refuse this one, for another reason than before, or does not any more (`undefined`). */
   onRefused?(node: NodeName, refusal: Refusal | undefined): void;
+  /** How well a node delivers: the lower, the better. The best is tried first as a relay. */
+  gradeOf?(node: NodeName): number;
   /** A fragment of a large message has arrived. It shows that the peer is alive, because its other messages have to wait. */
   onPartialMessage?(from: NodeName): void;
   /** The messages of one lane arrive in the order of sending. One may be missing or come twice. The handler may keep its byte arrays. */

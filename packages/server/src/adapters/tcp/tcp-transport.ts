@@ -413,9 +413,10 @@ class TcpNode implements TcpTransport {
   #relaysTo(node: NodeName): readonly NodeName[] {
     const ends = [this.#regionOf(this.#options.node), this.#regionOf(node)] as const;
     const isAtEnd = (relay: NodeName): number => Number(ends.includes(this.#regionOf(relay)));
+    const gradeOf = (relay: NodeName): number => this.#handler?.gradeOf?.(relay) ?? 0;
     return [...this.#live.keys()]
       .filter((relay) => relay !== node && this.#isDirect(relay) && this.#mayRelay(relay, node))
-      .sort((one, other) => isAtEnd(one) - isAtEnd(other));
+      .sort((one, other) => gradeOf(one) - gradeOf(other) || isAtEnd(one) - isAtEnd(other));
   }
 
   /** Whether the node has just been heard on a direct connection, so that this one can be a leg of a detour. */

@@ -87,6 +87,7 @@ export class WanTransport implements Transport {
         this.#findWays();
       },
       onRefused: (node, refusal) => handler.onRefused?.(node, refusal),
+      gradeOf: (node) => handler.gradeOf?.(node) ?? 0,
       onPartialMessage: (from) => {
         if (this.#canReceiveFrom(from)) handler.onPartialMessage?.(from);
       },

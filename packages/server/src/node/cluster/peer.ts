@@ -12,6 +12,8 @@ import type { AnnouncedLinks } from '@meridian/core/protocol/extra-fields';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Report } from '@meridian/core/replication/gc';
 import type { Refusal } from '../../ports/transport.ts';
+import { type Grade, WELL } from './grade.ts';
+import { LinkWatch } from './link-watch.ts';
 
 /** What this node knows about one other node: its connection, its distance, and the state of its store as it last reported it. */
 export class Peer {
@@ -20,6 +22,10 @@ export class Peer {
   readonly storeName: StoreName;
   readonly http: string;
   isUp = false;
+  readonly link: LinkWatch;
+  told: ToldGrades = ALL_WELL;
+  /** The monotonic time of the last sign that the peer's store may decide any key without announcing it, or is deciding one. */
+  decidingAtMs = Number.NEGATIVE_INFINITY;
   /** The problems that the peer reports for operators, as `problemsOf` words them. */
   problems: readonly string[] = [];
   troubledLinks: AnnouncedLinks = [];
@@ -100,13 +106,26 @@ export class Peer {
   /** How many keys and bytes the peer's store has received in the current change of the layout. */
   copied: Size = NOTHING;
 
-  constructor({ name, region, store, http }: LayoutNode) {
+  constructor({ name, region, store, http }: LayoutNode, isFar: boolean) {
+    this.link = new LinkWatch(isFar);
     this.node = name;
     this.region = region;
     this.storeName = store;
     this.http = http;
   }
 }
+
+/** What a peer has last said of itself (`Standing`), and of its link to this node. */
+export interface ToldGrades {
+  readonly commitMs: number;
+  readonly disk: Grade;
+  readonly links: Grade;
+  readonly link: Grade;
+  /** Whether the trouble of the link has gone on for a while. */
+  readonly isLasting: boolean;
+}
+
+export const ALL_WELL: ToldGrades = { commitMs: 0, disk: WELL, links: WELL, link: WELL, isLasting: false };
 
 /** Whether stores may differ in a way that no replication stream mends, as far as one node knows. A store's claims then prove too little. */
 export interface Unstreamed {

@@ -49,6 +49,7 @@ export class VersionGate implements Transport {
         else if (waiting.isRefused) handler.onRefused?.(node, undefined);
       },
       onRefused: (node, refusal) => handler.onRefused?.(node, refusal),
+      gradeOf: (node) => handler.gradeOf?.(node) ?? 0,
       onPartialMessage: (from) => {
         if (!this.#waiting.has(from)) handler.onPartialMessage?.(from);
       },

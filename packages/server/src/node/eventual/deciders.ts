@@ -1,10 +1,12 @@
 import { namespaceIdOf, type RecordKey, type RegionName } from '@meridian/core/base/ids';
 import { preferenceList, type Replica, shareRegion } from '@meridian/core/cluster/placement/by-distance';
+import { AWAY, WELL, worse } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
+import { compareRegions } from '../routing/by-grade.ts';
 import type { NodeContext } from '../store/context.ts';
 
 /**
- * In each region, one replica of a key is its **decider**: the first on the ring that is up. Whatever reads the key and then writes it goes
+ * In each region, one replica of a key is its **decider**: the first on the ring that is well. Whatever reads the key and then writes it goes
  * there, so the clients of a region are served as by one store. Nothing is elected. Each node goes by what it has heard, so two replicas
  * can both decide while one of them comes or goes (`handover.ts`).
  */
@@ -64,15 +66,18 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
       .filter(({ store }) => lists.every((replicas) => replicas.some((replica) => replica.store === store)))
       .map(({ store }) => ({ store, distance })),
   );
+  const ownGrade = context.store.shared?.isAnswering === false ? AWAY : peers.own.grade;
+  // The clients of a slow node go on reading in its region, so its slowness sends their writes to no other.
+  const farGradeMin = peers.own.grade;
   const ranked = holders
     .filter(({ store }) => store === self.store || peers.isStoreServing(store, holders.length === 1))
     .map(({ store, distance }) => {
       const peer = store === self.store ? undefined : peers.ofStore(store);
-      const isAway = peer ? peers.isQuiet(peer) : context.store.shared?.isAnswering === false;
+      const grade = peer ? worse(peers.gradeOf(peer), distance > 0 ? farGradeMin : WELL) : ownGrade;
       const isUnfit = peer ? !peer.isFilled || peers.isRetired(peer) : !isFitHere(context);
-      return { peer, isAway: Number(isAway), distance, isUnfit: Number(isUnfit) };
+      return { peer, grade, distance, isUnfit: Number(isUnfit) };
     })
-    .sort((one, other) => one.isAway - other.isAway || one.distance - other.distance || one.isUnfit - other.isUnfit)
+    .sort((one, other) => compareRegions(one, other) || one.isUnfit - other.isUnfit || one.grade - other.grade)
     .map(({ peer }) => peer);
   const here = ranked.indexOf(undefined);
   return { peers: (here < 0 ? ranked : ranked.slice(0, here)) as Peer[], endsHere: here >= 0 };

@@ -14,7 +14,7 @@ import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { changedSinceRead, hasWrittenSince, type KeyAccess } from '../store/next-record.ts';
 import { type DeciderContext, decidersIn, neighboursOf } from './deciders.ts';
-import { FETCH_MS, mayLagNeighbours, mergeFetched, untilNeighboursAreMet } from './neighbours.ts';
+import { FETCH_MS, hasStoodBack, mayLagNeighbours, mergeFetched, untilNeighboursAreMet } from './neighbours.ts';
 
 type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'lifecycle'>;
 
@@ -107,6 +107,7 @@ export class Handover {
   #noteRival(from: NodeName, keys: readonly RecordKey[]): void {
     const { clock, peers, self } = this.#context;
     const peer = peers.get(from);
+    if (peer) peer.decidingAtMs = clock.monotonicMs();
     if (peer && keys.some((key) => decidersIn(this.#context, key, self.region)[0]?.store === self.store))
       for (const node of peers.nodesOf(peer.storeName)) node.rivalAtMs = clock.monotonicMs();
   }
@@ -134,7 +135,8 @@ export class Handover {
         });
     };
     await untilNeighboursAreMet(this.#context, keys, request);
-    await mergeFetched(this.#context, await Promise.all(this.#neighboursOf(keys).map(ask)), request);
+    const rivals = this.#neighboursOf(keys).filter((peer) => !hasStoodBack(this.#context, peer));
+    await mergeFetched(this.#context, await Promise.all(rivals.map(ask)), request);
     return isHeard;
   }
 

@@ -4,9 +4,10 @@ import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import { AWAY, WELL } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
-import { SILENCE_MS, SUSPECT_MS } from '../runtime/limits.ts';
+import { SILENCE_MS, SUSPECT_MS, UNANSWERED_MS } from '../runtime/limits.ts';
 import { isDoneWithin } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { storeWithin } from '../store/readiness.ts';
@@ -29,12 +30,28 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
   if (!hasChoiceOfDecider(context, key)) return false;
   const [first, ...others] = decidersIn(context, key, self.region);
   if (others.length === 0) return false;
-  if (first?.store !== self.store) return true;
+  if (first?.store !== self.store || wasLate(context)) return true;
   const nowMs = clock.monotonicMs();
   // Other nodes may go on sending to the neighbour until they have noticed that this one is back.
   const isFresh = ({ freshAtMs, freshSinceMs = nowMs, rivalAtMs }: Peer): boolean =>
     freshAtMs !== undefined && nowMs - freshAtMs < SILENCE_MS && nowMs - Math.max(freshSinceMs, rivalAtMs) > SUSPECT_MS;
   return !others.every(({ store }) => peers.nodesOf(store).some(isFresh));
+}
+
+/** Whether this node has lately told the others that it answers late. */
+function wasLate({ clock, peers }: Pick<NodeContext, 'clock' | 'peers'>): boolean {
+  return peers.own.links !== WELL || clock.monotonicMs() - peers.own.lateAtMs < UNANSWERED_MS;
+}
+
+/**
+ * Whether a decider can do without a neighbour that answers late. Such a neighbour announces all that it decides, and waits for the
+ * answers. So it is left out for as long as it announces nothing.
+ */
+export function hasStoodBack(context: Pick<NodeContext, 'clock' | 'peers'>, { storeName }: Peer): boolean {
+  const { clock, peers } = context;
+  const isIdle = ({ told, decidingAtMs }: Peer): boolean =>
+    told.links !== WELL && clock.monotonicMs() - decidingAtMs > SUSPECT_MS;
+  return !wasLate(context) && peers.nodesOf(storeName).every(isIdle);
 }
 
 /** A node that has just started can be asked to decide before it has met its neighbours. It gives them a moment. */
@@ -93,14 +110,15 @@ export async function mergeFetched(
 
 /** Resolves with the first `needed` answers, or with fewer once all have answered or failed. */
 export function fetchFrom(
-  { calls, peers }: Pick<NodeContext, 'calls' | 'peers'>,
+  context: Pick<NodeContext, 'calls' | 'clock' | 'peers'>,
   neighbours: readonly Peer[],
   needed: number,
   keys: readonly RecordKey[],
   { requestId, deadline }: Pick<RunningRequest, 'requestId' | 'deadline'>,
 ): Promise<readonly RowEntries[]> {
+  const { calls, peers } = context;
   const asked = neighbours.filter(
-    (peer) => peer.isFilled && peer.isServing && peers.isLive(peer) && !peers.isQuiet(peer) && !peers.isRetired(peer),
+    (peer) => peer.isFilled && peers.gradeOf(peer) !== AWAY && !hasStoodBack(context, peer),
   );
   const timeoutMs = Math.ceil(Math.min(FETCH_MS, deadline.leftMs / 4));
   const answers: RowEntries[] = [];

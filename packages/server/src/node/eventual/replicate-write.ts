@@ -12,6 +12,7 @@ import {
   startWrite,
 } from '@meridian/core/replication/quorums/write';
 import { CallFailed } from '../cluster/calls.ts';
+import { VERY_SLOW } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Peers } from '../cluster/peers.ts';
 import type { Served } from '../routing/outcomes.ts';
@@ -67,7 +68,7 @@ export interface Confirmers {
 
 /**
  * Chooses who must confirm a write, before it is stored: a majority of `replicas`. If these are the replicas of one region and too few of
- * them are up, replicas of other regions stand in for the missing ones.
+ * them are up and prompt, replicas of other regions stand in for the missing ones.
  * @throws QUORUM_UNAVAILABLE
  */
 export function confirmersOf(
@@ -82,7 +83,9 @@ export function confirmersOf(
   const isUp = ({ store }: Replica): boolean =>
     (store === context.self.store && !isEverywhere) || isReachable(context, store, quorum.required);
   const reached = new Set(replicas.filter(isUp).map(({ store }) => store));
-  if (isEnough(quorum, reached)) return { replicas, quorum };
+  const isPrompt = (store: StoreName): boolean =>
+    store === context.self.store || context.peers.gradeOfStore(store) !== VERY_SLOW;
+  if (isEnough(quorum, isEverywhere ? reached : new Set([...reached].filter(isPrompt)))) return { replicas, quorum };
   const widened = isEverywhere ? undefined : withStandIns(context, key, quorum);
   if (widened && widened.replicas.filter(isUp).length >= quorum.required) return widened;
   const missing = replicas.filter(({ store }) => !reached.has(store));

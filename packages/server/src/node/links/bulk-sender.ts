@@ -82,6 +82,8 @@ export class BulkSender {
   #hasWaited = false;
   /** For how many ticks in a row data had to wait for the link. */
   fullTicks = 0;
+  /** For how many ticks in a row data was on its way, and none was confirmed. */
+  stuckTicks = 0;
 
   constructor(parts: BulkParts) {
     this.#parts = parts;
@@ -161,6 +163,7 @@ export class BulkSender {
     const sample = { sentAtMs, arrivedAtMs: this.#ageMs(), receivedBytes };
     if (receivedBytes === 0) this.#window?.onUrgentSample(sample);
     if (receivedBytes < this.#receivedBytes || receivedBytes > this.#sentBytes) return;
+    if (receivedBytes > this.#receivedBytes) this.stuckTicks = 0;
     this.#receivedBytes = receivedBytes;
     this.#window?.onSample(sample);
     this.#pumpAndTell();
@@ -173,6 +176,7 @@ export class BulkSender {
     this.#endsAtLastTick = [...this.#endsAt];
     this.fullTicks = this.#hasWaited ? this.fullTicks + 1 : 0;
     this.#hasWaited = this.#queues.size > 0;
+    if (this.#sentBytes > this.#receivedBytes) this.stuckTicks += 1;
     if (this.#sentBytes > this.#receivedBytes || ++this.#idleTicks >= IDLE_TICKS) this.#mark();
   }
 

@@ -21,6 +21,8 @@ import { FLOW, type Flow, flowOf, trafficOf } from './traffic.ts';
 const NEAR_URGENT_BYTES_MAX = 64 * 1024;
 /** A link counts as full once data has waited for it for so many ticks in a row. */
 const FULL_TICKS = 6;
+/** Even the thinnest link confirms some of its data within so many ticks. */
+const STUCK_TICKS = 4;
 /** The weight of the last tick in the average rate, which so covers a few seconds. */
 const RATE_SMOOTHING = 0.25;
 
@@ -86,6 +88,7 @@ export class Links {
         handler.onDown(node, reason);
       },
       onRefused: (node, refusal) => handler.onRefused?.(node, refusal),
+      gradeOf: (node) => handler.gradeOf?.(node) ?? 0,
       onPartialMessage: (from) => handler.onPartialMessage?.(from),
       onMessage: (from, message) => this.#onMessage(from, message, handler),
     });
@@ -145,6 +148,11 @@ export class Links {
   /** Whether messages of this flow are late from the peer because of the link. They are not lost, so they must not be asked for again. */
   isArriving(node: NodeName, flow: Flow): boolean {
     return this.#bulk.get(node)?.receiver.isArriving(flow) ?? false;
+  }
+
+  /** Whether bulk data is on its way to the peer, and none of it arrives. */
+  isStuck(node: NodeName): boolean {
+    return (this.#bulk.get(node)?.sender.stuckTicks ?? 0) >= STUCK_TICKS;
   }
 
   isArrivingFromAny(flow: Flow): boolean {

@@ -41,5 +41,10 @@ export function gatewayOf(context: Dependencies, key: RecordKey, region: RegionN
   return replicas
     .map(({ store }) => store)
     .filter((store) => store === self.store || peers.isStoreServing(store))
-    .sort((one, other) => Number(isFilled(other)) - Number(isFilled(one)) || compareKeys(one, other))[0];
+    .sort(
+      (one, other) =>
+        Number(isFilled(other)) - Number(isFilled(one)) ||
+        peers.gradeOfStore(one) - peers.gradeOfStore(other) ||
+        compareKeys(one, other),
+    )[0];
 }

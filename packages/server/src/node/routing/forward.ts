@@ -1,7 +1,6 @@
 import { type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { Shape } from '@meridian/core/base/shape';
-import { preferenceList, type Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { Call } from '@meridian/core/protocol/calls';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -10,6 +9,7 @@ import { noReplicaReached, outcomeUnknown } from '../runtime/errors.ts';
 import { firstSuccess, roundMs } from '../runtime/timing.ts';
 import type { Hop } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
+import { replicasByGrade } from './by-grade.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self'>;
 
@@ -48,7 +48,7 @@ export async function forwardRead<Result>(
   request: RunningRequest,
 ): Promise<Forwarded<Result>> {
   let refusal: unknown;
-  const attempts = [...targetsOf(context, key)].map((peer) => ({
+  const attempts = [...targetsOf(context, key, request.level)].map((peer) => ({
     patienceMs: forwardPatienceFor(peer),
     run: async () => {
       try {
@@ -78,7 +78,7 @@ export async function forwardWrite<Result>(
   key: RecordKey,
   request: RunningRequest,
   ask: (peer: Peer) => Promise<Result>,
-  targets: Iterable<Peer> = targetsOf(context, key),
+  targets: Iterable<Peer> = targetsOf(context, key, request.level),
 ): Promise<Forwarded<Result>> {
   const { catalog, metrics } = context;
   metrics.writesPassedOn += 1;
@@ -99,18 +99,11 @@ export async function forwardWrite<Result>(
   throw refusal ?? noReplicaReached(catalog.replicas(key), 'Nothing was written.');
 }
 
-/**
- * Yields one node for each replica, nearest first. Replicas that have gone quiet, and may just have stopped, come last. Whether a replica
- * can serve is checked only when the caller asks for the next one.
- */
-export function* targetsOf({ catalog, peers, self }: Dependencies, key: RecordKey): Generator<Peer> {
-  const replicas = preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region));
-  const isHeard = ({ store }: Replica): boolean => {
-    const peer = peers.ofStore(store);
-    return peer !== undefined && !peers.isQuiet(peer);
-  };
-  const heard = replicas.filter(isHeard);
-  for (const { store } of [...heard, ...replicas.filter((replica) => !heard.includes(replica))])
+/** Yields one node for each replica, the best first. Whether a replica can serve is checked only when the caller asks for the next one. */
+export function* targetsOf(context: Dependencies, key: RecordKey, level?: RunningRequest['level']): Generator<Peer> {
+  const { peers } = context;
+  const replicas = replicasByGrade(context, key, level === 'quorum' || level === 'strong');
+  for (const { store } of replicas)
     if (peers.isStoreServing(store, replicas.length === 1)) yield peers.ofStore(store) as Peer;
 }
 

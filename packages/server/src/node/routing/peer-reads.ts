@@ -1,5 +1,4 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { preferenceList } from '@meridian/core/cluster/placement/by-distance';
 import { READ, type ReadResult, readResult } from '@meridian/core/protocol/calls';
 import { vectorEntries } from '@meridian/core/protocol/vector-entries';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
@@ -9,13 +8,14 @@ import { HEDGE_MS } from '../runtime/limits.ts';
 import { roundMs } from '../runtime/timing.ts';
 import type { Hop } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
+import { replicasByGrade } from './by-grade.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'self' | 'sharedCalls'>;
 
-/** One node for each other live replica, nearest first. Stores that are being bootstrapped come last, as they may lack the key. */
+/** One node for each other live replica, the best first. Stores that are being bootstrapped come last, as they may lack the key. */
 export function liveReplicas(context: Dependencies, key: RecordKey): Peer[] {
-  const { catalog, peers, self } = context;
-  return preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region))
+  const { peers, self } = context;
+  return replicasByGrade(context, key, false)
     .filter(({ store }) => store !== self.store && peers.isStoreLive(store))
     .map(({ store }) => peers.ofStore(store) as Peer)
     .sort((a, b) => Number(b.isFilled) - Number(a.isFilled));

@@ -1,6 +1,7 @@
 import type { NodeContext } from './context.ts';
 import { storesIn } from './losses.ts';
 import { whyOutside } from './readiness.ts';
+import { slowParts } from './slow-parts.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -33,6 +34,7 @@ export function problemsOf(context: Dependencies): readonly string[] {
   return [
     ...(outside === undefined ? absenceProblem(context) : [`it ${outside}`]),
     ...storeProblem(context),
+    ...slowProblems(context),
     ...lostKeysProblem(context),
     ...lossProblem(context),
     ...(bootstrap.isBootstrapped() || outside !== undefined
@@ -85,6 +87,18 @@ function lossProblem({ losses: { open } }: Dependencies): readonly string[] {
   if (open.length === 0) return [];
   return [
     `acknowledged writes may be lost with most or all of their replicas${named(storesIn(open))}, and such strong keys are refused; to go on: meridian layout accept-loss`,
+  ];
+}
+
+function slowProblems(context: Dependencies): readonly string[] {
+  const { disk, node, links } = slowParts(context);
+  const part = context.store.shared ? 'database' : 'disk';
+  return [
+    ...(disk && storeProblem(context).length === 0
+      ? [`its ${part} is much slower than those of the other stores`]
+      : []),
+    ...(node ? ['it answers late or comes and goes: its processor is too busy, or its network is unsteady'] : []),
+    ...links.map((peer) => `its link to ${peer} is unsteady: it loses packets, or comes and goes`),
   ];
 }
 

@@ -1,12 +1,13 @@
+import { WELL } from '../cluster/grade.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from './context.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'localStore' | 'log' | 'store'>;
+type Dependencies = Pick<NodeContext, 'clock' | 'localStore' | 'log' | 'peers' | 'store'>;
 
 /** How often a test write is made to a store that refused one, so that it recovers without waiting for a client. */
 const TRY_AGAIN_MS = 2_000;
 
-/** Notices when this node's store stops taking writes, or takes seconds for each, and probes it until it takes them again. The log reports both. */
+/** Notices when this node's store stops taking writes, and says so in the log. It probes a store that fails or is slow until it is well. */
 export class WriteProbe {
   readonly #context: Dependencies;
   /** When the store was first seen to take no writes. */
@@ -29,9 +30,22 @@ export class WriteProbe {
   }
 
   onTick(): void {
-    const { clock, log, localStore } = this.#context;
+    const { clock, log, localStore, peers } = this.#context;
     const nowMs = clock.monotonicMs();
-    localStore.stalls.onTick();
+    this.#report(nowMs);
+    const isSlow = localStore.isStalled || peers.own.isCommitLate || peers.own.disk.grade !== WELL;
+    const isDue = isSlow ? !this.#isTrying : !this.isWritable && nowMs - this.#triedAtMs >= TRY_AGAIN_MS;
+    if (!this.#isAnswering || !isDue) return;
+    this.#triedAtMs = nowMs;
+    this.#isTrying = true;
+    const tried = localStore.tryWriting().finally(() => {
+      this.#isTrying = false;
+    });
+    inBackground(log, 'making a test write', tried);
+  }
+
+  #report(nowMs: number): void {
+    const { log, localStore } = this.#context;
     if (this.isWritable) {
       if (this.#brokenAtMs === undefined) return;
       log.info({ afterMs: Math.round(nowMs - this.#brokenAtMs) }, 'the store takes writes again');
@@ -44,13 +58,5 @@ export class WriteProbe {
         localStore.failure ?? (localStore.isStalled ? 'the disk is stalled' : 'the database does not answer');
       log.warn({ reason }, 'the store takes no writes');
     }
-    const isDue = localStore.isStalled ? !this.#isTrying : nowMs - this.#triedAtMs >= TRY_AGAIN_MS;
-    if (!this.#isAnswering || !isDue) return;
-    this.#triedAtMs = nowMs;
-    this.#isTrying = true;
-    const tried = localStore.tryWriting().finally(() => {
-      this.#isTrying = false;
-    });
-    inBackground(log, 'making a test write', tried);
   }
 }

@@ -4,6 +4,7 @@ import { PHASE_RULES } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
 import type { View } from '@meridian/core/replication/watch/position';
+import { AWAY, type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import { replicasPerRegion } from '../store/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -87,7 +88,7 @@ export class Views {
     const stores = placement.allStores().filter(({ region }) => replicasPerRegion(namespace, region) > 0);
     const ids = stores.flatMap((store) => this.#idOf(store.name) ?? []);
     const usable = ids.filter((id) => this.#isUsable(storeNameOf(id)));
-    const state = `${catalog.fingerprint} ${ids.join()} ${this.#serversOf(usable)}`;
+    const state = `${catalog.fingerprint} ${ids.join()} ${this.#serversOf(usable)} ${usable.map((id) => this.#gradeOf(storeNameOf(id))).join()}`;
     if (before?.state === state) return before.view;
     const [region, assigned] = this.#assign(namespace, usable, before?.region);
     const view = this.#viewOf(namespace, ids, assigned);
@@ -122,6 +123,13 @@ export class Views {
     return named.join();
   }
 
+  /** A move has its cost, so a missed ping is no reason for one. Nor does a node leave its own store for being slow. */
+  #gradeOf(name: StoreName): Grade {
+    const { self, peers } = this.#context;
+    const peer = name === self.store ? undefined : peers.ofStore(name);
+    return peer ? peers.pastGradeOf(peer) : WELL;
+  }
+
   #isUsable(name: StoreName): boolean {
     const { self, store, localStore, peers, clock } = this.#context;
     if ((this.#shunnedUntilMs.get(name) ?? Number.NEGATIVE_INFINITY) > clock.monotonicMs()) return false;
@@ -143,15 +151,20 @@ export class Views {
       .filter((name) => replicasPerRegion(namespace, name) > 0);
     const idOf = new Map(usable.map((id) => [storeNameOf(id), id]));
     const side = this.#servingSide();
-    for (const region of holding.toSorted((one, other) => distance(one) - distance(other))) {
-      const assigned: StoreId[] = [];
-      while (assigned.length < PARTITIONS) {
-        const replicas = catalog.replicasAt(namespace, assigned.length as Partition, side);
-        const source = replicas.find((replica) => replica.region === region && idOf.has(replica.store));
-        if (!source) break;
-        assigned.push(idOf.get(source.store) as StoreId);
+    const grades = new Map([...idOf.keys()].map((name) => [name, this.#gradeOf(name)]));
+    for (const gradeMax of [SLOW, VERY_SLOW]) {
+      for (const region of holding.toSorted((one, other) => distance(one) - distance(other))) {
+        const assigned: StoreId[] = [];
+        while (assigned.length < PARTITIONS) {
+          const replicas = catalog.replicasAt(namespace, assigned.length as Partition, side);
+          const upTo = (grade: number) =>
+            replicas.find((one) => one.region === region && (grades.get(one.store) ?? AWAY) <= grade);
+          const source = upTo(WELL) ?? upTo(gradeMax);
+          if (!source) break;
+          assigned.push(idOf.get(source.store) as StoreId);
+        }
+        if (assigned.length === PARTITIONS) return [region, assigned];
       }
-      if (assigned.length === PARTITIONS) return [region, assigned];
     }
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',

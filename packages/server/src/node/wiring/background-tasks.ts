@@ -2,6 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { FLOW } from '../links/traffic.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { inBackground, sleep } from '../runtime/timing.ts';
+import { gradeParts } from '../store/slow-parts.ts';
 import type { NodeParts } from './connect-parts.ts';
 
 /** How long a stopping node waits for its peers to receive its last writes and replies, and to redirect their requests. */
@@ -30,6 +31,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     context.peers,
     context.links,
     context.absence,
+    { onTick: () => gradeParts(context) },
     parts.catalogWatch,
     parts.service.drops,
     parts.writeProbe,

@@ -87,6 +87,7 @@ export function buildContext(
     onOwnWriteMissing: later.onOwnWriteMissing,
     onDamaged: later.onDamaged,
     deltasFromBytes: links.limits.deltasFromBytes,
+    monotonicMs: () => clock.monotonicMs(),
     pause: (ms) => sleep(clock, ms),
     onGrowth: (growth) => storeChunks.onGrowth(growth),
     onBrokenInvariant: ({ message }) => log.error({ reason: message }, 'a write was stopped before it stored anything'),

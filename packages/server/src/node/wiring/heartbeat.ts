@@ -26,6 +26,7 @@ import { problemsOf } from '../store/problems.ts';
 import { notedPromise } from '../store/promise-note.ts';
 import { lacksFormerData, stepsAside } from '../store/readiness.ts';
 import { reportOthersProgress } from '../store/shared-store-nodes.ts';
+import { gradesFor } from '../store/slow-parts.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -216,7 +217,12 @@ export class Heartbeat {
     ];
     this.#context.links.send(
       peer.node,
-      withExtras(ping, [[EXTRA.claims, [number, since, changes]], ...state, ...more]),
+      withExtras(ping, [
+        [EXTRA.claims, [number, since, changes]],
+        ...state,
+        ...gradesFor(this.#context, peer),
+        ...more,
+      ]),
     );
     return wallMs;
   }

@@ -3,6 +3,7 @@ import { EXTRA, extraOf, requestEpoch } from '@meridian/core/protocol/extra-fiel
 import * as wire from '@meridian/core/protocol/messages';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { Refusal, TransportHandler } from '../../ports/transport.ts';
+import { AWAY } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { LayoutNews } from '../layout/rebalance/layout-news.ts';
 import type { CatalogWatch } from '../namespaces/catalog-watch.ts';
@@ -87,6 +88,11 @@ export class PeerMessages implements TransportHandler {
   onRefused(node: NodeName, refusal: Refusal | undefined): void {
     const peer = this.#context.peers.get(node);
     if (peer) this.#context.refusals.note(peer, refusal);
+  }
+
+  gradeOf(node: NodeName): number {
+    const peer = this.#context.peers.get(node);
+    return peer ? this.#context.peers.gradeOf(peer) : AWAY;
   }
 
   onPartialMessage(from: NodeName): void {

@@ -36,7 +36,7 @@ export function connectRegisters(context: NodeContext, { random }: NodeOptions) 
   });
   const leaseView = new LeaseView(context, knownStores);
   const grants: Grantor = new (store.shared ? SharedGrants : Grants)(context, leaseView, random);
-  const heldLeases = new HeldLeases(context, leaseView, random, () => acceptor.commits.isSlow);
+  const heldLeases = new HeldLeases(context, leaseView, random);
   const acceptor = new DurableAcceptor(
     context,
     knownStores,

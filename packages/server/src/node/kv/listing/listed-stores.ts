@@ -3,6 +3,8 @@ import type { RegionName, StoreName } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
 import { isEnough } from '@meridian/core/cluster/placement/quorum';
+import { type Grade, SLOW, WELL } from '../../cluster/grade.ts';
+import type { Peer } from '../../cluster/peer.ts';
 import { quorumUnavailable } from '../../runtime/errors.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import { replicasPerRegion } from '../../store/catalog.ts';
@@ -32,6 +34,8 @@ export function storesToAsk(
     (store === self.store ? context.store.shared?.isAnswering !== false : peers.ofStore(store)?.isServing === true);
   const isLive = (store: StoreName): boolean =>
     !failed?.has(store) && (store === self.store || peers.isStoreLive(store));
+  const hasGrade = (gradeMax: Grade) => (store: StoreName) =>
+    isWell(store) && (store === self.store || peers.pastGradeOf(peers.ofStore(store) as Peer) <= gradeMax);
   const holders = placement.layout.regions.filter(({ name }) => replicasPerRegion(namespace, name) > 0);
   if (options.level === 'quorum') {
     const live = holders
@@ -43,12 +47,14 @@ export function storesToAsk(
   }
   const distance = (region: RegionName): number => (region === self.region ? -1 : peers.rttMs(region));
   const nearestFirst = [...holders].sort((a, b) => distance(a.name) - distance(b.name));
-  // Prefer stores that are bootstrapped and whose database answers, then any bootstrapped stores. The last resort is a store that is still being
-  // bootstrapped, although it lacks some keys.
-  for (const isEnough of [isWell, isBootstrapped, () => true]) {
+  // Prefer stores that are not very slow, then those whose database answers, then any bootstrapped stores. The last resort is a store that
+  // is still being bootstrapped, although it lacks some keys.
+  for (const tests of [[hasGrade(WELL), hasGrade(SLOW)], [isWell], [isBootstrapped], [() => true]]) {
     for (const region of nearestFirst) {
-      const live = region.stores.map(({ name }) => name).filter((store) => isLive(store) && isEnough(store));
-      if (coversRegion(context, namespace, region.name, new Set(live), region.stores.length)) return live;
+      const live = tests
+        .map((isEnough) => region.stores.map(({ name }) => name).filter((store) => isLive(store) && isEnough(store)))
+        .find((stores) => coversRegion(context, namespace, region.name, new Set(stores), region.stores.length));
+      if (live) return live;
     }
   }
   throw new MeridianError(

@@ -2,6 +2,7 @@ import { BoundedMap } from '@meridian/core/base/bounded-map';
 import { type NamespaceId, type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import { AWAY, WELL } from '../../cluster/grade.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../store/context.ts';
 
@@ -99,13 +100,14 @@ export class HotKeys {
     const { catalog, peers } = this.#context;
     const others = catalog.replicas(key).flatMap(({ store }) => peers.nodesOf(store));
     const unknown = others.filter(
-      (peer) => peers.isLive(peer) && this.#notices.distanceMs(namespaceIdOf(key), peer.node) === undefined,
+      (peer) =>
+        peers.gradeOf(peer) <= peers.own.grade && this.#notices.distanceMs(namespaceIdOf(key), peer.node) === undefined,
     );
     return Math.max(0, ...unknown.map(({ nearestRttMs = 0 }) => nearestRttMs + DISTANCE_STEP_MS));
   }
 
   /**
-   * Returns the meeting node, which is the live node nearest to a majority and to the other replicas, or `undefined` if this node is it. For a
+   * Returns the meeting node, or `undefined` if this node is it. Of those with the best grade, it is nearest to all replicas. For a
    * request on a single key, it is chosen among the replicas of that key. It gets the values of other nodes' clients, so it always lies in
    * a region of the namespace. A node outside these regions gets `undefined` only if it knows no such node.
    */
@@ -116,17 +118,19 @@ export class HotKeys {
       localStore.isStalled || localStore.failure !== undefined || !catalog.isPlacedIn(namespace, self.region);
     const distanceOf = (node: NodeName): number | undefined => this.#notices.distanceMs(namespace, node);
     const stepOf = (node: NodeName): number =>
-      node === self.node && isUnfit
-        ? Number.POSITIVE_INFINITY
-        : Math.floor((distanceOf(node) ?? Number.POSITIVE_INFINITY) / DISTANCE_STEP_MS);
+      Math.floor((distanceOf(node) ?? Number.POSITIVE_INFINITY) / DISTANCE_STEP_MS);
     let best: Peer | undefined;
+    let bestGrade = isUnfit ? AWAY : peers.own.grade;
     for (const peer of peers.all()) {
-      if (!peers.isLive(peer) || peers.isQuiet(peer) || !peer.isServing || distanceOf(peer.node) === undefined)
-        continue;
+      // A node with bad links often misses the pings of the meeting node. Choosing another would make the two compete.
+      const isOnlyUnheard = peers.own.links !== WELL && peer.isUp && peer.isServing && peers.isQuiet(peer);
+      const grade = isOnlyUnheard ? peers.pastGradeOf(peer) : peers.gradeOf(peer);
+      if (grade === AWAY || distanceOf(peer.node) === undefined) continue;
       if (!catalog.isPlacedIn(namespace, peer.region)) continue;
       if (key && !catalog.replicas(key).some(({ store }) => store === peer.storeName)) continue;
       const other = best?.node ?? self.node;
-      if (stepOf(peer.node) < stepOf(other) || (stepOf(peer.node) === stepOf(other) && peer.node < other)) best = peer;
+      const order = grade - bestGrade || stepOf(peer.node) - stepOf(other);
+      if (order < 0 || (order === 0 && peer.node < other)) [best, bestGrade] = [peer, grade];
     }
     return best;
   }

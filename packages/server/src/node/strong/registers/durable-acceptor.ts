@@ -22,7 +22,6 @@ import { type Ballot, compareBallots, sameBallot, ZERO_BALLOT } from '@meridian/
 import { type Floor, NO_FLOOR, stateAbove } from '@meridian/core/consensus/paxos/floor';
 import type { AddChosen } from '@meridian/core/consensus/paxos/merge-register';
 import type { Accept, Prepare, Query, Question, Reply } from '@meridian/core/consensus/paxos/messages';
-import { acceptsNotes } from '@meridian/core/consensus/paxos/messages';
 import { withReaders } from '@meridian/core/consensus/paxos/readers';
 import { EMPTY_REGISTER, type RegisterState, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { assertFollows } from '@meridian/core/consensus/paxos/register-invariants';
@@ -32,12 +31,10 @@ import type { RecordWrite, UpdateView } from '../../../ports/store.ts';
 import { Deadline } from '../../runtime/deadline.ts';
 import { notReady } from '../../runtime/errors.ts';
 import { LEASE_HELD_MS, RECORD_BYTES_MAX } from '../../runtime/limits.ts';
-import { wasEverHeld } from '../../store/backup-holds.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { untilReady } from '../../store/readiness.ts';
 import { floorOf } from '../../store/register-floors.ts';
 import { asMeridianError } from '../../store/store-errors.ts';
-import { CommitWatch } from './commit-watch.ts';
 import type { KnownStores } from './known-stores.ts';
 import { expanded, leaveOutKnownValues } from './known-values.ts';
 
@@ -73,7 +70,6 @@ const nothing = (): void => undefined;
  * 4. No question is answered about a key whose loss waits for an operator (`Losses`).
  */
 export class DurableAcceptor {
-  readonly commits: CommitWatch;
   readonly #context: Dependencies;
   readonly #stores: KnownStores;
   readonly #addChosen: AddChosen;
@@ -87,7 +83,6 @@ export class DurableAcceptor {
     mayAccept: (key: RecordKey, value: RegisterValue | null) => boolean,
     readersOf: (key: RecordKey) => readonly StoreId[] | undefined,
   ) {
-    this.commits = new CommitWatch(context.clock);
     this.#readersOf = readersOf;
     this.#mayAccept = mayAccept;
     this.#context = context;
@@ -174,13 +169,7 @@ export class DurableAcceptor {
       // If handling a message fails, its reply stays `undefined`.
       answering.push(reply.then(taken, nothing));
     }
-    if (answering.length > 0) {
-      // A write that a backup holds back says nothing about the disk.
-      const commits = changes.some(acceptsNotes) && wasEverHeld(this.#context.store) ? undefined : this.commits;
-      commits?.onBegin();
-      await Promise.all(answering);
-      commits?.onEnd();
-    }
+    if (answering.length > 0) await Promise.all(answering);
     // Other processes of a shared store grant leases too, so reload the list of leases if the cached copy is too old.
     const reading = this.#context.store.shared?.refreshNotes(LEASE_HELD_MS);
     if (reading) await reading.catch(asMeridianError);

@@ -11,6 +11,7 @@ import {
 import type { CancelTimer, Clock } from '../../../ports/clock.ts';
 import { givenUp } from '../../runtime/errors.ts';
 import { CHANGE_BYTES_PENDING_MAX } from '../../runtime/limits.ts';
+import { hasWaitedTooLong, type InQueue } from '../../runtime/waiting.ts';
 import { GaveWay } from '../registers/proposing/operation-run.ts';
 import { type Ended, tooLate } from './coordinator.ts';
 import type { NamespaceCall } from './parts.ts';
@@ -22,8 +23,8 @@ const TOGETHER_MAX = 32;
 export interface Queued {
   readonly transaction: Transaction;
   readonly call: NamespaceCall;
-  /** Whether the transaction must run on this node, because it was forwarded here, or because forwarding it has failed. */
-  readonly isForwarded: boolean;
+  /** Whether it runs on this node. That is so unless its keys are hot; for one that was forwarded, unless this node is slow; and once forwarding has failed, always. */
+  readonly stays: 'unless-hot' | 'unless-slow' | 'always';
 }
 
 /** Runs a batch of transactions in one attempt. Returns an outcome for each, or `undefined` if another node should run the batch. */
@@ -33,7 +34,7 @@ export interface Answered extends Pick<Ended, 'values'> {
   readonly outcome: TransactionOutcome;
 }
 
-interface Job extends Queued {
+interface Job extends Queued, InQueue {
   readonly keys: readonly RecordKey[];
   readonly bytes: number;
   readonly outcome: PromiseWithResolvers<Answered | undefined>;
@@ -74,7 +75,14 @@ export class TransactionQueue {
         'Too many transactions wait at this node. Nothing was written. Try again later.',
       );
     const keys = keysOf(transaction).map((key) => recordKey(call.namespace, key));
-    const job: Job = { ...queued, keys, bytes, outcome: Promise.withResolvers() };
+    const job: Job = {
+      ...queued,
+      deadline: call.deadline,
+      hadMs: call.deadline.leftMs,
+      keys,
+      bytes,
+      outcome: Promise.withResolvers(),
+    };
     this.#waiting.push(job);
     this.#startSoon();
     this.#bytes += bytes;
@@ -115,6 +123,17 @@ export class TransactionQueue {
     for (const group of new Set(groupOf.values())) void this.#work(group);
   }
 
+  #shed(): void {
+    if (!this.#waiting.some(({ cancelTimer }) => cancelTimer)) return;
+    const lastOf = new Map(this.#waiting.flatMap((job) => job.keys.map((key) => [key, job] as const)));
+    this.#waiting = this.#waiting.filter((job) => {
+      if (!job.keys.some((key) => hasWaitedTooLong(job, lastOf.get(key) as Job))) return true;
+      job.cancelTimer?.();
+      job.outcome.reject(tooLate(job.call));
+      return false;
+    });
+  }
+
   #giveUp(job: Job): void {
     this.#waiting = this.#waiting.filter((other) => other !== job);
     job.outcome.reject(tooLate(job.call));
@@ -142,6 +161,7 @@ export class TransactionQueue {
       else for (const job of jobs) job.outcome.reject(error);
     }
     for (const key of keys) this.#busy.delete(key);
+    this.#shed();
     this.#startSoon();
   }
 }

@@ -11,6 +11,7 @@ import {
 import { type TransactCall, type TransactResult, transactResult } from '@meridian/core/protocol/calls';
 import type { Request } from '@meridian/core/protocol/messages';
 import { CallFailed } from '../../cluster/calls.ts';
+import { WELL } from '../../cluster/grade.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import { forwardWrite, NOTHING_DONE } from '../../routing/forward.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
@@ -68,9 +69,9 @@ export class TransactionRouting {
       return (await this.#atMeeting(transaction, call)) ?? this.#atReplica(transaction, call, first);
     const mayStay = !isHot || this.#turns.has(turnOf(transaction, call)) || !this.#hotKeys.meetingPeer(call.namespace);
     const routed =
-      (mayStay && (await this.#here(transaction, call, self.node, false))) ||
+      (mayStay && (await this.#here(transaction, call, self.node, 'unless-hot'))) ||
       (await this.#atMeeting(transaction, call));
-    return routed ?? ((await this.#here(transaction, call, self.node, true)) as Routed);
+    return routed ?? ((await this.#here(transaction, call, self.node, 'always')) as Routed);
   }
 
   #hotOf(transaction: Transaction, { namespace }: NamespaceCall): readonly string[] {
@@ -79,17 +80,17 @@ export class TransactionRouting {
   }
 
   /**
-   * Runs the transaction on this node. Returns `undefined` if the meeting node should run it instead, but never if `isForwarded` is set.
+   * Runs the transaction on this node. Returns `undefined` if the meeting node should run it instead.
    */
   async #here(
     transaction: Transaction,
     call: NamespaceCall,
     from: NodeName,
-    isForwarded: boolean,
+    stays: Queued['stays'],
   ): Promise<Routed | undefined> {
     const hot = this.#hotOf(transaction, call).map((key) => recordKey(call.namespace, key));
     for (const key of hot) this.#hotKeys.onAsked(key, from, writes(transaction, plainKeyOf(key)));
-    const queued = { transaction, call, isForwarded };
+    const queued = { transaction, call, stays };
     const own = hot.filter((key) => !transaction.readOnlyKeys?.includes(plainKeyOf(key)));
     const outcome = await (isReadOnly(transaction) ? this.#read(queued, own) : this.#commit(queued, own));
     // A failed check means that another client wrote the key after this client read it. Mark the key as hot, so that the retry gets a turn.
@@ -138,8 +139,11 @@ export class TransactionRouting {
 
   #runGroup(group: readonly Queued[], call: NamespaceCall): Promise<Ended | undefined> {
     const transactions = group.map(({ transaction }) => transaction);
+    // A meeting node that has become slow gives back what waits for it, or it would compete with its successor.
     const mustLeave = (): boolean =>
-      group.every(({ isForwarded }) => !isForwarded) &&
+      group.every(
+        ({ stays }) => stays === 'unless-hot' || (stays === 'unless-slow' && this.#context.peers.own.grade !== WELL),
+      ) &&
       transactions.some((transaction) => this.#hotOf(transaction, call).length > 0) &&
       this.#hotKeys.meetingPeer(call.namespace) !== undefined;
     return this.#coordinator.commit(transactions, call, mustLeave);
@@ -154,7 +158,8 @@ export class TransactionRouting {
     try {
       return peer && (await this.#at(peer, transaction, call));
     } catch (error) {
-      if (error instanceof MeridianError && NOTHING_DONE.has(error.code)) return undefined;
+      if (error instanceof MeridianError && NOTHING_DONE.has(error.code))
+        return this.#hotKeys.meetingPeer(call.namespace) === peer ? undefined : this.#atMeeting(transaction, call);
       if (!(error instanceof CallFailed)) throw error;
       if (!error.wasSent || isReadOnly(transaction)) return undefined;
       throw outcomeUnknown(`The transaction was forwarded to ${peer?.region}, which did not answer in time.`, {});
@@ -191,7 +196,8 @@ export class TransactionRouting {
     if (!this.#context.catalog.isPlacedIn(call.namespace, this.#context.self.region)) throw noReplicaHere();
     const transaction = transactionIn(message, sent);
     for (const key of sent[7]) this.#hotKeys.onAsked(recordKey(call.namespace, key), from, false);
-    const routed = (await this.#here(transaction, call, from, true)) as Routed;
+    const routed = await this.#here(transaction, call, from, sent[7].length > 0 ? 'unless-slow' : 'always');
+    if (!routed) throw new MeridianError('REPLICA_UNAVAILABLE', 'This node is slow. Nothing was written. Try again.');
     return sentOutcome(routed, this.#hotOf(transaction, call));
   }
 }

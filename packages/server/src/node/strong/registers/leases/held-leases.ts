@@ -2,6 +2,7 @@ import type { NamespaceId, StoreName } from '@meridian/core/base/ids';
 import { type Namespace, readsLocallyIn } from '@meridian/core/cluster/placement/namespace';
 import { LEASE, type LeaseCall, leaseResult } from '@meridian/core/protocol/calls';
 import type { Random } from '../../../../ports/random.ts';
+import { WELL } from '../../../cluster/grade.ts';
 import type { Peer } from '../../../cluster/peer.ts';
 import { LEASE_HELD_MS } from '../../../runtime/limits.ts';
 import { inBackground } from '../../../runtime/timing.ts';
@@ -38,13 +39,11 @@ export class HeldLeases {
   readonly #context: Dependencies;
   readonly #view: LeaseView;
   readonly #random: Random;
-  readonly #isSlow: () => boolean;
   #run: string | undefined;
   #term: Term | undefined;
   #isStopped = false;
 
-  constructor(context: Dependencies, view: LeaseView, random: Random, isSlow: () => boolean) {
-    this.#isSlow = isSlow;
+  constructor(context: Dependencies, view: LeaseView, random: Random) {
     this.#context = context;
     this.#view = view;
     this.#random = random;
@@ -57,7 +56,11 @@ export class HeldLeases {
       .filter((namespace) => readsLocallyIn(namespace, self.region) && replicasPerRegion(namespace, self.region) > 0);
     // Ask for no leases while this store's writes fail or are slow, because every write in the namespace waits for all lease holders.
     const view =
-      wanted.length === 0 || this.#isStopped || localStore.failure !== undefined || this.#isSlow()
+      wanted.length === 0 ||
+      this.#isStopped ||
+      localStore.failure !== undefined ||
+      localStore.isStalled ||
+      peers.own.disk.grade !== WELL
         ? undefined
         : this.#view.fingerprint();
     if (view !== this.#term?.view) this.drop();

@@ -44,6 +44,8 @@ export class LeaseView {
     const { peers } = this.#context;
     const reader = peers.get(node);
     if (fingerprint !== this.fingerprint() || !reader || peers.isRetired(reader)) return false;
+    // Every write would have to wait for a slow reader.
+    if (peers.gradeOf(reader) > peers.own.grade) return false;
     // Grant no lease to a reader that some live peer cannot reach: each write from that peer would wait for the lease to expire.
     return ![...peers.all()].some((peer) => peers.isLive(peer) && peer.layout?.unreachable.includes(reader.storeName));
   }

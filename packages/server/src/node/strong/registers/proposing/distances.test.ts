@@ -2,6 +2,8 @@ import type { RegionName, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { Members } from '@meridian/core/consensus/paxos/messages';
 import { describe, expect, it } from 'vitest';
+import { AWAY, WELL } from '../../../cluster/grade.ts';
+import { ALL_WELL } from '../../../cluster/peer.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { Distances } from './distances.ts';
 
@@ -17,13 +19,15 @@ function seen(rtts: Record<string, number>) {
   const away = new Set<string>();
   const time = { nowMs: 0 };
   const peerOf = (name: string) =>
-    rtts[name] === undefined ? { name } : { name, rttMs: rtts[name], nearestRttMs: rtts[name] };
+    rtts[name] === undefined
+      ? { name, told: ALL_WELL }
+      : { name, told: ALL_WELL, rttMs: rtts[name], nearestRttMs: rtts[name] };
   const context = {
     self: { store: 'us-1' },
     clock: { monotonicMs: () => time.nowMs },
     peers: {
       ofStore: (name: string) => (name === 'us-1' ? undefined : peerOf(name)),
-      isLive: ({ name }: { name: string }) => !away.has(name),
+      gradeOf: ({ name }: { name: string }) => (away.has(name) ? AWAY : WELL),
     },
   };
   return { distances: new Distances(context as unknown as NodeContext), away, time, rtts };

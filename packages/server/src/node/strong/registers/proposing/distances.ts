@@ -1,5 +1,6 @@
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
+import { type Grade, VERY_SLOW, WELL } from '../../../cluster/grade.ts';
 import type { NodeContext } from '../../../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'peers' | 'self'>;
@@ -23,7 +24,9 @@ interface Kept<Answer> {
 interface Rtts {
   /** The shortest round trip ever measured to each replica, in ascending order. */
   readonly shortest: readonly number[];
-  readonly slowestMs: number;
+  /** What the replicas that are there take for an answer and a commit, in ascending order. */
+  readonly latest: readonly number[];
+  readonly slowestWellMs: number;
 }
 
 /** Estimates round-trip times to a key's replicas from this node's measurements. Proposers derive timeouts and backoffs from them. */
@@ -49,16 +52,22 @@ export class Distances {
     return this.#rttsTo(places).shortest[required - 1] ?? 0;
   }
 
-  /** The round-trip time to the slowest of these replicas, by the latest measurement of each. The timeout of a round is derived from it. */
-  slowestMs(places: readonly Replica[]): number {
-    return this.#rttsTo(places).slowestMs;
+  /** The time for an answer of the slowest replica that is well or needed, by the latest measurements. A round's timeout follows from it. */
+  slowestMs(places: readonly Replica[], required: number): number {
+    const { latest, slowestWellMs } = this.#rttsTo(places);
+    return Math.max(slowestWellMs, latest[required - 1] ?? this.farthestMs(places));
   }
 
   #rttsTo(places: readonly Replica[]): Rtts {
     return this.#kept(this.#rtts, places, () => {
       const peers = places.map(({ store }) => this.#context.peers.ofStore(store));
       const shortest = peers.map((peer) => peer?.nearestRttMs ?? 0).sort((one, other) => one - other);
-      return { shortest, slowestMs: Math.max(0, ...peers.map((peer) => peer?.rttMs ?? 0)) };
+      const latestUpTo = (grade: Grade): number[] =>
+        peers
+          .filter((peer) => !peer || this.#context.peers.gradeOf(peer) <= grade)
+          .map((peer) => (peer?.rttMs ?? 0) + (peer?.told.commitMs ?? 0))
+          .sort((one, other) => one - other);
+      return { shortest, latest: latestUpTo(VERY_SLOW), slowestWellMs: latestUpTo(WELL).at(-1) ?? 0 };
     });
   }
 
@@ -68,13 +77,14 @@ export class Distances {
     return this.#kept(this.#enough, members, () => this.#nearest(members)?.slice(0, required) ?? members);
   }
 
-  /** Sorts the replicas by distance, nearest first. Returns `undefined` if any of them is far away or down. */
+  /** Sorts the replicas by distance, nearest first. Returns `undefined` if any of them is far away, slow or down. */
   #nearest(members: Members): Members | undefined {
     const { self, peers } = this.#context;
     const near: { readonly member: Member; readonly rttMs: number }[] = [];
     for (const member of members) {
       const peer = member.name === self.store ? undefined : peers.ofStore(member.name);
-      const rttMs = member.name === self.store ? 0 : peer && peers.isLive(peer) ? peer.nearestRttMs : undefined;
+      const rttMs =
+        member.name === self.store ? 0 : peer && peers.gradeOf(peer) === WELL ? peer.nearestRttMs : undefined;
       if (rttMs === undefined || rttMs > NEAR_MS) return undefined;
       near.push({ member, rttMs });
     }

@@ -3,6 +3,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import type { Clock } from '../../../../ports/clock.ts';
 import type { Deadline } from '../../../runtime/deadline.ts';
 import { CHANGE_BYTES_PENDING_MAX, SMALL_BYTES, WRITES_PENDING_MAX } from '../../../runtime/limits.ts';
+import { hasWaitedTooLong, type InQueue } from '../../../runtime/waiting.ts';
 
 /** How many changes of one key may be queued at this node. */
 export const WAITING_MAX = 1_000;
@@ -14,11 +15,10 @@ export interface Companion<Change, Answer> {
   readonly settle: (answer: Promise<Answer>) => void;
 }
 
-interface Waiting {
+interface Waiting extends InQueue {
   readonly begin: () => void;
   /** The change, if it may be batched with an earlier one. `undefined` if it must run alone. */
   readonly change: unknown;
-  readonly deadline: Deadline;
   /** Completes this queued change with the answer of the batch that it has joined. */
   readonly settle: (answer: Promise<unknown>) => void;
 }
@@ -153,9 +153,12 @@ export class KeyQueues {
       const entry: Waiting = {
         change,
         deadline,
+        hadMs: deadline.leftMs,
         begin: () => {
+          const last = this.#waiting.get(key)?.at(-1) ?? entry;
           // Do not start a change that has no time left for one Paxos round, because it could only end with an unknown outcome.
-          const begin = () => (deadline.leftMs > this.#replicasOf(key).roundMs ? work() : Promise.reject(late()));
+          const isLate = () => deadline.leftMs <= this.#replicasOf(key).roundMs || hasWaitedTooLong(entry, last);
+          const begin = () => (isLate() ? Promise.reject(late()) : work());
           tell(this.#work(key, begin, bytes));
         },
         settle: (answer) => tell((answer as Promise<Result>).finally(() => this.#leave(bytes))),

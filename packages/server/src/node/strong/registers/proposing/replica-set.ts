@@ -5,6 +5,7 @@ import type { Floor } from '@meridian/core/consensus/paxos/floor';
 import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
 import type { Attempt, Proposer } from '@meridian/core/consensus/paxos/operation';
 import { OFFERS_SINCE } from '@meridian/core/protocol/protocol';
+import { AWAY } from '../../../cluster/grade.ts';
 import { quorumUnavailable, whyMissing } from '../../../runtime/errors.ts';
 import { roundMs } from '../../../runtime/timing.ts';
 import type { Hop } from '../../../service/key-values.ts';
@@ -153,11 +154,16 @@ export class ReplicaSet {
       if (!isReachable(this.#context, name, required)) return false;
       if (name === self.store) return localStore.failure === undefined && !localStore.isStalled;
       const peer = peers.ofStore(name);
-      return peer?.isFilled === true && !peers.isQuiet(peer);
+      return peer?.isFilled === true && peers.gradeOf(peer) !== AWAY;
     };
     const working = members.filter(isWorking);
     const own = working.filter(({ name }) => name === self.store);
-    const neighbours = working.filter(({ name }) => name !== self.store && peers.ofStore(name)?.region === self.region);
+    const neighbours = working.filter(
+      ({ name }) =>
+        name !== self.store &&
+        peers.ofStore(name)?.region === self.region &&
+        peers.gradeOfStore(name) <= peers.own.grade,
+    );
     const near = [...own, ...neighbours].slice(0, required - 1);
     // An offer that nobody answers leaves the outcome unknown, whereas a prepare that nobody answers has surely written nothing.
     return near.length === required - 1 && working.length >= required ? near : null;
@@ -165,7 +171,7 @@ export class ReplicaSet {
 
   /** How long a round waits for answers, besides the time that its values take to cross the links. */
   patienceMs(): number {
-    return PATIENCE_MS + 3 * this.#distances.slowestMs(this.replicas);
+    return PATIENCE_MS + 3 * this.#distances.slowestMs(this.replicas, this.quorum.required);
   }
 
   /** The shortest time that a round can take. */

@@ -1,0 +1,41 @@
+import { Grading } from './grade.ts';
+
+/** An answer that is this late has met a lost packet or a starved process. The queue of a full link is shorter. */
+const LATE_MS = 100;
+/** Between regions, the shortest of so many round trips counts as the distance. So a route that has become longer is soon no trouble. */
+const ROUND_TRIPS_KEPT = 12;
+
+/** Grades the way to a peer and back: by late answers to pings, by outages, and by bulk data that stands still. */
+export class LinkWatch {
+  readonly grading = new Grading(LATE_MS);
+  readonly #isFar: boolean;
+  #roundTripsMs: number[] = [];
+  #lateMs = 0;
+  #wasWorking = false;
+  #isNewConnection = false;
+
+  constructor(isFar: boolean) {
+    this.#isFar = isFar;
+  }
+
+  onUp(): void {
+    this.#roundTripsMs = [];
+    this.#isNewConnection = true;
+  }
+
+  /** The peer has announced that it stops, so the end of its connection is no outage. */
+  onLeaving(): void {
+    this.#wasWorking = false;
+  }
+
+  onRoundTrip(ms: number): void {
+    if (this.#roundTripsMs.push(ms) > ROUND_TRIPS_KEPT) this.#roundTripsMs.shift();
+    this.#lateMs = Math.max(this.#lateMs, ms - (this.#isFar ? Math.min(...this.#roundTripsMs) : 0));
+  }
+
+  onTick(isWorking: boolean, isBulkStuck: boolean): void {
+    const isOutage = this.#wasWorking && (!isWorking || this.#isNewConnection);
+    this.grading.onTick(isBulkStuck ? Number.POSITIVE_INFINITY : this.#lateMs, isOutage);
+    [this.#wasWorking, this.#isNewConnection, this.#lateMs] = [isWorking, false, 0];
+  }
+}

@@ -1,0 +1,48 @@
+import { type Grade, Grading, SLOW, VERY_SLOW, WELL, worse } from './grade.ts';
+import type { Peer } from './peer.ts';
+
+/** A commit is late if it takes this much more than `USUAL_TIMES` the commits of the other stores. */
+const LATE_COMMIT_MS = 40;
+const USUAL_TIMES = 3;
+
+/** The grade of the link to a peer. It is the worse of what its two ends find, so they agree on it. */
+export function linkGradeOf({ link, told, isUp }: Peer): Grade {
+  return worse(link.grading.grade, isUp ? told.link : WELL);
+}
+
+/**
+ * How this node itself stands beside the others. Its pings say so. All nodes then pass over the same one, which they would not if each went
+ * only by what it sees.
+ */
+export class Standing {
+  readonly disk = new Grading(LATE_COMMIT_MS);
+  /** Whether the latest commits were late. Test writes then show whether that goes on. */
+  isCommitLate = false;
+  /** The grade of most of its links. The cause is then this node's processor or network. */
+  links: Grade = WELL;
+  /** When `links` was last worse than `WELL`. */
+  lateAtMs = Number.NEGATIVE_INFINITY;
+
+  get grade(): Grade {
+    return worse(this.disk.grade, this.links);
+  }
+
+  /** Called with each tick. Where all stores are equally slow, none is passed over. */
+  gradeDisk(commitMs: number | undefined, othersMs: readonly number[]): void {
+    const usualMs = othersMs.toSorted((one, other) => one - other)[(othersMs.length - 1) >> 1];
+    const delayMs = commitMs === undefined || usualMs === undefined ? 0 : commitMs - USUAL_TIMES * usualMs;
+    this.isCommitLate = delayMs >= LATE_COMMIT_MS;
+    this.disk.onTick(delayMs);
+  }
+
+  /** Each region counts once. Otherwise a large region with a bad uplink would make the small ones blame themselves. */
+  gradeLinks(peers: readonly Peer[], nowMs: number): void {
+    const regions = [...Map.groupBy(peers, ({ region }) => region).values()];
+    const isOfMost = (grade: Grade): boolean => {
+      const shares = regions.map((all) => all.filter((peer) => linkGradeOf(peer) >= grade).length / all.length);
+      return 2 * shares.reduce((sum, share) => sum + share, 0) > regions.length;
+    };
+    this.links = isOfMost(SLOW) ? (isOfMost(VERY_SLOW) ? VERY_SLOW : SLOW) : WELL;
+    if (this.links !== WELL) this.lateAtMs = nowMs;
+  }
+}

@@ -1,0 +1,63 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
+import { GRADES_SINCE } from '@meridian/core/protocol/protocol';
+import { WELL } from '../cluster/grade.ts';
+import type { Peer } from '../cluster/peer.ts';
+import type { NodeContext } from './context.ts';
+
+type Dependencies = Pick<NodeContext, 'localStore' | 'peers'>;
+
+/** Pings leave out commits that are quicker than this. */
+const TOLD_FROM_MS = 5;
+
+/** Grades this node's disk and links. It is called with each tick, before the pings are sent. */
+export function gradeParts(context: Dependencies & Pick<NodeContext, 'clock' | 'links' | 'log'>): void {
+  const { clock, links, localStore, log, peers } = context;
+  const [all, before] = [[...peers.all()], peers.own.grade];
+  for (const peer of all) {
+    const isWorking = peer.isUp && peers.isResponding(peer) && !peer.isLeaving;
+    if (peer.isLeaving) peer.link.onLeaving();
+    peer.link.onTick(isWorking, isWorking && !peers.isQuiet(peer) && links.isStuck(peer.node));
+  }
+  peers.own.gradeLinks(all, clock.monotonicMs());
+  const others = all.filter(
+    (peer) => peers.isLive(peer) && !peers.sharesStore(peer) && (peer.protocol ?? 0) >= GRADES_SINCE,
+  );
+  const commitMs = localStore.commits.onTick() ? localStore.commits.commitMs : undefined;
+  peers.own.gradeDisk(
+    commitMs,
+    others.map(({ told }) => told.commitMs),
+  );
+  if ((before === WELL) === (peers.own.grade === WELL)) return;
+  if (before !== WELL) log.info({}, 'this node is no longer slow');
+  else
+    log.info(
+      { part: peers.own.links === WELL ? 'disk' : 'processor or network' },
+      'this node is slow, so others take over its work',
+    );
+}
+
+/** What a ping tells this peer of the grades. */
+export function gradesFor({ localStore, peers: { own } }: Dependencies, { link }: Peer): Extras {
+  const commitMs = Math.round(localStore.commits.commitMs);
+  const isWell = commitMs < TOLD_FROM_MS && own.grade === WELL && link.grading.grade === WELL;
+  return isWell
+    ? []
+    : [[EXTRA.grades, [commitMs, own.disk.grade, own.links, link.grading.grade, link.grading.isLasting]]];
+}
+
+/** The parts of this node that have been slow for a while. A link is left out if one of its ends has that trouble with most of its links. */
+export function slowParts({ peers }: Pick<Dependencies, 'peers'>): {
+  disk: boolean;
+  node: boolean;
+  links: readonly NodeName[];
+} {
+  const { disk, links } = peers.own;
+  const isNamed = (peer: Peer): boolean =>
+    peer.link.grading.isLasting && peer.told.links === WELL && peers.isLive(peer);
+  return {
+    disk: disk.isLasting,
+    node: links !== WELL && [...peers.all()].some(({ link, told }) => link.grading.isLasting || told.isLasting),
+    links: links === WELL ? [...peers.all()].filter(isNamed).map(({ node }) => node) : [],
+  };
+}

@@ -1,0 +1,38 @@
+import { type Mutation, scenario, seeds } from './mutation.ts';
+
+/** Bugs by which a slow part does more harm than a dead one. */
+export const SLOW_PART_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'slow-parts-are-trusted': {
+    rule: 'work goes to the nodes that deliver',
+    edits: [
+      {
+        file: 'packages/server/src/node/cluster/grade.ts',
+        find: 'if (strikes.length < (isRaised ? STRIKES - 1 : STRIKES)) return;',
+        replacement: 'if (strikes.length > 0) return;',
+      },
+    ],
+    foundBy: seeds('slow-parts'),
+  },
+  'queues-serve-the-hopeless': {
+    rule: 'a queue refuses those whose time is nearly over',
+    edits: [
+      {
+        file: 'packages/server/src/node/runtime/waiting.ts',
+        find: '3 * leftMs < hadMs',
+        replacement: 'leftMs > hadMs',
+      },
+    ],
+    foundBy: scenario('slow-parts', 'busyTransactionsRecoverFromHiccup'),
+  },
+  'rounds-ignore-slow-disks': {
+    rule: 'a round waits for a slow replica that it needs',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/proposing/distances.ts',
+        find: ' + (peer?.told.commitMs ?? 0)',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('slow-parts', 'slowReplicaCompletesMajority'),
+  },
+};

@@ -1,0 +1,87 @@
+// Slow disks and starved processes, in orders of events that the twin runs of `../slow-parts` do not have.
+
+import { deepStrictEqual, ok } from 'node:assert';
+import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
+import {
+  add,
+  inBank,
+  transact,
+  withDemoDelays,
+} from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
+import { STRONG } from './busy-clients.testing.ts';
+import { createNamespace } from './staging.testing.ts';
+
+/** One region is down, another sends 90 requests a second, and for ten seconds the disks are slow. */
+function recoversFromHiccup(send: (cluster: TestCluster) => Promise<unknown>): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const codesOf = async (seconds: number, slowness: number): Promise<readonly Promise<string>[]> => {
+      for (const { disk } of cluster.simulated.members) disk.slowness = slowness;
+      const codes: Promise<string>[] = [];
+      while (codes.push(codeOf(send(cluster))) < 90 * seconds) await cluster.time.sleep(1_000 / 90);
+      return codes;
+    };
+    cluster.crash('us-1');
+    await codesOf(1, 25);
+    await codesOf(10, 700);
+    await codesOf(5, 25);
+    deepStrictEqual(new Set(await Promise.all(await codesOf(2, 25))), new Set(['no error']));
+  };
+  return inBank(play, {}, withDemoDelays);
+}
+
+export function busyTransactionsRecoverFromHiccup(): Promise<void> {
+  return recoversFromHiccup((cluster) => transact(cluster, 'ap-1', [add('a', 1), add('b', 1)]));
+}
+
+export function busyKeyRecoversFromHiccup(): Promise<void> {
+  return recoversFromHiccup((cluster) => cluster.put('ap-1', 'key', 'value', STRONG));
+}
+
+/** A slow replica is only passed over while there is a better one. */
+export function slowReplicaCompletesMajority(): Promise<void> {
+  return inBank(async (cluster) => {
+    cluster.crash('ap-1');
+    cluster.disk('eu-1').slowness = 500;
+    await cluster.put('eu-1', 'first', 'value');
+    await cluster.settle();
+    for (let key = 0; key < 10; key++)
+      deepStrictEqual(await codeOf(cluster.put('us-1', `key-${key}`, 'value', STRONG)), 'no error');
+  });
+}
+
+/** The decider is starved, and later has a slow disk. So its role leaves it and comes back twice. */
+export function countsStayExactBesideSlowDecider(): Promise<void> {
+  return onCluster({ us: 3 }, async (cluster) => {
+    const { time, simulated } = cluster;
+    await createNamespace(cluster, 'counts', { placement: { us: 3 } });
+    const [numbers, deciders] = [[] as unknown[], new Set<string>()];
+    const options = optionsOf({ isOrderedWithUpdates: true, timeoutMs: 5_000 });
+    let isOver = false;
+    const counting = simulated.members.map(async ({ name, process }) => {
+      while (!isOver) {
+        await new Promise<void>((resolve) => void process?.clock.timer(150, resolve));
+        const answer = await cluster
+          .node(name)
+          .service.keyValues.edit('counts', 'key', { kind: 'increment', by: 1 }, options);
+        numbers.push(answer.counter);
+        deciders.add(answer.head.receipt.node);
+      }
+    });
+    await time.sleep(3_000);
+    const first = cluster.member([...deciders][0] as string);
+    for (let pauses = 0; pauses < 30; pauses++) {
+      simulated.pause(first);
+      await time.sleep(280);
+      simulated.resume(first);
+      await time.sleep(20);
+    }
+    for (const slowness of [1, 150, 1]) {
+      first.disk.slowness = slowness;
+      await cluster.settle();
+    }
+    isOver = true;
+    await Promise.all(counting);
+    ok(deciders.size > 1, 'the slow node has stayed the decider');
+    deepStrictEqual(new Set(numbers).size, numbers.length, 'a number was given twice');
+  });
+}

@@ -1,0 +1,2 @@
+// The same properties, with ten times as many cases.
+import './twins.test.ts';
