@@ -1,4 +1,4 @@
-import { type Mutation, seeds } from './mutation.ts';
+import { type Mutation, scenario, seeds } from './mutation.ts';
 
 /** Bugs in changes in place, and in how they meet other operations. */
 export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -239,7 +239,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: "mutation?.kind !== 'put' && mutation?.kind !== 'edit')",
       },
     ],
-    foundBy: seeds('mixed+usual-faults+long-splits'),
+    foundBy: scenario('quorums', 'quorumEditAtAReplicaThatLags'),
   },
   'forwarded-put-ends-later': {
     rule: 'a value that is written back keeps its end when the write is forwarded',

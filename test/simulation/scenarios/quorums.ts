@@ -2,7 +2,7 @@
 
 import { deepStrictEqual } from 'node:assert';
 import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
-import { onCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
+import { onCluster, optionsOf, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { unlessRefused } from './staging.testing.ts';
 
 const QUORUM = { level: 'quorum' } as const;
@@ -17,6 +17,18 @@ export function quorumWriteReachesTwoOfFive(): Promise<void> {
     for (const node of ['us-1', 'eu-1']) cluster.crash(node);
     const found = await cluster.get('ap-1', 'key', QUORUM);
     if (answer) deepStrictEqual(found, ['value'], 'an acknowledged write is lost with a minority of its replicas');
+  });
+}
+
+/** A replica has missed an increment at level `quorum`, and takes the next one. */
+export function quorumEditAtAReplicaThatLags(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    cluster.passes = (_from, to, [kind]) => to !== 'ap-1' || (kind !== REPLICATION_BATCH && kind !== REQUEST);
+    for (const node of ['us-1', 'ap-1'])
+      await cluster
+        .node(node)
+        .service.keyValues.edit('default', 'key', { kind: 'increment', by: 1 }, optionsOf(QUORUM));
+    deepStrictEqual(await cluster.get('ap-1', 'key'), ['2'], 'an edit has missed what a majority had');
   });
 }
 
