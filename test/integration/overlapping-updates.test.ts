@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { MeridianClient } from '@meridian/client/client';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../support/cluster.ts';
 
@@ -38,4 +39,27 @@ it('begins again if the value ends while the function runs', async () => {
   await client.put('session', 5, { ttlSeconds: 1 });
   const { value } = await client.update<number>('session', (count) => (count ? sleep(1_100, count + 1) : 1));
   expect(value).toBe(1);
+});
+
+it('loses no update of an object, whether it sends fields or the whole value', async () => {
+  const addOne = (at: number) =>
+    new MeridianClient({ endpoint: cluster.client('us-1').endpoint }).update<{ count: number }>('mixed', (old) => ({
+      count: (old?.count ?? 0) + 1,
+      note: at % 2 === 0 ? null : 'text',
+    }));
+  await Promise.all(Array.from({ length: 30 }, (_none, at) => addOne(at)));
+  expect(await cluster.client('us-1').get('mixed')).toMatchObject({ value: { count: 30 }, conflict: false });
+});
+
+it('gets its turn beside merges that never pause', async () => {
+  const client = cluster.client('us-1');
+  let isOver = false;
+  const keepMerging = async () => {
+    for (let at = 0; !isOver; at++) await client.merge('busy', { at }, { create: true });
+  };
+  const merging = keepMerging();
+  await client.update<object>('busy', (old) => sleep(100, { ...old, isDone: true }));
+  isOver = true;
+  await merging;
+  expect(await client.get('busy')).toMatchObject({ value: { isDone: true } });
 });

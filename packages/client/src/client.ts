@@ -177,8 +177,8 @@ export class MeridianClient extends ClusterClient {
    * Reads a value, lets `change` make the next one, and writes that. `change` gets `undefined` if there is no value. If somebody has
    * written in between, all this is repeated, so `change` may run more than once.
    *
-   * In an eventual namespace that holds within a region. Updates in different regions at the same moment leave several values. Pass
-   * `merge` to make one of them again.
+   * In an eventual namespace it writes only the fields that `change` has changed, so updates of different fields in two regions are both
+   * kept. A value that is no object is written whole, and so is any value with the option `merge`.
    */
   async update<Value>(
     key: string,
@@ -187,8 +187,10 @@ export class MeridianClient extends ClusterClient {
   ): Promise<Api.Updated<Value>> {
     const options = optionsOf('update', given, Accepted.UPDATE);
     const giveTurnBack = (turn: RequestOptions) => this.#waitInLine(key, 0, turn);
+    const merge = async (fields: object, how: MergeOptions & WriteOptions) => this.#merge(key, fields, how);
+    const digits = () => this.#digits.get(this.#keyPath(key, options));
     return update(
-      { read: this.read.bind(this), put: this.put.bind(this), giveTurnBack },
+      { read: this.read.bind(this), put: this.put.bind(this), merge, digits, giveTurnBack },
       this.#retries,
       key,
       change,
@@ -250,7 +252,10 @@ export class MeridianClient extends ClusterClient {
    * @throws MeridianRequestError KEY_NOT_FOUND if the key has no live value and `create` is not set, WRONG_TYPE if the value is no object
    */
   async merge(key: string, fields: object, given?: MergeOptions): Promise<Api.Written> {
-    const options = optionsOf('merge', given, Accepted.MERGE);
+    return this.#merge(key, fields, optionsOf('merge', given, Accepted.MERGE));
+  }
+
+  async #merge(key: string, fields: object, options: MergeOptions): Promise<Api.Written> {
     // Nodes of earlier releases refuse `create`, even if it is false.
     const change = { merge: fields, create: options.create || undefined, ttl: ttlOf(options) };
     return this.#written(key, ensureSuccess(await this.#edit(key, change, options)), options);

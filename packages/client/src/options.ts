@@ -96,9 +96,10 @@ export interface WriteOptions extends RequestOptions, WriteConditions {
   readonly context?: string | undefined;
   /**
    * With `refuse`, the write fails with CONDITION_FAILED if its region has put or deleted the key since the read that gave `context`.
-   * By default an eventual namespace keeps both values.
+   * `refuse-region` also counts the merges of its region, and `refuse-all` any write that has reached its node. By default an eventual
+   * namespace keeps both values.
    */
-  readonly overlap?: 'keep' | 'refuse' | undefined;
+  readonly overlap?: 'keep' | 'refuse' | 'refuse-region' | 'refuse-all' | undefined;
 }
 
 /**
@@ -154,8 +155,8 @@ export interface UpdateOptions<Value> extends RequestOptions, Pick<WriteOptions,
   /** The media type of a new value that is text. Without it, the new value is JSON. An old value keeps its type. */
   readonly contentType?: string | undefined;
   /**
-   * Makes one value of several concurrent ones, the winner first. Without it, only the winner is changed, and the others
-   * stay beside it.
+   * Makes one value of several concurrent ones, the winner first. With it, the value is always written whole. Without it,
+   * your function gets only the winner.
    */
   readonly merge?: ((values: readonly Value[]) => Value | Promise<Value>) | undefined;
 }

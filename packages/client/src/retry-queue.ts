@@ -8,14 +8,9 @@ export class RetryQueue {
   readonly #queues = new Map<string, Set<Promise<void>>>();
 
   /** Runs `work` after the earlier calls with this name, or once it has waited too long. */
-  async run<Result>(
-    name: string,
-    waitMsMax: number,
-    signal: AbortSignal | undefined,
-    work: () => Promise<Result>,
-  ): Promise<Result> {
+  async run<Result>(name: string, signal: AbortSignal | undefined, work: () => Promise<Result>): Promise<Result> {
     const queue = this.#queues.get(name) ?? new Set();
-    const [previous, waitMs] = [[...queue].at(-1), Math.min(waitMsMax, TURN_MS_MAX * queue.size)];
+    const [previous, waitMs] = [[...queue].at(-1), TURN_MS_MAX * queue.size];
     let leave = (): void => undefined;
     const own = new Promise<void>((resolve) => {
       leave = resolve;

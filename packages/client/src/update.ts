@@ -1,10 +1,12 @@
 import { backoffMs } from '../../core/src/base/backoff.ts';
+import { type Fields, overwritesSibling, patchBetween, storedFields } from './changed-fields.ts';
 import { MeridianRequestError } from './errors.ts';
-import type { PutOptions, RequestOptions, UpdateOptions } from './options.ts';
+import type { Digits } from './exact-json.ts';
+import type { MergeOptions, PutOptions, RequestOptions, UpdateOptions, WriteOptions } from './options.ts';
 import { pause } from './patience.ts';
 import type { RetryQueue } from './retry-queue.ts';
 import { randomHex } from './runtimes.ts';
-import { checkedEntry } from './schema.ts';
+import { checked, checkedEntry } from './schema.ts';
 import { TURN, type WithTurn } from './turn.ts';
 import type { Finding, ReadEntry, Updated, Written } from './types.ts';
 import { contextOfWinner } from './values.ts';
@@ -16,74 +18,165 @@ const GIVE_BACK_MS_MAX = 1_000;
 const PAUSE_MS_MIN = 5;
 const PAUSE_MS_MAX = 500;
 
+/** In so many tries any newer write makes an update begin again. After them, other regions and increments no longer hold it up. */
+const STRICT_TRIES = 3;
+/** With one of these options, the value is written whole. */
+const OF_WHOLE_VALUES = ['merge', 'contentType', 'encoding', 'expiresAt', 'ifMatch', 'ifNoneMatch', 'idempotencyKey'];
+
 interface ReadsAndWrites {
   read<Value>(key: string, options: RequestOptions): Promise<Finding<Value>>;
   put(key: string, value: unknown, options: PutOptions): Promise<Written>;
+  merge(fields: Fields, options: MergeOptions & WriteOptions): Promise<Written>;
+  /** What the last read of the key has rounded. */
+  digits(): Digits | undefined;
   giveTurnBack(options: RequestOptions): Promise<void>;
 }
+
+type Change<Value> = (value: Value | undefined) => Value | Promise<Value>;
 
 /** See `MeridianClient.update`. */
 export async function update<Value>(
   client: ReadsAndWrites,
   retries: RetryQueue,
   key: string,
-  change: (value: Value | undefined) => Value | Promise<Value>,
-  { merge, ...options }: UpdateOptions<Value>,
+  change: Change<Value>,
+  options: UpdateOptions<Value>,
 ): Promise<Updated<Value>> {
-  const giveUpMs = performance.now() + COMPETE_MS_MAX;
-  const { namespace, consistency, timeoutMs, signal } = options;
-  // A condition of the caller's own would fail again and again.
-  const mayRepeat = !('ifMatch' in options || 'ifNoneMatch' in options);
-  /** In a strong namespace, each try after a conflict waits for a turn. Otherwise a distant region would lose every time. */
-  let turn: WithTurn | undefined;
-  /** Returns the refusal if it is worth another try. */
-  const attempt = async (): Promise<Updated<Value> | MeridianRequestError> => {
-    const { entry, context } = await client.read<Value>(key, {
+  const { namespace, signal } = options;
+  const run = new Update(client, key, change, options);
+  const compete = async (): Promise<Updated<Value>> => {
+    const giveUpMs = performance.now() + COMPETE_MS_MAX;
+    for (let tries = 1; ; tries++) {
+      const updated = await run.attempt();
+      if (updated) return updated;
+      if (performance.now() > giveUpMs) throw alwaysOvertaken(key);
+      await pause(Math.random() * backoffMs(tries, PAUSE_MS_MIN, PAUSE_MS_MAX), signal);
+    }
+  };
+  try {
+    return (await run.attempt()) ?? (await retries.run(`${namespace ?? ''}/${key}`, signal, compete));
+  } catch (error) {
+    run.giveTurnBack();
+    throw error;
+  }
+}
+
+/** The tries of one call. */
+class Update<Value> {
+  readonly #client: ReadsAndWrites;
+  readonly #key: string;
+  readonly #change: Change<Value>;
+  readonly #options: UpdateOptions<Value>;
+  #tries = 0;
+  /** A read shows that only if the key has a value. */
+  #isStrong = false;
+  #turn: WithTurn | undefined;
+
+  constructor(client: ReadsAndWrites, key: string, change: Change<Value>, options: UpdateOptions<Value>) {
+    [this.#client, this.#key, this.#change, this.#options] = [client, key, change, options];
+  }
+
+  /** Returns `undefined` if nothing was written, and it is worth another try. */
+  async attempt(): Promise<Updated<Value> | undefined> {
+    const { merge, schema } = this.#options;
+    const { entry, context } = await this.#read();
+    if (entry && schema) await checkedEntry(schema, entry, this.#key);
+    const patchTo = this.#differ(entry);
+    const values = entry?.siblings?.map((sibling) => sibling.value);
+    const isMerged = merge !== undefined && values !== undefined;
+    const value = await this.#change(isMerged ? merged(await merge(values), this.#key) : entry?.value);
+    if (schema) await checked(schema, value, this.#key, true);
+    const whole = { ...formOf(entry, isMerged), context: isMerged ? context : (contextOfWinner(entry) ?? context) };
+    try {
+      const patch = patchTo(value);
+      const written = patch && (await this.#merge(patch, { context, create: entry === undefined }));
+      return { ...(written ?? (await this.#put(value, whole))), value };
+    } catch (error) {
+      if (this.#isOvertaken(error)) return undefined;
+      throw error;
+    }
+  }
+
+  giveTurnBack(): void {
+    const options = { namespace: this.#options.namespace, timeoutMs: GIVE_BACK_MS_MAX, ...this.#turn };
+    if (this.#turn) this.#client.giveTurnBack(options).catch(() => undefined);
+  }
+
+  async #read(): Promise<Finding<Value>> {
+    const { namespace, consistency, timeoutMs, signal } = this.#options;
+    // Without a turn, a distant region would lose every time in a strong namespace. In an eventual one, most conflicts end sooner.
+    if (++this.#tries > (this.#isStrong ? 1 : STRICT_TRIES + 1)) this.#turn ??= { [TURN]: randomHex(16) };
+    const found = await this.#client.read<Value>(this.#key, {
       namespace,
       consistency,
       timeoutMs,
       signal,
-      ...turn,
+      ...this.#turn,
     });
-    if (entry && options.schema) await checkedEntry(options.schema, entry, key);
-    const values = entry?.siblings?.map((sibling) => sibling.value);
-    const isMerged = merge !== undefined && values !== undefined;
-    const value = await change(isMerged ? merged(await merge(values), key) : entry?.value);
-    const seen = isMerged ? context : (contextOfWinner(entry) ?? context);
-    const overlap = seen === undefined ? undefined : 'refuse';
+    this.#isStrong ||= found.head.version !== undefined;
+    return found;
+  }
+
+  /** Returns a function that finds the merge from this entry to a new value, if there is one. It copies the entry, which `change` may alter. */
+  #differ(entry: ReadEntry<Value> | undefined): (value: Value) => Fields | undefined {
+    const isWhole = Object.entries(this.#options).some(
+      ([name, given]) => given !== undefined && OF_WHOLE_VALUES.includes(name),
+    );
+    if (isWhole || this.#isStrong) return () => undefined;
+    const digits = this.#client.digits();
+    const before = entry ? storedFields(entry.value, digits) : {};
+    const others = (entry?.siblings ?? []).slice(1).map(({ value }) => storedFields(value, digits) ?? value);
+    return (value) => {
+      const after = before && storedFields(value, digits);
+      const patch = after && patchBetween(before, after);
+      return others.some((other) => overwritesSibling(patch, before, other, entry?.conflicts ?? []))
+        ? undefined
+        : patch;
+    };
+  }
+
+  /** The options of this try's write. */
+  get #writing(): WriteOptions {
+    const { merge: _merge, schema: _schema, ...options } = this.#options;
+    const inEventual = this.#tries > STRICT_TRIES ? 'refuse-region' : 'refuse-all';
+    return { ...options, ...this.#turn, overlap: this.#isStrong ? 'refuse' : inEventual };
+  }
+
+  /** Returns `undefined` if the node takes this change only as a whole value. */
+  async #merge(patch: Fields, how: MergeOptions & WriteOptions): Promise<Written | undefined> {
     try {
-      const written = await client.put(key, value, {
-        ...formOf(entry, isMerged),
-        ...options,
-        ...turn,
-        context: seen,
-        overlap,
-      });
-      return { ...written, value };
+      return await this.#client.merge(patch, { ...this.#writing, ...how });
     } catch (error) {
-      if (!(error instanceof MeridianRequestError) || !mayRepeat) throw error;
-      // The end that the value had when it was read has passed. It has expired, or somebody has prolonged it.
-      const hasEnded =
-        error.code === 'INVALID_BODY' && error.detail.includes('"expiresAt" has passed') && !('expiresAt' in options);
-      if (error.code === 'CONDITION_FAILED' || hasEnded) return error;
+      if (!(error instanceof MeridianRequestError)) throw error;
+      const isUnfit = ['WRONG_TYPE', 'VALUE_TOO_LARGE', 'INVALID_BODY'].includes(error.code);
+      if (isUnfit || error.figures.reason === 'counted' || isOfOlderCluster(error)) return undefined;
       throw error;
     }
-  };
-  const first = await attempt();
-  if (!(first instanceof MeridianRequestError)) return first;
-  turn = { [TURN]: randomHex(16) };
-  const giveUp = (error: unknown): never => {
-    client.giveTurnBack({ namespace, timeoutMs: GIVE_BACK_MS_MAX, ...turn }).catch(() => undefined);
-    throw error;
-  };
-  return retries.run(`${namespace ?? ''}/${key}`, giveUpMs - performance.now(), signal, async () => {
-    for (let tries = 1; ; tries++) {
-      const outcome = await attempt().catch(giveUp);
-      if (!(outcome instanceof MeridianRequestError)) return outcome;
-      if (performance.now() > giveUpMs) throw alwaysOvertaken(key);
-      await pause(Math.random() * backoffMs(tries, PAUSE_MS_MIN, PAUSE_MS_MAX), signal);
+  }
+
+  async #put(value: Value, how: PutOptions): Promise<Written> {
+    const options = { ...how, ...this.#writing, context: how.context };
+    try {
+      return await this.#client.put(this.#key, value, options);
+    } catch (error) {
+      if (options.overlap === 'refuse' || !isOfOlderCluster(error)) throw error;
+      return this.#client.put(this.#key, value, { ...options, overlap: 'refuse' });
     }
-  });
+  }
+
+  #isOvertaken(error: unknown): boolean {
+    const options = this.#options;
+    // A condition of the caller's own would fail again and again.
+    if (!(error instanceof MeridianRequestError) || 'ifMatch' in options || 'ifNoneMatch' in options) return false;
+    // The end that the value had when it was read has passed. It has expired, or somebody has prolonged it.
+    const hasEnded = error.figures.reason === 'expired' && !('expiresAt' in options);
+    return error.code === 'CONDITION_FAILED' || error.code === 'KEY_NOT_FOUND' || hasEnded;
+  }
+}
+
+/** Nodes before 0.6.0 refuse overlaps only for whole values. Any other wrong parameter is refused again by the next request. */
+function isOfOlderCluster(error: unknown): boolean {
+  return error instanceof MeridianRequestError && ['INVALID_PARAMETER', 'UPGRADE_NOT_READY'].includes(error.code);
 }
 
 /** `change` would take `undefined` for a missing key, and its result would replace all siblings. */

@@ -1,4 +1,5 @@
 import type { ReadAnswer } from '@meridian/server/node/service/key-values';
+import { resultOf } from '@meridian/server/node/service/outcome';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
@@ -32,6 +33,16 @@ const readAndPut: Way = async ({ keyValues }, namespace, key, field, options) =>
   return keyValues.put(namespace, key, jsonOf({ ...fieldsIn(read), [field]: true }), read.head.context, options);
 };
 
+/** As the client's `update` does. */
+function readAndMerge(refusesOverlap: 'region' | 'all'): Way {
+  return async ({ keyValues }, namespace, key, field, options) => {
+    const { head, values } = await keyValues.get(namespace, key, options);
+    const edit = { kind: 'merge', patch: jsonOf({ [field]: true }).body, create: values.length === 0 } as const;
+    const mutation = { key, action: { kind: 'edit', edit }, context: head.context } as const;
+    return (await keyValues.writeEach(namespace, [mutation], { ...options, refusesOverlap })).map(resultOf);
+  };
+}
+
 const WAYS: Readonly<Record<string, Way>> = {
   put: readAndPut,
   'put unless it overlaps': (service, namespace, key, field, options) =>
@@ -43,6 +54,8 @@ const WAYS: Readonly<Record<string, Way>> = {
       ({ result: true, mutation: { kind: 'put', value: jsonOf({ ...fieldsIn(read), [field]: true }) } }) as const;
     return keyValues.update(namespace, key, { decide }, options);
   },
+  'merge unless its region has written': readAndMerge('region'),
+  'merge unless anybody has written': readAndMerge('all'),
   merge: ({ keyValues }, namespace, key, field, options) =>
     keyValues.edit(namespace, key, { kind: 'merge', patch: jsonOf({ [field]: true }).body, create: true }, options),
 };

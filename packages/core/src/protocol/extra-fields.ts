@@ -133,6 +133,8 @@ export const EXTRA = {
   isOrdered: 46,
   /** PING: the sender is stopping, and its store works. The shape is `flag`. */
   isLeaving: 47,
+  /** Beside `refusesOverlap`: whether that is `all` and not `region`, in the shape `flag`. Sent only once all nodes know version 14. */
+  refusesAll: 48,
   /** REQUEST with a TRANSACT: `Transaction.readOnlyKeys`, in the shape `sentReadOnlyKeys`. A node that skips it gives turns on them too. */
   readOnlyKeys: 52,
   /** PING: set while the sender's store is bootstrapped onto an empty disk, or after damage. The shape is `flag`. */

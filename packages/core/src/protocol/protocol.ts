@@ -41,3 +41,6 @@ export const REPORTED_PROMISES_SINCE = 14;
 
 /** From this version on, pings say how well their sender delivers. */
 export const GRADES_SINCE = 14;
+
+/** From this version on, a write can be refused because fields have changed since its read. */
+export const CHECKED_MERGES_SINCE = 14;

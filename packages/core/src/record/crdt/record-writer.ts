@@ -20,6 +20,7 @@ import { canFold, type Folded, type OtherValues, othersByDigest, othersByDot } f
 import { overwrite } from './overwrite.ts';
 import { hasSeenUnknownPart, mayHaveSeenCounts, withoutHiddenTotals } from './seen-counts.ts';
 import { touchDeleted } from './touch-deleted.ts';
+import { hasUnseenFieldOf, hasUnseenWrite } from './unseen-writes.ts';
 import { disputedBy, lifeAfter, lifeWith, seenBy, winsBefore } from './write-notes.ts';
 
 export interface WriteSetting extends WriteRules {
@@ -121,6 +122,21 @@ export class RecordWriter {
     if (value.body || others.isFound)
       this.#writeBeside(all ? { ...others, context: all } : others, value, context.life);
     return undefined;
+  }
+
+  /** Whether a write has come in since the client's read that the client does not want to pass (`RefusedOverlap`). */
+  isOvertaken(context: Context, by: 'region' | 'all'): boolean {
+    const [record, { firstDot, wallMs }] = [this.#record, this.#setting];
+    const sawNothing = context.vector.size === 0 && !context.own && context.shownAs === undefined;
+    // What has come and gone since a read that found nothing is of no account.
+    if (!record || (!this.hasValue && (sawNothing || record.siblings.length === 0))) return false;
+    if (by === 'all' && (sawNothing || hasUnseenWrite(record, context))) return true;
+    const { store } = firstDot;
+    return (
+      isOvertakenAt(store, record, context, wallMs) ||
+      hasUnseenFieldOf(store, record, context) ||
+      this.#isNewKeyAfter(context)
+    );
   }
 
   edit(edit: Edit): EditedRecord | EditRefusal {

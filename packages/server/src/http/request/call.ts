@@ -21,7 +21,7 @@ interface SentHeaders {
   readonly 'meridian-max-staleness'?: string;
   readonly 'meridian-session'?: string;
   readonly 'meridian-context'?: string;
-  readonly 'meridian-overlap'?: 'keep' | 'refuse';
+  readonly 'meridian-overlap'?: keyof typeof REFUSED_OVERLAPS;
   readonly 'meridian-turn'?: string;
   readonly 'if-match'?: string;
   readonly 'if-none-match'?: string;
@@ -105,12 +105,13 @@ export function writeOptionsOf(http: HttpContext, request: FastifyRequest): Requ
   return { ...options, conditions: { ifMatch, ifNoneMatch, idempotencyKey } };
 }
 
-/** The options of a put or a delete. */
+const REFUSED_OVERLAPS = { keep: false, refuse: true, 'refuse-region': 'region', 'refuse-all': 'all' } as const;
+
+/** The options of a write that may have a context. */
 export function overwriteOptionsOf(http: HttpContext, request: FastifyRequest): RequestOptions {
   const options = writeOptionsOf(http, request);
-  return (request.headers as SentHeaders)['meridian-overlap'] === 'refuse'
-    ? { ...options, refusesOverlap: true }
-    : options;
+  const refusesOverlap = REFUSED_OVERLAPS[(request.headers as SentHeaders)['meridian-overlap'] ?? 'keep'];
+  return refusesOverlap ? { ...options, refusesOverlap } : options;
 }
 
 /** The token that says what the client has read. Not checked yet. */

@@ -129,9 +129,9 @@ export const WriteHeaders = Type.Object({
 export const OverwriteHeaders = Type.Object({
   ...WriteHeaders.properties,
   'Meridian-Overlap': Type.Optional(
-    oneOf(['keep', 'refuse'], {
+    oneOf(['keep', 'refuse', 'refuse-region', 'refuse-all'], {
       description:
-        'What happens in an eventual namespace if this region has put or deleted the key since the read that gave the context. `keep`, the default, keeps both values. `refuse` answers `412`, also if the region has shortened its TTL, or the key has expired and was created again.',
+        'What happens in an eventual namespace if this region has put or deleted the key since the read that gave the context. `keep`, the default, keeps both values. `refuse` answers `412`, also if the region has shortened its TTL, or the key has expired and was created again. `refuse-region` also does so if the region has merged fields since, as does `refuse` on a `PATCH`. `refuse-all` does so for any write that has reached the replica.',
     }),
   ),
 });

@@ -6,6 +6,7 @@ import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import { NOTHING_SEEN } from '@meridian/core/record/causality/context';
 import type { VersionedRecord } from '@meridian/core/record/causality/record';
 import { isOvertakenAt } from '@meridian/core/record/causality/update';
+import { hasUnseenFieldOf } from '@meridian/core/record/crdt/unseen-writes';
 import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -145,14 +146,15 @@ export class Handover {
     const { clusterClock, localStore, peers, self } = this.#context;
     const checked = all.filter(hasRead);
     const records = await localStore.readAllBytes(checked.map(({ key }) => key));
-    for (const [at, { key, update, context = NOTHING_SEEN }] of checked.entries()) {
+    for (const [at, { key, update, refusesOverlap, context = NOTHING_SEEN }] of checked.entries()) {
       const bytes = records[at];
       const record = bytes && isReadable(bytes) ? decodeStored(bytes) : undefined;
       const hasOvertaken = (store: StoreId): boolean =>
         peers.ofStore(storeNameOf(store))?.region === self.region &&
         (update
           ? hasWrittenSince(record, context, store)
-          : isOvertakenAt(store, record as VersionedRecord, context, clusterClock.wallMs()));
+          : isOvertakenAt(store, record as VersionedRecord, context, clusterClock.wallMs()) ||
+            (refusesOverlap === 'region' && hasUnseenFieldOf(store, record as VersionedRecord, context)));
       if ([...(record?.vector.keys() ?? [])].some(hasOvertaken)) throw changedSinceRead(key);
     }
   }
@@ -160,7 +162,7 @@ export class Handover {
 
 /** Whether a write holds only if its key is still as it was read. */
 function hasRead({ update, refusesOverlap }: KeyAccess): boolean {
-  return update !== undefined || refusesOverlap === true;
+  return update !== undefined || Boolean(refusesOverlap);
 }
 
 /** Whether this is an edit such as `INCR`. Its effect merges with any other, but its answer is right only if it has seen those before it. */

@@ -9,11 +9,14 @@ type Dependencies = Pick<NodeContext, 'clock' | 'writesBlocked'>;
 
 interface Turn {
   readonly unlock: () => void;
+  readonly beganAtMs: number;
   cancelTimer: CancelTimer;
 }
 
 /** A turn ends by itself this long after its last read, because its node may be gone. */
 const TURN_MS = 1_000;
+/** A request that begins later than this into its turn has to queue again. */
+const TURN_MS_MAX = 2_000;
 
 /**
  * Turns on the keys that this store decides. A read-modify-write that has lost a conflict takes one, and other writes then wait until it has
@@ -35,7 +38,9 @@ export class KeyTurns {
   take(name: string, keys: readonly RecordKey[], { deadline }: RunningRequest): Promise<void> {
     const timer = (): CancelTimer => this.#context.clock.timer(TURN_MS, () => this.end(name));
     const known = this.#turns.get(name);
-    if (known) {
+    // A client that only reads must not keep the writers out for ever.
+    if (known && deadline.startedAtMs - known.beganAtMs > TURN_MS_MAX) this.end(name);
+    else if (known) {
       known.cancelTimer();
       known.cancelTimer = timer();
       return Promise.resolve();
@@ -44,7 +49,7 @@ export class KeyTurns {
       const untilEnded = () =>
         new Promise<void>((unlock) => {
           this.end(name);
-          this.#turns.set(name, { unlock, cancelTimer: timer() });
+          this.#turns.set(name, { unlock, beganAtMs: this.#context.clock.monotonicMs(), cancelTimer: timer() });
           begin();
         });
       this.#locks.hold({ namespace: '', isExclusive: true, timeoutMs: deadline.leftMs }, keys, untilEnded).catch(fail);

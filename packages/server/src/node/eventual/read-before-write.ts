@@ -62,6 +62,7 @@ const CONTEXT_WAIT_MS = 1_000;
  *   to keep them in the ledger.
  * - A context may include counts in fields that this store lacks. With them, the write needs no early marks.
  * - The context of one of several values replaces only the changes that this store has.
+ * - An edit that refuses an overlap must replace the fields that its client has read.
  * - A create, a delete or an edit at level quorum depends on what a majority holds.
  * - A write at level strong must follow everything that a majority holds (the writer of Attiya, Bar-Noy and Dolev, 1995).
  */
@@ -81,7 +82,8 @@ export class ReadBeforeWrite {
     if (mayHaveMissed(this.#context, write.key)) return true;
     if (mustReadMajority(write, request) || this.#lacksSession(write, request)) return true;
     const { key, mutation, context } = write;
-    if (!context || !mutation || mutation.kind === 'edit') return false;
+    if (!context || !mutation) return false;
+    if (mutation.kind === 'edit') return Boolean(write.refusesOverlap);
     return context.own !== undefined || needsAllChanges(context) || this.#isLastWriterWins(key);
   }
 
@@ -119,15 +121,20 @@ export class ReadBeforeWrite {
   }
 
   /** Fetches and merges the versions that the client's context names and this store lacks, if the write needs them. */
-  async #readContext({ key, mutation, context }: KeyAccess, request: RunningRequest): Promise<ReadOutcome | undefined> {
+  async #readContext(
+    { key, mutation, context, refusesOverlap }: KeyAccess,
+    request: RunningRequest,
+  ): Promise<ReadOutcome | undefined> {
     const isLastWriterWins = this.#isLastWriterWins(key);
-    if (!context || mutation?.kind === 'edit' || !(context.own || needsAllChanges(context) || isLastWriterWins))
-      return undefined;
+    const isEdit = mutation?.kind === 'edit';
+    if (!context || (isEdit && !refusesOverlap)) return undefined;
+    const needsAll = isEdit || needsAllChanges(context);
+    if (!(context.own || needsAll || isLastWriterWins)) return undefined;
     const held = await storeWithin(this.#context, request.deadline.leftMs, this.#context.localStore.read(key));
     const known = held?.vector ?? EMPTY_VECTOR;
     const needed = vectorBeyond(context);
     const lacksValues = isLastWriterWins ? !descends(known, needed) : !!context.own && !covers(known, context.own);
-    if (!lacksValues && (!needsAllChanges(context) || descends(known, needed))) return undefined;
+    if (!lacksValues && (!needsAll || descends(known, needed))) return undefined;
     // Without the missing versions a delete must fail, because it cannot remove them. A put goes ahead, and becomes their sibling.
     return mutation?.kind === 'delete' && lacksValues
       ? this.#fetch(key, context, request)

@@ -181,7 +181,11 @@ export class Reads {
     const { recordReads, decidedReads } = this.#parts;
     const fetched =
       request.maxStalenessMs === undefined
-        ? (request.isOrderedWithUpdates ? decidedReads : recordReads).read(key, token, request)
+        ? (request.isOrderedWithUpdates || request.turn !== undefined ? decidedReads : recordReads).read(
+            key,
+            token,
+            request,
+          )
         : recordReads.readFresh(key, token, request);
     return fetched instanceof Promise
       ? fetched.then((later) => this.#show(namespace, key, token, later, request))

@@ -1,6 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { CHECKED_MERGES_SINCE } from '@meridian/core/protocol/protocol';
 import { EMPTY_VECTOR, join, withDot } from '@meridian/core/record/causality/version-vector';
 import type { Mutation } from '@meridian/core/record/mutation';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
@@ -37,6 +38,7 @@ type Dependencies = Pick<
   | 'refusals'
   | 'self'
   | 'store'
+  | 'upgrade'
   | 'writesBlocked'
 >;
 
@@ -100,6 +102,8 @@ export class Writes {
     try {
       if (!catalogWatch.isFresh(request.deadline.startedAtMs)) await catalogWatch.untilFresh(request.deadline);
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
+      if (typeof request.refusesOverlap === 'string')
+        await this.#context.upgrade.ensureOn(CHECKED_MERGES_SINCE, 'This overlap can be refused', request);
       const run = { namespace, session: tokens.openSession(request.session), request };
 
       const sessionToStore = namespace.mode === 'strong' || request.level === 'session' ? run.session : EMPTY_VECTOR;

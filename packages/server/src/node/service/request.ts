@@ -1,4 +1,5 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import type { RefusedOverlap } from '@meridian/core/record/crdt/unseen-writes';
 
 export const LEVELS = ['eventual', 'session', 'quorum', 'strong'] as const;
 export type Level = (typeof LEVELS)[number];
@@ -42,10 +43,10 @@ export interface RequestOptions extends Caller {
   /** Lets the caller of a step on several keys choose when each value is decoded, so that it can share the processor among its clients. */
   readonly inTurn?: (<Result>(work: () => Result | Promise<Result>) => Result | Promise<Result>) | undefined;
   /**
-   * Makes a put or delete with a context fail with CONDITION_FAILED if its region has put or deleted the key since the read, or cannot tell
+   * Makes a write with a context fail with CONDITION_FAILED if such a write has come in since the read, or the store cannot tell
    * which increments were read. Otherwise an eventual namespace keeps both values.
    */
-  readonly refusesOverlap?: boolean | undefined;
+  readonly refusesOverlap?: RefusedOverlap | undefined;
   /**
    * A name that a caller has made up for its turn on a busy key. A read with it waits for that turn, and other writes then wait for the
    * write with the same name. In a strong namespace, a read that waits with it stands in the line of those who want to create the key.

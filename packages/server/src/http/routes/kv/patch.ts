@@ -3,8 +3,11 @@ import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
+import type { WriteAnswer } from '../../../node/service/key-values.ts';
+import { type Outcome, resultOf } from '../../../node/service/outcome.ts';
+import type { RequestOptions } from '../../../node/service/request.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { contextOf, keyOf, namespaceOf, serviceOf, writeOptionsOf } from '../../request/call.ts';
+import { contextOf, keyOf, namespaceOf, overwriteOptionsOf, serviceOf } from '../../request/call.ts';
 import { editOf, type SentEdit } from '../../request/edit.ts';
 import { MERGE_PATCH_MEDIA } from '../../request/media.ts';
 import { sendWritten } from '../../response/envelope.ts';
@@ -16,10 +19,10 @@ import {
   model,
   NamespaceKeyParams,
   OptionsQuery,
+  OverwriteHeaders,
   QueryTtl,
   strictModel,
   strictObject,
-  WriteHeaders,
   Written,
 } from '../schemas.ts';
 import { BOUNDS, Create, Increment, Lifetime, Merge } from './edit-fields.ts';
@@ -76,7 +79,7 @@ export function patchValueRoute(app: App, http: HttpContext, base: Base): void {
       description: `Adds to a number or to fields, or changes the lifetime or some fields of a value, without reading it first. With \`Content-Type: ${MERGE_PATCH_MEDIA}\` the whole body is the merge, and the query takes \`create\` and \`ttl\`.`,
       params: base === '' ? KeyParams : NamespaceKeyParams,
       querystring: EditQuery,
-      headers: Type.Omit(WriteHeaders, ['Meridian-Context']),
+      headers: OverwriteHeaders,
       body: { content: { [JSON_MEDIA]: { schema: EditBody }, [MERGE_PATCH_MEDIA]: { schema: Merge } } },
       response: operationResponses(
         {
@@ -85,6 +88,7 @@ export function patchValueRoute(app: App, http: HttpContext, base: Base): void {
         },
         [
           'INVALID_KEY',
+          'INVALID_CONTEXT',
           'KEY_NOT_FOUND',
           'WRONG_TYPE',
           'CONDITION_FAILED',
@@ -102,12 +106,29 @@ export function patchValueRoute(app: App, http: HttpContext, base: Base): void {
 
 async function patch(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
   const key = keyOf(request);
-  const options = writeOptionsOf(http, request);
+  const options = overwriteOptionsOf(http, request);
   const checked = editOf(sentEditOf(request), http.limits.valueBytesMax);
   const edit = checked instanceof Promise ? await checked : checked;
-  refuseContext(request, edit);
-  const answer = await serviceOf(http, request).keyValues.edit(namespaceOf(request), key, edit, options);
+  if (!options.refusesOverlap) refuseContext(request, edit);
+  const answer = await (options.refusesOverlap
+    ? editIfUnchanged(http, request, edit, options)
+    : serviceOf(http, request).keyValues.edit(namespaceOf(request), key, edit, options));
   sendWritten(http, request, reply, answer.existed ? 200 : 201, key, answer);
+}
+
+async function editIfUnchanged(
+  http: HttpContext,
+  request: FastifyRequest,
+  edit: Edit,
+  options: RequestOptions,
+): Promise<WriteAnswer> {
+  const mutation = { key: keyOf(request), action: { kind: 'edit', edit }, context: contextOf(request) } as const;
+  const refusesOverlap = options.refusesOverlap === 'all' ? 'all' : 'region';
+  const [outcome] = await serviceOf(http, request).keyValues.writeEach(namespaceOf(request), [mutation], {
+    ...options,
+    refusesOverlap,
+  });
+  return resultOf(outcome as Outcome<WriteAnswer>);
 }
 
 /** The change in the body, with the options of the query. A merge patch has no other place for them. @throws INVALID_PARAMETER */
@@ -138,7 +159,7 @@ function refuseContext(request: FastifyRequest, { kind }: Edit): void {
   if (kind !== 'merge' || contextOf(request) === undefined) return;
   throw new MeridianError(
     'INVALID_PARAMETER',
-    'A merge changes the value that the key has now, not the one that "Meridian-Context" stands for. Nothing was changed. Leave the header out. In a strong namespace, "If-Match" makes sure that the value is still the one that you have read.',
+    'A merge changes the value that the key has now, not the one that "Meridian-Context" stands for. Nothing was changed. Leave the header out, or add "Meridian-Overlap: refuse-all". In a strong namespace, "If-Match" makes sure that the value is still the one that you have read.',
     { parameter: 'Meridian-Context' },
   );
 }
